@@ -7,8 +7,6 @@
 #error "MD5 is little endian, and words are taken as they lie in memory"
 #endif
 
-enum { WORDS = MD5_BLOCK_BYTES / 4 };
-
 /* --- the rounds: RFC 1321, 3.4 --- */
 
 #define MIX1(b, c, d) ((d) ^ ((b) & ((c) ^ (d))))
@@ -113,32 +111,6 @@ void md5_value(const struct md5 *md5, uint8_t out[MD5_BYTES])
 typedef uint32_t lane_states[4][MD5_LANES_MAX];
 typedef void hash_lanes_fn(lane_states states, const uint8_t *const data[], size_t bytes);
 
-typedef uint32_t vector4 __attribute__((vector_size(16)));
-typedef uint32_t vector8 __attribute__((vector_size(32)));
-typedef uint32_t vector16 __attribute__((vector_size(64)));
-
-/* A matrix is transposed by swapping, at every power of two below its size, the blocks beside the
- * diagonal. These name the elements of two rows `h` apart that make the new upper and lower one. */
-#define UPPER(n, h, i) ((i) & (h) ? (n) + (i) - (h) : (i))
-#define LOWER(n, h, i) ((i) & (h) ? (n) + (i) : (i) + (h))
-#define INDICES4(row, n, h, i)                                                                     \
-    row(n, h, i), row(n, h, (i) + 1), row(n, h, (i) + 2), row(n, h, (i) + 3)
-#define INDICES8(row, n, h, i) INDICES4(row, n, h, i), INDICES4(row, n, h, (i) + 4)
-#define INDICES16(row, n, h, i) INDICES8(row, n, h, i), INDICES8(row, n, h, (i) + 8)
-#define SWAP(n, h)                                                                                 \
-    _Pragma("GCC unroll 16") for (int i = 0; i < WORDS; i++)                                       \
-    {                                                                                              \
-        if ((i & (h)) != 0)                                                                        \
-            continue;                                                                              \
-        vector##n upper = words[i], lower = words[i + (h)];                                        \
-        words[i] = __builtin_shufflevector(upper, lower, INDICES##n(UPPER, n, h, 0));              \
-        words[i + (h)] = __builtin_shufflevector(upper, lower, INDICES##n(LOWER, n, h, 0));        \
-    }
-#define TRANSPOSE4 SWAP(4, 2) SWAP(4, 1)
-#define TRANSPOSE8 SWAP(8, 4) SWAP(8, 2) SWAP(8, 1)
-#define TRANSPOSE16 SWAP(16, 8) SWAP(16, 4) SWAP(16, 2) SWAP(16, 1)
-
-/* The blocks of n streams are WORDS / n matrices, one below the other. */
 #define DEFINE_HASH_LANES(name, n, target)                                                         \
     target static void name(lane_states states, const uint8_t *const data[], size_t bytes)         \
     {                                                                                              \
@@ -148,10 +120,8 @@ typedef uint32_t vector16 __attribute__((vector_size(64)));
         memcpy(&c, states[2], sizeof c);                                                           \
         memcpy(&d, states[3], sizeof d);                                                           \
         for (size_t at = 0; at < bytes; at += MD5_BLOCK_BYTES) {                                   \
-            vector##n words[WORDS] = {0};                                                          \
-            _Pragma("GCC unroll 16") for (int i = 0; i < WORDS; i++)                               \
-                memcpy(&words[i], data[i % (n)] + at + (size_t)(i / (n)) * sizeof a, sizeof a);    \
-            TRANSPOSE##n vector##n a0 = a, b0 = b, c0 = c, d0 = d;                                 \
+            LOAD_WORDS(n, data, at)                                                                \
+            vector##n a0 = a, b0 = b, c0 = c, d0 = d;                                              \
             ROUNDS(MIX2_CHOICE)                                                                    \
             a += a0, b += b0, c += c0, d += d0;                                                    \
         }                                                                                          \
@@ -163,8 +133,6 @@ typedef uint32_t vector16 __attribute__((vector_size(64)));
 
 DEFINE_HASH_LANES(hash4, 4, )
 #ifdef __x86_64__
-#define AVX2 __attribute__((target("avx2")))
-#define AVX512 __attribute__((target("avx512f,avx512vl")))
 DEFINE_HASH_LANES(hash4_avx2, 4, AVX2)
 DEFINE_HASH_LANES(hash8_avx2, 8, AVX2)
 DEFINE_HASH_LANES(hash4_avx512, 4, AVX512)
@@ -177,27 +145,16 @@ struct kernel {
     hash_lanes_fn *hash;
 };
 
-enum md5_unit md5_unit_best(void)
-{
-#ifdef __x86_64__
-    if (__builtin_cpu_supports("avx512vl"))
-        return MD5_UNIT_AVX512;
-    if (__builtin_cpu_supports("avx2"))
-        return MD5_UNIT_AVX2;
-#endif
-    return MD5_UNIT_ANY;
-}
-
 /* The narrowest that has room for `count`, else the widest: narrow ones are faster for the same
  * number of streams. */
-static struct kernel choose_kernel(enum md5_unit unit, unsigned count)
+static struct kernel choose_kernel(enum vector_unit unit, unsigned count)
 {
 #ifdef __x86_64__
-    if (unit == MD5_UNIT_AVX512)
+    if (unit == VECTOR_UNIT_AVX512)
         return count <= 4   ? (struct kernel){4, hash4_avx512}
                : count <= 8 ? (struct kernel){8, hash8_avx512}
                             : (struct kernel){16, hash16_avx512};
-    if (unit == MD5_UNIT_AVX2)
+    if (unit == VECTOR_UNIT_AVX2)
         return count <= 4 ? (struct kernel){4, hash4_avx2} : (struct kernel){8, hash8_avx2};
 #endif
     (void)unit;
@@ -228,7 +185,7 @@ static void hash_together(const struct kernel *kernel, struct md5_job *const *jo
     }
 }
 
-void md5_advance_on(enum md5_unit unit, struct md5_job *jobs, unsigned count, size_t bytes_max)
+void md5_advance_on(enum vector_unit unit, struct md5_job *jobs, unsigned count, size_t bytes_max)
 {
     assert(count <= MD5_LANES_MAX);
     assert(bytes_max >= MD5_BLOCK_BYTES);
@@ -259,5 +216,5 @@ void md5_advance_on(enum md5_unit unit, struct md5_job *jobs, unsigned count, si
 
 void md5_advance(struct md5_job *jobs, unsigned count, size_t bytes_max)
 {
-    md5_advance_on(md5_unit_best(), jobs, count, bytes_max);
+    md5_advance_on(vector_unit_best(), jobs, count, bytes_max);
 }

@@ -20,7 +20,7 @@ shale_library(gateway
     SOURCES access.c attributes.c authorize.c body_reader.c bucket_config.c bucket_lifecycle.c
             bucket_region.c completion.c context.c copy_source.c cross_origin.c deletion.c
             dispatch.c elements.c errors.c expiry.c form_body.c gateway.c grants.c key_document.c
-            listing.c listing_token.c md5_pool.c multipart.c not_configured.c object_lock.c
+            hash_pool.c listing.c listing_token.c multipart.c not_configured.c object_lock.c
             object_read.c object_send.c object_writer.c op_abort_multipart_upload.c
             op_complete_multipart_upload.c op_copy_object.c op_create_bucket.c
             op_create_multipart_upload.c op_delete_bucket.c op_delete_bucket_config.c

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "form_body.h"
-#include "md5_pool.h"
+#include "hash_pool.h"
 #include "s3/chunked.h"
 #include "s3/sigv4.h"
 
@@ -16,7 +16,7 @@ enum {
 struct body_reader {
     struct context *context;
     struct digest *digest; /* all but the MD5 */
-    struct md5_stream md5;
+    struct hash_stream md5;
     bool wants_md5;
     struct s3_chunked *chunked; /* with `form` NULL too: the payload is the body as it is */
     struct form_body *form;     /* of a browser's upload, borrowed */
@@ -36,7 +36,7 @@ void body_reader_free(struct body_reader *reader)
     if (reader == NULL)
         return;
     digest_free(reader->digest);
-    md5_stream_deinit(&reader->md5);
+    hash_stream_deinit(&reader->md5);
     s3_chunked_free(reader->chunked);
     buf_unref(reader->staging);
     mem_free(reader);
@@ -215,7 +215,7 @@ enum s3_error body_reader_new(struct io *io, struct context *context,
 {
     AUTO(body_reader) reader = mem_new(struct body_reader);
     reader->context = context;
-    md5_stream_init(&reader->md5, context_md5_pool(io, context));
+    hash_stream_init(&reader->md5, context_hash_pool(io, context));
     reader->form = expectation->form;
     TRY(start(io, reader, expectation));
     *out_reader = TAKE(reader);
@@ -310,7 +310,7 @@ enum s3_error body_reader_fill(struct io *io, struct body_reader *reader, struct
     *out_bytes = filled;
     if (!reader->wants_md5 || filled == 0)
         return S3_OK;
-    return s3_error_from(md5_stream_update(io, &reader->md5, buf, offset, filled), "MD5");
+    return s3_error_from(hash_stream_update(io, &reader->md5, buf, offset, filled), "MD5");
 }
 
 static enum s3_error take_trailer(struct body_reader *reader)
@@ -351,7 +351,7 @@ enum s3_error body_reader_finish(struct io *io, struct body_reader *reader,
         TRY(take_trailer(reader));
     digest_finish(reader->digest, out_values);
     if (reader->wants_md5) {
-        TRY(s3_error_from(md5_stream_value(io, &reader->md5, out_values->md5), "MD5"));
+        TRY(s3_error_from(hash_stream_value(io, &reader->md5, out_values->md5), "MD5"));
         out_values->set |= DIGEST_MD5;
     }
     const struct s3_payload *payload = s3_request_payload(context->request);

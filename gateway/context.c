@@ -179,9 +179,9 @@ enum s3_error context_charge(struct io *io, struct context *context, size_t byte
     return S3_OK;
 }
 
-struct md5_pool *context_md5_pool(struct io *io, const struct context *context)
+struct hash_pool *context_hash_pool(struct io *io, const struct context *context)
 {
-    return context->gateway->md5_pools[io_reactor_index(io)];
+    return context->gateway->hash_pools[io_reactor_index(io)];
 }
 
 size_t context_piece_bytes(const struct context *context)

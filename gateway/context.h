@@ -15,7 +15,7 @@
 struct access;
 struct gateway_reactor;
 struct lifecycle_cache;
-struct md5_pool;
+struct hash_pool;
 struct permissions;
 struct request_metrics;
 struct s3_policy;
@@ -28,7 +28,7 @@ struct gateway {
     struct request_metrics *requests;
     struct access *access;
     struct web_identity *web_identity; /* or NULL */
-    struct md5_pool **md5_pools;       /* one for each reactor, as the next two */
+    struct hash_pool **hash_pools;     /* one for each reactor, as the next two */
     struct lifecycle_cache **lifecycles;
     struct gateway_reactor *reactors;
     unsigned reactor_count;
@@ -107,7 +107,7 @@ enum s3_error context_buf(struct io *io, struct context *context, size_t bytes,
 enum s3_error context_charge(struct io *io, struct context *context, size_t bytes);
 
 /* Where the bodies that this reactor receives are hashed. */
-struct md5_pool *context_md5_pool(struct io *io, const struct context *context);
+struct hash_pool *context_hash_pool(struct io *io, const struct context *context);
 
 /* How much body to hold at once: CONTEXT_PIECE_BYTES_MAX, less while many slow clients hold half of
  * the budget. */

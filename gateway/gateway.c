@@ -9,7 +9,7 @@
 #include "dispatch.h"
 #include "gateway/expiry.h"
 #include "gateway/permissions.h"
-#include "md5_pool.h"
+#include "hash_pool.h"
 #include "request_metrics.h"
 #include "runtime/sync.h"
 #include "s3/body.h"
@@ -88,12 +88,12 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     gateway->web_identity = web_identity_new(io, &gateway->options);
     gateway->reactor_count = io_reactor_count(io);
     gateway->reactors = mem_alloc_array(gateway->reactor_count, sizeof *gateway->reactors);
-    gateway->md5_pools = mem_alloc_array(gateway->reactor_count, sizeof(struct md5_pool *));
+    gateway->hash_pools = mem_alloc_array(gateway->reactor_count, sizeof(struct hash_pool *));
     gateway->lifecycles = mem_alloc_array(gateway->reactor_count, sizeof(struct lifecycle_cache *));
     uint32_t requests_max = gateway->options.requests_max;
     for (unsigned i = 0; i < gateway->reactor_count; i++) {
         semaphore_init(&gateway->reactors[i].slots, requests_max, QUEUE_SHARE * requests_max);
-        gateway->md5_pools[i] = md5_pool_new();
+        gateway->hash_pools[i] = hash_pool_new();
         gateway->lifecycles[i] = lifecycle_cache_new();
     }
     return gateway;
@@ -105,11 +105,11 @@ void gateway_free(struct gateway *gateway)
         return;
     for (unsigned i = 0; i < gateway->reactor_count; i++) {
         assert(gateway->reactors[i].active == 0);
-        md5_pool_unref(gateway->md5_pools[i]);
+        hash_pool_unref(gateway->hash_pools[i]);
         lifecycle_cache_free(gateway->lifecycles[i]);
     }
     mem_free(gateway->lifecycles);
-    mem_free(gateway->md5_pools);
+    mem_free(gateway->hash_pools);
     mem_free(gateway->reactors);
     web_identity_free(gateway->web_identity);
     access_free(gateway->access);

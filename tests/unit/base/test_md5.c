@@ -72,7 +72,7 @@ static void a_stream_may_be_cut_anywhere(void **state)
 }
 
 /* Streams of different lengths, each begun by a few bytes of its own. */
-static void advance_together(enum md5_unit unit, unsigned count, size_t bytes_max)
+static void advance_together(enum vector_unit unit, unsigned count, size_t bytes_max)
 {
     static uint8_t data[MD5_LANES_MAX][DATA_BYTES];
     struct md5 streams[MD5_LANES_MAX];
@@ -109,10 +109,10 @@ static void streams_side_by_side_have_the_values_they_have_alone(void **state)
 {
     (void)state;
     static const size_t steps[] = {64, 100, 640, DATA_BYTES};
-    for (unsigned unit = MD5_UNIT_ANY; unit <= md5_unit_best(); unit++)
+    for (unsigned unit = VECTOR_UNIT_ANY; unit <= vector_unit_best(); unit++)
         for (unsigned count = 0; count <= MD5_LANES_MAX; count++)
             for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
-                advance_together((enum md5_unit)unit, count, steps[i]);
+                advance_together((enum vector_unit)unit, count, steps[i]);
 }
 
 int main(void)

@@ -8,27 +8,27 @@
 #include "runtime/sync.h"
 
 /* One for each reactor, touched by no other. */
-struct md5_pool;
-struct md5_pool *md5_pool_new(void);
+struct hash_pool;
+struct hash_pool *hash_pool_new(void);
 /* Its streams are gone; a fiber that still runs frees it. From any reactor. */
-void md5_pool_unref(struct md5_pool *pool);
+void hash_pool_unref(struct hash_pool *pool);
 
 /* The MD5 of one body. */
-struct md5_stream {
+struct hash_stream {
     struct md5 md5;
-    struct md5_pool *pool;
+    struct hash_pool *pool;
     struct list_node node; /* in the pool while a piece is being hashed */
     struct buf *buf;       /* the piece, with a reference */
     struct slice rest;     /* what is left of it */
     struct signal hashed;
 };
 
-void md5_stream_init(struct md5_stream *stream, struct md5_pool *pool);
+void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool);
 /* At any time; never waits. */
-void md5_stream_deinit(struct md5_stream *stream);
+void hash_stream_deinit(struct hash_stream *stream);
 /* Take the next piece, whose bytes do not change any more; waits until the one before it is
  * hashed. ERR_TIMEOUT, ERR_CANCELED. */
-enum err md5_stream_update(struct io *io, struct md5_stream *stream, struct buf *buf, size_t offset,
-                           size_t bytes);
+enum err hash_stream_update(struct io *io, struct hash_stream *stream, struct buf *buf,
+                            size_t offset, size_t bytes);
 /* The hash of all pieces; waits for the last one. ERR_TIMEOUT, ERR_CANCELED. */
-enum err md5_stream_value(struct io *io, struct md5_stream *stream, uint8_t out[MD5_BYTES]);
+enum err hash_stream_value(struct io *io, struct hash_stream *stream, uint8_t out[MD5_BYTES]);

@@ -1,5 +1,5 @@
-/* See md5_pool.h. */
-#include "md5_pool.h"
+/* See hash_pool.h. */
+#include "hash_pool.h"
 
 #include "base/mem.h"
 
@@ -13,21 +13,21 @@ enum {
     TURN_BYTES = 32 << 10,
 };
 
-struct md5_pool {
+struct hash_pool {
     _Atomic unsigned references; /* the owner's, and the fiber's while it works */
     struct list streams;         /* with something left to hash, in order of arrival */
     bool working;
 };
 
-struct md5_pool *md5_pool_new(void)
+struct hash_pool *hash_pool_new(void)
 {
-    struct md5_pool *pool = mem_new(struct md5_pool);
+    struct hash_pool *pool = mem_new(struct hash_pool);
     atomic_init(&pool->references, 1);
     list_init(&pool->streams);
     return pool;
 }
 
-void md5_pool_unref(struct md5_pool *pool)
+void hash_pool_unref(struct hash_pool *pool)
 {
     if (pool == NULL || atomic_fetch_sub_explicit(&pool->references, 1, memory_order_acq_rel) > 1)
         return;
@@ -35,7 +35,7 @@ void md5_pool_unref(struct md5_pool *pool)
     mem_free(pool);
 }
 
-static void drop_piece(struct md5_stream *stream)
+static void drop_piece(struct hash_stream *stream)
 {
     if (!list_linked(&stream->node))
         return;
@@ -44,12 +44,12 @@ static void drop_piece(struct md5_stream *stream)
 }
 
 /* One turn for the streams that came first. */
-static void hash_some(struct io *io, struct md5_pool *pool)
+static void hash_some(struct io *io, struct hash_pool *pool)
 {
-    struct md5_stream *streams[MD5_LANES_MAX];
+    struct hash_stream *streams[MD5_LANES_MAX];
     struct md5_job jobs[MD5_LANES_MAX];
     unsigned count = 0;
-    LIST_EACH(struct md5_stream, stream, &pool->streams, node)
+    LIST_EACH(struct hash_stream, stream, &pool->streams, node)
     {
         if (count == MD5_LANES_MAX)
             break;
@@ -68,38 +68,38 @@ static void hash_some(struct io *io, struct md5_pool *pool)
 
 static void work(struct io *io, void *argument)
 {
-    struct md5_pool *pool = argument;
+    struct hash_pool *pool = argument;
     while (!list_empty(&pool->streams)) {
         (void)io_yield(io); /* canceled: the streams end soon, without rest until then */
         hash_some(io, pool);
     }
     pool->working = false;
-    md5_pool_unref(pool);
+    hash_pool_unref(pool);
 }
 
-void md5_stream_init(struct md5_stream *stream, struct md5_pool *pool)
+void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool)
 {
-    *stream = (struct md5_stream){.pool = pool};
+    *stream = (struct hash_stream){.pool = pool};
     md5_init(&stream->md5);
     signal_init(&stream->hashed);
 }
 
-void md5_stream_deinit(struct md5_stream *stream)
+void hash_stream_deinit(struct hash_stream *stream)
 {
     drop_piece(stream);
 }
 
-static enum err wait_hashed(struct io *io, struct md5_stream *stream)
+static enum err wait_hashed(struct io *io, struct hash_stream *stream)
 {
     while (list_linked(&stream->node))
         TRY(signal_wait(io, &stream->hashed, 0));
     return OK;
 }
 
-enum err md5_stream_update(struct io *io, struct md5_stream *stream, struct buf *buf, size_t offset,
-                           size_t bytes)
+enum err hash_stream_update(struct io *io, struct hash_stream *stream, struct buf *buf,
+                            size_t offset, size_t bytes)
 {
-    struct md5_pool *pool = stream->pool;
+    struct hash_pool *pool = stream->pool;
     TRY(wait_hashed(io, stream));
     if (bytes < PIECE_BYTES_MIN) {
         md5_update(&stream->md5, buf_slice(buf, offset, bytes));
@@ -115,14 +115,14 @@ enum err md5_stream_update(struct io *io, struct md5_stream *stream, struct buf 
     enum err err = io_spawn(io, work, pool);
     if (err != OK) {
         pool->working = false;
-        md5_pool_unref(pool);
+        hash_pool_unref(pool);
         md5_update(&stream->md5, stream->rest);
         drop_piece(stream);
     }
     return OK;
 }
 
-enum err md5_stream_value(struct io *io, struct md5_stream *stream, uint8_t out[MD5_BYTES])
+enum err hash_stream_value(struct io *io, struct hash_stream *stream, uint8_t out[MD5_BYTES])
 {
     TRY(wait_hashed(io, stream));
     md5_value(&stream->md5, out);

@@ -1,5 +1,5 @@
 /* Bodies that are hashed side by side have the values they have alone, whoever leaves meanwhile. */
-#include "md5_pool.h"
+#include "hash_pool.h"
 #include "runtime/sim.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 enum { BODIES = 40, PIECES = 4, PIECE_BYTES = 100000 };
 
 struct scene {
-    struct md5_pool *pool;
+    struct hash_pool *pool;
     struct fiber_group bodies;
     unsigned whole;
     bool done;
@@ -28,7 +28,7 @@ static size_t piece_bytes(unsigned index, unsigned piece)
     return 1 + (size_t)(index * 7919 + piece * 104729) % PIECE_BYTES;
 }
 
-static enum err receive_pieces(struct io *io, unsigned index, struct md5_stream *stream,
+static enum err receive_pieces(struct io *io, unsigned index, struct hash_stream *stream,
                                struct md5 *alone)
 {
     for (unsigned piece = 0; piece < PIECES; piece++) {
@@ -36,7 +36,7 @@ static enum err receive_pieces(struct io *io, unsigned index, struct md5_stream 
         AUTO(buf) buf = buf_new(bytes);
         memset(buf->data, (int)(index + piece), bytes);
         md5_update(alone, buf_slice(buf, 0, bytes));
-        TRY(md5_stream_update(io, stream, buf, 0, bytes));
+        TRY(hash_stream_update(io, stream, buf, 0, bytes));
         if (index % 3 == 0)
             TRY(io_sleep_ms(io, 1));
     }
@@ -47,34 +47,34 @@ static void receive(struct io *io, void *argument)
 {
     struct body body = *(const struct body *)argument;
     struct md5 alone;
-    struct md5_stream stream;
+    struct hash_stream stream;
     uint8_t expected[MD5_BYTES];
     uint8_t value[MD5_BYTES];
     md5_init(&alone);
-    md5_stream_init(&stream, body.scene->pool);
+    hash_stream_init(&stream, body.scene->pool);
     enum err err = receive_pieces(io, body.index, &stream, &alone);
     bool stays = body.index % 5 != 3;
     if (err == OK && stays)
-        err = md5_stream_value(io, &stream, value);
+        err = hash_stream_value(io, &stream, value);
     if (err == OK && stays) {
         md5_value(&alone, expected);
         assert_memory_equal(value, expected, MD5_BYTES);
         body.scene->whole++;
     }
-    md5_stream_deinit(&stream); /* in the middle of a piece, where the body left */
+    hash_stream_deinit(&stream); /* in the middle of a piece, where the body left */
 }
 
 static void play(struct io *io, void *argument)
 {
     struct scene *scene = argument;
-    scene->pool = md5_pool_new();
+    scene->pool = hash_pool_new();
     fiber_group_init(&scene->bodies);
     for (unsigned i = 0; i < BODIES; i++) {
         struct body body = {.scene = scene, .index = i};
         assert_int_equal(fiber_group_spawn(io, &scene->bodies, receive, &body), OK);
     }
     fiber_group_wait(io, &scene->bodies);
-    md5_pool_unref(scene->pool);
+    hash_pool_unref(scene->pool);
     (void)io_yield(io); /* its fiber may not have seen yet that nobody is left */
     scene->done = true;
 }

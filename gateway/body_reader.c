@@ -15,9 +15,9 @@ enum {
 
 struct body_reader {
     struct context *context;
-    struct digest *digest; /* all but the MD5 */
-    struct hash_stream md5;
-    bool wants_md5;
+    struct digest *digest; /* all that is not pooled */
+    struct hash_stream hashes;
+    uint32_t pooled;            /* the digests that `hashes` computes */
     struct s3_chunked *chunked; /* with `form` NULL too: the payload is the body as it is */
     struct form_body *form;     /* of a browser's upload, borrowed */
     struct buf *staging;        /* raw aws-chunked bytes */
@@ -36,7 +36,7 @@ void body_reader_free(struct body_reader *reader)
     if (reader == NULL)
         return;
     digest_free(reader->digest);
-    hash_stream_deinit(&reader->md5);
+    hash_stream_deinit(&reader->hashes);
     s3_chunked_free(reader->chunked);
     buf_unref(reader->staging);
     mem_free(reader);
@@ -202,10 +202,15 @@ static enum s3_error start(struct io *io, struct body_reader *reader,
     TRY(read_checksum_headers(reader));
     TRY(start_payload(io, reader));
     uint32_t set = digest_bit(reader->declared.algorithm) | digest_bit(expectation->checksum);
-    reader->wants_md5 = expectation->md5 || reader->has_md5 || (set & DIGEST_MD5) != 0;
+    if (expectation->md5 || reader->has_md5)
+        set |= DIGEST_MD5;
     if (s3_request_payload(reader->context->request)->mode == S3_PAYLOAD_SIGNED)
         set |= DIGEST_SHA256;
-    reader->digest = digest_new(reader->context->gateway->methods, set & ~(uint32_t)DIGEST_MD5);
+    if ((set & DIGEST_MD5) != 0)
+        reader->pooled = set & (DIGEST_MD5 | DIGEST_SHA256);
+    hash_stream_init(&reader->hashes, context_hash_pool(io, reader->context),
+                     (reader->pooled & DIGEST_SHA256) != 0);
+    reader->digest = digest_new(reader->context->gateway->methods, set & ~reader->pooled);
     return S3_OK;
 }
 
@@ -215,7 +220,6 @@ enum s3_error body_reader_new(struct io *io, struct context *context,
 {
     AUTO(body_reader) reader = mem_new(struct body_reader);
     reader->context = context;
-    hash_stream_init(&reader->md5, context_hash_pool(io, context));
     reader->form = expectation->form;
     TRY(start(io, reader, expectation));
     *out_reader = TAKE(reader);
@@ -308,9 +312,9 @@ enum s3_error body_reader_fill(struct io *io, struct body_reader *reader, struct
             return S3_FAIL(S3_ENTITY_TOO_LARGE, "body");
     }
     *out_bytes = filled;
-    if (!reader->wants_md5 || filled == 0)
+    if (reader->pooled == 0 || filled == 0)
         return S3_OK;
-    return s3_error_from(hash_stream_update(io, &reader->md5, buf, offset, filled), "MD5");
+    return s3_error_from(hash_stream_update(io, &reader->hashes, buf, offset, filled), "hashes");
 }
 
 static enum s3_error take_trailer(struct body_reader *reader)
@@ -350,9 +354,10 @@ enum s3_error body_reader_finish(struct io *io, struct body_reader *reader,
     if (reader->chunked != NULL)
         TRY(take_trailer(reader));
     digest_finish(reader->digest, out_values);
-    if (reader->wants_md5) {
-        TRY(s3_error_from(hash_stream_value(io, &reader->md5, out_values->md5), "MD5"));
-        out_values->set |= DIGEST_MD5;
+    if (reader->pooled != 0) {
+        TRY(s3_error_from(
+            hash_stream_value(io, &reader->hashes, out_values->md5, out_values->sha256), "hashes"));
+        out_values->set |= reader->pooled;
     }
     const struct s3_payload *payload = s3_request_payload(context->request);
     if (payload->mode == S3_PAYLOAD_SIGNED &&

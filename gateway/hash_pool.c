@@ -8,8 +8,8 @@
 enum {
     /* Shorter pieces cost less than waiting for others. */
     PIECE_BYTES_MIN = 16 << 10,
-    /* Of each body between two looks at other work: 20 to 70 us with AVX-512, at most 330 without
-     * vectors to speak of. */
+    /* Of each body between two looks at other work. MD5 takes 20 to 70 us for that with AVX-512, at
+     * most 330 without vectors to speak of; SHA-256 about three times as long. */
     TURN_BYTES = 32 << 10,
 };
 
@@ -43,6 +43,29 @@ static void drop_piece(struct hash_stream *stream)
     buf_unref(TAKE(stream->buf));
 }
 
+static void hash_alone(struct hash_stream *stream, struct slice data)
+{
+    md5_update(&stream->md5, data);
+    if (stream->wants_sha256)
+        sha256_update(&stream->sha256, data);
+}
+
+/* SHA-256 takes the bytes that MD5 has just brought into the processor's cache. */
+static void follow_md5(struct hash_stream *const *streams, const struct md5_job *advanced,
+                       unsigned count)
+{
+    static_assert((int)MD5_LANES_MAX <= (int)SHA256_LANES_MAX);
+    struct sha256_job jobs[SHA256_LANES_MAX] = {0};
+    unsigned job_count = 0;
+    for (unsigned i = 0; i < count; i++) {
+        struct hash_stream *stream = streams[i];
+        struct slice data = slice_first(stream->rest, stream->rest.bytes - advanced[i].data.bytes);
+        if (stream->wants_sha256)
+            jobs[job_count++] = (struct sha256_job){&stream->sha256, data};
+    }
+    sha256_update_all(jobs, job_count);
+}
+
 /* One turn for the streams that came first. */
 static void hash_some(struct io *io, struct hash_pool *pool)
 {
@@ -57,6 +80,7 @@ static void hash_some(struct io *io, struct hash_pool *pool)
         streams[count++] = stream;
     }
     md5_advance(jobs, count, TURN_BYTES);
+    follow_md5(streams, jobs, count);
     for (unsigned i = 0; i < count; i++) {
         streams[i]->rest = jobs[i].data;
         if (jobs[i].data.bytes > 0)
@@ -77,9 +101,10 @@ static void work(struct io *io, void *argument)
     hash_pool_unref(pool);
 }
 
-void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool)
+void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool, bool wants_sha256)
 {
-    *stream = (struct hash_stream){.pool = pool};
+    *stream = (struct hash_stream){.pool = pool, .wants_sha256 = wants_sha256};
+    sha256_init(&stream->sha256);
     md5_init(&stream->md5);
     signal_init(&stream->hashed);
 }
@@ -102,7 +127,7 @@ enum err hash_stream_update(struct io *io, struct hash_stream *stream, struct bu
     struct hash_pool *pool = stream->pool;
     TRY(wait_hashed(io, stream));
     if (bytes < PIECE_BYTES_MIN) {
-        md5_update(&stream->md5, buf_slice(buf, offset, bytes));
+        hash_alone(stream, buf_slice(buf, offset, bytes));
         return OK;
     }
     stream->buf = buf_ref(buf);
@@ -116,15 +141,18 @@ enum err hash_stream_update(struct io *io, struct hash_stream *stream, struct bu
     if (err != OK) {
         pool->working = false;
         hash_pool_unref(pool);
-        md5_update(&stream->md5, stream->rest);
+        hash_alone(stream, stream->rest);
         drop_piece(stream);
     }
     return OK;
 }
 
-enum err hash_stream_value(struct io *io, struct hash_stream *stream, uint8_t out[MD5_BYTES])
+enum err hash_stream_value(struct io *io, struct hash_stream *stream, uint8_t out_md5[MD5_BYTES],
+                           uint8_t out_sha256[SHA256_BYTES])
 {
     TRY(wait_hashed(io, stream));
-    md5_value(&stream->md5, out);
+    md5_value(&stream->md5, out_md5);
+    if (stream->wants_sha256)
+        sha256_value(&stream->sha256, out_sha256);
     return OK;
 }

@@ -1,10 +1,11 @@
-/* The MD5 of the bodies that one reactor receives, hashed side by side (base/md5.h).
+/* MD5 and SHA-256 of the bodies that one reactor receives, hashed side by side.
  *
  * A body hands a piece over and goes on: receives the next one, writes this one. A fiber hashes
  * what has been handed over, a little of every body at a time, between the other work of the
  * reactor. The more a reactor has to do, the more bodies wait together, and the less each costs. */
 #pragma once
 #include "base/md5.h"
+#include "base/sha256.h"
 #include "runtime/sync.h"
 
 /* One for each reactor, touched by no other. */
@@ -13,9 +14,11 @@ struct hash_pool *hash_pool_new(void);
 /* Its streams are gone; a fiber that still runs frees it. From any reactor. */
 void hash_pool_unref(struct hash_pool *pool);
 
-/* The MD5 of one body. */
+/* The hashes of one body. */
 struct hash_stream {
     struct md5 md5;
+    struct sha256 sha256;
+    bool wants_sha256;
     struct hash_pool *pool;
     struct list_node node; /* in the pool while a piece is being hashed */
     struct buf *buf;       /* the piece, with a reference */
@@ -23,12 +26,15 @@ struct hash_stream {
     struct signal hashed;
 };
 
-void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool);
-/* At any time; never waits. */
+/* The MD5 is always computed. */
+void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool, bool wants_sha256);
+/* At any time, also of a stream that is all zeros; never waits. */
 void hash_stream_deinit(struct hash_stream *stream);
 /* Take the next piece, whose bytes do not change any more; waits until the one before it is
  * hashed. ERR_TIMEOUT, ERR_CANCELED. */
 enum err hash_stream_update(struct io *io, struct hash_stream *stream, struct buf *buf,
                             size_t offset, size_t bytes);
-/* The hash of all pieces; waits for the last one. ERR_TIMEOUT, ERR_CANCELED. */
-enum err hash_stream_value(struct io *io, struct hash_stream *stream, uint8_t out[MD5_BYTES]);
+/* The hashes of all pieces, `out_sha256` only if it was wanted; waits for the last piece.
+ * ERR_TIMEOUT, ERR_CANCELED. */
+enum err hash_stream_value(struct io *io, struct hash_stream *stream, uint8_t out_md5[MD5_BYTES],
+                           uint8_t out_sha256[SHA256_BYTES]);

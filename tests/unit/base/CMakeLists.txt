@@ -3,6 +3,7 @@ foreach(module err mem slice bytes list buf encode hash log_line text)
 endforeach()
 shale_unit_test(crc USES base PRIVATE base)
 shale_unit_test(md5 USES base PRIVATE base)
+shale_unit_test(sha256 USES base PRIVATE base)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 get_filename_component(root ${CMAKE_CURRENT_LIST_DIR}/../../.. ABSOLUTE)

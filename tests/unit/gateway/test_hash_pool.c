@@ -29,13 +29,14 @@ static size_t piece_bytes(unsigned index, unsigned piece)
 }
 
 static enum err receive_pieces(struct io *io, unsigned index, struct hash_stream *stream,
-                               struct md5 *alone)
+                               struct md5 *alone, struct sha256 *sha256)
 {
     for (unsigned piece = 0; piece < PIECES; piece++) {
         size_t bytes = piece_bytes(index, piece);
         AUTO(buf) buf = buf_new(bytes);
         memset(buf->data, (int)(index + piece), bytes);
         md5_update(alone, buf_slice(buf, 0, bytes));
+        sha256_update(sha256, buf_slice(buf, 0, bytes));
         TRY(hash_stream_update(io, stream, buf, 0, bytes));
         if (index % 3 == 0)
             TRY(io_sleep_ms(io, 1));
@@ -50,15 +51,23 @@ static void receive(struct io *io, void *argument)
     struct hash_stream stream;
     uint8_t expected[MD5_BYTES];
     uint8_t value[MD5_BYTES];
+    struct sha256 sha256;
+    uint8_t expected_sha256[SHA256_BYTES] = {0};
+    uint8_t value_sha256[SHA256_BYTES] = {0};
+    bool wants_sha256 = body.index % 4 != 1;
+    sha256_init(&sha256);
     md5_init(&alone);
-    hash_stream_init(&stream, body.scene->pool);
-    enum err err = receive_pieces(io, body.index, &stream, &alone);
+    hash_stream_init(&stream, body.scene->pool, wants_sha256);
+    enum err err = receive_pieces(io, body.index, &stream, &alone, &sha256);
     bool stays = body.index % 5 != 3;
     if (err == OK && stays)
-        err = hash_stream_value(io, &stream, value);
+        err = hash_stream_value(io, &stream, value, value_sha256);
     if (err == OK && stays) {
         md5_value(&alone, expected);
         assert_memory_equal(value, expected, MD5_BYTES);
+        if (wants_sha256)
+            sha256_value(&sha256, expected_sha256);
+        assert_memory_equal(value_sha256, expected_sha256, SHA256_BYTES);
         body.scene->whole++;
     }
     hash_stream_deinit(&stream); /* in the middle of a piece, where the body left */

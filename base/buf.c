@@ -36,7 +36,7 @@ struct buf_pool {
 enum {
     CLASS_BYTES_MAX = BUF_ALIGN_BYTES << (BUF_CLASS_COUNT - 1),
     REGION_BYTES = 2 << 20,             /* a huge page of x86-64 and of arm64 with 4 KiB pages */
-    REGION_PIECE_BYTES_MIN = 256 << 10, /* smaller buffers would keep regions for long */
+    REGION_PIECE_BYTES_MIN = 128 << 10, /* smaller buffers would keep regions for long */
 };
 
 /* A huge page that is cut in large buffers of a pool. What is next to each other in it is so in

@@ -111,10 +111,9 @@ static enum s3_error block_open(struct io *io, struct object_writer *writer)
 {
     if (writer->block_count == META_OBJECT_BLOCKS_MAX)
         return S3_FAIL(S3_ENTITY_TOO_LARGE, "blocks=%u", writer->block_count);
-    if (writer->blocks == NULL) {
-        writer->blocks = mem_alloc_array(META_OBJECT_BLOCKS_MAX, sizeof *writer->blocks);
-        writer->leases = mem_alloc_array(META_OBJECT_BLOCKS_MAX, sizeof *writer->leases);
-    }
+    size_t count = writer->block_count + (size_t)1;
+    writer->blocks = mem_resize(writer->blocks, count * sizeof *writer->blocks);
+    writer->leases = mem_resize(writer->leases, count * sizeof *writer->leases);
     TRY(block_stage(io, writer));
     uint64_t rest = writer->expected_bytes == UINT64_MAX || writer->expected_bytes < writer->bytes
                         ? 0

@@ -34,8 +34,10 @@ void content_fill(uint8_t *out, uint32_t bytes, uint64_t seed)
         z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
         z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
         z ^= z >> 31;
-        uint32_t count = bytes - at < 8 ? bytes - at : 8;
-        memcpy(out + at, &z, count);
+        if (bytes - at >= sizeof z)
+            memcpy(out + at, &z, sizeof z); /* one store */
+        else
+            memcpy(out + at, &z, bytes - at);
     }
 }
 

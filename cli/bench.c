@@ -27,6 +27,7 @@ const char bench_help[] =
     "  --parts N           of a multipart upload (default 8)\n"
     "  --connections N     at the same time (default 32)\n"
     "  --seconds N         for each operation (default 10)\n"
+    "  --rate N            at most so many operations a second, of all connections together\n"
     "  --threads N         of the client (default: half of the processors)\n"
     "  --bucket NAME       (default shale-bench); what is written there is deleted at the end\n"
     "  --region NAME       (default $AWS_REGION, or us-east-1)\n"
@@ -51,16 +52,31 @@ struct bench {
     enum bench_operation operations[BENCH_OPERATIONS_MAX];
     unsigned operation_count;
     uint64_t size, parts, connections, seconds, threads;
+    uint64_t rate; /* 0: as fast as it goes */
     bool json;
     const char *svg;
     struct worker *workers;
     enum bench_operation phase;
-    uint64_t until_ns;
+    uint64_t begun_ns, until_ns;
     struct bench_result results[BENCH_OPERATIONS_MAX];
     int status;
 };
 
 /* --- phases --- */
+
+/* With a rate the connections take turns. False: the phase is over. */
+static bool wait_for_turn(struct io *io, const struct worker *worker, uint64_t done)
+{
+    const struct bench *bench = worker->bench;
+    if (bench->rate > 0) {
+        uint64_t turn = done * bench->connections + worker->client.number;
+        uint64_t due_ns = bench->begun_ns + turn * 1000 / bench->rate * IO_NS_PER_MS;
+        due_ns = due_ns < bench->until_ns ? due_ns : bench->until_ns;
+        if (due_ns > io_now_ns(io) && io_sleep_until(io, due_ns) != OK)
+            return false;
+    }
+    return io_now_ns(io) < bench->until_ns;
+}
 
 static void work(struct io *io, void *argument)
 {
@@ -71,17 +87,15 @@ static void work(struct io *io, void *argument)
     worker->result = (struct bench_result){.operation = bench->phase};
     if (client->http == NULL)
         client->http = http_client_new(client->address);
-    for (uint64_t now_ns = io_now_ns(io); now_ns < bench->until_ns;) {
+    for (uint64_t done = 0; wait_for_turn(io, worker, done); done++) {
+        uint64_t begun_ns = io_now_ns(io);
         if (bench->phase == BENCH_DELETE && client->first == client->end)
             break;
         if (bench_do(client, bench->phase, &worker->result.bytes)) {
-            uint64_t after_ns = io_now_ns(io);
-            samples_add(&worker->result.samples, after_ns - now_ns);
-            now_ns = after_ns;
+            samples_add(&worker->result.samples, io_now_ns(io) - begun_ns);
         } else {
             worker->result.errors++;
             (void)io_sleep_ms(io, 10); /* a server that is gone fails at once */
-            now_ns = io_now_ns(io);
         }
     }
 }
@@ -100,6 +114,7 @@ static void run_phase(struct io *io, struct bench *bench, enum bench_operation o
     fiber_group_init(&group);
     uint64_t begun_ns = io_now_ns(io);
     bench->phase = operation;
+    bench->begun_ns = begun_ns;
     bench->until_ns = begun_ns + seconds * IO_NS_PER_S;
     for (uint64_t i = 0; i < bench->connections; i++) {
         struct worker *worker = &bench->workers[i];
@@ -156,6 +171,7 @@ static void clean_up(struct io *io, struct bench *bench, bool made_bucket)
     enum { CLEANING_S_MAX = 3600 };
     struct bench_result *ignored = mem_new(struct bench_result);
     struct bench_client *first = &bench->workers[0].client;
+    bench->rate = 0;
     run_phase(io, bench, BENCH_DELETE, CLEANING_S_MAX, ignored);
     for_each_client(io, bench, remove_parts);
     if (made_bucket)
@@ -246,6 +262,8 @@ static int set_flag(struct bench *bench, const char *flag, const char *value)
         return set_number(flag, value, CONNECTIONS_MAX, &bench->connections);
     if (strcmp(flag, "--seconds") == 0)
         return set_number(flag, value, 86400, &bench->seconds);
+    if (strcmp(flag, "--rate") == 0)
+        return set_number(flag, value, 1000000, &bench->rate);
     if (strcmp(flag, "--threads") == 0)
         return set_number(flag, value, 64, &bench->threads);
     if (strcmp(flag, "--parts") == 0)

@@ -40,6 +40,12 @@ def test_a_bucket_that_is_there_keeps_what_it_has(server, s3, bucket):
     assert [one["Key"] for one in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["mine"]
 
 
+def test_a_rate_holds_for_all_connections_together(server):
+    (result,) = json.loads(bench("--json", "--operations", "put", "--size", "10", "--rate", "10", server.url))
+    assert 0 < result["requests"] <= 10
+    assert "from 1 up" in bench("--rate", "0", server.url, status=2)
+
+
 def test_what_goes_wrong_is_said(server):
     assert "status 403" in bench(server.url, status=2, secret="x" * 20)
     assert "peer is gone" in bench("http://127.0.0.1:1", status=2)

@@ -123,9 +123,10 @@ static void look_at_memory(struct doctor *doctor)
     if (sysinfo(&info) != 0)
         return;
     uint64_t total = (uint64_t)info.totalram * info.mem_unit;
-    uint64_t bodies = doctor->options->body_budget_mib << 20;
-    if (bodies > total / 2)
-        note(doctor, SLOW, "memory", "%s: --body-memory takes more than half of it",
+    uint64_t asked = (doctor->options->body_budget_mib + doctor->options->cache_mib) << 20;
+    if (asked > total / 2)
+        note(doctor, SLOW, "memory",
+             "%s: --body-memory with --cache-memory takes more than half of it",
              table_size(total, size));
     else
         note(doctor, GOOD, "memory", "%s", table_size(total, size));

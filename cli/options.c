@@ -50,6 +50,8 @@ const char server_options_help[] =
     "uring\n"
     "                              where the kernel allows it, else threads)\n"
     "  --body-memory MIB           memory for bodies in flight (default 256)\n"
+    "  --cache-memory MIB          memory for metadata and small objects that are read often\n"
+    "                              (default 128, and 16 for each drive)\n"
     "  --source-connections N      connections that one address may have to each reactor (default\n"
     "                              512); more for clients behind one proxy\n"
     "  --lifecycle-day SECONDS     how long a day of lifecycle rules is, to try them (default "
@@ -196,12 +198,22 @@ static enum err set_io(struct server_options *options, const char *name, const c
                                                  : complain(name, value, "auto, uring or threads");
 }
 
-static enum err set_body_memory(struct server_options *options, const char *name, const char *value)
+static enum err parse_memory(const char *name, const char *value, uint64_t *out_mib)
 {
-    if (text_parse_u64(slice_of_text(value), 1 << 20, &options->body_budget_mib) != OK ||
-        options->body_budget_mib < 32)
+    if (text_parse_u64(slice_of_text(value), 1 << 20, out_mib) != OK || *out_mib < 32)
         return complain(name, value, "a number of MiB, at least 32");
     return OK;
+}
+
+static enum err set_body_memory(struct server_options *options, const char *name, const char *value)
+{
+    return parse_memory(name, value, &options->body_budget_mib);
+}
+
+static enum err set_cache_memory(struct server_options *options, const char *name,
+                                 const char *value)
+{
+    return parse_memory(name, value, &options->cache_mib);
 }
 
 static enum err set_source_connections(struct server_options *options, const char *name,
@@ -371,6 +383,7 @@ static const struct flag flags[] = {
     {"reactors", true, set_reactors},
     {"io", true, set_io},
     {"body-memory", true, set_body_memory},
+    {"cache-memory", true, set_cache_memory},
     {"source-connections", true, set_source_connections},
     {"lifecycle-day", true, set_lifecycle_day},
     {"cluster", true, set_cluster},

@@ -35,6 +35,7 @@ struct server_options {
     uint32_t reactor_count; /* 0 = one per processor */
     enum io_way io_way;
     uint64_t body_budget_mib;
+    uint64_t cache_mib;              /* 0: by the number of drives */
     uint64_t lifecycle_day_s;        /* 0: a day */
     uint32_t source_connections_max; /* per reactor; 0 = the default */
     struct web_identity_options web_identity;

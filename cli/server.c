@@ -27,11 +27,14 @@
 enum {
     DRAIN_SECONDS_MAX = 20,
     DESCRIPTORS_KEPT_MAX = 8192,
+    CACHE_MIB = 128,
+    CACHE_MIB_PER_DRIVE = 16, /* for its index */
 };
 
 struct server {
     const struct server_options *options;
     struct runtime *runtime;
+    struct kv_provider *kv;
     struct metrics *metrics;
     struct request_log *requests; /* NULL: none */
     struct admin admin;
@@ -177,7 +180,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .directories = options->directories,
         .directory_count = options->directory_count,
         .unfit = (const char *const *)server->unfit,
-        .kv = kv_provider_rocks(),
+        .kv = server->kv,
         .metrics = server->metrics,
         .root_user = options->root_user,
         .root_password = options->root_password,
@@ -305,6 +308,12 @@ static void share_descriptors(struct server *server)
              (uint64_t)limit.rlim_cur, server->descriptors_kept);
 }
 
+static size_t cache_bytes(const struct server_options *options)
+{
+    size_t usual_mib = CACHE_MIB + (size_t)CACHE_MIB_PER_DRIVE * options->directory_count;
+    return (options->cache_mib != 0 ? options->cache_mib : usual_mib) << 20;
+}
+
 int server_main(const struct server_options *options)
 {
     struct server server = {
@@ -320,7 +329,9 @@ int server_main(const struct server_options *options)
         fprintf(stderr, "shale: signalfd failed\n");
         return 1;
     }
+    server.kv = kv_provider_rocks_new(cache_bytes(options));
     run(&server);
+    kv_provider_rocks_free(server.kv);
     close(server.signal_fd);
     if (server.result == OK)
         return 0;

@@ -12,7 +12,8 @@
 struct rocks_kv {
     struct kv kv;
     char *path;
-    rocksdb_t *db; /* NULL: stopped and not open again yet */
+    rocksdb_t *db;          /* NULL: stopped and not open again yet */
+    rocksdb_cache_t *cache; /* the provider's; NULL: the store has its own */
     rocksdb_readoptions_t *read;
     rocksdb_readoptions_t *read_memory;
     rocksdb_writeoptions_t *write;

@@ -13,7 +13,7 @@
 
 enum {
     WRITE_BUFFER_BYTES_DEFAULT = 8 << 20,
-    CACHE_BYTES_DEFAULT = 32 << 20,
+    OWN_CACHE_BYTES = 64 << 20,
     MANIFEST_BYTES_MAX = 16 << 20,
     BACKGROUND_JOBS_MAX = 2, /* one flush and one compaction */
     BUFFERS_BEFORE_FLUSH = 4,
@@ -29,6 +29,11 @@ enum {
 };
 /* Of the write buffer. */
 static const double MEMTABLE_FILTER_RATIO = 0.02;
+
+struct rocks_provider {
+    struct kv_provider provider;
+    rocksdb_cache_t *cache; /* NULL: each store has its own */
+};
 
 /* --- errors: the C interface gives a status as text only (rocksdb/util/status.cc) --- */
 
@@ -108,16 +113,21 @@ enum err rocks_sync_parent(const char *path)
 /* --- opening --- */
 
 /* Block cache, filters and index blocks. Index and filter blocks count against the cache, so that a
- * large store cannot outgrow the memory it was given. */
-static void set_cache(rocksdb_options_t *options, const struct kv_options *wanted)
+ * large store cannot outgrow the memory it was given. They are cut in partitions: whole ones have
+ * up to a megabyte, which each lookup would read again once they do not all fit. */
+static void set_cache(rocksdb_options_t *options, rocksdb_cache_t *shared,
+                      const struct kv_options *wanted)
 {
-    rocksdb_cache_t *cache = rocksdb_cache_create_lru(
-        wanted->cache_bytes == 0 ? CACHE_BYTES_DEFAULT : wanted->cache_bytes);
+    rocksdb_cache_t *cache = shared != NULL ? shared : rocksdb_cache_create_lru(OWN_CACHE_BYTES);
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(table, cache);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
+    rocksdb_block_based_options_set_index_type(
+        table, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_partition_filters(table, 1);
+    rocksdb_block_based_options_set_pin_top_level_index_and_filter(table, 1);
     rocksdb_block_based_options_set_filter_policy(
         table, rocksdb_filterpolicy_create_bloom_full(FILTER_BITS_PER_KEY));
     rocksdb_options_set_block_based_table_factory(options, table);
@@ -132,10 +142,12 @@ static void set_cache(rocksdb_options_t *options, const struct kv_options *wante
         /* What was just written is often read soon. */
         rocksdb_options_set_prepopulate_blob_cache(options, rocksdb_prepopulate_blob_flush_only);
     }
-    rocksdb_cache_destroy(cache);
+    if (shared == NULL)
+        rocksdb_cache_destroy(cache);
 }
 
-static enum err options_new(const struct kv_options *wanted, rocksdb_options_t **out_options)
+static enum err options_new(rocksdb_cache_t *cache, const struct kv_options *wanted,
+                            rocksdb_options_t **out_options)
 {
     rocksdb_options_t *base = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(base, wanted->create);
@@ -154,7 +166,7 @@ static enum err options_new(const struct kv_options *wanted, rocksdb_options_t *
     rocksdb_options_set_max_manifest_file_size(base, MANIFEST_BYTES_MAX);
     rocks_set_no_log(base);
     rocksdb_options_set_skip_stats_update_on_db_open(base, 1);
-    set_cache(base, wanted);
+    set_cache(base, cache, wanted);
     /* No function exists for this one: closing is to be like a crash, so that a crash is like
      * closing. */
     rocksdb_options_t *options = rocksdb_options_create();
@@ -221,7 +233,7 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     char *message = NULL;
     if (!wanted->discard)
         TRY(check_directory(rocks->path, wanted->create));
-    TRY(options_new(wanted, &options));
+    TRY(options_new(rocks->cache, wanted, &options));
     if (wanted->discard && access(rocks->path, F_OK) == 0) {
         rocksdb_destroy_db(options, rocks->path, &message);
         enum err err = rocks_error(rocks->path, "discard", message);
@@ -239,12 +251,12 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
 enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char *path,
                     const struct kv_options *wanted, struct kv **out_kv)
 {
-    (void)provider;
     (void)lane;
     struct rocks_kv *rocks = mem_new(struct rocks_kv);
     AUTO(kv) kv = &rocks->kv;
     kv->operations = &rocks_operations;
     rocks->path = mem_format("%s", path);
+    rocks->cache = CONTAINER_OF(provider, struct rocks_provider, provider)->cache;
     rocks->read = rocksdb_readoptions_create();
     rocks->read_memory = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(rocks->read_memory, READ_TIER_BLOCK_CACHE);
@@ -281,8 +293,26 @@ void rocks_close(struct kv *kv)
 
 struct kv_provider *kv_provider_rocks(void)
 {
-    static struct kv_provider provider = {.open = rocks_open}; /* never written to */
-    return &provider;
+    static struct rocks_provider rocks = {.provider.open = rocks_open}; /* never written to */
+    return &rocks.provider;
+}
+
+struct kv_provider *kv_provider_rocks_new(size_t cache_bytes)
+{
+    struct rocks_provider *rocks = mem_new(struct rocks_provider);
+    *rocks = (struct rocks_provider){.provider.open = rocks_open,
+                                     .cache = rocksdb_cache_create_lru(cache_bytes)};
+    return &rocks->provider;
+}
+
+void kv_provider_rocks_free(struct kv_provider *provider)
+{
+    if (provider == NULL)
+        return;
+    struct rocks_provider *rocks = CONTAINER_OF(provider, struct rocks_provider, provider);
+    assert(rocks->cache != NULL);
+    rocksdb_cache_destroy(rocks->cache);
+    mem_free(rocks);
 }
 
 /* --- opening again --- */

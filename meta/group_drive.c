@@ -45,7 +45,6 @@ struct meta_server_options group_server_options(const struct reconciler *r,
         .metrics = r->options.metrics,
         .log_segment_bytes = r->options.log_segment_bytes,
         .flush_log_bytes = r->options.flush_log_bytes,
-        .state_cache_bytes = r->options.state_cache_bytes,
     };
     memcpy(options.cluster_id, r->options.cluster_id, sizeof options.cluster_id);
     return options;

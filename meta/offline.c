@@ -13,7 +13,6 @@ enum {
     COPY_BYTES = 4 << 20,
     NAMES_BYTES_MAX = 64 << 20,
     STREAM_BYTES_MAX = LOG_BATCH_BLOCKS_MAX * LOG_PAYLOAD_BYTES,
-    CACHE_BYTES = 64 << 20,
     WRITE_BUFFER_BYTES = 32 << 20,
     BLOB_BYTES_MIN = 4096, /* as the replica's own store */
     BUCKETS_MAX = 1000,
@@ -91,8 +90,7 @@ static enum err open_copy(struct lane *lane, struct meta_offline *offline, void 
 {
     const struct meta_offline_options *options = argument;
     AUTO_STRING path = mem_format("%s/state", offline->scratch);
-    struct kv_options kv_options = {.cache_bytes = CACHE_BYTES,
-                                    .write_buffer_bytes = WRITE_BUFFER_BYTES,
+    struct kv_options kv_options = {.write_buffer_bytes = WRITE_BUFFER_BYTES,
                                     .blob_bytes_min = BLOB_BYTES_MIN};
     enum err err = kv_open(options->kv, lane, path, &kv_options, &offline->kv);
     if (err == ERR_NOT_FOUND)

@@ -25,7 +25,6 @@ enum {
     IDENTITY_CRC_AT = 64,
     NAMES_BYTES_MAX = 1 << 20,
     BLOB_BYTES_MIN = 4096,
-    STATE_CACHE_BYTES = 128 << 20,
     STATE_WRITE_BUFFER_BYTES = 32 << 20, /* fewer and larger files of the first level */
 };
 static const char identity_magic[8] = "SHALEMTA";
@@ -167,9 +166,7 @@ struct open_job {
 static enum err open_kv(struct lane *lane, struct meta_server *server, const char *path,
                         bool create)
 {
-    size_t cache_bytes = server->options.state_cache_bytes;
     struct kv_options options = {
-        .cache_bytes = cache_bytes != 0 ? cache_bytes : STATE_CACHE_BYTES,
         .write_buffer_bytes = STATE_WRITE_BUFFER_BYTES,
         .blob_bytes_min = BLOB_BYTES_MIN,
         .create = create,

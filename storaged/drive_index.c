@@ -437,8 +437,7 @@ static enum err load_segments(struct lane *lane, struct index_job *job)
 static void open_job(struct lane *lane, void *argument)
 {
     struct index_job *job = argument;
-    struct kv_options options = {
-        .cache_bytes = 16 << 20, .create = job->create, .discard = job->create, .resumes = true};
+    struct kv_options options = {.create = job->create, .discard = job->create, .resumes = true};
     job->err = kv_open(job->provider, lane, job->path, &options, &job->drive->kv);
     if (job->err == OK)
         job->err = load_segments(lane, job);

@@ -340,6 +340,7 @@ BAD_FLAGS = {
     "no number": (["--reactors", "many"], "reactors"),
     "zero reactors": (["--reactors", "0"], "reactors"),
     "no such way": (["--io", "epoll"], "auto, uring or threads"),
+    "too little cache": (["--cache-memory", "1"], "cache-memory"),
     "too little memory": (["--body-memory", "1"], "body-memory"),
     "log level": (["--log-level", "loud"], "log-level"),
 }
@@ -378,9 +379,7 @@ def test_a_stop_lets_a_request_end(new_server):
     server = new_server().start()
     assert request(server, "PUT", "bucket").status == 200
     with Connection(server) as connection:
-        head, _ = connection.signed_head(
-            "PUT", encode_path("bucket", "k"), headers={"content-length": str(2 * MIB)}
-        )
+        head, _ = connection.signed_head("PUT", encode_path("bucket", "k"), headers={"content-length": str(2 * MIB)})
         connection.send(head + PIECE)
         assert eventually(lambda: server.metrics()["shale_s3_requests_active"] >= 1)
         server.process.send_signal(signal.SIGTERM)

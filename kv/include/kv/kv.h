@@ -38,7 +38,6 @@ enum {
 struct kv_options {
     size_t write_buffer_bytes; /* to be flushed when it holds so much: a store that finds no space
                                   for that stops. By itself it does at four times; 0 = 8 MiB */
-    size_t cache_bytes;        /* block and blob cache, 0 = 32 MiB */
     size_t blob_bytes_min;     /* values from this size live in blob files; 0 = never */
     bool create;               /* else ERR_NOT_FOUND when missing */
     bool resumes;              /* go on when a shortage is over; what is not flushed yet is kept in
@@ -51,9 +50,14 @@ struct kv_provider {
     enum err (*open)(struct kv_provider *provider, struct lane *lane, const char *path,
                      const struct kv_options *options, struct kv **out_kv);
 };
-/* RocksDB stores in directories of the file system. Static. ERR_CORRUPT names the damaged file
- * in the log. */
+/* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.
+ * ERR_CORRUPT names the damaged file in the log. */
 struct kv_provider *kv_provider_rocks(void);
+/* The same with one cache for all its stores, so that memory goes to those that are read and does
+ * not grow with their number. */
+struct kv_provider *kv_provider_rocks_new(size_t cache_bytes);
+/* Of kv_provider_rocks_new; its stores are closed. */
+void kv_provider_rocks_free(struct kv_provider *provider);
 
 enum err kv_open(struct kv_provider *provider, struct lane *lane, const char *path,
                  const struct kv_options *options, struct kv **out_kv);

@@ -60,7 +60,6 @@ struct meta_group_options {
     struct metrics *metrics;
     uint64_t log_segment_bytes; /* 0 = 64 MiB */
     uint64_t flush_log_bytes;   /* flush a store after this much log, 0 = 64 MiB */
-    uint64_t state_cache_bytes; /* of each replica; 0 = 128 MiB */
     /* No metadata exists anywhere: make the first replica. Without it, a host of several that has
      * none gets a copy from another one. */
     bool create;

@@ -21,7 +21,6 @@ struct meta_server_options {
     struct metrics *metrics;
     uint64_t log_segment_bytes; /* 0 = 64 MiB */
     uint64_t flush_log_bytes;   /* flush the store after this much log, 0 = 64 MiB */
-    uint64_t state_cache_bytes; /* 0 = 128 MiB */
 };
 
 struct meta_replica_identity {

@@ -8,12 +8,14 @@
 #include "placement.h"
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum {
     FREE_PAGE = 1024,
     ORPHAN_PAGE = 1024,
     PAGES_MAX = 100000, /* of one pass */
     GUARD_POLL_MS_MAX = 200,
+    RUN_BYTES_MAX = 16 << 20, /* of neighbours in one punch, for which writers wait */
 };
 
 /* --- readers that must not lose their blocks --- */
@@ -88,17 +90,41 @@ static void touch(struct touched *touched, uint64_t segment)
     touched->segments[touched->count++] = segment;
 }
 
-static enum err punch_record(struct io *io, struct storage *storage, struct drive *drive,
-                             const struct index_record *record, struct touched *touched)
+static int compare_places(const void *left, const void *right)
 {
-    struct segment_file *segment = drive_segment_acquire(drive, record->segment);
+    const struct index_record *a = left;
+    const struct index_record *b = right;
+    if (a->segment != b->segment)
+        return a->segment < b->segment ? -1 : 1;
+    return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+/* How many records from the first one lie right behind each other. */
+static uint32_t count_run(const struct index_record *records, uint32_t count)
+{
+    uint32_t run = 1;
+    uint64_t bytes = records[0].bytes;
+    while (run < count && records[run].segment == records[0].segment &&
+           records[run].offset == records[0].offset + bytes &&
+           bytes + records[run].bytes <= RUN_BYTES_MAX)
+        bytes += records[run++].bytes;
+    return run;
+}
+
+/* One hole for neighbours: each punch locks the file against its writers, however short it is. */
+static enum err punch_run(struct io *io, struct storage *storage, struct drive *drive,
+                          const struct index_record *records, uint32_t count,
+                          struct touched *touched)
+{
+    struct segment_file *segment = drive_segment_acquire(drive, records[0].segment);
     if (segment == NULL)
-        return OK; /* the file is gone, the row goes too */
-    enum err err = drive_punch(io, drive, segment, record->offset, record->bytes);
+        return OK; /* the file is gone, the rows go too */
+    uint64_t end = records[count - 1].offset + records[count - 1].bytes;
+    enum err err = drive_punch(io, drive, segment, records[0].offset, end - records[0].offset);
     drive_segment_release(drive, segment);
     TRY(err);
-    counter_add(storage->blocks_punched, 1);
-    touch(touched, record->segment);
+    counter_add(storage->blocks_punched, count);
+    touch(touched, records[0].segment);
     return OK;
 }
 
@@ -130,10 +156,15 @@ enum err collector_punch(struct io *io, struct storage *storage, struct drive *d
     assert(count <= FREE_PAGE);
     struct touched *touched = mem_new(struct touched);
     enum err err = OK;
-    for (uint32_t i = 0; err == OK && i < count; i++)
+    struct index_record *sorted = mem_copy(records, count * sizeof *records);
+    qsort(sorted, count, sizeof *sorted, compare_places);
+    for (uint32_t i = 0, run = 0; err == OK && i < count; i += run) {
+        run = count_run(sorted + i, count - i);
         err = atomic_load(&storage->stopping)
                   ? ERR_CANCELED
-                  : punch_record(io, storage, drive, &records[i], touched);
+                  : punch_run(io, storage, drive, sorted + i, run, touched);
+    }
+    mem_free(sorted);
     if (err == OK)
         err = sync_touched(io, drive, touched);
     mem_free(touched);

@@ -9,9 +9,8 @@
 
 enum {
     ZERO_COPY_BYTES_MIN = 128 << 10, /* smaller pieces are copied together */
-    /* A one-shot record up to here goes to the segment that is zeroed ahead; writing every
-     * block twice does not pay for larger ones. */
-    ZEROED_BYTES_MAX = 128 << 10,
+    /* A one-shot record up to here goes to the segment that is written directly (appender.h). */
+    DIRECT_BYTES_MAX = 128 << 10,
     CHUNKS_HELD_MAX = 2, /* of a stream, in our memory */
     CHUNKS_IN_FLIGHT_MAX = 8,
     TAIL_BYTES_MAX = 256 << 10,
@@ -443,7 +442,7 @@ static enum err finish_record(struct io *io, struct shard *shard)
     uint64_t total = record_total_bytes(shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT,
                                         record->payload_bytes, &record->hint);
     if (!shard->reserved)
-        TRY(reserve(io, shard, total <= ZEROED_BYTES_MAX ? SEGMENT_ONE_SHOT : SEGMENT_STREAMED,
+        TRY(reserve(io, shard, total <= DIRECT_BYTES_MAX ? SEGMENT_ONE_SHOT : SEGMENT_STREAMED,
                     total));
     record->kind = shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT;
     drive_extent_trim(shard->appender->drive, shard->place.segment, shard->place.offset, total);

@@ -11,7 +11,30 @@ from server import LoopDisk, Server, loop_disks_missing
 
 DOMAIN = "s3.shale.test"
 
+# Files that take minutes begin first, those that mostly wait beside those that compute; the short ones fill the end.
+LONG_FILES = [
+    "test_clients.py",
+    "test_operating.py",
+    "test_drives.py",
+    "test_trouble.py",
+    "test_upgrade.py",
+    "test_space.py",
+    "test_fsck.py",
+    "test_cluster_losses.py",
+    "test_network.py",
+    "test_package.py",
+    "test_cluster.py",
+    "test_deleted_space.py",
+    "test_https.py",
+    "test_damage.py",
+]
+
 _bucket_numbers = itertools.count(1)
+
+
+def pytest_collection_modifyitems(items):
+    rank = {name: number for number, name in enumerate(LONG_FILES)}
+    items.sort(key=lambda item: rank.get(item.path.name, len(rank)))
 
 
 @pytest.fixture(scope="session")

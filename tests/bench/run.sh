@@ -2,7 +2,8 @@
 # Every micro benchmark once, in a scratch directory that is removed: tests/bench/run.sh [DIRECTORY]
 # Numbers on a shared machine vary by a factor of two: compare runs of one hour with each other.
 #
-# How fast redundancy comes back beside clients: tests/bench/repair.py.
+# How fast redundancy comes back beside clients: tests/bench/repair.py. Memory over an hour:
+# tests/bench/memory.py. Times that have a goal: tests/bench/goals.py.
 # Against other servers: tests/bench/peers/shale.sh is Shale's file for a harness that starts one
 # server a peer file and loads it with S3 requests.
 set -euo pipefail

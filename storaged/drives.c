@@ -473,9 +473,10 @@ enum err drives_vacate(struct io *io, struct storage *storage, const struct driv
     return err;
 }
 
-/* The old one is lost, a new one takes its place. A new one that does not open is tried again as
- * any drive that is missing. */
-static enum err replace(struct io *io, struct storage *storage, uint32_t index)
+/* The old one is lost, a new one takes its place: `made`, or with NULL one that is formatted now. A
+ * new one that does not open is tried again as any drive that is missing. */
+static enum err replace(struct io *io, struct storage *storage, uint32_t index,
+                        const struct drive_id *made)
 {
     struct known_drive *old = &storage->known[index];
     if (storage->known_count == STORAGE_DRIVES_MAX) {
@@ -490,7 +491,9 @@ static enum err replace(struct io *io, struct storage *storage, uint32_t index)
     old->state = ROSTER_LOST;
     storage->table_version++;
     struct known_drive *new = add_known(io, storage, old->entry.path);
-    enum err err = format_one(io, storage, new);
+    if (made != NULL)
+        new->entry.id = *made;
+    enum err err = made != NULL ? OK : format_one(io, storage, new);
     if (err != OK) {
         remove_known(storage, new);
         old->state = state_before;
@@ -547,7 +550,12 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
                       known->entry.path);
         known->state = ROSTER_NOT_MOUNTED;
     } else if (empty) {
-        err = replace(io, storage, index);
+        err = replace(io, storage, index, NULL);
+        changed = err == OK;
+    } else if (err == OK && found.kind == DRIVE_SHALE &&
+               find_known(storage, &found.superblock->drive) == NULL &&
+               roster_succeeds(found.superblock, &known->entry.id)) {
+        err = replace(io, storage, index, &found.superblock->drive);
         changed = err == OK;
     } else if (err == OK && found.kind == DRIVE_SHALE &&
                may_rejoin(storage, known, found.superblock)) {

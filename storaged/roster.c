@@ -165,6 +165,16 @@ static void take_table(const struct superblock *newest, struct roster *roster)
                                   .found = ROSTER_NONE};
 }
 
+static enum err add_known(struct roster *roster, const struct drive_id *id,
+                          struct roster_known **out_known)
+{
+    if (roster->known_count == STORAGE_DRIVES_MAX)
+        return refuse(roster, ERR_LIMIT, "more than %d drives", STORAGE_DRIVES_MAX);
+    *out_known = &roster->known[roster->known_count++];
+    **out_known = (struct roster_known){.entry = {.id = *id}, .state = ROSTER_MISSING};
+    return OK;
+}
+
 /* A drive that the newest table does not name was given up long ago, unless its own table is as
  * new: then a crash kept the change from the others. */
 static enum err place_drive(const struct roster_found *found, uint32_t count, uint32_t index,
@@ -179,10 +189,7 @@ static enum err place_drive(const struct roster_found *found, uint32_t count, ui
     if (known == NULL) {
         if (superblock->table_version < roster->table_version)
             return OK;
-        if (roster->known_count == STORAGE_DRIVES_MAX)
-            return refuse(roster, ERR_LIMIT, "more than %d drives", STORAGE_DRIVES_MAX);
-        known = &roster->known[roster->known_count++];
-        *known = (struct roster_known){.entry = {.id = superblock->drive}, .state = ROSTER_MISSING};
+        TRY(add_known(roster, &superblock->drive, &known));
     }
     known->found = index;
     if (known->state == ROSTER_LOST)
@@ -204,6 +211,36 @@ static struct roster_known *known_at(struct roster *roster, const char *director
             return known;
     }
     return NULL;
+}
+
+bool roster_succeeds(const struct superblock *superblock, const struct drive_id *former)
+{
+    bool unused = false;
+    bool former_is_lost = false;
+    for (uint32_t i = 0; i < superblock->drive_count; i++) {
+        const struct superblock_drive *entry = &superblock->drives[i];
+        unused |= drive_id_equal(&entry->id, &superblock->drive) && entry->mount_counter == 0;
+        former_is_lost |= drive_id_equal(&entry->id, former) && entry->lost;
+    }
+    return unused && former_is_lost;
+}
+
+/* The others went on without it, so their tables are newer and still wait for the former drive. */
+static enum err place_successor(const struct roster_found *found, uint32_t index,
+                                struct roster *roster)
+{
+    struct roster_known *former = known_at(roster, found->directory);
+    if (former == NULL || !roster_succeeds(found->superblock, &former->entry.id))
+        return OK;
+    former->state = ROSTER_LOST;
+    struct roster_known *known = find_known(roster, &found->superblock->drive);
+    if (known != NULL)
+        return OK;
+    TRY(add_known(roster, &found->superblock->drive, &known));
+    known->found = index;
+    known->state = ROSTER_HERE;
+    roster->actions[index] = ROSTER_OPEN;
+    return OK;
 }
 
 static void place_empty(const struct roster_found *found, uint32_t index, struct roster *roster)
@@ -309,6 +346,8 @@ static enum err place_all(const struct roster_found *found, uint32_t count, stru
     }
     uint32_t formats = 0;
     for (uint32_t i = 0; i < count; i++) {
+        if (is_shale(&found[i]))
+            TRY(place_successor(&found[i], i, roster));
         if (is_empty(&found[i]))
             place_empty(&found[i], i, roster);
         formats += is_empty(&found[i]) && roster->actions[i] == ROSTER_FORMAT;

@@ -68,6 +68,9 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
 uint32_t roster_absent(const struct roster *roster);
 /* Whether the parity floor bears what is absent; else the reason is filled. */
 bool roster_bears_absent(struct roster *roster);
+/* Whether the drive with this superblock was made in the place of `former`, which had been emptied,
+ * and never came into use: a crash may have kept that from the other drives. */
+bool roster_succeeds(const struct superblock *superblock, const struct drive_id *former);
 const char *roster_state_text(enum roster_state state);
 /* Same place: trailing slashes do not count. */
 bool roster_same_path(const char *a, const char *b);

@@ -215,6 +215,42 @@ static void the_newest_table_counts(void **state)
     mem_free(f);
 }
 
+/* Drive 4 was made where 3 had been emptied; before the others knew, they went on without it. */
+static void a_successor_that_only_knows_of_itself_is_taken(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *own_table;
+        uint64_t own_version;
+        const char *places, *actions, *states;
+    } successors[] = {
+        {"3/c@5l 4/c@0", 1, "/c=4@1 /a=1@5 /b=2@5", "OOO", "hhlh"},
+        {"3/c@5l 4/c@0", 7, "/c=4@1 /a=1@5 /b=2@5", "OOO", "hhlh"},
+        {"3/c@5l 4/c@1", 1, "/c=4@1 /a=1@5 /b=2@5", "-OO", "hhm"}, /* it was in use */
+        {"3/c@5 4/d@0", 1, "/c=4@1 /a=1@5 /b=2@5", "-OO", "hhm"},  /* it replaced nothing */
+        {"3/c@5l 4/c@0", 1, "/c=4@1 /a=1@5 /z=3@5", "-OO", "hmh"}, /* the former one is back */
+    };
+    for (unsigned i = 0; i < sizeof successors / sizeof successors[0]; i++) {
+        struct roster_case c = {.floor = 1, .table = THREE, .places = successors[i].places};
+        struct fixture *f = mem_new(struct fixture);
+        uint32_t count = make_places(&c, f);
+        c.table = successors[i].own_table;
+        f->superblocks[0].drive_count = 0;
+        f->superblocks[0].table_version = successors[i].own_version;
+        fill_table(&c, &f->superblocks[0]);
+        assert_int_equal(roster_decide(f->found, count, false, &f->roster), OK);
+        char actions[PLACES_MAX] = "";
+        char states[PLACES_MAX] = "";
+        for (uint32_t k = 0; k < count; k++)
+            actions[k] = "?OF-"[f->roster.actions[k]];
+        for (uint32_t k = 0; k < f->roster.known_count; k++)
+            states[k] = "?hmnurlx"[f->roster.known[k].state];
+        assert_string_equal(actions, successors[i].actions);
+        assert_string_equal(states, successors[i].states);
+        mem_free(f);
+    }
+}
+
 static void the_refusal_names_what_is_missing(void **state)
 {
     (void)state;
@@ -232,6 +268,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(directories_become_a_plan),
         cmocka_unit_test(the_newest_table_counts),
+        cmocka_unit_test(a_successor_that_only_knows_of_itself_is_taken),
         cmocka_unit_test(the_refusal_names_what_is_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

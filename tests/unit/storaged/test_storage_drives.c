@@ -384,6 +384,54 @@ static void a_replacement_while_running_that_is_cut_off_ends_in_the_old_or_the_n
         cut_off(events, run_and_empty, 3);
 }
 
+static void start_and_empty_one(struct io *io, struct node *node)
+{
+    start_write_stop(io, node);
+    empty_directory(io, "/d1");
+}
+
+static void note_new_drive(void *context, enum log_level level, const char *line)
+{
+    (void)level;
+    *(bool *)context |= strstr(line, "new drive") != NULL;
+}
+
+static bool is_set(void *context)
+{
+    return *(bool *)context;
+}
+
+static void start_without_it_and_put_it_back(struct io *io, struct node *node)
+{
+    assert_int_equal(sim_move_directory(node->machine, "/d1", "/away"), OK);
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(sim_move_directory(node->machine, "/away", "/d1"), OK);
+    assert_int_equal(io_sleep_ms(io, 3500), OK);
+    assert_int_equal(status_at(io, node, "/d1").state, DRIVE_STATE_OK);
+    read_blocks(io, node);
+    require_profile(io, node, 2, 1);
+    node_stop(io, node);
+}
+
+static void a_new_drive_that_the_others_never_heard_of_joins_when_it_is_back(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 3);
+    struct node *node = &many->node;
+    bool formatted = false;
+    node_run(node, start_and_empty_one);
+    log_set_level(LOG_INFO);
+    log_set_sink(note_new_drive, &formatted);
+    assert_int_equal(sim_spawn(node->machine, 0, try_to_start, node), OK);
+    assert_true(sim_run(node->sim, is_set, &formatted, UINT64_MAX));
+    log_set_sink(drop_line, NULL);
+    sim_kill(node->machine);
+    kv_memory_crash(node->world, node_draw, node);
+    sim_power_on(node->machine);
+    node_run(node, start_without_it_and_put_it_back);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +449,7 @@ int main(void)
         cmocka_unit_test(a_replacement_that_is_cut_off_ends_in_the_old_or_the_new_set),
         cmocka_unit_test(
             a_replacement_while_running_that_is_cut_off_ends_in_the_old_or_the_new_set),
+        cmocka_unit_test(a_new_drive_that_the_others_never_heard_of_joins_when_it_is_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

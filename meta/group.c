@@ -364,7 +364,7 @@ bool meta_group_ready(const struct meta_group *group)
 
 bool meta_group_returns(const struct meta_group *group)
 {
-    return atomic_load(&group->returning);
+    return atomic_load(&group->returning) || atomic_load(&group->has_quorum);
 }
 
 uint64_t meta_group_leading_host(const struct meta_group *group)

@@ -108,6 +108,7 @@ struct meta_group {
     struct meta_server *replicas[GROUP_REPLICAS_MAX]; /* running or failed, until detached */
     uint32_t replica_count;
     struct meta_server *leader; /* the one of them that led last; NULL: it is gone */
+    _Atomic bool has_quorum;    /* of voters that run in this process: one leads, or soon will */
     _Atomic bool returning;     /* a replica is about to be opened again: calls wait for it */
 
     struct list inbox;       /* calls that arrived */

@@ -109,6 +109,8 @@ static void publish(struct meta_group *group)
     atomic_store(&group->leading_host, has_applied    ? group->peers.own_host
                                        : host != NULL ? host->id
                                                       : 0);
+    const struct meta_server *reader = group_reader(group);
+    atomic_store(&group->has_quorum, reader != NULL && holds_quorum(group, reader));
     atomic_store(&group->ready, led && group->session != 0);
     gauge_set(group->ready_gauge, has_applied);
     signal_wake_all(group->home, &group->changed);

@@ -4,6 +4,7 @@ import contextlib
 import json
 import resource
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from ledger import Crowd
 from server import run
@@ -80,6 +81,24 @@ def test_a_drive_that_hangs_holds_up_only_itself(loop_disk, new_server):
     crowd.end()
     assert not crowd.errors, crowd.errors[0]
     crowd.check()
+    server.stop()
+
+
+def test_requests_wait_while_another_drive_takes_the_lead(loop_disk, new_server):
+    """A second drive hangs with the leader's, so that the election lasts."""
+    disks = [loop_disk(3000) for _ in range(3)]
+    server = new_server([disk.mount_point for disk in disks]).start()
+    assert request(server, "PUT", "bucket").status == 200
+    assert request(server, "PUT", "bucket", "k").status == 200
+    with ThreadPoolExecutor(2) as pool, contextlib.ExitStack() as frozen:
+        for disk in (disks[2], disks[0]):
+            run("fsfreeze", "--freeze", disk.mount_point)
+            frozen.callback(run, "fsfreeze", "--unfreeze", disk.mount_point)
+        write = pool.submit(request, server, "PUT", "bucket", "other")
+        assert eventually(lambda: server.metrics()["shale_meta_leader"] == 0)
+        read = pool.submit(request, server, "GET", "bucket", "k")
+        time.sleep(0.3)
+    assert (write.result().status, read.result().status) == (200, 200)
     server.stop()
 
 

@@ -93,8 +93,8 @@ enum err meta_group_settle(struct io *io, struct meta_group *group, uint64_t dea
 void meta_group_stop(struct io *io, struct meta_group *group);
 /* True while calls are served: somebody leads and is reached. From any reactor. */
 bool meta_group_ready(const struct meta_group *group);
-/* The replica ran out of something and is opened again at once: calls wait for it. From any
- * reactor. */
+/* Calls may wait for a group that is not ready: a replica ran out of something and is opened again
+ * at once, or the voters of this process can elect a leader by themselves. From any reactor. */
 bool meta_group_returns(const struct meta_group *group);
 /* The host where the leader is, as far as is known here; 0: nobody leads, or there are no other
  * hosts. From any reactor. */

@@ -15,19 +15,22 @@
 
 /* After work: what the pools free at the second look is the heap's to give back. */
 enum { TRIMS_AFTER_WORK = 3 };
+/* A busy process trims too, or its heap stays at the sum of the peaks of all threads: after so many
+ * times the processor time that the last trim took. */
+enum { BUSY_PAUSE_FACTOR = 200 };
 
 struct spare_memory {
     struct gateway *gateway;
     struct lane *lane;
+    uint64_t trim_ns; /* of processor time, the last one */
     struct fiber *fiber;
     struct fiber_group running;
 };
 
-static uint64_t process_ns(struct io *io)
+static uint64_t used_ns(clockid_t clock)
 {
-    (void)io; /* only what has it reads clocks */
     struct timespec used = {0};
-    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used); /* Linux has it */
+    (void)clock_gettime(clock, &used); /* Linux has it */
     return (uint64_t)used.tv_sec * IO_NS_PER_S + (uint64_t)used.tv_nsec;
 }
 
@@ -41,19 +44,22 @@ static void trim_heap(struct lane *lane, void *argument)
 {
     (void)lane;
     struct spare_memory *spare = argument;
+    uint64_t begun_ns = used_ns(CLOCK_THREAD_CPUTIME_ID);
     gateway_trim(spare->gateway);
     (void)malloc_trim(0); /* whether there was any */
+    spare->trim_ns = used_ns(CLOCK_THREAD_CPUTIME_ID) - begun_ns;
 }
 
 static void watch(struct io *io, void *argument)
 {
     struct spare_memory *spare = argument;
     spare->fiber = io_self(io);
-    uint64_t seen_ns = process_ns(io);
+    uint64_t seen_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
     uint64_t worked_ns = seen_ns;
+    uint64_t pause_until_ns = 0;
     unsigned trims = 0;
     while (io_sleep_ms(io, LOOK_NS / IO_NS_PER_MS) == OK) {
-        uint64_t now_ns = process_ns(io);
+        uint64_t now_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
         bool busy = now_ns - seen_ns > BUSY_NS;
         seen_ns = now_ns;
         for (unsigned i = 0; i < io_reactor_count(io); i++)
@@ -62,10 +68,11 @@ static void watch(struct io *io, void *argument)
             worked_ns = now_ns;
             trims = TRIMS_AFTER_WORK;
         }
-        if (busy || trims == 0)
+        if ((busy && io_now_ns(io) < pause_until_ns) || trims == 0)
             continue;
         trims--;
         (void)lane_run(io, spare->lane, trim_heap, spare); /* a canceled one ends the loop */
+        pause_until_ns = io_now_ns(io) + BUSY_PAUSE_FACTOR * spare->trim_ns;
     }
 }
 

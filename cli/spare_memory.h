@@ -2,7 +2,7 @@
  *
  * After many connections or large bodies the allocator keeps hundreds of megabytes, in pieces
  * between those that are in use; so do the pools of buffers and stacks. What none of them needed
- * for a few seconds goes back while the process is not busy, when the cost does not matter. */
+ * for a few seconds goes back; less often while the process is busy and that is costly. */
 #pragma once
 #include "gateway/gateway.h"
 

@@ -62,6 +62,8 @@ def main() -> int:
             stack.callback(load.kill)
         means = [watch(server, seconds / PARTS) for _ in range(PARTS)]
         results = [json.loads(load.communicate(timeout=CLEANING_SECONDS_MAX)[0])[0] for load in loads]
+        if any(result["errors"] for result in results):
+            print(server.log()[-20_000:], file=sys.stderr)
     requests, errors = (sum(result[name] for result in results) for name in ("requests", "errors"))
     growth = means[-1] / means[1]
     print(f"{requests} requests, {errors} errors; last sixth to second: {growth:.2f}, at most {GROWTH_MAX}")

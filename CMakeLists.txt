@@ -3,7 +3,7 @@ project(shale VERSION 0.1.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 23)                 # gnu2x
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17)               # for RocksDB's headers, in kv/rocks_log.cc
+set(CMAKE_CXX_STANDARD 17)               # for RocksDB's headers, in kv/*.cc
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # Assertions stay on in every build, so CMake's -DNDEBUG must not appear (base/err.h refuses it).
 set(CMAKE_C_FLAGS_RELEASE "-O2 -g")

@@ -17,6 +17,8 @@ struct kv_operations {
     void (*batch_clear)(struct kv_batch *batch);
     enum err (*write)(struct kv *kv, struct kv_batch *batch);
     enum err (*flush)(struct kv *kv);
+    void (*wait_for_space)(struct kv *kv, bool waits); /* NULL, with the next: it never waits */
+    bool (*is_starved)(struct kv *kv);
     enum err (*checkpoint)(struct kv *kv, const char *path);
     enum err (*verify)(struct kv *kv);
     uint64_t (*disk_bytes)(struct kv *kv);

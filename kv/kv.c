@@ -157,6 +157,17 @@ enum err kv_flush(struct lane *lane, struct kv *kv)
     return OK;
 }
 
+void kv_wait_for_space(struct kv *kv, bool waits)
+{
+    if (kv->operations->wait_for_space != NULL)
+        kv->operations->wait_for_space(kv, waits);
+}
+
+bool kv_is_starved(struct kv *kv)
+{
+    return kv->operations->is_starved != NULL && kv->operations->is_starved(kv);
+}
+
 uint64_t kv_unflushed_bytes(const struct kv *kv)
 {
     return atomic_load(&kv->unflushed_bytes);

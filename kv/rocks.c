@@ -266,6 +266,16 @@ static enum err rocks_flush(struct kv *kv)
     return rocks_flush_db(rocks);
 }
 
+static void rocks_wait_for_space(struct kv *kv, bool waits)
+{
+    rocks_files_wait_for_space(rocks_of(kv)->files, waits);
+}
+
+static bool rocks_is_starved(struct kv *kv)
+{
+    return rocks_files_is_starved(rocks_of(kv)->files);
+}
+
 static enum err rocks_checkpoint(struct kv *kv, const char *path)
 {
     struct rocks_kv *rocks = rocks_of(kv);
@@ -340,6 +350,8 @@ const struct kv_operations rocks_operations = {
     .batch_clear = rocks_batch_clear,
     .write = rocks_write,
     .flush = rocks_flush,
+    .wait_for_space = rocks_wait_for_space,
+    .is_starved = rocks_is_starved,
     .checkpoint = rocks_checkpoint,
     .verify = rocks_verify,
     .disk_bytes = rocks_disk_bytes,

@@ -6,6 +6,7 @@
  * and opened again, and gets back what it lost from memory. */
 #pragma once
 #include "backend.h"
+#include "rocks_files.h"
 #include <pthread.h>
 #include <rocksdb/c.h>
 
@@ -14,6 +15,7 @@ struct rocks_kv {
     char *path;
     rocksdb_t *db;          /* NULL: stopped and not open again yet */
     rocksdb_cache_t *cache; /* the provider's; NULL: the store has its own */
+    struct rocks_files *files;
     rocksdb_readoptions_t *read;
     rocksdb_readoptions_t *read_memory;
     rocksdb_writeoptions_t *write;

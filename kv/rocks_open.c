@@ -234,6 +234,7 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     if (!wanted->discard)
         TRY(check_directory(rocks->path, wanted->create));
     TRY(options_new(rocks->cache, wanted, &options));
+    rocks_files_attach(rocks->files, options);
     if (wanted->discard && access(rocks->path, F_OK) == 0) {
         rocksdb_destroy_db(options, rocks->path, &message);
         enum err err = rocks_error(rocks->path, "discard", message);
@@ -257,6 +258,7 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
     kv->operations = &rocks_operations;
     rocks->path = mem_format("%s", path);
     rocks->cache = CONTAINER_OF(provider, struct rocks_provider, provider)->cache;
+    rocks->files = rocks_files_new();
     rocks->read = rocksdb_readoptions_create();
     rocks->read_memory = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(rocks->read_memory, READ_TIER_BLOCK_CACHE);
@@ -278,8 +280,10 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
 void rocks_close(struct kv *kv)
 {
     struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    rocks_files_wait_for_space(rocks->files, false);
     if (rocks->db != NULL)
         rocksdb_close(rocks->db);
+    rocks_files_free(rocks->files);
     change_threads(-1);
     rocksdb_readoptions_destroy(rocks->read);
     rocksdb_readoptions_destroy(rocks->read_memory);

@@ -436,7 +436,9 @@ static bool frees_space(struct slice command)
 /* In its log, and to flush its state. */
 bool group_has_room(const struct meta_server *server, struct slice command)
 {
-    return meta_log_has_space(server->log, command.bytes, frees_space(command)) &&
+    bool frees = frees_space(command);
+    return meta_log_has_space(server->log, command.bytes, frees) &&
+           (frees || !kv_is_starved(server->kv)) &&
            !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
 }
 

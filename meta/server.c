@@ -476,6 +476,8 @@ void server_stop_replica(struct io *io, struct meta_server *server)
     signal_wake_all(io, &server->to_apply);
     signal_wake_all(io, &server->to_flush);
     signal_wake_all(io, &server->stops);
+    if (server->kv != NULL)
+        kv_wait_for_space(server->kv, false);
     fiber_group_wait(io, &server->fibers);
     if (!server->failed && !server->reads_only && server->raft != NULL && !server->lacks_space &&
         server_flush(io, server) != OK)

@@ -1,9 +1,9 @@
 /* Flushes of the state store, and the cut of the log behind them.
  *
- * A flush that finds no space stops the store, and with it reads. So the store never flushes by
- * itself before it holds much more than is due (kv/rocks_open.c), and without space it is not
- * flushed: the log has what it would write. The log takes only deletes then, and nothing more once
- * the store holds SERVER_UNFLUSHED_BYTES_MAX in memory. */
+ * The store never flushes by itself before it holds much more than is due (kv/rocks_open.c), and
+ * without space it is not flushed: the log has what it would write. A flush whose space is taken
+ * after it began waits. The log takes only deletes meanwhile, and nothing more once the store holds
+ * SERVER_UNFLUSHED_BYTES_MAX in memory. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "server_core.h"
@@ -90,7 +90,8 @@ static bool find_flush_space(struct io *io, struct meta_server *server)
 
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max)
 {
-    return server->lacks_space && kv_unflushed_bytes(server->kv) >= bytes_max;
+    return kv_unflushed_bytes(server->kv) >= bytes_max &&
+           (server->lacks_space || kv_is_starved(server->kv));
 }
 
 /* --- flushing --- */
@@ -133,6 +134,7 @@ void server_flush_fiber(struct io *io, void *argument)
     struct meta_server *server = argument;
     uint64_t recovered = meta_log_group(server->log, server->options.group_id)->last_index;
     unsigned early = 0; /* seconds in which the log was long and what it held not applied yet */
+    kv_wait_for_space(server->kv, !server->stopping);
     while (!server->stopping && !server->failed) {
         bool soon = early < SERVER_FLUSH_S && has_many_segments(server);
         uint64_t wait_s = soon || server->lacks_space ? SPACE_RETRY_S : SERVER_FLUSH_S;

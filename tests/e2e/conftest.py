@@ -118,7 +118,11 @@ def pytest_runtest_makereport(item, call):
     report = outcome.get_result()
     if report.failed:
         for one in Server.made[-2:]:
-            report.sections.append((f"log of {one.log_path}", one.log()[-6000:]))
+            # A line that is repeated would push out the one that tells the cause.
+            first = {}
+            for line in one.log().splitlines():
+                first.setdefault(line.partition(" ")[2], line)
+            report.sections.append((f"log of {one.log_path}, without repeats", "\n".join(first.values())[-6000:]))
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import os
 import resource
+import signal
 import threading
 import time
 
@@ -25,6 +26,7 @@ class Filler:
     def __init__(self, folder):
         self.path = folder / "filler"
         self.ends = threading.Event()
+        self.refused = threading.Event()
         self.thread = threading.Thread(target=self.run)
 
     def run(self):
@@ -38,6 +40,7 @@ class Filler:
                 try:
                     file.write(piece)
                 except OSError:
+                    self.refused.set()
                     self.ends.wait(0.02)
 
     def __enter__(self):
@@ -113,6 +116,65 @@ def test_a_disk_that_somebody_else_fills(loop_disk, tmp_path, kind):
         server.stop()
     finally:
         server.kill9()
+
+
+def halt_in_a_flush(server, store, writer):
+    """Stops the process when it has written little of a new file of values."""
+    known = set()
+    while not writer.done():
+        if new := set(store.glob("*.blob")) - known:
+            server.process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, server.process.pid, os.WSTOPPED)
+            if any(path.exists() and path.stat().st_size < 16 * MIB for path in new):
+                return
+            server.process.send_signal(signal.SIGCONT)
+            known |= new
+        time.sleep(0.001)
+    pytest.fail(f"no flush was caught in {writer.result()} objects")
+
+
+def put_until(server, body, ends):
+    """How many were taken."""
+    count = 0
+    with Connection(server, timeout=120) as connection:
+        while count < 20000 and not ends.is_set():
+            if connection.request("PUT", f"/bucket/{count}", body=body).status != 200:
+                break
+            count += 1
+    return count
+
+
+@pytest.mark.parametrize(("kind", "stops"), [("ext4", True), ("btrfs", False)])
+def test_a_disk_that_is_filled_in_the_middle_of_a_flush(loop_disk, new_server, kind, stops):
+    disk = loop_disk(1536, kind)
+    drive = disk.mount_point / "drive"
+    drive.mkdir()
+    server = new_server(drive).start()
+    assert request(server, "PUT", "bucket").status == 200
+    body, ends = LARGE[:16000], threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(put_until, server, body, ends)
+        halt_in_a_flush(server, next(drive.glob("meta/state/*")), writer)
+        ends.set()
+        with Filler(disk.mount_point) as filler:
+            assert filler.refused.wait(SPACE_SECONDS_MAX)
+            server.process.send_signal(signal.SIGCONT)
+            count = writer.result()
+            assert eventually(lambda: request(server, "PUT", "bucket", "no", body=SMALL).status == 507)
+            for number in range(20):
+                assert request(server, "GET", "bucket", str(number)).body == body
+                assert request(server, "DELETE", "bucket", str(number)).status == 204
+                time.sleep(0.1)
+            assert "the replica stops" not in server.log()
+            if stops:
+                server.stop()
+    if not stops:
+        assert eventually(lambda: server.metrics()["shale_meta_flushes_total"] > 0, SPACE_SECONDS_MAX, 0.5)
+        server.kill9()
+    assert eventually(lambda: starts(server), SPACE_SECONDS_MAX, 0.5)
+    assert request(server, "GET", "bucket", "19").status == 404
+    for number in range(count - 1, 19, -7):
+        assert request(server, "GET", "bucket", str(number)).body == body
 
 
 def starts(server):

@@ -88,8 +88,15 @@ unsigned kv_batch_count(const struct kv_batch *batch);
 /* Apply the batch; it keeps its contents. */
 enum err kv_write(struct lane *lane, struct kv *kv, struct kv_batch *batch);
 
-/* Make the store and everything written so far durable. */
+/* Make the store and everything written so far durable. ERR_NO_SPACE: it refuses writes as well,
+ * until some seconds after there is space again. */
 enum err kv_flush(struct lane *lane, struct kv *kv);
+/* With `waits` a flush, checkpoint or reclaim that finds no space blocks until there is some, while
+ * other threads read and write. Without, which is how a store begins, it fails; also one that is
+ * waiting. On any thread. */
+void kv_wait_for_space(struct kv *kv, bool waits);
+/* Something is waiting for space, so what is written piles up in memory. On any thread. */
+bool kv_is_starved(struct kv *kv);
 /* Bytes written since the last flush began, roughly. */
 uint64_t kv_unflushed_bytes(const struct kv *kv);
 /* A complete copy of the store at this point in a new directory (hard links where possible). */

@@ -1,0 +1,177 @@
+/* See rocks_files.h. RocksDB's C interface has neither file systems nor listeners. */
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <memory>
+#include <rocksdb/c.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/listener.h>
+#include <rocksdb/options.h>
+#include <string>
+#include <thread>
+extern "C" {
+#include "rocks_files.h"
+}
+
+using rocksdb::FSWritableFile;
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+
+/* As RocksDB declares it (db/c.cc). */
+struct rocksdb_options_t {
+    rocksdb::Options rep;
+};
+
+struct rocks_files {
+    std::atomic<bool> waits{false};
+    std::atomic<unsigned> starved_count{0};
+    /* Of the latest flush. It belongs to a pool that runs no compactions. */
+    std::atomic<std::thread::id> flush_thread{std::thread::id()};
+    std::unique_ptr<rocksdb::Env> env;
+};
+
+constexpr std::chrono::milliseconds RETRY_PAUSE{50};
+
+static bool ends_with(const std::string &text, const std::string &end)
+{
+    return text.size() >= end.size() &&
+           text.compare(text.size() - end.size(), end.size(), end) == 0;
+}
+
+/* RocksDB takes a quota for a fatal error; from a full disk it recovers. */
+static IOStatus quota_as_no_space(const IOStatus &status)
+{
+    if (status.ok() || !ends_with(status.ToString(), strerrordesc_np(EDQUOT)))
+        return status;
+    return IOStatus::NoSpace(status.getState());
+}
+
+static bool may_wait(const rocks_files &files, const std::string &path)
+{
+    if (!files.waits)
+        return false;
+    if (ends_with(path, ".sst") || ends_with(path, ".blob"))
+        return files.flush_thread.load() == std::this_thread::get_id();
+    /* Writers are locked out while this one is written, and nothing needs it. */
+    return path.find("/OPTIONS-", path.rfind('/')) == std::string::npos;
+}
+
+template <typename operation>
+static IOStatus with_space(rocks_files &files, const std::string &path, const operation &attempt)
+{
+    IOStatus status = quota_as_no_space(attempt());
+    if (!status.IsNoSpace() || !may_wait(files, path))
+        return status;
+    files.starved_count++;
+    while (status.IsNoSpace() && files.waits) {
+        std::this_thread::sleep_for(RETRY_PAUSE);
+        status = quota_as_no_space(attempt());
+    }
+    files.starved_count--;
+    return status;
+}
+
+struct waiting_file final : rocksdb::FSWritableFileOwnerWrapper {
+    waiting_file(rocks_files &of, std::string name, std::unique_ptr<FSWritableFile> file)
+        : FSWritableFileOwnerWrapper(std::move(file)), files(of), path(std::move(name))
+    {
+    }
+
+    /* By offset, since an attempt that fails may have written a part. */
+    IOStatus Append(const rocksdb::Slice &data, const IOOptions &options,
+                    IODebugContext *debug) override
+    {
+        const uint64_t offset = target()->GetFileSize(options, debug);
+        return with_space(files, path,
+                          [&] { return target()->PositionedAppend(data, offset, options, debug); });
+    }
+
+    IOStatus Append(const rocksdb::Slice &data, const IOOptions &options,
+                    const rocksdb::DataVerificationInfo & /*unused on POSIX*/,
+                    IODebugContext *debug) override
+    {
+        return Append(data, options, debug);
+    }
+
+  private:
+    rocks_files &files;
+    std::string path;
+};
+
+struct waiting_file_system final : rocksdb::FileSystemWrapper {
+    explicit waiting_file_system(rocks_files &of) : FileSystemWrapper(Default()), files(of)
+    {
+    }
+
+    const char *Name() const override
+    {
+        return "waiting";
+    }
+
+    IOStatus NewWritableFile(const std::string &path, const rocksdb::FileOptions &options,
+                             std::unique_ptr<FSWritableFile> *out_file,
+                             IODebugContext *debug) override
+    {
+        std::unique_ptr<FSWritableFile> file;
+        IOStatus status = with_space(
+            files, path, [&] { return target()->NewWritableFile(path, options, &file, debug); });
+        if (status.ok())
+            *out_file = std::make_unique<waiting_file>(files, path, std::move(file));
+        return status;
+    }
+
+    IOStatus RenameFile(const std::string &from, const std::string &to, const IOOptions &options,
+                        IODebugContext *debug) override
+    {
+        return with_space(files, to,
+                          [&] { return target()->RenameFile(from, to, options, debug); });
+    }
+
+  private:
+    rocks_files &files;
+};
+
+struct flush_listener final : rocksdb::EventListener {
+    explicit flush_listener(rocks_files &of) : files(of)
+    {
+    }
+
+    /* Called by the thread that then writes the files. */
+    void OnFlushBegin(rocksdb::DB * /*db*/, const rocksdb::FlushJobInfo & /*job*/) override
+    {
+        files.flush_thread = std::this_thread::get_id();
+    }
+
+  private:
+    rocks_files &files;
+};
+
+rocks_files *rocks_files_new()
+{
+    auto *files = new rocks_files;
+    files->env = rocksdb::NewCompositeEnv(std::make_shared<waiting_file_system>(*files));
+    return files;
+}
+
+void rocks_files_free(rocks_files *files)
+{
+    delete files;
+}
+
+void rocks_files_attach(rocks_files *files, rocksdb_options_t *options)
+{
+    options->rep.env = files->env.get();
+    options->rep.listeners.push_back(std::make_shared<flush_listener>(*files));
+}
+
+void rocks_files_wait_for_space(rocks_files *files, bool waits)
+{
+    files->waits = waits;
+}
+
+bool rocks_files_is_starved(const rocks_files *files)
+{
+    return files->starved_count > 0;
+}

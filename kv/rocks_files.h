@@ -1,0 +1,22 @@
+/* What lies between a RocksDB store and a file system that runs full. C and C++ include it.
+ *
+ * A flush or a change of the manifest that finds no space makes the store refuse all writes, so
+ * these can be made to wait instead. The output of a compaction never waits: it would keep what
+ * space it has got, and the store goes on without it (rocksdb/db/error_handler.cc). A sync is never
+ * repeated. */
+#pragma once
+#include <rocksdb/c.h>
+#include <stdbool.h>
+
+struct rocks_files;
+
+/* For one store, which it must outlive. Nothing waits at first. */
+struct rocks_files *rocks_files_new(void);
+/* Its store is closed. */
+void rocks_files_free(struct rocks_files *files);
+/* A store that is opened with these options writes through `files`. */
+void rocks_files_attach(struct rocks_files *files, rocksdb_options_t *options);
+/* See kv_wait_for_space. */
+void rocks_files_wait_for_space(struct rocks_files *files, bool waits);
+/* See kv_is_starved. */
+bool rocks_files_is_starved(const struct rocks_files *files);

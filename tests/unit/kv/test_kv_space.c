@@ -1,0 +1,223 @@
+/* RocksDB stores on a disk that runs full at each of their writes in turn. */
+#include "fixture.h"
+#include <errno.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/syscall.h>
+
+FIXTURE_LANE
+
+enum { ROWS = 400, VALUE_BYTES = 6000, WAIT_MS_MAX = 60000 };
+
+static _Atomic int writes_left = INT_MAX;
+static _Atomic int refusal = ENOSPC;
+static _Atomic int refused_file;
+
+/* In place of libc's. The last one that finds space writes a half, as on a real disk. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+ssize_t pwrite(int file, const void *data, size_t bytes, off_t offset)
+{
+    int left = atomic_fetch_sub(&writes_left, 1);
+    if (left > 0)
+        return syscall(SYS_pwrite64, file, data, left == 1 ? bytes / 2 : bytes, offset);
+    refused_file = file;
+    errno = refusal;
+    return -1;
+}
+
+static struct kv *open_store(const char *path)
+{
+    struct kv *kv = NULL;
+    const struct kv_options options = {.create = true, .blob_bytes_min = 4096};
+    writes_left = INT_MAX;
+    assert_int_equal(kv_open(kv_provider_rocks(), the_lane(), path, &options, &kv), OK);
+    return kv;
+}
+
+/* Every second one is in a blob file. */
+static struct slice value_of(uint32_t row, uint8_t value[VALUE_BYTES])
+{
+    memset(value, (int)row, VALUE_BYTES);
+    return slice_of(value, row % 2 == 0 ? VALUE_BYTES : VALUE_BYTES / 2);
+}
+
+static void put_rows(struct kv *kv)
+{
+    uint8_t value[VALUE_BYTES];
+    for (uint32_t row = 0; row < ROWS; row++)
+        put(kv, slice_of(&row, sizeof row), value_of(row, value));
+}
+
+static void require_rows(struct kv *kv)
+{
+    uint8_t value[VALUE_BYTES];
+    for (uint32_t row = 0; row < ROWS; row++) {
+        AUTO_VALUE(bytes) found = {.max = VALUE_BYTES};
+        assert_int_equal(kv_get(the_lane(), kv, slice_of(&row, sizeof row), &found), OK);
+        assert_true(slice_equal(bytes_slice(&found), value_of(row, value)));
+    }
+}
+
+struct job {
+    struct kv *kv;
+    pthread_t thread;
+    enum err err;
+    _Atomic bool done;
+};
+
+static void *flush(void *argument)
+{
+    struct job *job = argument;
+    job->err = kv_flush(the_lane(), job->kv);
+    job->done = true;
+    return NULL;
+}
+
+static void *compact(void *argument)
+{
+    struct job *job = argument;
+    bool more = false;
+    job->err = kv_reclaim(the_lane(), job->kv, SLICE_LITERAL("\0"), SLICE_LITERAL("\xff\xff"),
+                          UINT32_MAX, &more);
+    job->done = true;
+    return NULL;
+}
+
+/* Until it is done or waits. */
+static void run(struct job *job, void *(*function)(void *), int writes)
+{
+    kv_wait_for_space(job->kv, true);
+    writes_left = writes;
+    assert_int_equal(pthread_create(&job->thread, NULL, function, job), 0);
+    for (int ms = 0; !job->done && !kv_is_starved(job->kv); ms++) {
+        assert_true(ms < WAIT_MS_MAX);
+        usleep(1000);
+    }
+}
+
+static bool is_manifest(int file)
+{
+    AUTO_STRING link = mem_format("/proc/self/fd/%d", file);
+    char path[PATH_MAX] = "";
+    assert_true(readlink(link, path, sizeof path - 1) > 0);
+    return strstr(path, "/MANIFEST-") != NULL;
+}
+
+struct outcome {
+    int refused_count, starved_count, starved_manifest_count, failed_count;
+};
+
+/* False: there was space for all of it. */
+static bool serve_beside(void *(*function)(void *), int writes, struct outcome *outcome)
+{
+    char *directory = directory_new();
+    struct job job = {.kv = open_store(directory)};
+    put_rows(job.kv);
+    if (function == compact)
+        assert_int_equal(kv_flush(the_lane(), job.kv), OK);
+    run(&job, function, writes);
+    bool refused = writes_left < 0;
+    outcome->refused_count += refused;
+    outcome->starved_count += kv_is_starved(job.kv);
+    outcome->starved_manifest_count += kv_is_starved(job.kv) && is_manifest(refused_file);
+    put_text(job.kv, "meanwhile", "written");
+    require_rows(job.kv);
+
+    writes_left = INT_MAX;
+    assert_int_equal(pthread_join(job.thread, NULL), 0);
+    outcome->failed_count += job.err != OK;
+    assert_false(kv_is_starved(job.kv));
+    assert_int_equal(kv_flush(the_lane(), job.kv), OK);
+    kv_close(job.kv);
+
+    struct kv *kv = open_store(directory);
+    require_rows(kv);
+    holds(kv, "meanwhile", "written");
+    kv_close(kv);
+    directory_remove(directory);
+    return refused;
+}
+
+static struct outcome at_each_write(void *(*function)(void *))
+{
+    struct outcome outcome = {0};
+    for (int writes = 0; serve_beside(function, writes, &outcome); writes++)
+        refusal = refusal == ENOSPC ? EDQUOT : ENOSPC;
+    return outcome;
+}
+
+static void a_flush_waits_for_space_while_the_store_serves(void **state)
+{
+    (void)state;
+    struct outcome outcome = at_each_write(flush);
+    assert_in_range(outcome.starved_manifest_count, 1, outcome.starved_count - 2);
+    assert_int_equal(outcome.starved_count, outcome.refused_count);
+    assert_int_equal(outcome.failed_count, 0);
+}
+
+static void a_compaction_gives_up_its_output_while_the_store_serves(void **state)
+{
+    (void)state;
+    struct outcome outcome = at_each_write(compact);
+    assert_true(outcome.starved_count > 0);
+    assert_int_equal(outcome.starved_count, outcome.starved_manifest_count);
+}
+
+static void a_wait_can_be_ended_and_loses_nothing_that_was_flushed(void **state)
+{
+    (void)state;
+    bool starved = true;
+    for (int writes = 0; starved; writes++) {
+        char *directory = directory_new();
+        struct job job = {.kv = open_store(directory)};
+        put_rows(job.kv);
+        assert_int_equal(kv_flush(the_lane(), job.kv), OK);
+        put_rows(job.kv);
+        run(&job, flush, writes);
+        starved = kv_is_starved(job.kv);
+        kv_wait_for_space(job.kv, false);
+        assert_int_equal(pthread_join(job.thread, NULL), 0);
+        assert_int_equal(job.err, starved ? ERR_NO_SPACE : OK);
+        kv_close(job.kv);
+        struct kv *kv = open_store(directory);
+        require_rows(kv);
+        kv_close(kv);
+        directory_remove(directory);
+    }
+}
+
+/* The index of a drive. */
+static void a_store_that_does_not_wait_is_read_and_recovers_by_itself(void **state)
+{
+    (void)state;
+    char *directory = directory_new();
+    struct kv *kv = open_store(directory);
+    put_rows(kv);
+    refusal = EDQUOT;
+    writes_left = 1;
+    assert_int_equal(kv_flush(the_lane(), kv), ERR_NO_SPACE);
+    require_rows(kv);
+    writes_left = INT_MAX;
+    for (int ms = 0; kv_flush(the_lane(), kv) != OK; ms += 10) {
+        assert_true(ms < WAIT_MS_MAX);
+        usleep(10000);
+    }
+    kv_close(kv);
+    kv = open_store(directory);
+    require_rows(kv);
+    kv_close(kv);
+    directory_remove(directory);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_flush_waits_for_space_while_the_store_serves),
+        cmocka_unit_test(a_compaction_gives_up_its_output_while_the_store_serves),
+        cmocka_unit_test(a_wait_can_be_ended_and_loses_nothing_that_was_flushed),
+        cmocka_unit_test(a_store_that_does_not_wait_is_read_and_recovers_by_itself),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

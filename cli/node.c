@@ -94,7 +94,7 @@ static bool gateway_is_ready(void *context)
 {
     const struct node *node = context;
     const struct meta_group *group = node->metadata.group;
-    return node->reads_only || meta_group_ready(group) || meta_group_returns(group);
+    return node->reads_only || meta_group_ready(group) || meta_group_may_wait(group);
 }
 
 /* A directory whose drive is not there may be a bare mount point: nothing is put into it. */

@@ -362,7 +362,7 @@ bool meta_group_ready(const struct meta_group *group)
     return atomic_load(&group->ready);
 }
 
-bool meta_group_returns(const struct meta_group *group)
+bool meta_group_may_wait(const struct meta_group *group)
 {
     return atomic_load(&group->returning) || atomic_load(&group->has_quorum);
 }

@@ -554,7 +554,7 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
         changed = err == OK;
     } else if (err == OK && found.kind == DRIVE_SHALE &&
                find_known(storage, &found.superblock->drive) == NULL &&
-               roster_succeeds(found.superblock, &known->entry.id)) {
+               roster_is_successor(found.superblock, &known->entry.id)) {
         err = replace(io, storage, index, &found.superblock->drive);
         changed = err == OK;
     } else if (err == OK && found.kind == DRIVE_SHALE &&

@@ -213,7 +213,7 @@ static struct roster_known *known_at(struct roster *roster, const char *director
     return NULL;
 }
 
-bool roster_succeeds(const struct superblock *superblock, const struct drive_id *former)
+bool roster_is_successor(const struct superblock *superblock, const struct drive_id *former)
 {
     bool unused = false;
     bool former_is_lost = false;
@@ -230,7 +230,7 @@ static enum err place_successor(const struct roster_found *found, uint32_t index
                                 struct roster *roster)
 {
     struct roster_known *former = known_at(roster, found->directory);
-    if (former == NULL || !roster_succeeds(found->superblock, &former->entry.id))
+    if (former == NULL || !roster_is_successor(found->superblock, &former->entry.id))
         return OK;
     former->state = ROSTER_LOST;
     struct roster_known *known = find_known(roster, &found->superblock->drive);

@@ -70,7 +70,7 @@ uint32_t roster_absent(const struct roster *roster);
 bool roster_bears_absent(struct roster *roster);
 /* Whether the drive with this superblock was made in the place of `former`, which had been emptied,
  * and never came into use: a crash may have kept that from the other drives. */
-bool roster_succeeds(const struct superblock *superblock, const struct drive_id *former);
+bool roster_is_successor(const struct superblock *superblock, const struct drive_id *former);
 const char *roster_state_text(enum roster_state state);
 /* Same place: trailing slashes do not count. */
 bool roster_same_path(const char *a, const char *b);

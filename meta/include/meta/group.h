@@ -95,7 +95,7 @@ void meta_group_stop(struct io *io, struct meta_group *group);
 bool meta_group_ready(const struct meta_group *group);
 /* Calls may wait for a group that is not ready: a replica ran out of something and is opened again
  * at once, or the voters of this process can elect a leader by themselves. From any reactor. */
-bool meta_group_returns(const struct meta_group *group);
+bool meta_group_may_wait(const struct meta_group *group);
 /* The host where the leader is, as far as is known here; 0: nobody leads, or there are no other
  * hosts. From any reactor. */
 uint64_t meta_group_leading_host(const struct meta_group *group);

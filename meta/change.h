@@ -23,6 +23,16 @@ struct open_buckets {
     _Atomic uint32_t config_kinds;
 };
 
+/* Neighbouring block ids that the store has as unwritten: nothing refers to them, and their lease
+ * is not closed. Ids are used nearly in order, so one look at the store serves a whole run. Affects
+ * no verdict: who writes a referrer or closes a lease clears bits, and without its bit a block is
+ * looked up. */
+enum { UNWRITTEN_RUN_BLOCKS = 64, UNWRITTEN_RUNS_MAX = 512 };
+struct unwritten_run {
+    struct block_id first; /* its sequence is a multiple of UNWRITTEN_RUN_BLOCKS */
+    uint64_t bits;
+};
+
 struct change_row {
     struct slice key;
     struct slice value;
@@ -33,6 +43,7 @@ struct change {
     struct lane *lane;
     struct kv *kv;
     struct open_buckets *open_buckets;
+    struct unwritten_run *unwritten; /* UNWRITTEN_RUNS_MAX */
     enum err broken;
     bool keep; /* the writes stand although the verdict is an error */
     /* sorted by key; each row is one allocation */

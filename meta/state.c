@@ -16,6 +16,7 @@ struct state {
     struct sessions sessions;
     struct bucket_cache buckets;
     struct open_buckets open_buckets;
+    struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
     struct bytes membership;
     enum err stopped; /* after a trouble of the store: its contents are not known any more */
 };
@@ -123,6 +124,7 @@ static struct change change_begin(struct lane *lane, struct state *state, uint64
     struct change change = {.lane = lane,
                             .kv = state->kv,
                             .open_buckets = &state->open_buckets,
+                            .unwritten = state->unwritten,
                             .index = index,
                             .applied = state->applied};
     change.applied.index = index;

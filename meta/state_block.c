@@ -7,6 +7,7 @@
  * free list (I22). A block that nothing refers to can become live under an open lease only, so
  * once the object role refuses the lease it never will (I23). */
 #include "apply.h"
+#include "base/hash.h"
 #include <inttypes.h>
 
 enum { INTENTS_DROPPED_PER_TICK = 8 };
@@ -54,7 +55,59 @@ enum err apply_lease_refuse(struct change *change, const struct command_lease *c
         return err;
     struct row_key key = row_key_2(TABLE_CLOSED, command->volume, from);
     CHANGE_WRITE(change, &key, number_row, to);
+    memset(change->unwritten, 0, UNWRITTEN_RUNS_MAX * sizeof *change->unwritten);
     return OK;
+}
+
+/* --- unwritten blocks --- */
+
+static struct block_id run_first(struct block_id id)
+{
+    id.sequence -= id.sequence % UNWRITTEN_RUN_BLOCKS;
+    return id;
+}
+
+static uint64_t run_bit(struct block_id id)
+{
+    return UINT64_C(1) << id.sequence % UNWRITTEN_RUN_BLOCKS;
+}
+
+/* Another run may be there. */
+static struct unwritten_run *run_place(const struct change *change, struct block_id id)
+{
+    struct block_id first = run_first(id);
+    return &change->unwritten[hash64_of(slice_of(&first, sizeof first)) % UNWRITTEN_RUNS_MAX];
+}
+
+static bool is_run_unwritten(struct change *change, struct block_id first)
+{
+    uint64_t last = first.sequence + UNWRITTEN_RUN_BLOCKS - 1;
+    uint64_t closed_from = 0;
+    uint64_t closed_to = 0;
+    enum err err = closed_range(change, first.volume, last, &closed_from, &closed_to);
+    if (err != ERR_NOT_FOUND && (err != OK || closed_to > first.sequence))
+        return false;
+    struct row_key from = row_key_2(TABLE_REFERRER, first.volume, first.sequence);
+    struct row_key to = row_key_2(TABLE_REFERRER, first.volume, last);
+    row_key_next_prefix(&to);
+    AUTO(kv_iterator) iterator =
+        kv_iterator_new(change->lane, change->kv, NULL, row_key_slice(&from), row_key_slice(&to));
+    kv_iterator_seek(iterator, row_key_slice(&from));
+    return !kv_iterator_valid(iterator) && change_check(change, kv_iterator_error(iterator)) == OK;
+}
+
+/* False: not known. */
+static bool is_known_unwritten(struct change *change, struct block_id id)
+{
+    struct unwritten_run *run = run_place(change, id);
+    struct block_id first = run_first(id);
+    if (!block_id_equal(run->first, first)) {
+        if (change_has_table(change, TABLE_REFERRER)) /* the store does not have these yet */
+            return false;
+        *run = (struct unwritten_run){.first = first,
+                                      .bits = is_run_unwritten(change, first) ? UINT64_MAX : 0};
+    }
+    return (run->bits & run_bit(id)) != 0;
 }
 
 /* The block may become live: its lease covers it and is not closed, and it was not written
@@ -66,6 +119,8 @@ static enum err use_check(struct change *change, const struct block_use *use)
                    use->lease_to - use->lease_from <= LEASE_SEQUENCES;
     if (!covered || id.volume == 0)
         return FAIL(ERR_STALE_EPOCH, "block is not of the lease it names");
+    if (is_known_unwritten(change, id))
+        return OK;
     uint64_t from = 0;
     uint64_t to = 0;
     enum err err = closed_range(change, id.volume, id.sequence, &from, &to);
@@ -94,6 +149,7 @@ static void reference_add(struct change *change, const struct block_ref *ref, ui
                                .bucket_id = bucket_id,
                                .key = key};
     CHANGE_WRITE(change, &row_key, referrer_row, &row);
+    run_place(change, ref->id)->bits &= ~run_bit(ref->id);
 }
 
 /* A block that becomes live with shards missing is first in the queue of repair. */

@@ -205,6 +205,37 @@ static void blocks_are_accepted_under_their_open_lease_only(void **unused)
     world_deinit(&world);
 }
 
+/* More runs of ids than the state remembers, in an order that makes it forget and look again. */
+static void a_block_is_accepted_once_whatever_is_remembered_of_its_neighbours(void **unused)
+{
+    (void)unused;
+    enum { RUNS = 700, PUTS = 3000 };
+    static const uint64_t offsets[] = {0, 1, 62, 63};
+    struct world world;
+    world_init(&world);
+    const struct lease leases[2] = {world.lease, world.lease};
+    bool used[RUNS * 4] = {false};
+    for (uint32_t put = 0; put < PUTS; put++) {
+        uint64_t dice = hash64_of(slice_of(&put, sizeof put));
+        const uint64_t picks[2] = {dice % sizeof used, (dice >> 32) % sizeof used};
+        uint32_t count = picks[0] == picks[1] ? 1 : 1 + put % 2;
+        struct block_ref refs[2];
+        bool fresh = true;
+        for (uint32_t i = 0; i < count; i++) {
+            uint64_t run = world.lease.from / 64 + 1 + picks[i] / 4;
+            refs[i] = (struct block_ref){
+                .id = {world.lease.volume, run * 64 + offsets[picks[i] % 4]}, .bytes = 1};
+            fresh = fresh && !used[picks[i]];
+        }
+        AUTO_STRING key = mem_format("%u", put);
+        assert_int_equal(put_blocks(&world, key, refs, leases, count, 0),
+                         fresh ? OK : ERR_STALE_EPOCH);
+        for (uint32_t i = 0; fresh && i < count; i++)
+            used[picks[i]] = true;
+    }
+    world_deinit(&world);
+}
+
 /* The closed range that begins at `from`; 0: there is none. */
 static uint64_t closed_to(struct world *world, uint64_t from)
 {
@@ -486,6 +517,7 @@ int main(void)
         cmocka_unit_test(conditions_are_judged_against_the_current_version),
         cmocka_unit_test(puts_that_contradict_themselves_are_refused),
         cmocka_unit_test(blocks_are_accepted_under_their_open_lease_only),
+        cmocka_unit_test(a_block_is_accepted_once_whatever_is_remembered_of_its_neighbours),
         cmocka_unit_test(leases_close_in_any_order),
         cmocka_unit_test(a_new_boot_closes_the_leases_of_earlier_ones),
         cmocka_unit_test(an_intent_that_is_not_renewed_is_dropped),

@@ -13,7 +13,6 @@ struct kv_operations {
     void (*batch_free)(struct kv_batch *batch);
     void (*batch_put)(struct kv_batch *batch, struct slice key, struct slice value);
     void (*batch_delete)(struct kv_batch *batch, struct slice key);
-    void (*batch_delete_range)(struct kv_batch *batch, struct slice from, struct slice to);
     void (*batch_clear)(struct kv_batch *batch);
     enum err (*write)(struct kv *kv, struct kv_batch *batch);
     enum err (*flush)(struct kv *kv);
@@ -59,7 +58,6 @@ struct kv_batch {
     unsigned delete_count; /* of them */
     uint64_t bytes;
     struct bytes put_keys, deleted_keys; /* lists for the gaps (gaps.h) */
-    bool deletes_ranges;
 };
 
 struct kv_snapshot {

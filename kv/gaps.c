@@ -259,7 +259,6 @@ static void tell_watch(struct gaps_watch *watch, struct slice keys)
 
 static void tell_watch_all(struct gaps_watch *watch, const struct gaps_changes *changes)
 {
-    watch->changed |= changes->deletes_ranges;
     tell_watch(watch, changes->put_keys);
     tell_watch(watch, changes->deleted_keys);
 }
@@ -277,8 +276,6 @@ void gaps_write_begin(struct gaps *gaps, const struct gaps_changes *changes, str
         if (index >= 0)
             gaps->sorted[index]->stops = false;
     }
-    for (uint32_t i = 0; changes->deletes_ranges && i < gaps->count; i++)
-        gaps->sorted[i]->stops = false;
     struct slice keys = changes->put_keys;
     while (keys.bytes > 0 && (gaps->count > 0 || !list_empty(&gaps->searches))) {
         struct slice key = gaps_take_key(&keys);

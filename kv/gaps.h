@@ -39,7 +39,6 @@ struct slice gaps_take_key(struct slice *keys);
 /* What a batch is about to change. */
 struct gaps_changes {
     struct slice put_keys, deleted_keys; /* lists; they stay until the end of the write */
-    bool deletes_ranges;
 };
 /* Around each batch that is written. *out_cuts gets the keys put into a gap. */
 void gaps_write_begin(struct gaps *gaps, const struct gaps_changes *changes,

@@ -89,25 +89,11 @@ void kv_batch_delete(struct kv_batch *batch, struct slice key)
     batch->bytes += key.bytes;
 }
 
-void kv_batch_delete_range(struct kv_batch *batch, struct slice from, struct slice to)
-{
-    front_check_key(from);
-    front_check_key(to);
-    if (slice_compare(from, to) >= 0)
-        return; /* nothing lies between */
-    batch->kv->operations->batch_delete_range(batch, from, to);
-    batch->deletes_ranges = true;
-    batch->count++;
-    batch->delete_count++;
-    batch->bytes += from.bytes + to.bytes;
-}
-
 void kv_batch_clear(struct kv_batch *batch)
 {
     batch->kv->operations->batch_clear(batch);
     bytes_clear(&batch->put_keys);
     bytes_clear(&batch->deleted_keys);
-    batch->deletes_ranges = false;
     batch->count = batch->delete_count = 0;
     batch->bytes = 0;
 }
@@ -126,8 +112,7 @@ enum err kv_write(struct lane *lane, struct kv *kv, struct kv_batch *batch)
         return OK;
     AUTO_VALUE(bytes) cuts = {.max = SIZE_MAX};
     const struct gaps_changes changes = {.put_keys = bytes_slice(&batch->put_keys),
-                                         .deleted_keys = bytes_slice(&batch->deleted_keys),
-                                         .deletes_ranges = batch->deletes_ranges};
+                                         .deleted_keys = bytes_slice(&batch->deleted_keys)};
     gaps_write_begin(kv->gaps, &changes, &cuts);
     enum err err = front_note(kv, kv->operations->write(kv, batch));
     gaps_write_end(kv->gaps);

@@ -54,13 +54,13 @@ struct memory_kv {
     struct store *store;
 };
 
-enum operation { OPERATION_PUT, OPERATION_DELETE, OPERATION_DELETE_RANGE };
+enum operation { OPERATION_PUT, OPERATION_DELETE };
 
 struct change {
     struct list_node node;
     enum operation operation;
-    struct slice key;   /* owned; or where the range starts */
-    struct slice value; /* owned; or where the range ends */
+    struct slice key;   /* owned */
+    struct slice value; /* owned */
 };
 
 struct memory_batch {
@@ -330,11 +330,6 @@ static void memory_batch_delete(struct kv_batch *base, struct slice key)
     add_change(base, OPERATION_DELETE, key, slice_of(NULL, 0));
 }
 
-static void memory_batch_delete_range(struct kv_batch *base, struct slice from, struct slice to)
-{
-    add_change(base, OPERATION_DELETE_RANGE, from, to);
-}
-
 static void memory_batch_clear(struct kv_batch *base)
 {
     LIST_EACH(struct change, change, &batch_of(base)->changes, node)
@@ -359,8 +354,6 @@ static struct treap *apply(struct treap *root, const struct change *change)
         return treap_put(root, change->key, change->value);
     case OPERATION_DELETE:
         return treap_delete(root, change->key);
-    case OPERATION_DELETE_RANGE:
-        return treap_delete_range(root, change->key, change->value);
     }
     abort();
 }
@@ -372,8 +365,6 @@ static struct treap *apply_marks(struct treap *marks, const struct change *chang
         return treap_delete(marks, change->key);
     case OPERATION_DELETE:
         return treap_put(marks, change->key, slice_of(NULL, 0));
-    case OPERATION_DELETE_RANGE:
-        return marks; /* one mark for all of it */
     }
     abort();
 }
@@ -476,7 +467,6 @@ static const struct kv_operations OPERATIONS = {
     .batch_free = memory_batch_free,
     .batch_put = memory_batch_put,
     .batch_delete = memory_batch_delete,
-    .batch_delete_range = memory_batch_delete_range,
     .batch_clear = memory_batch_clear,
     .write = memory_write,
     .flush = memory_flush,

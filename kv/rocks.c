@@ -236,12 +236,6 @@ static void rocks_batch_delete(struct kv_batch *base, struct slice key)
     rocksdb_writebatch_delete(batch_of(base)->changes, text_of(key), key.bytes);
 }
 
-static void rocks_batch_delete_range(struct kv_batch *base, struct slice from, struct slice to)
-{
-    rocksdb_writebatch_delete_range(batch_of(base)->changes, text_of(from), from.bytes, text_of(to),
-                                    to.bytes);
-}
-
 static void rocks_batch_clear(struct kv_batch *base)
 {
     rocksdb_writebatch_clear(batch_of(base)->changes);
@@ -346,7 +340,6 @@ const struct kv_operations rocks_operations = {
     .batch_free = rocks_batch_free,
     .batch_put = rocks_batch_put,
     .batch_delete = rocks_batch_delete,
-    .batch_delete_range = rocks_batch_delete_range,
     .batch_clear = rocks_batch_clear,
     .write = rocks_write,
     .flush = rocks_flush,

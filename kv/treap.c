@@ -180,21 +180,6 @@ struct treap *treap_delete(struct treap *root, struct slice key)
     return changed;
 }
 
-struct treap *treap_delete_range(struct treap *root, struct slice from, struct slice to)
-{
-    assert(slice_compare(from, to) <= 0);
-    struct treap *below = NULL;
-    struct treap *rest = NULL;
-    struct treap *within = NULL;
-    struct treap *above = NULL;
-    split(root, from, &below, &rest);
-    split(rest, to, &within, &above);
-    treap_unref(root);
-    treap_unref(rest);
-    treap_unref(within);
-    return merge(below, above);
-}
-
 const struct treap *treap_at_or_after(const struct treap *root, struct slice key)
 {
     const struct treap *best = NULL;

@@ -17,8 +17,6 @@ void treap_unref(struct treap *root);
 /* These take the reference to `root` and return one to the new root. */
 struct treap *treap_put(struct treap *root, struct slice key, struct slice value);
 struct treap *treap_delete(struct treap *root, struct slice key);
-/* [from, to) */
-struct treap *treap_delete_range(struct treap *root, struct slice from, struct slice to);
 
 /* Nodes are borrowed from the root; NULL when there is none. */
 const struct treap *treap_find(const struct treap *root, struct slice key);

@@ -79,8 +79,6 @@ void kv_batch_free(struct kv_batch *batch);
 DEFINE_AUTO(kv_batch, kv_batch_free)
 void kv_batch_put(struct kv_batch *batch, struct slice key, struct slice value);
 void kv_batch_delete(struct kv_batch *batch, struct slice key);
-/* [from, to) */
-void kv_batch_delete_range(struct kv_batch *batch, struct slice from, struct slice to);
 /* Empty again, to be used again. */
 void kv_batch_clear(struct kv_batch *batch);
 /* Changes in it. */

@@ -114,9 +114,8 @@ static void a_batch_is_applied_in_its_order(void **state)
     kv_batch_put(batch, SLICE_LITERAL("b"), SLICE_LITERAL("1"));
     kv_batch_delete(batch, SLICE_LITERAL("a"));
     kv_batch_put(batch, SLICE_LITERAL("c"), SLICE_LITERAL("1"));
-    kv_batch_delete_range(batch, SLICE_LITERAL("b"), SLICE_LITERAL("c"));
+    kv_batch_delete(batch, SLICE_LITERAL("b"));
     kv_batch_put(batch, SLICE_LITERAL("b"), SLICE_LITERAL("2"));
-    kv_batch_delete_range(batch, SLICE_LITERAL("c"), SLICE_LITERAL("b"));
     assert_int_equal(kv_batch_count(batch), 6);
     holds(kv, "b", NULL);
     assert_int_equal(kv_write(the_lane(), kv, batch), OK);
@@ -181,7 +180,7 @@ static void iterators_and_snapshots_see_one_point(void **state)
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(kv);
     AUTO(kv_iterator) before = iterate(kv, "", "");
     AUTO(kv_batch) batch = kv_batch_new(kv);
-    kv_batch_delete_range(batch, SLICE_LITERAL("a"), SLICE_LITERAL("b"));
+    kv_batch_delete(batch, SLICE_LITERAL("a"));
     kv_batch_put(batch, SLICE_LITERAL("b"), SLICE_LITERAL("new"));
     assert_int_equal(kv_write(the_lane(), kv, batch), OK);
     assert_int_equal(kv_flush(the_lane(), kv), OK);
@@ -301,7 +300,7 @@ static void random_batches_agree_with_a_model(void **state)
 {
     struct store *store = *state;
     int values[KEYS];
-    char a[16], b[16];
+    char a[16];
     memset(values, 0xff, sizeof values);
     srandom(1);
     for (int round = 0; round < 300; round++) {
@@ -316,9 +315,10 @@ static void random_batches_agree_with_a_model(void **state)
                 values[i] = -1;
                 kv_batch_delete(batch, numbered(a, i));
             } else {
-                for (int gone = i; gone < j && gone < KEYS; gone++)
+                for (int gone = i; gone < j && gone < KEYS; gone++) {
                     values[gone] = -1;
-                kv_batch_delete_range(batch, numbered(a, i), numbered(b, j));
+                    kv_batch_delete(batch, numbered(a, gone));
+                }
             }
         }
         assert_int_equal(kv_write(the_lane(), store->kv, batch), OK);

@@ -61,7 +61,7 @@ static void every_state_stays_as_it_was(void **state)
     (void)state;
     struct model model, kept_models[KEPT];
     struct treap *root = NULL, *kept[KEPT] = {0};
-    uint8_t a[2], b[2];
+    uint8_t a[2];
     for (int i = 0; i < KEYS; i++)
         model.values[i] = -1;
     for (int i = 0; i < KEPT; i++)
@@ -76,9 +76,10 @@ static void every_state_stays_as_it_was(void **state)
             model.values[i] = -1;
             root = treap_delete(root, key_of(a, i));
         } else if (j < KEYS) {
-            for (int gone = i; gone < j; gone++)
+            for (int gone = i; gone < j; gone++) {
                 model.values[gone] = -1;
-            root = treap_delete_range(root, key_of(a, i), key_of(b, j));
+                root = treap_delete(root, key_of(a, gone));
+            }
         }
         if (round % 50 == 0) {
             int slot = (int)(random() % KEPT);

@@ -3,6 +3,7 @@
 #include "base/crc.h"
 #include "base/md5.h"
 #include "base/mem.h"
+#include "base/sha256.h"
 #include "base/text.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -184,7 +185,6 @@ bool checksum_equal(const struct checksum *a, const struct checksum *b)
 
 struct digest_methods {
     EVP_MD *sha1;
-    EVP_MD *sha256;
     EVP_MD *sha512;
 };
 
@@ -200,7 +200,6 @@ struct digest_methods *digest_methods_new(void)
     struct digest_methods *methods = mem_new(struct digest_methods);
     *methods = (struct digest_methods){
         .sha1 = fetch_method("SHA1"),
-        .sha256 = fetch_method("SHA256"),
         .sha512 = fetch_method("SHA512"),
     };
     return methods;
@@ -211,7 +210,6 @@ void digest_methods_free(struct digest_methods *methods)
     if (methods == NULL)
         return;
     EVP_MD_free(methods->sha1);
-    EVP_MD_free(methods->sha256);
     EVP_MD_free(methods->sha512);
     mem_free(methods);
 }
@@ -221,8 +219,8 @@ struct digest {
     bool finished;
     uint64_t total_bytes;
     struct md5 md5;
+    struct sha256 sha256;
     EVP_MD_CTX *sha1; /* NULL when not in the set */
-    EVP_MD_CTX *sha256;
     EVP_MD_CTX *sha512;
     XXH64_state_t *xxhash64; /* likewise */
     XXH3_state_t *xxhash3;
@@ -313,10 +311,10 @@ struct digest *digest_new(const struct digest_methods *methods, uint32_t set)
     *digest = (struct digest){
         .set = set,
         .sha1 = hash_start(methods->sha1, set & DIGEST_SHA1),
-        .sha256 = hash_start(methods->sha256, set & DIGEST_SHA256),
         .sha512 = hash_start(methods->sha512, set & DIGEST_SHA512),
     };
     md5_init(&digest->md5);
+    sha256_init(&digest->sha256);
     xxhash_start(digest);
     return digest;
 }
@@ -326,7 +324,6 @@ void digest_free(struct digest *digest)
     if (digest == NULL)
         return;
     EVP_MD_CTX_free(digest->sha1);
-    EVP_MD_CTX_free(digest->sha256);
     EVP_MD_CTX_free(digest->sha512);
     XXH64_freeState(digest->xxhash64);
     XXH3_freeState(digest->xxhash3);
@@ -339,7 +336,8 @@ static void digest_piece(struct digest *digest, struct slice piece)
     if (digest->set & DIGEST_MD5)
         md5_update(&digest->md5, piece);
     hash_update(digest->sha1, piece);
-    hash_update(digest->sha256, piece);
+    if (digest->set & DIGEST_SHA256)
+        sha256_update(&digest->sha256, piece);
     hash_update(digest->sha512, piece);
     xxhash_update(digest, piece);
     if (digest->set & DIGEST_CRC32)
@@ -371,7 +369,8 @@ void digest_finish(struct digest *digest, struct digest_values *out_values)
     if (digest->set & DIGEST_MD5)
         md5_value(&digest->md5, out_values->md5);
     hash_finish(digest->sha1, out_values->sha1, DIGEST_SHA1_BYTES);
-    hash_finish(digest->sha256, out_values->sha256, DIGEST_SHA256_BYTES);
+    if (digest->set & DIGEST_SHA256)
+        sha256_value(&digest->sha256, out_values->sha256);
     hash_finish(digest->sha512, out_values->sha512, DIGEST_SHA512_BYTES);
     xxhash_finish(digest, out_values);
 }

@@ -209,7 +209,7 @@ static enum s3_error start(struct io *io, struct body_reader *reader,
     if ((set & DIGEST_MD5) != 0)
         reader->pooled = set & (DIGEST_MD5 | DIGEST_SHA256);
     hash_stream_init(&reader->hashes, context_hash_pool(io, reader->context),
-                     (reader->pooled & DIGEST_SHA256) != 0);
+                     &reader->context->fibers, (reader->pooled & DIGEST_SHA256) != 0);
     reader->digest = digest_new(reader->context->gateway->methods, set & ~reader->pooled);
     return S3_OK;
 }
@@ -314,7 +314,9 @@ enum s3_error body_reader_fill(struct io *io, struct body_reader *reader, struct
     *out_bytes = filled;
     if (reader->pooled == 0 || filled == 0)
         return S3_OK;
-    return s3_error_from(hash_stream_update(io, &reader->hashes, buf, offset, filled), "hashes");
+    struct io *idle = context_idle_reactor(io, reader->context);
+    return s3_error_from(hash_stream_update(io, &reader->hashes, buf, offset, filled, idle),
+                         "hashes");
 }
 
 static enum s3_error take_trailer(struct body_reader *reader)

@@ -5,6 +5,7 @@
  * closes, the answer stays short. */
 #pragma once
 #include "gateway/gateway.h"
+#include "runtime/sync.h"
 #include "s3/checksum.h"
 #include "s3/condition.h"
 #include "s3/cors.h"
@@ -69,6 +70,7 @@ struct context {
     uint64_t abandoned_intents[CONTEXT_INTENTS_MAX];
     uint32_t abandoned_intent_count;
     uint64_t not_modified_bytes; /* with S3_NOT_MODIFIED: the length that a 200 would have */
+    struct fiber_group fibers;   /* that the end of the request waits for */
 };
 
 typedef enum s3_error operation_fn(struct io *io, struct context *context);
@@ -108,6 +110,9 @@ enum s3_error context_charge(struct io *io, struct context *context, size_t byte
 
 /* Where the bodies that this reactor receives are hashed. */
 struct hash_pool *context_hash_pool(struct io *io, const struct context *context);
+
+/* The partner of this reactor, if it has no request and this one no other; else NULL. */
+struct io *context_idle_reactor(struct io *io, const struct context *context);
 
 /* How much body to hold at once: CONTEXT_PIECE_BYTES_MAX, less while many slow clients hold half of
  * the budget. */

@@ -127,6 +127,15 @@ uint32_t gateway_active(const struct gateway *gateway)
     return count;
 }
 
+struct io *context_idle_reactor(struct io *io, const struct context *context)
+{
+    const struct gateway *gateway = context->gateway;
+    unsigned own = io_reactor_index(io);
+    unsigned other = (own + gateway->reactor_count / 2) % gateway->reactor_count;
+    bool idle = gateway->reactors[own].active == 1 && gateway->reactors[other].active == 0;
+    return idle ? io_reactor(io, other) : NULL;
+}
+
 size_t gateway_body_bytes(const struct gateway *gateway)
 {
     return buf_pool_used_bytes(gateway->pool);
@@ -197,6 +206,7 @@ void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exch
         .gateway = gateway,
         .exchange = exchange,
     };
+    fiber_group_init(&context.fibers);
     io_set_request(io, exchange->request_id);
     request_metrics_begin(gateway->requests);
     reactor->active++;
@@ -207,6 +217,7 @@ void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exch
         error_answer(io, &context, error);
     drop_intents(io, &context);
     record(io, &context, error);
+    fiber_group_wait(io, &context.fibers);
     context_deinit(&context);
     if (taken == OK)
         semaphore_give(io, &reactor->slots, 1);

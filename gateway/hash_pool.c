@@ -11,6 +11,8 @@ enum {
     /* Of each body between two looks at other work. MD5 takes 20 to 70 us for that with AVX-512, at
      * most 330 without vectors to speak of; SHA-256 about three times as long. */
     TURN_BYTES = 32 << 10,
+    /* Shorter ones are hashed in the time that a drive takes to write them. */
+    DISTANT_BYTES_MIN = 128 << 10,
 };
 
 struct hash_pool {
@@ -46,7 +48,7 @@ static void drop_piece(struct hash_stream *stream)
 static void hash_alone(struct hash_stream *stream, struct slice data)
 {
     md5_update(&stream->md5, data);
-    if (stream->wants_sha256)
+    if (stream->pools_sha256)
         sha256_update(&stream->sha256, data);
 }
 
@@ -60,7 +62,7 @@ static void follow_md5(struct hash_stream *const *streams, const struct md5_job 
     for (unsigned i = 0; i < count; i++) {
         struct hash_stream *stream = streams[i];
         struct slice data = slice_first(stream->rest, stream->rest.bytes - advanced[i].data.bytes);
-        if (stream->wants_sha256)
+        if (stream->pools_sha256)
             jobs[job_count++] = (struct sha256_job){&stream->sha256, data};
     }
     sha256_update_all(jobs, job_count);
@@ -101,9 +103,56 @@ static void work(struct io *io, void *argument)
     hash_pool_unref(pool);
 }
 
-void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool, bool wants_sha256)
+/* The other reactor touches only `sha256` and `rest`. */
+struct distant_hash {
+    struct hash_stream *stream; /* NULL: gone meanwhile */
+    struct io *reactor;
+    struct buf *buf;
+    struct slice rest;
+    struct sha256 sha256;
+};
+
+static void hash_there(struct io *io, void *argument)
 {
-    *stream = (struct hash_stream){.pool = pool, .wants_sha256 = wants_sha256};
+    struct distant_hash *distant = argument;
+    for (;;) {
+        sha256_update(&distant->sha256, slice_first(distant->rest, TURN_BYTES));
+        distant->rest = slice_skip(distant->rest, TURN_BYTES);
+        if (distant->rest.bytes == 0)
+            return;
+        (void)io_yield(io); /* canceled: the rest without a pause */
+    }
+}
+
+static void await_distant(struct io *io, void *argument)
+{
+    struct distant_hash distant = *(const struct distant_hash *)argument;
+    AUTO(buf) buf = buf_ref(distant.buf);
+    distant.stream->distant = &distant;
+    io_call(io, distant.reactor, hash_there, &distant);
+    assert(distant.rest.bytes == 0);
+    if (distant.stream == NULL)
+        return;
+    distant.stream->sha256 = distant.sha256;
+    distant.stream->distant = NULL;
+    signal_wake_all(io, &distant.stream->hashed);
+}
+
+/* False: the SHA-256 of the piece is left to this reactor. */
+static bool hand_over(struct io *io, struct hash_stream *stream, struct buf *buf,
+                      struct slice piece, struct io *idle)
+{
+    if (idle == NULL || piece.bytes < DISTANT_BYTES_MIN)
+        return false;
+    struct distant_hash distant = {
+        .stream = stream, .reactor = idle, .buf = buf, .rest = piece, .sha256 = stream->sha256};
+    return fiber_group_spawn(io, stream->fibers, await_distant, &distant) == OK;
+}
+
+void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool,
+                      struct fiber_group *fibers, bool wants_sha256)
+{
+    *stream = (struct hash_stream){.pool = pool, .fibers = fibers, .wants_sha256 = wants_sha256};
     sha256_init(&stream->sha256);
     md5_init(&stream->md5);
     signal_init(&stream->hashed);
@@ -112,26 +161,30 @@ void hash_stream_init(struct hash_stream *stream, struct hash_pool *pool, bool w
 void hash_stream_deinit(struct hash_stream *stream)
 {
     drop_piece(stream);
+    if (stream->distant != NULL)
+        TAKE(stream->distant)->stream = NULL;
 }
 
 static enum err wait_hashed(struct io *io, struct hash_stream *stream)
 {
-    while (list_linked(&stream->node))
+    while (list_linked(&stream->node) || stream->distant != NULL)
         TRY(signal_wait(io, &stream->hashed, 0));
     return OK;
 }
 
 enum err hash_stream_update(struct io *io, struct hash_stream *stream, struct buf *buf,
-                            size_t offset, size_t bytes)
+                            size_t offset, size_t bytes, struct io *idle)
 {
     struct hash_pool *pool = stream->pool;
     TRY(wait_hashed(io, stream));
+    struct slice piece = buf_slice(buf, offset, bytes);
+    stream->pools_sha256 = stream->wants_sha256 && !hand_over(io, stream, buf, piece, idle);
     if (bytes < PIECE_BYTES_MIN) {
-        hash_alone(stream, buf_slice(buf, offset, bytes));
+        hash_alone(stream, piece);
         return OK;
     }
     stream->buf = buf_ref(buf);
-    stream->rest = buf_slice(buf, offset, bytes);
+    stream->rest = piece;
     list_push_back(&pool->streams, &stream->node);
     if (pool->working)
         return OK;

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-enum { BODIES = 40, PIECES = 4, PIECE_BYTES = 100000 };
+enum { BODIES = 40, PIECES = 4, PIECE_BYTES = 300000 };
 
 struct scene {
     struct hash_pool *pool;
@@ -22,7 +22,7 @@ struct body {
     unsigned index;
 };
 
-/* Pieces from one byte to more than a turn takes. */
+/* Pieces from one byte to more than another reactor is asked for. */
 static size_t piece_bytes(unsigned index, unsigned piece)
 {
     return 1 + (size_t)(index * 7919 + piece * 104729) % PIECE_BYTES;
@@ -37,7 +37,8 @@ static enum err receive_pieces(struct io *io, unsigned index, struct hash_stream
         memset(buf->data, (int)(index + piece), bytes);
         md5_update(alone, buf_slice(buf, 0, bytes));
         sha256_update(sha256, buf_slice(buf, 0, bytes));
-        TRY(hash_stream_update(io, stream, buf, 0, bytes));
+        struct io *idle = (index + piece) % 7 < 3 ? io_reactor(io, 1) : NULL;
+        TRY(hash_stream_update(io, stream, buf, 0, bytes, idle));
         if (index % 3 == 0)
             TRY(io_sleep_ms(io, 1));
     }
@@ -57,7 +58,7 @@ static void receive(struct io *io, void *argument)
     bool wants_sha256 = body.index % 4 != 1;
     sha256_init(&sha256);
     md5_init(&alone);
-    hash_stream_init(&stream, body.scene->pool, wants_sha256);
+    hash_stream_init(&stream, body.scene->pool, &body.scene->bodies, wants_sha256);
     enum err err = receive_pieces(io, body.index, &stream, &alone, &sha256);
     bool stays = body.index % 5 != 3;
     if (err == OK && stays)
@@ -97,7 +98,7 @@ static void bodies_side_by_side(void **state)
 {
     (void)state;
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
-    struct sim_machine *machine = sim_machine_new(sim, 1);
+    struct sim_machine *machine = sim_machine_new(sim, 2);
     struct scene scene = {0};
     assert_int_equal(sim_spawn(machine, 0, play, &scene), OK);
     assert_true(sim_run(sim, is_done, &scene.done, UINT64_MAX));
@@ -109,7 +110,7 @@ static void a_power_cut_ends_what_is_being_hashed(void **state)
 {
     (void)state;
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
-    struct sim_machine *machine = sim_machine_new(sim, 1);
+    struct sim_machine *machine = sim_machine_new(sim, 2);
     struct scene scene = {0};
     assert_int_equal(sim_spawn(machine, 0, play, &scene), OK);
     sim_power_cut(machine);

@@ -246,6 +246,7 @@ static enum err rocks_write(struct kv *kv, struct kv_batch *base)
     struct rocks_kv *rocks = rocks_of(kv);
     char *message = NULL;
     TRY(rocks_resume(rocks));
+    rocksdb_set_perf_level(rocksdb_disable); /* of this thread: else each comparison is counted */
     rocksdb_write(rocks->db, rocks->write, batch_of(base)->changes, &message);
     TRY(rocks_note(rocks, rocks_error(rocks->path, "write", message)));
     return rocks_remember(rocks, batch_of(base)->changes);

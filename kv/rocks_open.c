@@ -167,11 +167,16 @@ static enum err options_new(rocksdb_cache_t *cache, const struct kv_options *wan
     rocks_set_no_log(base);
     rocksdb_options_set_skip_stats_update_on_db_open(base, 1);
     set_cache(base, cache, wanted);
-    /* No function exists for this one: closing is to be like a crash, so that a crash is like
-     * closing. */
+    /* No functions exist for these. */
+    const char *others =
+        /* Closing is to be like a crash, so that a crash is like closing. */
+        "avoid_flush_during_shutdown=true;"
+        /* The first byte of a key names its table, and most rows go next to the one before. Not
+         * safe together with deletes of ranges in RocksDB 7.8. */
+        "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1";
     rocksdb_options_t *options = rocksdb_options_create();
     char *message = NULL;
-    rocksdb_get_options_from_string(base, "avoid_flush_during_shutdown=true", options, &message);
+    rocksdb_get_options_from_string(base, others, options, &message);
     rocksdb_options_destroy(base);
     if (message != NULL) {
         rocksdb_options_destroy(options);

@@ -111,6 +111,7 @@ __attribute__((target("pclmul,sse2"))) static uint64_t fold_all(uint64_t state, 
     lanes[0] = _mm_xor_si128(lanes[0], _mm_set_epi64x(0, (long long)state));
     data = slice_skip(data, STRIDE_BYTES);
     for (; data.bytes >= STRIDE_BYTES; data = slice_skip(data, STRIDE_BYTES)) {
+#pragma GCC unroll 4 /* or the lanes live in memory */
         for (int i = 0; i < LANE_COUNT; i++)
             lanes[i] = _mm_xor_si128(fold(lanes[i], by_stride), load(data.data + LANE_BYTES * i));
     }

@@ -3,11 +3,15 @@
 #include "heap.h"
 #include <assert.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+
+/* glibc's malloc serves these from a cache of the thread; its calloc locks the arena (to 2.40). */
+enum { THREAD_CACHE_BYTES_MAX = 1024 };
 
 void heap_exhausted(size_t bytes)
 {
@@ -56,9 +60,12 @@ void *mem_alloc_array(size_t count, size_t bytes)
     size_t total = 0;
     if (__builtin_mul_overflow(count, bytes, &total))
         heap_exhausted(SIZE_MAX);
-    void *memory = calloc(1, total == 0 ? 1 : total);
+    bool small = total <= THREAD_CACHE_BYTES_MAX;
+    void *memory = small ? malloc(total == 0 ? 1 : total) : calloc(1, total);
     if (memory == NULL)
         heap_exhausted(total);
+    if (small)
+        explicit_bzero(memory, total); /* of memset the compiler would make calloc again */
     return memory;
 }
 

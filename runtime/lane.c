@@ -166,8 +166,9 @@ enum err lane_run(struct io *io, struct lane *lane, lane_fn *fn, void *argument)
         pthread_mutex_lock(&threads->mutex);
         assert(!threads->stop);
         list_push_back(&threads->jobs, &job.node);
-        pthread_cond_signal(&threads->job_or_stop);
         pthread_mutex_unlock(&threads->mutex);
+        /* Afterwards, or the thread wakes only to wait for the mutex. */
+        pthread_cond_signal(&threads->job_or_stop);
     }
     while (!job.done)
         (void)scheduler_park(io, IO_NEVER, false); /* only a wake ends it */

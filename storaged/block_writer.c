@@ -54,12 +54,12 @@ struct block_stripes {
     struct storage *storage;
     struct volume_entry *entry; /* referenced */
     struct geometry geometry;
-    struct slot slots[META_SHARDS_MAX];
     uint32_t block_bytes; /* set before a slot finishes */
     bool dropped;         /* by the writer */
     enum err err;         /* not of one slot: limits, canceled */
     enum err slot_err;    /* of the last slot that failed */
     struct signal progress;
+    struct slot slots[]; /* one for each shard of the geometry */
 };
 
 struct block_writer {
@@ -132,7 +132,7 @@ static void stripes_unref(struct block_stripes *stripes)
     assert(stripes->references > 0);
     if (--stripes->references > 0)
         return;
-    for (unsigned i = 0; i < META_SHARDS_MAX; i++)
+    for (unsigned i = 0; i < slot_count(stripes); i++)
         drop_queue(&stripes->slots[i]);
     volume_unref(stripes->entry);
     mem_free(stripes);
@@ -346,7 +346,7 @@ static void stripes_drop(struct block_stripes *stripes)
     if (stripes == NULL)
         return;
     stripes->dropped = true;
-    for (unsigned i = 0; i < META_SHARDS_MAX; i++) {
+    for (unsigned i = 0; i < slot_count(stripes); i++) {
         struct slot *slot = &stripes->slots[i];
         if (slot->state == SLOT_OPEN)
             slot->state = SLOT_FAILED;
@@ -435,7 +435,8 @@ static enum err begin_try(struct io *io, struct block_writer *writer)
     enum err err = geometry_make(volume->data_shards, volume->parity_shards, writer->bytes_expected,
                                  &geometry);
     if (err == OK) {
-        writer->stripes = mem_new(struct block_stripes);
+        writer->stripes = mem_alloc(sizeof(struct block_stripes) +
+                                    geometry_shards(geometry) * sizeof(struct slot));
         writer->stripes->references = 1;
         writer->stripes->storage = writer->storage;
         writer->stripes->entry = volume_ref(writer->placed.entry);

@@ -23,7 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
+from server import Server  # noqa: E402
 from wire import Connection  # noqa: E402
 
 RUNS = 5
@@ -104,10 +104,10 @@ def disk_bytes_per_second(folder: pathlib.Path) -> float:
 
 
 def put_bytes_per_second(server: Server, size: str, connections: int) -> float:
-    command = [str(ROOT / "build/release/shale"), "bench", "--json", "--operations", "put", "--seconds", "3"]
-    command += ["--size", size, "--connections", str(connections), server.url]
-    environment = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-    return 1e6 * float(json.loads(subprocess.check_output(command, env=environment))[0]["megabytes_per_second"])
+    load = server.bench(operations="put", seconds=3, size=size, connections=connections)
+    output = load.communicate()[0]
+    assert load.returncode == 0, output
+    return 1e6 * float(json.loads(output)[0]["megabytes_per_second"])
 
 
 def uploads() -> Iterator[bool]:

@@ -10,7 +10,6 @@ import contextlib
 import json
 import pathlib
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -18,19 +17,12 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
+from server import Server  # noqa: E402
 
 RATES = {"1KiB": 300, "12KiB": 400, "64KiB": 100, "1MiB": 10, "8MiB": 1}  # operations a second
 PARTS = 6
 GROWTH_MAX = 1.1
 CLEANING_SECONDS_MAX = 900
-
-
-def start_load(url: str, size: str, rate: int, seconds: int) -> subprocess.Popen[bytes]:
-    command = [str(ROOT / "build/release/shale"), "bench", "--json", "--operations", "mixed", "--connections", "8"]
-    command += ["--size", size, "--bucket", f"of-{size.lower()}", "--rate", str(rate), "--seconds", str(seconds), url]
-    environment = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-    return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
 
 
 def watch(server: Server, seconds: float) -> float:
@@ -57,7 +49,11 @@ def main() -> int:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="shale-memory-")))
         server = Server([folder / f"d{number}" for number in range(options.drives)], folder / "log").start()
         stack.callback(server.kill9)
-        loads = [start_load(server.url, size, rate * options.times, seconds) for size, rate in RATES.items()]
+        mixed = {"operations": "mixed", "connections": 8, "seconds": seconds}
+        loads = [
+            server.bench(**mixed, size=size, bucket=f"of-{size.lower()}", rate=rate * options.times)
+            for size, rate in RATES.items()
+        ]
         for load in loads:
             stack.callback(load.kill)
         means = [watch(server, seconds / PARTS) for _ in range(PARTS)]

@@ -144,6 +144,13 @@ class Server:
     def log(self):
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
+    def bench(self, **flags):
+        """`shale bench --json` against it, running; of this tree, whichever build serves."""
+        command = [ROOT / "build/release/shale", "bench", "--json"]
+        command += [word for name, value in flags.items() for word in (f"--{name}", str(value))]
+        environment = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+        return subprocess.Popen([*command, self.url], env=environment, stdout=subprocess.PIPE)
+
     def status_kib(self, field):
         """A line of /proc/PID/status in KiB, such as VmHWM."""
         text = pathlib.Path(f"/proc/{self.pid}/status").read_text()

@@ -27,6 +27,7 @@ struct spare_memory {
     struct fiber_group running;
 };
 
+/* Not through `io`, which knows no processor time; the simulator does not run this file. */
 static uint64_t used_ns(clockid_t clock)
 {
     struct timespec used = {0};

@@ -44,6 +44,12 @@ static bool strikes(struct sim_machine *machine, uint32_t ppm, enum sim_fault_cl
     return hits;
 }
 
+static bool is_sync(const struct io_operation *operation)
+{
+    return operation->kind == IO_SYNC ||
+           (operation->kind == IO_WRITE && (operation->flags & WRITE_DURABLE) != 0);
+}
+
 static bool has_prefix(const char *path, const char *prefix)
 {
     return path != NULL && strncmp(path, prefix, strlen(prefix)) == 0;
@@ -73,6 +79,8 @@ static struct sim_fault directed_fault(const struct sim_machine *machine,
         sum.copies_on_write |= fault->copies_on_write;
         sum.sync_ignored |= fault->sync_ignored;
         sum.durable_ignored |= fault->durable_ignored;
+        if (is_sync(operation))
+            sum.latency_ns += fault->sync_latency_ns;
         sum.latency_ns += fault->latency_ns;
     }
     return sum;

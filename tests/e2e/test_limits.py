@@ -58,20 +58,29 @@ def test_memory_does_not_grow_with_the_object(new_server):
     check_memory(new_server, 1024)
 
 
-def test_memory_goes_back_after_a_rush(new_server):
+@pytest.mark.parametrize("busy", [False, True])
+def test_memory_goes_back_after_a_rush(new_server, busy):
     """A thousand clients that ask for much and read nothing; when they are gone so is their memory."""
     server = new_server(flags=["--source-connections", "2000"]).start()
     assert request(server, "PUT", "bucket").status == 200
     assert request(server, "PUT", "bucket", "k", body=PIECE).status == 200
     before = server.status_kib("VmRSS")
-    with contextlib.ExitStack() as rush:
+    with contextlib.ExitStack() as others, contextlib.ExitStack() as rush:
+        if busy:
+            load = others.enter_context(server.bench(operations="list", connections=16, seconds=150))
+            others.callback(load.kill)
+            listed = 'shale_s3_requests_total{operation="ListObjectsV2",code="OK"}'
+            assert eventually(lambda: server.metrics().get(listed, 0) > 1000, 60), "no load"
         for _ in range(1000):
             connection = rush.enter_context(Connection(server))
             head, _ = connection.signed_head("GET", encode_path("bucket", "k"))
             connection.send(head)
         assert eventually(lambda: server.status_kib("VmRSS") > before + (64 << 10)), "no rush"
-    left = before + (24 << 10)
-    assert eventually(lambda: server.status_kib("VmRSS") < left, 60, 0.5), server.status_kib("VmRSS") - before
+        rush.close()
+        left = before + (24 << 10)
+        gone = eventually(lambda: server.status_kib("VmRSS") < left, 120 if busy else 60, 0.5)
+        assert gone, server.status_kib("VmRSS") - before
+        assert not busy or load.poll() is None
 
 
 @pytest.mark.full

@@ -89,6 +89,7 @@ struct sim_fault {
     uint64_t taken_bytes;      /* of the machine's disk, by somebody else; summed */
     bool copies_on_write;      /* an overwrite needs new blocks too (btrfs, snapshots) */
     uint64_t latency_ns;       /* added to each operation */
+    uint64_t sync_latency_ns;  /* and to io_sync and writes with WRITE_DURABLE */
     /* A disk that lies: the operation answers OK and nothing became durable. */
     bool sync_ignored;    /* io_sync of files and directories */
     bool durable_ignored; /* WRITE_DURABLE */

@@ -211,6 +211,32 @@ static void a_slow_drive_is_read_around_for_a_while(void **state)
     many_free(many);
 }
 
+static void write_with_slow_syncs(struct io *io, struct node *node)
+{
+    const uint64_t sync_ns = 500 * IO_NS_PER_MS;
+    struct known_block block = {.seed = 1};
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(write_one(io, node, 1, 2 << 20, &block, &lease), OK); /* opens a segment */
+    sim_set_fault(node->machine, &(struct sim_fault){.prefix = "", .sync_latency_ns = sync_ns});
+    uint64_t begun_ns = io_now_ns(io);
+    assert_int_equal(write_block(io, node->client, 1, 8 << 20, 1 << 20, true, &block.ref, &lease),
+                     OK);
+    /* One for the first MiB, and one for all that came meanwhile. */
+    assert_int_equal((io_now_ns(io) - begun_ns) / sync_ns, 2);
+    sim_clear_faults(node->machine);
+    assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+    node_stop(io, node);
+}
+
+static void a_long_block_is_written_on_while_its_drive_syncs(void **state)
+{
+    (void)state;
+    struct many *many = many_new(6, 1);
+    node_run(&many->node, write_with_slow_syncs);
+    many_free(many);
+}
+
 /* --- damage --- */
 
 static void damage_and_read(struct io *io, struct node *node)
@@ -344,6 +370,7 @@ int main(void)
         cmocka_unit_test(a_small_block_is_written_again_on_drives_that_work),
         cmocka_unit_test(no_space_on_one_drive_fails_no_block),
         cmocka_unit_test(reads_do_not_wait_for_a_drive_that_hangs),
+        cmocka_unit_test(a_long_block_is_written_on_while_its_drive_syncs),
         cmocka_unit_test(a_slow_drive_is_read_around_for_a_while),
         cmocka_unit_test(bad_shards_are_decoded_around_and_reported),
         cmocka_unit_test(leases_close_once_nobody_uses_them),

@@ -25,6 +25,7 @@ struct rocksdb_options_t {
 };
 
 struct rocks_files {
+    void (*on_wait)(const char *path) = nullptr;
     std::atomic<bool> waits{false};
     std::atomic<unsigned> starved_count{0};
     /* Of the latest flush. It belongs to a pool that runs no compactions. */
@@ -64,6 +65,7 @@ static IOStatus with_space(rocks_files &files, const std::string &path, const op
     IOStatus status = quota_as_no_space(attempt());
     if (!status.IsNoSpace() || !may_wait(files, path))
         return status;
+    files.on_wait(path.c_str());
     files.starved_count++;
     while (status.IsNoSpace() && files.waits) {
         std::this_thread::sleep_for(RETRY_PAUSE);
@@ -148,9 +150,10 @@ struct flush_listener final : rocksdb::EventListener {
     rocks_files &files;
 };
 
-rocks_files *rocks_files_new()
+rocks_files *rocks_files_new(void (*on_wait)(const char *path))
 {
     auto *files = new rocks_files;
+    files->on_wait = on_wait;
     files->env = rocksdb::NewCompositeEnv(std::make_shared<waiting_file_system>(*files));
     return files;
 }

@@ -10,8 +10,9 @@
 
 struct rocks_files;
 
-/* For one store, which it must outlive. Nothing waits at first. */
-struct rocks_files *rocks_files_new(void);
+/* For one store, which it must outlive. Nothing waits at first. `on_wait` is called by the thread
+ * that begins to wait for a file. */
+struct rocks_files *rocks_files_new(void (*on_wait)(const char *path));
 /* Its store is closed. */
 void rocks_files_free(struct rocks_files *files);
 /* A store that is opened with these options writes through `files`. */

@@ -254,6 +254,11 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     return rocks_sync_parent(rocks->path);
 }
 
+static void log_wait(const char *path)
+{
+    log_warn("kv: no space for a file of the store, it waits for some path=%s", path);
+}
+
 enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char *path,
                     const struct kv_options *wanted, struct kv **out_kv)
 {
@@ -263,7 +268,7 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
     kv->operations = &rocks_operations;
     rocks->path = mem_format("%s", path);
     rocks->cache = CONTAINER_OF(provider, struct rocks_provider, provider)->cache;
-    rocks->files = rocks_files_new();
+    rocks->files = rocks_files_new(log_wait);
     rocks->read = rocksdb_readoptions_create();
     rocks->read_memory = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(rocks->read_memory, READ_TIER_BLOCK_CACHE);

@@ -1,4 +1,5 @@
 /* RocksDB stores on a disk that runs full at each of their writes in turn. */
+#include "base/log.h"
 #include "fixture.h"
 #include <errno.h>
 #include <limits.h>
@@ -25,6 +26,14 @@ ssize_t pwrite(int file, const void *data, size_t bytes, off_t offset)
     refused_file = file;
     errno = refusal;
     return -1;
+}
+
+static _Atomic int warnings;
+
+static void count_warning(void *context, enum log_level level, const char *line)
+{
+    (void)context;
+    warnings += level == LOG_WARN && strstr(line, "no space") != NULL;
 }
 
 static struct kv *open_store(const char *path)
@@ -151,7 +160,9 @@ static struct outcome at_each_write(void *(*function)(void *))
 static void a_flush_waits_for_space_while_the_store_serves(void **state)
 {
     (void)state;
+    warnings = 0;
     struct outcome outcome = at_each_write(flush);
+    assert_int_equal(warnings, outcome.starved_count);
     assert_in_range(outcome.starved_manifest_count, 1, outcome.starved_count - 2);
     assert_int_equal(outcome.starved_count, outcome.refused_count);
     assert_int_equal(outcome.failed_count, 0);
@@ -219,5 +230,6 @@ int main(void)
         cmocka_unit_test(a_wait_can_be_ended_and_loses_nothing_that_was_flushed),
         cmocka_unit_test(a_store_that_does_not_wait_is_read_and_recovers_by_itself),
     };
+    log_set_sink(count_warning, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,7 @@ struct rocks_kv {
     rocksdb_readoptions_t *read_memory;
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
+    _Atomic bool recovering; /* from a flush that found no space */
 
     bool resumes;
     struct kv_options options;

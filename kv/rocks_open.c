@@ -339,11 +339,26 @@ enum err rocks_note(struct rocks_kv *rocks, enum err err)
     return err;
 }
 
+/* RocksDB recovers from a full disk when no flush is queued, and in version 9 each one that it
+ * refuses meanwhile stays queued for a second. An empty write asks without holding that up. */
+static enum err check_recovered(struct rocks_kv *rocks)
+{
+    char *message = NULL;
+    rocksdb_writebatch_t *nothing = rocksdb_writebatch_create();
+    rocksdb_write(rocks->db, rocks->write, nothing, &message);
+    rocksdb_writebatch_destroy(nothing);
+    return rocks_note(rocks, rocks_error(rocks->path, "recover", message));
+}
+
 enum err rocks_flush_db(struct rocks_kv *rocks)
 {
     char *message = NULL;
+    if (rocks->recovering)
+        TRY(check_recovered(rocks));
     rocksdb_flush(rocks->db, rocks->flush, &message);
-    TRY(rocks_note(rocks, rocks_error(rocks->path, "flush", message)));
+    enum err err = rocks_error(rocks->path, "flush", message);
+    rocks->recovering = err == ERR_NO_SPACE;
+    TRY(rocks_note(rocks, err));
     bytes_deinit(&rocks->unflushed);
     rocks->unflushed = (struct bytes){.max = 2 * UNFLUSHED_BYTES_MAX};
     return OK;

@@ -56,6 +56,11 @@ void request_perform(struct io *io, const struct requester *requester,
         memory->read_bytes_max = 1 + sim_draw(requester->sim, 200000);
         bool slow = sim_draw(requester->sim, 3) == 0;
         memory->read_delay_ns = slow ? sim_draw(requester->sim, 2000000) : 0;
+        /* Megabytes in reads of a few bytes would outlast the life of the node. */
+        const uint64_t body_ns_max = 300 * IO_NS_PER_S;
+        uint64_t reads = request->body.bytes / memory->read_bytes_max + 1;
+        if (memory->read_delay_ns > body_ns_max / reads)
+            memory->read_delay_ns = body_ns_max / reads;
     }
     memory->send_delay_ns = requester->send_delay_ns;
     memory_exchange_header(memory, "host", SLICE_LITERAL("sim"));

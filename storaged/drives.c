@@ -285,6 +285,20 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
     }
 }
 
+/* Directories with a drive that was replaced or taken out: nothing else would tell of them. */
+static void warn_of_given_up(struct storage *storage, const struct roster_found *found)
+{
+    for (uint32_t i = 0; i < storage->options.directory_count; i++) {
+        if (found[i].err != OK || found[i].kind != DRIVE_SHALE)
+            continue;
+        const struct known_drive *known = find_known(storage, &found[i].superblock->drive);
+        if (known == NULL || known->state == ROSTER_LOST)
+            log_warn("storage: %s is not used: this node gave up the drive in it; once no block is "
+                     "degraded, empty it and start again",
+                     found[i].directory);
+    }
+}
+
 /* What is fine for a while and what is not: before anything is formatted. */
 static enum err check_promise(struct storage *storage, uint32_t formats, const char **out_reason)
 {
@@ -408,6 +422,7 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     for (uint32_t i = 0; i < storage->options.directory_count; i++)
         formats += roster->actions[i] == ROSTER_FORMAT;
     take_roster(io, storage, roster, found);
+    warn_of_given_up(storage, found);
     enum err err = check_promise(storage, formats, &reason);
     if (err != OK)
         log_error("storage: start refused: %s", reason);

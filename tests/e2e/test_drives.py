@@ -304,6 +304,28 @@ def test_an_old_copy_of_a_drive_is_not_used(new_server, tmp_path):
     server.stop()
 
 
+def test_a_replaced_drive_that_is_given_again_is_named_with_the_remedy(new_server, tmp_path):
+    folders = directories_of(tmp_path, 3)
+    server = new_server(folders)
+    server.start()
+    server.stop()
+    former = folders[2].rename(tmp_path / "former")
+    folders[2].mkdir()
+    server.start()
+    wait_until_whole(server)
+    server.stop()
+    assert "is not used" not in server.log()
+
+    server = new_server([*folders, former])
+    server.start()
+    assert f"{former} is not used" in server.log()
+    assert str(former) not in server.admin("/drives")[1]
+    server.stop()
+    empty(former)
+    server.start()
+    assert str(former) in server.admin("/drives")[1]
+
+
 @pytest.mark.parametrize("cycles", [5, pytest.param(20, marks=pytest.mark.full)])
 def test_crashes_of_six_drives(new_server, tmp_path, cycles):
     crash_many_times(new_server(directories_of(tmp_path, 6)), cycles)

@@ -73,8 +73,10 @@ static bool content_matches(const struct content *content, struct slice body)
 static void perform(struct io *io, struct world *world, const struct request *request,
                     struct memory_exchange *memory, unsigned *out_status)
 {
-    struct requester requester = {
-        .sim = world->sim, .node = world->host.node, .verbose = world->verbose};
+    struct requester requester = {.sim = world->sim,
+                                  .node = world->host.node,
+                                  .signs_body = request->body.bytes % 2 == 1,
+                                  .verbose = world->verbose};
     request_perform(io, &requester, request, memory, out_status);
     bool allowed = *out_status < 500 || *out_status == 503 || *out_status == 507;
     /* Two of four drives gone at once are no quorum: what was under way stays unknown. */
@@ -83,7 +85,9 @@ static void perform(struct io *io, struct world *world, const struct request *re
     /* The only voter commits what its copy has, too, and that one ran full meanwhile. */
     if (world->host.copy_full && strcmp(request->method, "GET") != 0)
         allowed = true;
-    if (world->host.drive_count > 1 && !allowed && !io_canceled(io)) {
+    /* Every request here is well formed and signed, and a client does not repeat it after these. */
+    bool blames_client = *out_status == 400 || *out_status == 403;
+    if ((blames_client || (world->host.drive_count > 1 && !allowed)) && !io_canceled(io)) {
         fprintf(stderr, "sim_node: status %u %.*s\n", *out_status,
                 SLICE_PRINT(slice_first(bytes_slice(&memory->answer), 400)));
         die(world, "an answer that no fault of a drive allows", request->target);

@@ -1,6 +1,7 @@
 /* See sim_request.h. */
 #include "sim_request.h"
 
+#include "base/sha256.h"
 #include "base/text.h"
 #include "s3/date.h"
 #include "s3/signer.h"
@@ -41,6 +42,16 @@ void content_fill(uint8_t *out, uint32_t bytes, uint64_t seed)
     }
 }
 
+static void hash_payload(struct slice body, char out_hex[2 * SHA256_BYTES + 1])
+{
+    struct sha256 sha256;
+    uint8_t value[SHA256_BYTES];
+    sha256_init(&sha256);
+    sha256_update(&sha256, body);
+    sha256_value(&sha256, value);
+    text_hex(slice_of(value, sizeof value), out_hex);
+}
+
 void request_perform(struct io *io, const struct requester *requester,
                      const struct request *request, struct memory_exchange *memory,
                      unsigned *out_status)
@@ -65,7 +76,10 @@ void request_perform(struct io *io, const struct requester *requester,
     memory->send_delay_ns = requester->send_delay_ns;
     memory_exchange_header(memory, "host", SLICE_LITERAL("sim"));
     memory_exchange_header(memory, "x-amz-date", slice_of_text(date));
-    memory_exchange_header(memory, "x-amz-content-sha256", SLICE_LITERAL("UNSIGNED-PAYLOAD"));
+    char payload[2 * SHA256_BYTES + 1] = "UNSIGNED-PAYLOAD";
+    if (requester->signs_body)
+        hash_payload(request->body, payload);
+    memory_exchange_header(memory, "x-amz-content-sha256", slice_of_text(payload));
     if (request->body.bytes > 0 || strcmp(request->method, "PUT") == 0)
         memory_exchange_header(memory, "content-length", slice_of_text(length));
     for (size_t i = 0; i < sizeof request->headers / sizeof request->headers[0]; i++)

@@ -18,6 +18,7 @@ struct requester {
     struct sim *sim;
     struct node *node;
     bool at_once;           /* the body comes in one piece, without delay */
+    bool signs_body;        /* with its SHA-256, else UNSIGNED-PAYLOAD */
     uint64_t send_delay_ns; /* of each piece of the answer */
     bool verbose;
 };

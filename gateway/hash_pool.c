@@ -127,11 +127,10 @@ static void hash_there(struct io *io, void *argument)
 static void await_distant(struct io *io, void *argument)
 {
     struct distant_hash distant = *(const struct distant_hash *)argument;
-    struct buf *buf = buf_ref(distant.buf);
+    AUTO(buf) buf = buf_ref(distant.buf);
     distant.stream->distant = &distant;
     io_call(io, distant.reactor, hash_there, &distant);
     assert(distant.rest.bytes == 0);
-    buf_unref(buf);
     if (distant.stream == NULL)
         return;
     distant.stream->sha256 = distant.sha256;

@@ -12,7 +12,8 @@
         if (*pointer != NULL)                                                                      \
             release(*pointer);                                                                     \
     }
-#define AUTO(type) __attribute__((cleanup(auto_##type))) struct type *
+/* `unused`: clang 14 does not count the cleanup as a use. */
+#define AUTO(type) __attribute__((cleanup(auto_##type), unused)) struct type *
 #define TAKE(pointer)                                                                              \
     __extension__({                                                                                \
         __auto_type taken_ = (pointer);                                                            \

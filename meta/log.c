@@ -314,6 +314,8 @@ static enum log_haste haste(const void *context)
     const struct meta_log *log = context;
     if (log->closing || log->failed)
         return LOG_NO_MORE;
+    if (log->no_space) /* writes are refused until this one is ready */
+        return LOG_AT_ONCE;
     /* Another one is ready, or will be before the one in use is full. */
     bool has_time = log->current != NULL &&
                     (log->spare_count > 0 || log->current->offset < log->options.segment_bytes / 2);

@@ -500,7 +500,7 @@ static void the_membership_may_change_any_number_of_times(void **state)
     run_directed(&directed, &(struct sim_options){.seed = 2}, memberships_fiber);
 }
 
-/* --- starts on a full disk --- */
+/* --- no space for a segment --- */
 
 static const struct sim_fault no_segment = {.prefix = "/log/preparing", .full = true};
 
@@ -509,6 +509,33 @@ static enum err append_record(struct model *model, uint64_t *out_ticket)
     struct raft_hard_state hard = {.term = model->term, .vote = 1};
     struct meta_log_write write = {.group = GROUP, .hard_state = &hard};
     return meta_log_append(model->log, &write, out_ticket);
+}
+
+/* The disk takes 20 ms for a write, so 16 MiB of zeros need a third of a second without rests. */
+static void space_returns_fiber(struct io *io, void *argument)
+{
+    struct directed *directed = argument;
+    struct model *model = &directed->model;
+    model->segment_bytes = 16 << 20;
+    CHECK(open_log(io, model) == OK);
+    sim_set_fault(directed->machine, &no_segment);
+    CHECK(ensure_group(io, model) == OK);
+    CHECK(io_sleep_ms(io, 3000) == OK);
+    CHECK(!meta_log_has_space(model->log, 0, false));
+    sim_clear_faults(directed->machine);
+    sim_set_fault(directed->machine,
+                  &(struct sim_fault){.prefix = "/log", .latency_ns = 20 * IO_NS_PER_MS});
+    CHECK(io_sleep_ms(io, 2000) == OK);
+    CHECK(meta_log_has_space(model->log, 0, false));
+    meta_log_close(io, model->log);
+    model->ended = true;
+}
+
+static void writes_are_taken_soon_after_space_returns(void **state)
+{
+    (void)state;
+    struct directed directed = {0};
+    run_directed(&directed, &(struct sim_options){.seed = 2}, space_returns_fiber);
 }
 
 /* A first life uses up what is ready; then nothing can be made any more. */
@@ -739,6 +766,7 @@ int main(void)
         cmocka_unit_test(a_stop_waits_for_no_segment_that_is_made_ahead),
         cmocka_unit_test(a_full_disk_leaves_room_for_urgent_writes),
         cmocka_unit_test(a_write_that_finds_no_space_waits_for_it),
+        cmocka_unit_test(writes_are_taken_soon_after_space_returns),
         cmocka_unit_test(the_membership_may_change_any_number_of_times),
         cmocka_unit_test(any_number_of_starts_on_a_full_disk_go_on_in_the_last_segment),
         cmocka_unit_test(a_power_cut_at_any_event_of_such_a_start_loses_nothing),

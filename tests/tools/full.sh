@@ -32,9 +32,10 @@ for source in base/*.c erasure/*.c meta/raft/*.c gateway/s3/*.c; do
     gcc -std=gnu2x -D_GNU_SOURCE -O1 -fanalyzer -Werror -c -o /dev/null $includes "$source"
 done
 
-step "clang-tidy with its analyzer on the pure code"
+# Its other checks are those of lint.py, which knows the findings in older lines.
+step "clang-tidy's analyzer on the pure code"
 git ls-files 'base/*.c' 'erasure/*.c' 'meta/raft/*.c' 'gateway/s3/*.c' |
-    xargs -P "$(nproc)" -n 4 clang-tidy -p build/clang --quiet
+    xargs -P "$(nproc)" -n 4 clang-tidy -p build/clang --quiet --checks='-bugprone-*,-misc-*'
 
 step "mutants: every one must be caught"
 tests/tools/mutants.sh

@@ -5,7 +5,9 @@ target_compile_definitions(test_raft_script PRIVATE
 shale_unit_test(raft_seeds SEEDED SOURCES group.c USES raft base)
 
 # The core with one deliberate bug each (core.h), and the tests that must notice it. Not part of a
-# default build: tests/tools/raft_mutants.sh builds and runs them.
+# default build: tests/tools/raft_mutants.sh builds and runs them. clang-tidy would check these
+# files once more for each.
+set(CMAKE_EXPORT_COMPILE_COMMANDS OFF)
 get_target_property(raft_directory raft SOURCE_DIR)
 get_target_property(raft_sources raft SOURCES)
 list(FILTER raft_sources INCLUDE REGEX "\\.c$")

@@ -15,7 +15,7 @@ import pytest
 from ledger import Crowd, matches
 from server import BINARY, LoopDisk, NotStarted, loop_disks_missing, run
 from test_crash import crash_many_times
-from test_damage import damage, files_by_kind
+from test_damage import damage, files_by_kind, written_blocks
 from wire import eventually, request
 
 WORKERS = 6
@@ -340,6 +340,19 @@ def scrub(server):
     assert eventually(lambda: not json.loads(server.admin("/scrub")[1])["running"], seconds=120)
 
 
+def damage_a_live_shard(server, drive):
+    """Damage at random may hit only what was deleted, and one drive of six has no replica: nothing to mend then."""
+    older = set(drive.rglob("*.seg"))
+    server.start()
+    assert request(server, "PUT", "large", "kept", body=BIG[: 16 << 20]).status == 200
+    server.stop()
+    segment = max(set(drive.rglob("*.seg")) - older, key=lambda path: len(written_blocks(path)))
+    blocks = written_blocks(segment)
+    with open(segment, "r+b") as file:
+        file.seek(blocks[len(blocks) // 2])
+        file.write(b"\xa5" * 4096)
+
+
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(1, 6))])
 def test_damage_in_every_kind_of_file_of_one_drive(new_server, tmp_path, seed):
     """All is read bit for bit; scrubbing and the rebuilding of the replica mend it, and both are counted."""
@@ -350,6 +363,7 @@ def test_damage_in_every_kind_of_file_of_one_drive(new_server, tmp_path, seed):
     load(crowd, 0.5)
     server.stop()
     drive = server.directories[seed]
+    damage_a_live_shard(server, drive)
     damaged = [(name, damage(drive / name, generator)) for name in map(generator.choice, files_by_kind(drive).values())]
     server.start()
     crowd.check()

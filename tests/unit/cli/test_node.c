@@ -358,6 +358,28 @@ static void a_first_start_may_lose_power_at_any_event(void **state)
     }
 }
 
+static void write_the_marker_again(struct io *io, struct world *world)
+{
+    CHECK(io_unlink(io, "/data/metadata-made") == OK);
+    CHECK(io_sync_directory(io, "/data") == OK);
+    start_first(io, world);
+}
+
+/* At a first start the files that follow the marker sync its directory, too. */
+static void a_marker_of_a_later_start_is_durable(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        struct first_start first = {0};
+        world_init(&first.world, seed);
+        run_to_its_end(&first.world, start_first);
+        run_to_its_end(&first.world, write_the_marker_again);
+        cut(&first.world);
+        run_to_its_end(&first.world, look_around);
+        world_deinit(&first.world);
+    }
+}
+
 /* --- a stop while a drive is slow --- */
 
 static const char operator_name[] = "operator";
@@ -419,6 +441,7 @@ static void buffers_of_a_request_that_ended_may_be_written_until_the_stop(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_marker_of_a_later_start_is_durable),
         cmocka_unit_test(whole_metadata_is_kept_without_its_marker),
         cmocka_unit_test(missing_metadata_is_refused),
         cmocka_unit_test(segments_without_metadata_are_refused),

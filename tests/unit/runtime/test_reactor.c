@@ -248,6 +248,8 @@ static void fill_reactors(struct io *io, void *argument)
 static void fibers_of_all_reactors_leave_memory_mappings(void **state)
 {
     (void)state;
+    if (UNDER_TSAN)
+        skip(); /* it takes mappings of its own for each fiber */
     run_program(MANY_REACTORS, fill_reactors, NULL);
     assert_int_equal(atomic_load(&reactors_full), MANY_REACTORS);
 }

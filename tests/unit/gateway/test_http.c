@@ -1638,7 +1638,8 @@ static void without_descriptors(struct server *server)
     if (over_tls)
         client_handshake(&waiting);
     expect_reusable(&waiting);
-    assert_int_equal(reactors_full(server), 0);
+    /* If it took the first one that came free, the server was short again and looks anew later. */
+    assert_true(EVENTUALLY(reactors_full(server) == 0));
     client_close(&waiting);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
 }

@@ -293,8 +293,8 @@ static void warn_of_given_up(struct storage *storage, const struct roster_found 
             continue;
         const struct known_drive *known = find_known(storage, &found[i].superblock->drive);
         if (known == NULL || known->state == ROSTER_LOST)
-            log_warn("storage: %s is not used: this node gave up the drive in it; once no block is "
-                     "degraded, empty it and start again",
+            log_warn("storage: %s is not used: this node gave up the drive in it; stop the server, "
+                     "and empty it only if shale fsck finds everything whole on the other drives",
                      found[i].directory);
     }
 }

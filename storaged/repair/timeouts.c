@@ -1,0 +1,173 @@
+/* See timeouts.h. */
+#include "timeouts.h"
+
+#include "base/log.h"
+#include "drives.h"
+#include "hosts.h"
+#include "repair.h"
+#include "repair_targets.h"
+#include <inttypes.h>
+
+enum {
+    OUT_S = 600,         /* an absent drive counts as lost after this */
+    OUT_NO_SPARE_S = 60, /* when the next loss would lose data */
+    OUT_REPLACED_S = 5,  /* when another host has the place of its host, so that it never comes */
+};
+
+/* The slot on that drive, as a mask; 0: none. */
+static uint32_t slot_on(const struct volume *volume, const struct drive_id *id)
+{
+    for (unsigned slot = 0; slot < slots_of(volume); slot++) {
+        if (drive_id_equal(&volume->slots[slot], id))
+            return 1u << slot;
+    }
+    return 0;
+}
+
+static bool has_targets(struct io *io, struct storage *storage, const struct look *look,
+                        const struct volume *volume, uint32_t wanted)
+{
+    struct drive_id drives[META_SHARDS_MAX];
+    return repair_targets_replace(io, storage, look->drives, volume, wanted, drives) != 0;
+}
+
+static struct absence *note_absence(struct io *io, struct repair *repair, const struct drive_id *id)
+{
+    for (uint32_t i = 0; i < repair->absence_count; i++) {
+        if (drive_id_equal(&repair->absences[i].id, id))
+            return &repair->absences[i];
+    }
+    if (repair->absence_count == sizeof repair->absences / sizeof repair->absences[0])
+        return NULL;
+    struct absence *absence = &repair->absences[repair->absence_count++];
+    *absence = (struct absence){.id = *id, .since_ns = io_now_ns(io)};
+    return absence;
+}
+
+static void forget_absences(struct repair *repair)
+{
+    for (uint32_t i = 0; i < repair->absence_count;) {
+        bool seen = repair->absences[i].seen;
+        repair->absences[i].seen = false;
+        if (!seen)
+            repair->absences[i] = repair->absences[--repair->absence_count];
+        else
+            i++;
+    }
+}
+
+/* How its slots stand: whether some block has no shard to spare, and whether any can move. */
+static void judge_drive(struct io *io, struct storage *storage, const struct look *look,
+                        const struct drive_id *id, bool *out_no_spare, bool *out_can_move)
+{
+    bool named = false;
+    *out_no_spare = *out_can_move = false;
+    for (uint32_t i = 0; i < look->volumes->count; i++) {
+        const struct volume *volume = &look->volumes->volumes[i];
+        uint32_t slot = slot_on(volume, id);
+        if (slot == 0)
+            continue;
+        named = true;
+        struct slots slots = judge_slots(storage, look, volume);
+        *out_no_spare = *out_no_spare || slots.spare <= 0;
+        *out_can_move =
+            *out_can_move || (slots.spare >= 0 && has_targets(io, storage, look, volume, slot));
+    }
+    *out_can_move = *out_can_move || !named;
+}
+
+/* A host that comes back empty is another member in the place of the first one. */
+static bool is_replaced(struct io *io, const struct storage *storage, uint64_t host)
+{
+    return storage->peers.find != NULL && host != storage->identity.node_id &&
+           storage->peers.find(io, storage->peers.context, host) == NULL;
+}
+
+static enum err time_out_drive(struct io *io, struct storage *storage, const struct look *look,
+                               const struct drive_record *record, bool *out_changed)
+{
+    const struct storage_options *options = &storage->options;
+    struct absence *absence = note_absence(io, storage->repair, &record->id);
+    if (absence == NULL)
+        return OK;
+    absence->seen = true;
+    if (record->standing == DRIVE_LOST)
+        return OK;
+    bool no_spare, can_move;
+    judge_drive(io, storage, look, &record->id, &no_spare, &can_move);
+    uint64_t out_s = options->out_s > 0 ? options->out_s : OUT_S;
+    if (no_spare)
+        out_s = options->out_no_spare_s > 0 ? options->out_no_spare_s : OUT_NO_SPARE_S;
+    if (is_replaced(io, storage, record->node_id))
+        out_s = OUT_REPLACED_S;
+    else if (!can_move)
+        return OK;
+    if (io_now_ns(io) - absence->since_ns < out_s * IO_NS_PER_S) {
+        storage->repair->awaits_timeout = true;
+        return OK;
+    }
+    TRY(meta_drive_set_standing(io, storage->meta, &record->id, DRIVE_LOST));
+    log_warn("repair: a drive has been offline for %" PRIu64
+             " s, rebuilding its data on other drives drive=%02x%02x%02x%02x...",
+             (io_now_ns(io) - absence->since_ns) / IO_NS_PER_S, record->id.bytes[0],
+             record->id.bytes[1], record->id.bytes[2], record->id.bytes[3]);
+    *out_changed = true;
+    return OK;
+}
+
+static bool is_named(const struct look *look, const struct drive_id *id)
+{
+    for (uint32_t i = 0; i < look->volumes->count; i++) {
+        const struct volume *volume = &look->volumes->volumes[i];
+        for (unsigned slot = 0; slot < slots_of(volume); slot++) {
+            if (drive_id_equal(&volume->slots[slot], id) ||
+                ((volume->repair.slots >> slot & 1) != 0 &&
+                 drive_id_equal(&volume->repair.drives[slot], id)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* No slot names it, so its loss costs nothing any more. An emptied one is forgotten; one that
+ * is away may come back. */
+static enum err let_go(struct io *io, struct storage *storage, const struct drive_id *id, bool own)
+{
+    if (own && !repair_drive_is_gone(storage, id))
+        return drives_vacate(io, storage, id);
+    enum err err = meta_drive_forget(io, storage->meta, id);
+    if (err == ERR_NOT_EMPTY)
+        return OK; /* it was named meanwhile */
+    TRY(err);
+    return own ? drives_forget(io, storage, id) : OK;
+}
+
+/* Whoever does not reach the others may be the one that is cut off: more than one host, or a
+ * quarter of them, is never given up by itself. */
+static bool may_give_up_hosts(const struct storage *storage)
+{
+    struct hosts_count hosts = hosts_count(storage);
+    uint32_t away = hosts.known - hosts.here;
+    return away <= 1 || away <= hosts.known / 4;
+}
+
+/* Lost in the metadata once away for long; out of the tables of the node when nothing names it. */
+enum err time_out(struct io *io, struct storage *storage, const struct look *look,
+                  bool *out_changed)
+{
+    *out_changed = false;
+    storage->repair->awaits_timeout = false;
+    for (uint32_t i = 0; i < look->drives->count; i++) {
+        const struct drive_record *record = &look->drives->drives[i];
+        struct target *target = targets_find(storage, &record->id);
+        bool own = record->node_id == storage->identity.node_id;
+        if (target_is_ok(target) ||
+            (!own && !may_give_up_hosts(storage) && !is_replaced(io, storage, record->node_id)))
+            continue;
+        TRY(time_out_drive(io, storage, look, record, out_changed));
+        if (record->standing == DRIVE_LOST && !is_named(look, &record->id))
+            TRY(let_go(io, storage, &record->id, own));
+    }
+    forget_absences(storage->repair);
+    return OK;
+}

@@ -1,5 +1,6 @@
 shale_headers(storaged_headers
-    HEADERS storaged/audit.h storaged/client.h storaged/drive_file.h storaged/format.h
+    HEADERS storaged/audit.h storaged/backlog.h storaged/estimate.h
+            storaged/client.h storaged/drive_file.h storaged/format.h
             storaged/locate.h storaged/peers.h storaged/server.h storaged/survey.h
             storaged/tolerance.h storaged/topology.h
     EXPORTS kv meta rpc runtime)

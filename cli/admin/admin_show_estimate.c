@@ -1,0 +1,75 @@
+/* See admin_show_estimate.h. */
+#include "admin_show_estimate.h"
+
+#include "admin_show.h"
+#include "table.h"
+#include <inttypes.h>
+#include <stdbool.h>
+
+static const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+static uint64_t number_of(const json_t *object, const char *name)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, name));
+}
+
+/* Both columns of the table. */
+struct sides {
+    const json_t *before, *after;
+};
+
+static void add_counts(struct table *table, const char *label, struct sides sides, const char *name)
+{
+    table_add(table, "%s", label);
+    table_add(table, "%" PRIu64, number_of(sides.before, name));
+    table_add(table, "%" PRIu64, number_of(sides.after, name));
+}
+
+static void add_sizes(struct table *table, const char *label, struct sides sides, const char *name)
+{
+    char size[TABLE_SIZE_BYTES];
+    table_add(table, "%s", label);
+    table_add(table, "%s", table_size(number_of(sides.before, name), size));
+    table_add(table, "%s", table_size(number_of(sides.after, name), size));
+}
+
+int admin_show_estimate(const json_t *estimate, FILE *out)
+{
+    struct sides sides = {json_object_get(estimate, "before"), json_object_get(estimate, "after")};
+    struct sides failures = {json_object_get(sides.before, "tolerates"),
+                             json_object_get(sides.after, "tolerates")};
+    AUTO_VALUE(table) table = {.columns = 3};
+    table_add(&table, "%s", "");
+    table_add(&table, "BEFORE");
+    table_add(&table, "AFTER");
+    add_counts(&table, "hosts", sides, "hosts");
+    add_counts(&table, "drives", sides, "drives");
+    table_add(&table, "profile");
+    table_add(&table, "%s", text_of(sides.before, "profile"));
+    table_add(&table, "%s", text_of(sides.after, "profile"));
+    add_counts(&table, "drive failures tolerated", failures, "drives");
+    add_counts(&table, "host failures tolerated", failures, "hosts");
+    if (number_of(failures.before, "zones") + number_of(failures.after, "zones") > 0)
+        add_counts(&table, "zone failures tolerated", failures, "zones");
+    add_sizes(&table, "raw capacity", sides, "capacity_bytes");
+    add_sizes(&table, "raw space used", sides, "stored_bytes");
+    add_sizes(&table, "usable capacity", sides, "usable_bytes");
+    table_print(&table, out);
+
+    char moved[TABLE_SIZE_BYTES];
+    char reencoded[TABLE_SIZE_BYTES];
+    fprintf(out, "\n%s to move, %s to re-encode\n",
+            table_size(number_of(estimate, "move_bytes"), moved),
+            table_size(number_of(estimate, "reencode_bytes"), reencoded));
+    const char *refusal = text_of(estimate, "refusal");
+    if (refusal[0] == '\0')
+        return 0;
+    fputs("the change would be refused: ", out);
+    admin_print_text(out, refusal);
+    fputc('\n', out);
+    return 1;
+}

@@ -1,0 +1,49 @@
+/* What a change of the cluster would cost, and whether it can be carried out: the arithmetic behind
+ * --dry-run and behind refusals. Nothing is changed. */
+#pragma once
+#include "storaged/server.h"
+#include "storaged/tolerance.h"
+
+enum { ESTIMATE_TEXT_BYTES = 512 };
+
+/* Zero-initialized, it changes nothing. */
+struct storage_change {
+    uint64_t removed_hosts[META_HOSTS_MAX]; /* node ids, in addition to hosts that are leaving */
+    uint32_t removed_count;
+    bool sets_profile;
+    uint8_t storage_class;     /* 0 also changes the classes that have no profile of their own */
+    struct redundancy profile; /* {0, 0}: automatic for class 0, otherwise the default profile */
+    bool allows_lower_parity;
+};
+
+/* The cluster once all background work is done, for the class that the change names. */
+struct storage_outlook {
+    uint32_t hosts, drives;
+    struct redundancy profile;
+    struct tolerance tolerates;
+    uint64_t capacity_bytes; /* of the drives: what Shale stores plus what it still may */
+    uint64_t stored_bytes;   /* shards of all classes, parity included */
+    uint64_t usable_bytes;   /* object data that the drives hold in all with `profile` */
+};
+
+enum estimate_verdict {
+    ESTIMATE_OK,
+    ESTIMATE_TOO_FEW_DRIVES, /* the profile cannot be placed */
+    ESTIMATE_LOWER_PARITY,   /* data would tolerate less, and the change does not allow that */
+    ESTIMATE_NO_SPACE,
+};
+
+struct storage_estimate {
+    struct storage_outlook before, after;
+    uint64_t move_bytes;     /* shards copied or rebuilt on other drives */
+    uint64_t reencode_bytes; /* shards written with another profile */
+    enum estimate_verdict verdict;
+    /* "cause; remedy" with the numbers, to follow "cannot X: ". Empty for ESTIMATE_OK. */
+    char refusal[ESTIMATE_TEXT_BYTES];
+};
+
+/* On reactor 0 of any host. A change that must be refused returns OK with a verdict. Errors: as in
+ * meta/client.h. */
+enum err storage_estimate(struct io *io, struct storage *storage,
+                          const struct storage_change *change,
+                          struct storage_estimate *out_estimate);

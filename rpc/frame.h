@@ -11,9 +11,9 @@ enum {
     FRAME_HEADER_BYTES = 40,
     FRAME_MAGIC_BYTES = 4,
     /* The versions that a hello offers. Every frame has version 1: the highest one only tells the
-     * other side the format version of this release. 1 stands for 4, 2 for 5, and 3 for 6. */
+     * other side the format version of this release. 1 stands for 4, 2 for 5, and so on. */
     FRAME_VERSION_MIN = 1,
-    FRAME_VERSION_MAX = 3,
+    FRAME_VERSION_MAX = 4,
 };
 
 enum frame_type {

@@ -1,6 +1,10 @@
 /* Fields of stored values, for both directions. */
 #include "codec.h"
+#include "meta/storage_class.h"
 #include <assert.h>
+
+/* Added to the state of a volume that has fields of format version 7. */
+enum { VOLUME_EXTENDED = 8 };
 
 static void walk_repair(struct codec *codec, struct volume_repair *repair, unsigned slots)
 {
@@ -14,11 +18,40 @@ static void walk_repair(struct codec *codec, struct volume_repair *repair, unsig
             codec_raw(codec, repair->drives[slot].bytes, sizeof repair->drives[slot].bytes);
 }
 
+static bool is_extended(const struct volume *volume)
+{
+    return volume->sealed || volume->storage_class != 0 || volume->range.origin != 0;
+}
+
+static void walk_extension(struct codec *codec, struct volume *volume)
+{
+    CODEC_NUMBER(codec, volume->sealed, 1);
+    CODEC_NUMBER(codec, volume->storage_class, STORAGE_CLASS_COUNT - 1);
+    codec_number(codec, &volume->range.origin, UINT64_MAX);
+    if (volume->range.origin != 0) {
+        codec_number(codec, &volume->range.from, UINT64_MAX);
+        codec_number(codec, &volume->range.to, UINT64_MAX);
+    }
+    if (codec_reading(codec) && (!is_extended(volume) || volume->range.from > volume->range.to))
+        codec_fail(codec);
+}
+
 void codec_volume(struct codec *codec, struct volume *volume)
 {
     codec_number(codec, &volume->id, UINT64_MAX);
     codec_number(codec, &volume->epoch, UINT64_MAX);
-    CODEC_NUMBER(codec, volume->state, VOLUME_RETIRED);
+    uint64_t state = 0;
+    if (!codec_reading(codec))
+        state = (uint64_t)volume->state + (is_extended(volume) ? VOLUME_EXTENDED : 0);
+    codec_number(codec, &state, VOLUME_FILLING + VOLUME_EXTENDED);
+    if (codec_reading(codec)) {
+        volume->state = (enum volume_state)(state % VOLUME_EXTENDED);
+        volume->sealed = false;
+        volume->storage_class = 0;
+        volume->range = (struct volume_range){.origin = 0};
+        if (volume->state > VOLUME_FILLING)
+            codec_fail(codec);
+    }
     CODEC_NUMBER(codec, volume->data_shards, META_SHARDS_MAX);
     CODEC_NUMBER(codec, volume->parity_shards, META_SHARDS_MAX);
     unsigned slots = (unsigned)volume->data_shards + volume->parity_shards;
@@ -31,6 +64,8 @@ void codec_volume(struct codec *codec, struct volume *volume)
         codec_number(codec, &volume->slot_epochs[slot], UINT64_MAX);
     }
     walk_repair(codec, &volume->repair, slots);
+    if (state >= VOLUME_EXTENDED)
+        walk_extension(codec, volume);
 }
 
 void codec_block_ref(struct codec *codec, struct block_ref *ref)

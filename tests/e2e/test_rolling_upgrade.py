@@ -17,7 +17,7 @@ from wire import eventually
 from cluster import Client
 
 REVISIONS = {4: "e58dd16", 5: "035c804"}  # by format version
-LATEST = 6
+LATEST = 7
 SECONDS_MAX = 60
 
 pytestmark = pytest.mark.full  # it builds the earlier releases

@@ -310,7 +310,13 @@ struct extent_page {
 void extent_page_free(struct extent_page *page);
 DEFINE_AUTO(extent_page, extent_page_free)
 
-enum volume_state { VOLUME_OPEN = 1, VOLUME_SEALED = 2, VOLUME_REPAIRING = 3, VOLUME_RETIRED = 4 };
+enum volume_state {
+    VOLUME_OPEN = 1,
+    VOLUME_SEALED = 2,
+    VOLUME_REPAIRING = 3,
+    VOLUME_RETIRED = 4, /* holds no live block, and never will */
+    VOLUME_FILLING = 5, /* the target of a re-encoding that is not yet committed */
+};
 struct drive_id {
     uint8_t bytes[16];
 };
@@ -342,6 +348,11 @@ struct volume_repair {
     struct drive_id drives[META_SHARDS_MAX]; /* of those slots */
 };
 
+/* The blocks (origin, s) with from <= s < to. */
+struct volume_range {
+    uint64_t origin, from, to;
+};
+
 struct volume {
     uint64_t id;
     uint64_t epoch;
@@ -352,4 +363,16 @@ struct volume {
     /* Since when the slot is on its drive: older records of the slot there are no part of it. */
     uint64_t slot_epochs[META_SHARDS_MAX];
     struct volume_repair repair;
+    /* These are zero below feature level 7. */
+    bool sealed;               /* grants no more leases; unlike `state`, this outlasts a repair */
+    uint8_t storage_class;     /* meta/storage_class.h */
+    struct volume_range range; /* all zero until a re-encoding sets it; read it with volume_range */
 };
+
+/* The blocks that the volume stores. Objects name a block (origin, s) for ever, whereas its records
+ * carry (volume->id, s). A volume that was never re-encoded is its own origin. */
+static inline struct volume_range volume_range(const struct volume *volume)
+{
+    return volume->range.origin != 0 ? volume->range
+                                     : (struct volume_range){volume->id, 0, UINT64_MAX};
+}

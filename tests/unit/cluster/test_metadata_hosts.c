@@ -34,6 +34,8 @@ enum {
     CLIENTS = 4,
     UNKNOWN_MAX = 64,
     FAULTS = 8,
+    RACE_CHANGES = 30,
+    RACE_LANE_USERS = 50,
     POOL_BYTES = 64 << 20,
 };
 #define SECOND_NS IO_NS_PER_S
@@ -709,6 +711,82 @@ static void every_host_answers_at_once(void **state)
     }
 }
 
+/* --- a leader that applies slowly (I7) --- */
+
+struct race {
+    struct world *world;
+    unsigned running, changes_seen;
+};
+
+static void do_nothing(struct lane *lane, void *argument)
+{
+    (void)lane, (void)argument;
+}
+
+static void occupy_apply_lane(struct io *io, void *argument)
+{
+    struct race *race = argument;
+    struct lane *lane = race->world->hosts[0].group->replicas[0]->apply_lane;
+    while (race->changes_seen < RACE_CHANGES)
+        check(race->world, lane_run(io, lane, do_nothing, NULL) == OK, "the lane is closed");
+    race->running--;
+}
+
+static void write_rising_values(struct io *io, void *argument)
+{
+    struct race *race = argument;
+    for (uint64_t value = 1; race->changes_seen < RACE_CHANGES; value++)
+        check(race->world,
+              put_value(io, &race->world->hosts[0], SLICE_LITERAL("race"), value) == OK,
+              "a write fails");
+    race->running--;
+}
+
+static void read_on_each_host_in_turn(struct io *io, void *argument)
+{
+    struct race *race = argument;
+    const struct key key = {.name = "race"};
+    uint64_t newest = 0;
+    for (unsigned turn = 0; race->changes_seen < RACE_CHANGES; turn++) {
+        struct operation read = {.host = &race->world->hosts[turn % 2], .key = &key};
+        call_host(io, &read);
+        check(race->world, read.err == OK, "a read fails");
+        check(race->world, read.value >= newest, "a read returns an older value than the last");
+        race->changes_seen += read.value > newest;
+        newest = read.value;
+    }
+    race->running--;
+}
+
+static void join_race(struct race *race, struct sim_machine *machine,
+                      void (*fiber)(struct io *io, void *argument))
+{
+    race->running++;
+    check(race->world, sim_spawn(machine, 0, fiber, race) == OK, "no fiber");
+}
+
+static bool race_ended(void *context)
+{
+    return ((struct race *)context)->running == 0;
+}
+
+/* The first of two hosts holds the quorum, so it reads its state without asking anybody. */
+static void a_follower_shows_nothing_that_the_leader_has_yet_to_apply(void **state)
+{
+    (void)state;
+    struct world *world = begin(7, 2);
+    world->faults_over = true;
+    run_until(world, clients_ended, 100, "clients do not end");
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    struct race race = {.world = world};
+    for (unsigned i = 0; i < RACE_LANE_USERS; i++)
+        join_race(&race, world->hosts[0].machine, occupy_apply_lane);
+    join_race(&race, world->hosts[0].machine, write_rising_values);
+    join_race(&race, world->outside, read_on_each_host_in_turn);
+    assert_true(sim_run(world->sim, race_ended, &race, sim_now_ns(world->sim) + 100 * SECOND_NS));
+    world_free(world);
+}
+
 /* --- states that differ (I10) --- */
 
 static void the_majority_decides_which_state_is_right(void **state)
@@ -917,6 +995,7 @@ static void a_stopping_learner_does_not_wait_for_a_leader_that_is_gone(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_follower_shows_nothing_that_the_leader_has_yet_to_apply),
         cmocka_unit_test(the_majority_decides_which_state_is_right),
         cmocka_unit_test(a_history_forgets_what_it_has_overwritten),
         cmocka_unit_test(a_diverged_leader_or_follower_is_set_aside_and_replaced),

@@ -39,6 +39,17 @@ const struct layout_host *layout_find(const struct layout *layout, uint64_t id)
     return NULL;
 }
 
+struct layout layout_remaining(const struct layout *layout)
+{
+    struct layout remaining = *layout;
+    remaining.host_count = 0;
+    for (uint32_t i = 0; i < layout->host_count; i++) {
+        if (!layout->hosts[i].leaving)
+            remaining.hosts[remaining.host_count++] = layout->hosts[i];
+    }
+    return remaining;
+}
+
 struct spread_site layout_site(const struct layout *layout, uint64_t id)
 {
     struct spread_site site = {.host = id};
@@ -186,6 +197,8 @@ static struct redundancy fit_profile(const struct layout *layout, struct storage
 
 struct storage_policy policy_derive(const struct layout *layout)
 {
+    struct layout remaining = layout_remaining(layout);
+    layout = &remaining;
     uint32_t failures = host_failures_promised(layout);
     struct redundancy wanted = requested_profile(layout);
     bool is_default = wanted.data_shards == 0;
@@ -262,6 +275,8 @@ static void explain_domain(const struct layout *layout, enum failure_domain doma
 void policy_explain(const struct layout *layout, struct storage_policy policy,
                     char out_text[STORAGE_POLICY_WARNING_BYTES])
 {
+    struct layout remaining = layout_remaining(layout);
+    layout = &remaining;
     out_text[0] = '\0';
     explain_redundancy(layout, policy, out_text);
     explain_domain(layout, DOMAIN_ZONE, out_text);

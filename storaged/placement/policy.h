@@ -16,6 +16,7 @@ struct layout_host {
     uint64_t id;
     struct host_flags flags;
     uint32_t drives; /* online or not, but not given up; at most STORAGE_DRIVES_MAX */
+    bool leaving;    /* it is being removed: it has a site, but the policy does not count it */
 };
 
 /* All members, including those that are offline or whose drives were given up. */
@@ -28,12 +29,15 @@ struct layout {
 /* NULL: not a member. */
 const struct layout_host *layout_find(const struct layout *layout, uint64_t id);
 
+/* The layout without its leaving hosts. Zones and racks are numbered differently in it. */
+struct layout layout_remaining(const struct layout *layout);
+
 /* The site of a host; its zone and rack are 0 if it is not a member. Hosts without a label share
  * one zone or rack. */
 struct spread_site layout_site(const struct layout *layout, uint64_t id);
 
-/* The policy. Its profile is {0, 0} if the drives cannot hold any block with the required
- * parity. */
+/* The policy of the hosts that remain. Its profile is {0, 0} if their drives cannot hold any block
+ * with the required parity. */
 struct storage_policy policy_derive(const struct layout *layout);
 
 static inline struct spread_rule policy_rule(struct storage_policy policy)

@@ -1,7 +1,8 @@
 shale_headers(meta_headers
     HEADERS meta/availability.h meta/client.h meta/expire.h meta/features.h meta/group.h
             meta/incarnation.h meta/offline.h meta/quota.h meta/recovery.h meta/server.h
-            meta/settings.h meta/storage_class.h meta/types.h meta/usage.h meta/voters.h
+            meta/settings.h meta/storage_class.h meta/types.h meta/usage.h
+            meta/relocate.h meta/voters.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.

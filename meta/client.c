@@ -1,6 +1,7 @@
 /* Typed calls over the metadata service of this process: buckets, identities, drives, volumes. */
 #include "meta/client.h"
 #include "calls.h"
+#include "meta/features.h"
 #include "seal.h"
 #include "state_usage.h"
 
@@ -160,6 +161,7 @@ struct bucket_find {
     struct slice name;
     struct bucket_row row;
     bool has_policy, has_lifecycle, has_quota;
+    uint8_t default_class;
 };
 
 static enum err find_kind(struct lane *lane, struct state *state, uint64_t bucket_id,
@@ -170,6 +172,22 @@ static enum err find_kind(struct lane *lane, struct state *state, uint64_t bucke
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+static enum err find_default_class(struct lane *lane, struct state *state, uint64_t bucket_id,
+                                   uint8_t *out_class)
+{
+    *out_class = STORAGE_CLASS_STANDARD;
+    if (!state_any_bucket_has(state, BUCKET_CONFIG_CLASS))
+        return OK;
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    enum err err = state_bucket_config_find(lane, state, bucket_id, BUCKET_CONFIG_CLASS, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (value.bytes != 1 || value.data[0] >= STORAGE_CLASS_COUNT)
+        return FAIL(ERR_CORRUPT, "invalid default storage class");
+    *out_class = value.data[0];
+    return OK;
+}
+
 static enum err bucket_find_read(struct lane *lane, struct state *state, void *argument)
 {
     struct bucket_find *find = argument;
@@ -177,6 +195,7 @@ static enum err bucket_find_read(struct lane *lane, struct state *state, void *a
     uint64_t id = find->row.bucket.id;
     TRY(find_kind(lane, state, id, BUCKET_CONFIG_POLICY, &find->has_policy));
     TRY(state_bucket_has_quota(lane, state, id, &find->has_quota));
+    TRY(find_default_class(lane, state, id, &find->default_class));
     return find_kind(lane, state, id, BUCKET_CONFIG_LIFECYCLE, &find->has_lifecycle);
 }
 
@@ -196,6 +215,7 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
             out_bucket->has_policy = find.has_policy;
             out_bucket->has_lifecycle = find.has_lifecycle;
             out_bucket->has_quota = find.has_quota;
+            out_bucket->default_class = find.default_class;
             return OK;
         case BUCKET_DELETING: {
             enum err err = bucket_delete_once(io, client, name);
@@ -262,6 +282,15 @@ enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint
 {
     struct bucket_config_find find = {.bucket_id = bucket_id, .kind = kind, .value = out_value};
     return client_read(io, client, bucket_config_read, &find, true);
+}
+
+enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                               uint8_t storage_class)
+{
+    assert(storage_class < STORAGE_CLASS_COUNT);
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    struct slice value = slice_of(&storage_class, storage_class == STORAGE_CLASS_STANDARD ? 0 : 1);
+    return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_CLASS, value);
 }
 
 enum err meta_bucket_config_put(struct io *io, struct meta_client *client, uint64_t bucket_id,

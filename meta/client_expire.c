@@ -1,4 +1,4 @@
-/* See meta/expire.h. */
+/* The commands of lifecycle rules; see meta/expire.h and meta/relocate.h. */
 #include "meta/expire.h"
 
 #include "calls.h"
@@ -13,5 +13,16 @@ enum err meta_expire(struct io *io, struct meta_client *client,
     assert(request->newer_min <= EXPIRE_NEWER_MAX);
     TRY(client_require_level(io, client, FEATURE_LEVEL_5));
     struct command command = {.type = COMMAND_EXPIRE, .expire = *request};
+    return client_command(io, client, &command);
+}
+
+enum err meta_relocate(struct io *io, struct meta_client *client,
+                       const struct relocation *relocation)
+{
+    assert(relocation->reason.key.bytes > 0);
+    assert(relocation->reason.kind <= EXPIRE_NONCURRENT);
+    assert(relocation->block_count <= META_OBJECT_BLOCKS_MAX);
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    struct command command = {.type = COMMAND_RELOCATE, .relocate = *relocation};
     return client_command(io, client, &command);
 }

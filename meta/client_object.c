@@ -1,6 +1,7 @@
 /* Typed calls: objects and multipart uploads. */
 #include "apply.h"
 #include "calls.h"
+#include "meta/features.h"
 #include <assert.h>
 
 /* --- checks before anything is proposed --- */
@@ -60,6 +61,19 @@ static enum err check_put(const struct object_put *put)
     return OK;
 }
 
+/* A class other than STANDARD needs the command `type`, whose field is *out_class. */
+static enum err set_class(struct io *io, struct meta_client *client, uint8_t storage_class,
+                          enum command_type type, struct command *command, uint8_t *out_class)
+{
+    if (storage_class == STORAGE_CLASS_STANDARD)
+        return OK;
+    assert(storage_class < STORAGE_CLASS_COUNT);
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    command->type = type;
+    *out_class = storage_class;
+    return OK;
+}
+
 /* --- put, copy, tag, delete --- */
 
 static enum err propose_written(struct io *io, struct meta_client *client,
@@ -112,6 +126,8 @@ enum err meta_object_put(struct io *io, struct meta_client *client, const struct
     command.put.conditions = put->conditions;
     command.put.attributes = put->attributes;
     command.put.tags = put->tags;
+    TRY(set_class(io, client, put->storage_class, COMMAND_OBJECT_PUT_CLASS, &command,
+                  &command.put.storage_class));
     return propose_put(io, client, &command, put, out_written);
 }
 
@@ -142,6 +158,8 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
                  .etag = copy->etag,
                  .protection = copy->protection},
     };
+    TRY(set_class(io, client, copy->storage_class, COMMAND_OBJECT_COPY_CLASS, &command,
+                  &command.copy.storage_class));
     return propose_written(io, client, &command, out_written);
 }
 
@@ -387,6 +405,8 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
                    .checksum_type = create->checksum_type,
                    .protection = create->protection},
     };
+    TRY(set_class(io, client, create->storage_class, COMMAND_UPLOAD_CREATE_CLASS, &command,
+                  &command.upload.storage_class));
     struct object_written written;
     TRY(propose_written(io, client, &command, &written));
     *out_upload_id = written.stamp;

@@ -102,6 +102,13 @@ void codec_lock(struct codec *codec, struct object_lock *lock)
     CODEC_NUMBER(codec, lock->hold, 1);
 }
 
+void codec_storage_class(struct codec *codec, uint8_t *storage_class)
+{
+    CODEC_NUMBER(codec, *storage_class, STORAGE_CLASS_COUNT - 1);
+    if (*storage_class == STORAGE_CLASS_STANDARD)
+        codec_fail(codec);
+}
+
 void block_ref_store(uint8_t *at, const struct block_ref *ref)
 {
     store_u64(at, ref->id.volume);

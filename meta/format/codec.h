@@ -2,12 +2,15 @@
 #pragma once
 #include "base/codec.h"
 #include "base/mem.h"
+#include "meta/storage_class.h"
 #include "meta/types.h"
 
 void codec_block_ref(struct codec *codec, struct block_ref *ref);
 void codec_etag(struct codec *codec, struct object_etag *etag);
 void codec_checksum(struct codec *codec, struct object_checksum *checksum);
 void codec_lock(struct codec *codec, struct object_lock *lock);
+/* A storage class other than STANDARD, which is stored by omission. */
+void codec_storage_class(struct codec *codec, uint8_t *storage_class);
 void codec_volume(struct codec *codec, struct volume *volume);
 
 enum { BLOCK_REF_BYTES = 40 };

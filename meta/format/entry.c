@@ -306,6 +306,25 @@ static void walk_expire(struct codec *codec, struct expire_request *expire)
         codec_fail(codec);
 }
 
+static void walk_relocate(struct codec *codec, struct command *command)
+{
+    struct relocation *relocate = &command->relocate;
+    walk_expire(codec, &relocate->reason);
+    if (relocate->reason.kind > EXPIRE_NONCURRENT)
+        codec_fail(codec);
+    CODEC_NUMBER(codec, relocate->from_class, STORAGE_CLASS_COUNT - 1);
+    CODEC_NUMBER(codec, relocate->to_class, STORAGE_CLASS_COUNT - 1);
+    codec_number(codec, &relocate->intent, UINT64_MAX);
+    CODEC_NUMBER(codec, relocate->part_number, META_PARTS_MAX);
+    codec_count(codec, &relocate->block_count, META_OBJECT_BLOCKS_MAX, 2);
+    relocate->blocks = command_array(codec, command, relocate->block_count,
+                                     sizeof *relocate->blocks, relocate->blocks);
+    for (uint32_t i = 0; i < relocate->block_count; i++) {
+        codec_number(codec, &relocate->blocks[i].volume, UINT64_MAX);
+        codec_number(codec, &relocate->blocks[i].sequence, UINT64_MAX);
+    }
+}
+
 static void walk_quota(struct codec *codec, struct quota_change *change)
 {
     codec_number(codec, &change->bucket_id, UINT64_MAX);
@@ -381,8 +400,11 @@ static void walk_fields(struct codec *codec, struct command *command)
         walk_put(codec, command);
         return;
     case COMMAND_OBJECT_PUT_PROTECTED:
+    case COMMAND_OBJECT_PUT_CLASS:
         walk_put(codec, command);
         walk_protection(codec, &command->put.protection);
+        if (command->type == COMMAND_OBJECT_PUT_CLASS)
+            codec_storage_class(codec, &command->put.storage_class);
         return;
     case COMMAND_OBJECT_COPY:
         walk_copy(codec, &command->copy);
@@ -393,17 +415,23 @@ static void walk_fields(struct codec *codec, struct command *command)
         codec_etag(codec, &command->copy.etag);
         return;
     case COMMAND_OBJECT_COPY_PROTECTED:
+    case COMMAND_OBJECT_COPY_CLASS:
         walk_copy(codec, &command->copy);
         CODEC_NUMBER(codec, command->copy.replace_etag, 1);
         if (command->copy.replace_etag)
             codec_etag(codec, &command->copy.etag);
         walk_protection(codec, &command->copy.protection);
+        if (command->type == COMMAND_OBJECT_COPY_CLASS)
+            codec_storage_class(codec, &command->copy.storage_class);
         return;
     case COMMAND_OBJECT_DELETE:
         walk_delete(codec, &command->delete);
         return;
     case COMMAND_EXPIRE:
         walk_expire(codec, &command->expire);
+        return;
+    case COMMAND_RELOCATE:
+        walk_relocate(codec, command);
         return;
     case COMMAND_VERSION_LOCK:
         walk_lock(codec, &command->lock);
@@ -426,8 +454,11 @@ static void walk_fields(struct codec *codec, struct command *command)
         codec_lock(codec, &command->upload.protection.lock);
         return;
     case COMMAND_UPLOAD_CREATE_PROTECTED:
+    case COMMAND_UPLOAD_CREATE_CLASS:
         walk_upload(codec, &command->upload);
         walk_protection(codec, &command->upload.protection);
+        if (command->type == COMMAND_UPLOAD_CREATE_CLASS)
+            codec_storage_class(codec, &command->upload.storage_class);
         return;
     case COMMAND_VERSION_ACL:
         walk_acl(codec, &command->acl);

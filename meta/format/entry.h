@@ -12,6 +12,7 @@
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/quota.h"
+#include "meta/relocate.h"
 #include "rows.h"
 
 enum {
@@ -92,6 +93,11 @@ enum command_type {
     COMMAND_EXPIRE = 91,      /* feature level 5 */
     COMMAND_USAGE_COUNT = 92, /* a bounded step of the initial count; feature level 6 */
     COMMAND_QUOTA_PUT = 93,   /* feature level 6 */
+    /* 87, 88 and 89 with a storage class; feature level 7 */
+    COMMAND_OBJECT_PUT_CLASS = 94,
+    COMMAND_OBJECT_COPY_CLASS = 95,
+    COMMAND_UPLOAD_CREATE_CLASS = 100,
+    COMMAND_RELOCATE = 101, /* feature level 7 */
 };
 
 struct command_session {
@@ -157,6 +163,7 @@ struct command_put {
     uint64_t upload_id; /* COMMAND_PART_PUT */
     uint32_t part_number;
     struct object_protection protection; /* COMMAND_OBJECT_PUT_PROTECTED */
+    uint8_t storage_class;               /* COMMAND_OBJECT_PUT_CLASS */
 };
 struct command_copy {
     uint64_t source_bucket_id;
@@ -172,6 +179,7 @@ struct command_copy {
     bool replace_etag; /* COMMAND_OBJECT_COPY_ETAG; and told by COMMAND_OBJECT_COPY_PROTECTED */
     struct object_etag etag;             /* then */
     struct object_protection protection; /* COMMAND_OBJECT_COPY_PROTECTED */
+    uint8_t storage_class;               /* COMMAND_OBJECT_COPY_CLASS */
 };
 struct command_delete {
     uint64_t bucket_id;
@@ -186,6 +194,7 @@ struct command_upload {
     struct slice attributes, tags;
     uint8_t checksum_algorithm, checksum_type;
     struct object_protection protection; /* COMMAND_UPLOAD_CREATE_PROTECTED */
+    uint8_t storage_class;               /* COMMAND_UPLOAD_CREATE_CLASS */
 };
 struct command_tag {
     uint64_t bucket_id;
@@ -254,6 +263,7 @@ struct command {
         struct command_copy copy;
         struct command_delete delete;
         struct expire_request expire;
+        struct relocation relocate; /* owns its blocks after decoding */
         struct quota_change quota;
         struct command_upload upload;
         struct command_tag tag;

@@ -286,6 +286,11 @@ static void walk_acl(struct codec *codec, struct slice *acl)
         codec_fail(codec);
 }
 
+static bool continues(const struct codec *codec, bool has_more_to_write)
+{
+    return codec_reading(codec) ? codec->in.rest.bytes > 0 : has_more_to_write;
+}
+
 static void walk_upload_row(struct codec *codec, struct upload_row *row)
 {
     codec_number(codec, &row->created_ms, UINT64_MAX);
@@ -293,14 +298,21 @@ static void walk_upload_row(struct codec *codec, struct upload_row *row)
     CODEC_NUMBER(codec, row->checksum_type, UINT8_MAX);
     codec_slice(codec, &row->attributes, META_ATTRIBUTES_BYTES_MAX);
     codec_slice(codec, &row->tags, META_TAGS_BYTES_MAX);
-    /* Most uploads end here, and those with a lock alone behind it. */
+    /* The optional fields end with the last one that is set. */
     struct object_protection *protection = &row->protection;
-    if (codec_reading(codec) ? codec->in.rest.bytes == 0 : !object_is_protected(protection))
+    bool has_class = row->storage_class != 0;
+    if (!continues(codec, object_is_protected(protection) || has_class))
         return;
     codec_lock(codec, &protection->lock);
-    if (codec_reading(codec) ? codec->in.rest.bytes > 0 : protection->acl.bytes > 0)
-        walk_acl(codec, &protection->acl);
-    else if (!is_lock(&protection->lock))
+    if (!continues(codec, protection->acl.bytes > 0 || has_class)) {
+        if (!is_lock(&protection->lock))
+            codec_fail(codec);
+        return;
+    }
+    codec_slice(codec, &protection->acl, META_ACL_BYTES_MAX);
+    if (continues(codec, has_class))
+        codec_storage_class(codec, &row->storage_class);
+    else if (protection->acl.bytes == 0)
         codec_fail(codec);
 }
 
@@ -379,14 +391,16 @@ enum {
     FLAG_IS_MARKER = 2,
     FLAG_HAS_LOCK = 4,
     FLAG_HAS_ACL = 8,
-    FLAGS_MAX = 15,
+    FLAG_HAS_CLASS = 16, /* feature level 7 */
+    FLAGS_MAX = 31,
 };
 
 static void walk_version_flags(struct codec *codec, struct version_row *row)
 {
     uint64_t flags = (row->has_id ? FLAG_HAS_ID : 0u) | (row->is_marker ? FLAG_IS_MARKER : 0u) |
                      (is_lock(&row->lock) ? FLAG_HAS_LOCK : 0u) |
-                     (row->acl.bytes > 0 ? FLAG_HAS_ACL : 0u);
+                     (row->acl.bytes > 0 ? FLAG_HAS_ACL : 0u) |
+                     (row->storage_class != 0 ? FLAG_HAS_CLASS : 0u);
     bool has_flags = codec_reading(codec)
                          ? codec->in.rest.bytes > 0 && codec->in.rest.data[0] == ROW_VERSION_KEPT
                          : flags != 0;
@@ -402,6 +416,8 @@ static void walk_version_flags(struct codec *codec, struct version_row *row)
         walk_lock(codec, &row->lock);
     if ((flags & FLAG_HAS_ACL) != 0)
         walk_acl(codec, &row->acl);
+    if ((flags & FLAG_HAS_CLASS) != 0)
+        codec_storage_class(codec, &row->storage_class);
 }
 
 void version_row_encode(struct bytes *out, const struct version_row *row)

@@ -181,6 +181,7 @@ struct lease_row {
 /* What a listing shows comes first, so that it reads no further. */
 struct version_row {
     bool has_id, is_marker; /* as in struct object */
+    uint8_t storage_class;
     struct object_lock lock;
     uint64_t stamp, modified_ms, bytes;
     struct object_etag etag;
@@ -193,6 +194,11 @@ struct version_row {
     struct slice attributes, tags, acl;
     struct slice blocks; /* LAYOUT_BLOCKS: BLOCK_REF_BYTES each */
 };
+/* False for an inline or empty version, whose storage class is only a name. */
+static inline bool version_row_has_blocks(const struct version_row *row)
+{
+    return row->layout != LAYOUT_INLINE && row->bytes > 0;
+}
 /* The current version of a key is the one that is meant. */
 static inline bool version_row_is_meant(const struct version_row *current,
                                         const struct version_ref *ref)
@@ -207,6 +213,7 @@ struct upload_row {
     uint8_t checksum_algorithm, checksum_type;
     struct slice attributes, tags;
     struct object_protection protection; /* what the version gets */
+    uint8_t storage_class;
 };
 struct part_row {
     struct part part;

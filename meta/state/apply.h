@@ -109,6 +109,14 @@ enum err version_find_object(struct change *change, uint64_t bucket_id, struct s
 
 /* --- state_expire.c --- */
 enum err apply_expire(struct change *change, const struct expire_request *request);
+/* Check the facts of a request about a version, and return the version and the key of its row.
+ * Errors as for meta_expire. */
+enum err expire_check_version(struct change *change, const struct expire_request *request,
+                              struct version *out_version, struct row_key *out_key);
+
+/* --- state_relocate.c --- */
+/* See meta_relocate. */
+enum err apply_relocate(struct change *change, const struct relocation *command);
 
 /* --- state_upload.c --- */
 enum err apply_upload_create(struct change *change, const struct command_upload *command,
@@ -137,6 +145,10 @@ enum err put_check(const struct command_put *command);
  * reference; blocks of the intent that the put does not name are given up. ERR_STALE_EPOCH. */
 enum err blocks_claim(struct change *change, const struct command_put *command,
                       struct referrer owner);
+/* Pass one staged block from its intent, which stays open, to `owner`. ERR_STALE_EPOCH: the intent
+ * is gone. ERR_INVALID: it does not hold the block. */
+enum err block_adopt(struct change *change, uint64_t intent, struct block_id id, uint64_t bucket_id,
+                     struct slice key, struct referrer owner, struct block_ref *out_ref);
 /* Add a reference to blocks that have one already. */
 enum err blocks_share(struct change *change, struct slice blocks, uint64_t bucket_id,
                       struct slice key, struct referrer owner);

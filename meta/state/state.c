@@ -219,16 +219,19 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_bucket_close(change, &command->bucket);
     case COMMAND_OBJECT_PUT:
     case COMMAND_OBJECT_PUT_PROTECTED:
+    case COMMAND_OBJECT_PUT_CLASS:
         return apply_object_put(change, &command->put, result);
     case COMMAND_OBJECT_COPY:
     case COMMAND_OBJECT_COPY_ETAG:
     case COMMAND_OBJECT_COPY_PROTECTED:
+    case COMMAND_OBJECT_COPY_CLASS:
         return apply_object_copy(change, &command->copy, result);
     case COMMAND_OBJECT_DELETE:
         return apply_object_delete(change, &command->delete, result);
     case COMMAND_UPLOAD_CREATE:
     case COMMAND_UPLOAD_CREATE_LOCK:
     case COMMAND_UPLOAD_CREATE_PROTECTED:
+    case COMMAND_UPLOAD_CREATE_CLASS:
         return apply_upload_create(change, &command->upload, result);
     case COMMAND_PART_PUT:
         return apply_part_put(change, &command->put, result);
@@ -250,6 +253,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_version_delete(change, &command->delete, result);
     case COMMAND_EXPIRE:
         return apply_expire(change, &command->expire);
+    case COMMAND_RELOCATE:
+        return apply_relocate(change, &command->relocate);
     case COMMAND_VERSION_LOCK:
         return apply_version_lock(change, &command->lock);
     case COMMAND_OBJECT_TAG:

@@ -275,6 +275,16 @@ enum err apply_block_stage(struct change *change, const struct command_stage *co
     return OK;
 }
 
+/* Free the parts that a relocation stored under its intent, unless a version has taken them. */
+static enum err intent_release_parts(struct change *change, uint64_t intent)
+{
+    struct row_key parts = row_key_1(TABLE_PART, intent);
+    struct row_key referrers = row_key_1(TABLE_MANIFEST_REFERRER, intent);
+    if (change_empty(change, &parts) || !change_empty(change, &referrers))
+        return change->broken;
+    return job_add(change, &(struct job_row){.kind = JOB_PARTS, .id = intent});
+}
+
 /* The intent ends, and with it its claim on the blocks that are still its own. */
 static enum err intent_end(struct change *change, uint64_t intent)
 {
@@ -295,7 +305,7 @@ static enum err intent_end(struct change *change, uint64_t intent)
     struct row_key key = row_key_1(TABLE_INTENT, intent);
     change_delete(change, &key);
     change->applied.intent_count--;
-    return OK;
+    return intent_release_parts(change, intent);
 }
 
 enum err apply_intent_drop(struct change *change, uint64_t intent)
@@ -365,6 +375,25 @@ static enum err block_claim(struct change *change, const struct block_use *use, 
     struct row_key referrer =
         row_key_referrer(id, (struct referrer){.kind = REFERRER_INTENT, .id = intent});
     change_delete(change, &referrer);
+    return OK;
+}
+
+enum err block_adopt(struct change *change, uint64_t intent, struct block_id id, uint64_t bucket_id,
+                     struct slice key, struct referrer owner, struct block_ref *out_ref)
+{
+    struct intent_row row;
+    TRY(intent_read(change, intent, &row));
+    struct row_key staged = row_key_3(TABLE_INTENT_BLOCK, intent, id.volume, id.sequence);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    enum err err = CHANGE_READ(change, &staged, block_row, &value, out_ref);
+    if (err == ERR_NOT_FOUND)
+        return FAIL(ERR_INVALID, "block is not staged under intent=%" PRIu64, intent);
+    TRY(err);
+    TRY(block_claim(change, &(struct block_use){.ref = *out_ref}, intent));
+    reference_add(change, out_ref, bucket_id, key, owner);
+    row.block_count--;
+    struct row_key intent_key = row_key_1(TABLE_INTENT, intent);
+    CHANGE_WRITE(change, &intent_key, intent_row, &row);
     return OK;
 }
 

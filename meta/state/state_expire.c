@@ -92,6 +92,30 @@ static enum err check_lone_marker(struct change *change, const struct expire_req
     return OK;
 }
 
+enum err expire_check_version(struct change *change, const struct expire_request *request,
+                              struct version *out_version, struct row_key *out_key)
+{
+    struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = request->stamp};
+    AUTO_VALUE(version) current = {.exists = false};
+    TRY(bucket_check_open(change, request->bucket_id));
+    TRY(check_rules(change, request));
+    TRY(version_find(change, request->bucket_id, request->key, &ref, out_version, out_key));
+    if (!out_version->exists)
+        return FAIL(ERR_NOT_FOUND, "version to expire not found");
+    if (request->checks_tags && !has_hash(out_version->row.tags, &request->tags_hash))
+        return FAIL(ERR_PRECONDITION, "tags changed");
+    TRY(version_read(change, request->bucket_id, request->key, &current));
+
+    if (request->kind == EXPIRE_CURRENT)
+        return version_judge(
+            &current, &(struct write_conditions){.kind = CONDITION_STAMP, .stamp = request->stamp});
+    if (request->kind == EXPIRE_NONCURRENT)
+        TRY(check_noncurrent(change, request, &current));
+    else
+        TRY(check_lone_marker(change, request, &current, out_version));
+    return OK;
+}
+
 static enum err expire_version(struct change *change, const struct expire_request *request)
 {
     struct command_delete delete = {
@@ -100,34 +124,19 @@ static enum err expire_version(struct change *change, const struct expire_reques
         .ref = {.choice = VERSION_STAMPED, .stamp = request->stamp},
     };
     AUTO_VALUE(version) version = {.exists = false};
-    AUTO_VALUE(version) current = {.exists = false};
     struct row_key row_key;
     struct result unused = {0};
-    TRY(version_find(change, request->bucket_id, request->key, &delete.ref, &version, &row_key));
-    if (!version.exists)
-        return FAIL(ERR_NOT_FOUND, "version to expire not found");
-    if (request->checks_tags && !has_hash(version.row.tags, &request->tags_hash))
-        return FAIL(ERR_PRECONDITION, "tags changed");
-    TRY(version_read(change, request->bucket_id, request->key, &current));
-
-    if (request->kind == EXPIRE_CURRENT) {
-        delete.conditions.kind = CONDITION_STAMP;
-        delete.conditions.stamp = request->stamp;
-        return apply_object_delete(change, &delete, &unused);
-    }
-    if (request->kind == EXPIRE_NONCURRENT)
-        TRY(check_noncurrent(change, request, &current));
-    else
-        TRY(check_lone_marker(change, request, &current, &version));
-    return apply_version_delete(change, &delete, &unused);
+    TRY(expire_check_version(change, request, &version, &row_key));
+    return request->kind == EXPIRE_CURRENT ? apply_object_delete(change, &delete, &unused)
+                                           : apply_version_delete(change, &delete, &unused);
 }
 
 enum err apply_expire(struct change *change, const struct expire_request *request)
 {
-    TRY(bucket_check_open(change, request->bucket_id));
-    TRY(check_rules(change, request));
     if (request->kind != EXPIRE_UPLOAD)
         return expire_version(change, request);
+    TRY(bucket_check_open(change, request->bucket_id));
+    TRY(check_rules(change, request));
     struct command_upload abort = {
         .bucket_id = request->bucket_id, .key = request->key, .upload_id = request->stamp};
     return apply_upload_abort(change, &abort);

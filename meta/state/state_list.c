@@ -105,6 +105,7 @@ static enum err list_object(struct list_builder *builder, struct slice key, stru
     entry->etag = row.etag;
     entry->checksum_algorithm = row.checksum.algorithm;
     entry->checksum_type = row.checksum.type;
+    entry->storage_class = row.storage_class;
     return OK;
 }
 
@@ -119,6 +120,7 @@ static enum err list_upload(struct list_builder *builder, struct slice key, uint
     entry->modified_ms = row.created_ms;
     entry->checksum_algorithm = row.checksum_algorithm;
     entry->checksum_type = row.checksum_type;
+    entry->storage_class = row.storage_class;
     return OK;
 }
 

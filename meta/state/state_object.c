@@ -142,6 +142,7 @@ static enum err put_version(struct change *change, const struct command_put *com
                               .checksum = command->checksum,
                               .attributes = command->attributes,
                               .tags = command->tags,
+                              .storage_class = command->storage_class,
                               .acl = command->protection.acl};
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     TRY(put_contents(change, command, &row, &blocks));
@@ -198,8 +199,11 @@ static enum err copy_version(struct change *change, const struct command_copy *c
 {
     if (!source->exists || source->row.is_marker)
         return FAIL(ERR_STALE, "copy source was deleted");
+    if (version_row_has_blocks(&source->row) && source->row.storage_class != command->storage_class)
+        return FAIL(ERR_STALE, "copy source is in another storage class");
     TRY(version_judge(old, &command->conditions));
     struct version_row row = source->row;
+    row.storage_class = command->storage_class;
     row.stamp = change_stamp(change);
     row.upload_id = 0;
     if (command->replace_etag)

@@ -27,6 +27,7 @@ enum err apply_upload_create(struct change *change, const struct command_upload 
                              .checksum_type = command->checksum_type,
                              .attributes = command->attributes,
                              .tags = command->tags,
+                             .storage_class = command->storage_class,
                              .protection = command->protection};
     struct row_key key = row_key_upload(command->bucket_id, command->key, id);
     CHANGE_WRITE(change, &key, upload_row, &row);
@@ -200,6 +201,7 @@ static enum err complete_version(struct change *change, const struct command_com
                               .write_id = completion.write_id,
                               .attributes = upload->attributes,
                               .tags = upload->tags,
+                              .storage_class = upload->storage_class,
                               .acl = upload->protection.acl};
     struct row_key referrer = row_key_2(TABLE_MANIFEST_REFERRER, row.manifest, row.stamp);
     CHANGE_WRITE(change, &referrer, bytes_row, slice_of(NULL, 0));

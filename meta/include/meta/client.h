@@ -51,6 +51,11 @@ enum err meta_bucket_config_put(struct io *io, struct meta_client *client, uint6
 enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                  enum bucket_config_kind kind, struct bytes *out_value);
 
+/* Set the storage class of objects that are written without one. ERR_NOT_FOUND: the bucket is gone.
+ * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7. */
+enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                               uint8_t storage_class);
+
 /* --- objects --- */
 
 struct object_put {
@@ -63,6 +68,7 @@ struct object_put {
     struct slice attributes;
     struct slice tags;
     struct object_protection protection;
+    uint8_t storage_class; /* other than 0: ERR_UNSUPPORTED below FEATURE_LEVEL_7 */
     /* Either the bytes themselves (bytes <= META_INLINE_BYTES_MAX, block_count 0) ... */
     struct slice inline_bytes;
     /* ... or blocks, in order, their lengths adding up to `bytes`. */
@@ -97,6 +103,8 @@ struct object_copy {
     bool replace_tags;       /* else the copy has those that the source has then */
     struct slice tags;
     struct object_protection protection; /* the source's is not copied */
+    /* Of the copy, as in struct object_put. ERR_STALE if the source has blocks in another. */
+    uint8_t storage_class;
 };
 /* Copy within the group without moving bytes: blocks get another referrer. Same errors as
  * meta_object_put. */
@@ -184,6 +192,7 @@ struct upload_create {
     struct slice attributes, tags;             /* of the version that it will make */
     uint8_t checksum_algorithm, checksum_type; /* as in struct upload */
     struct object_protection protection;       /* likewise */
+    uint8_t storage_class;                     /* as in struct object_put */
 };
 /* Begin a multipart upload. ERR_NOT_FOUND: the bucket is gone. */
 enum err meta_upload_create(struct io *io, struct meta_client *client,

@@ -138,6 +138,7 @@ struct object {
     struct slice attributes; /* the gateway's encoding of headers and user metadata */
     struct slice tags;       /* likewise of its tags; they change without a new version, as */
     struct slice acl;        /* whom the owner let in; empty: nobody */
+    uint8_t storage_class;   /* meta/storage_class.h */
     enum object_layout layout;
     uint32_t block_count; /* LAYOUT_BLOCKS */
     const struct block_ref *blocks;
@@ -176,6 +177,7 @@ struct bucket {
     char owner[65];                            /* access key id of its creator */
     char region[65];                           /* LocationConstraint as given, may be empty */
     bool has_policy, has_lifecycle, has_quota; /* when it was found */
+    uint8_t default_class; /* likewise: of objects that are written without a storage class */
 };
 
 /* What may be set for a bucket, one value of each kind, in the gateway's encoding. Numbers are
@@ -190,9 +192,10 @@ enum bucket_config_kind {
     BUCKET_CONFIG_OBJECT_LOCK =
         7, /* a struct lock_default; once there it stays, and so do versions */
     BUCKET_CONFIG_OWNERSHIP = 8,
-    BUCKET_CONFIG_ACL = 9, /* of the bucket itself */
+    BUCKET_CONFIG_ACL = 9,    /* of the bucket itself */
+    BUCKET_CONFIG_CLASS = 10, /* one byte: the default storage class, never 0; feature level 7 */
 };
-enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_ACL };
+enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_CLASS };
 
 /* What new versions of a bucket with object lock get. */
 struct lock_default {
@@ -251,6 +254,7 @@ struct list_entry {
     struct object_etag etag;
     uint8_t checksum_algorithm;
     uint8_t checksum_type;
+    uint8_t storage_class;
     /* versions: */
     bool has_id, is_marker, is_latest;
     struct object_lock lock;
@@ -294,6 +298,7 @@ struct upload {
     struct slice attributes;
     struct slice tags;
     struct object_protection protection; /* that the object will get */
+    uint8_t storage_class;               /* likewise, and that of its parts */
 };
 void upload_free(struct upload *upload);
 DEFINE_AUTO(upload, upload_free)

@@ -2,6 +2,7 @@ add_subdirectory(raft)
 
 foreach(test bucket_cache entry seal state_session state_bucket state_object state_upload
         state_list state_repair state_lock state_model state_version state_setting state_expire
+        state_relocate
         state_usage)
     shale_unit_test(${test} USES kv base PRIVATE meta)
 endforeach()

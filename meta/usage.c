@@ -3,6 +3,7 @@
 
 #include "calls.h"
 #include "read.h"
+#include "state_range.h"
 
 /* More different sets of missing shards than this in one volume are reported as `more`. */
 enum { CLASSES_PER_VOLUME_MAX = 64 };
@@ -62,26 +63,19 @@ static enum err add_volume(struct scan *scan, uint64_t volume)
 static enum err read_usage(struct lane *lane, struct state *state, void *argument)
 {
     struct usage_page **out_page = argument;
-    struct row_key referrers = row_key_table(TABLE_REFERRER);
     struct row_key repairs = row_key_table(TABLE_REPAIR);
     AUTO(usage_page) page = mem_new(struct usage_page);
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
-    AUTO(kv_iterator) live = read_prefix(lane, state, snapshot, &referrers);
     AUTO(kv_iterator) incomplete = read_prefix(lane, state, snapshot, &repairs);
     struct scan scan = {.page = page, .incomplete = incomplete};
-    kv_iterator_seek(live, row_key_slice(&referrers));
-    while (kv_iterator_valid(live)) {
-        struct decoder key = decoder_of(kv_iterator_key(live));
-        (void)decode_key_u8(&key); /* the table */
-        uint64_t volume = decode_key_u64(&key);
-        if (key.failed)
-            return FAIL(ERR_CORRUPT, "invalid referrer key");
-        TRY(add_volume(&scan, volume));
-        struct row_key next = row_key_1(TABLE_REFERRER, volume);
-        row_key_next_prefix(&next);
-        kv_iterator_seek(live, row_key_slice(&next));
-    }
-    TRY(kv_iterator_error(live));
+    struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
+    uint64_t *volumes = NULL;
+    uint32_t count = 0;
+    enum err err = range_volumes_in_use(&view, &volumes, &count);
+    for (uint32_t i = 0; err == OK && i < count; i++)
+        err = add_volume(&scan, volumes[i]);
+    mem_free(volumes);
+    TRY(err);
     *out_page = TAKE(page);
     return OK;
 }

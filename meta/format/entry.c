@@ -265,6 +265,31 @@ static void walk_repaired(struct codec *codec, struct command *command)
     }
 }
 
+static void walk_reencode_start(struct codec *codec, struct reencode_request *start)
+{
+    codec_number(codec, &start->source, UINT64_MAX);
+    codec_number(codec, &start->end, UINT64_MAX);
+    CODEC_NUMBER(codec, start->data_shards, META_SHARDS_MAX);
+    CODEC_NUMBER(codec, start->parity_shards, META_SHARDS_MAX);
+    size_t slots = (size_t)start->data_shards + start->parity_shards;
+    if (slots > META_SHARDS_MAX)
+        codec_fail(codec);
+    else
+        codec_raw(codec, start->slots, slots * sizeof start->slots[0]);
+}
+
+static void walk_reencode_done(struct codec *codec, struct command *command)
+{
+    struct reencode_outcome *done = &command->reencode_end;
+    codec_number(codec, &done->job, UINT64_MAX);
+    codec_number(codec, &done->source, UINT64_MAX);
+    codec_count(codec, &done->stranded_count, META_STRANDED_MAX, 1);
+    done->stranded =
+        command_array(codec, command, done->stranded_count, sizeof *done->stranded, done->stranded);
+    for (uint32_t i = 0; i < done->stranded_count; i++)
+        codec_number(codec, &done->stranded[i], UINT64_MAX);
+}
+
 static void walk_identity(struct codec *codec, struct identity *identity)
 {
     codec_text(codec, identity->access_key, sizeof identity->access_key);
@@ -382,6 +407,15 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_REPAIR_DONE:
     case COMMAND_REPAIR_CANCEL:
         walk_repair(codec, &command->repair);
+        return;
+    case COMMAND_REENCODE_START:
+        walk_reencode_start(codec, &command->reencode_start);
+        return;
+    case COMMAND_REENCODE_DONE:
+        walk_reencode_done(codec, command);
+        return;
+    case COMMAND_REENCODE_CANCEL:
+        codec_number(codec, &command->reencode_end.job, UINT64_MAX);
         return;
     case COMMAND_BLOCKS_REPAIRED:
         walk_repaired(codec, command);

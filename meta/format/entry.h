@@ -12,6 +12,7 @@
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/quota.h"
+#include "meta/reencode.h"
 #include "meta/relocate.h"
 #include "rows.h"
 
@@ -62,8 +63,11 @@ enum command_type {
     COMMAND_SETTING_PUT = 32,    /* feature level 5 */
     COMMAND_ACCESS_REPLACE = 33, /* 31, if the record is unchanged; feature level 5 */
     COMMAND_RECOVERED = 34,      /* of no session; raises the feature level to 5 */
-    COMMAND_BUCKET_OPEN = 64,    /* objects may be put */
-    COMMAND_BUCKET_CLOSE = 65,   /* it is empty, and no object may be put any more */
+    COMMAND_REENCODE_START = 39, /* 39 to 41: feature level 7 */
+    COMMAND_REENCODE_DONE = 40,
+    COMMAND_REENCODE_CANCEL = 41,
+    COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
+    COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
     COMMAND_OBJECT_PUT = 66,
     COMMAND_OBJECT_COPY = 67,
     COMMAND_OBJECT_DELETE = 68,
@@ -257,6 +261,8 @@ struct command {
         struct drive_record drive;
         struct command_repair repair;
         struct command_repaired repaired;
+        struct reencode_request reencode_start;
+        struct reencode_outcome reencode_end; /* `stranded` is owned after decoding */
         struct command_volume volume;
         struct command_lease lease;
         struct command_put put;

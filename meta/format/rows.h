@@ -31,6 +31,7 @@ enum row_table {
     TABLE_NODE = 0x16,   /* reserved */
     TABLE_ACCESS = 0x17, /* people and what they may do */
     TABLE_SETTING = 0x18,
+    TABLE_RANGE = 0x1b, /* which volume stores a re-encoded block (state_range.h) */
     /* objects */
     TABLE_BUCKET = 0x40,
     TABLE_BUCKET_CONFIG = 0x41,

@@ -7,6 +7,7 @@
 #include "read.h"
 #include "session.h"
 #include "state_recovery.h"
+#include "state_reencode.h"
 #include "state_usage.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -207,6 +208,12 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_repair_cancel(change, &command->repair, result);
     case COMMAND_VOLUME_CREATE:
         return apply_volume_create(change, &command->volume, result);
+    case COMMAND_REENCODE_START:
+        return apply_reencode_start(change, &command->reencode_start, result);
+    case COMMAND_REENCODE_DONE:
+        return apply_reencode_done(change, &command->reencode_end, result);
+    case COMMAND_REENCODE_CANCEL:
+        return apply_reencode_cancel(change, &command->reencode_end, result);
     case COMMAND_LEASE_OPEN:
         return apply_lease_open(change, &command->lease, result);
     case COMMAND_LEASE_CLOSING:

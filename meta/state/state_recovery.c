@@ -157,6 +157,20 @@ enum block_status recovery_block_status(const struct meta_recovery *recovery, st
     return lease_is_closed ? BLOCK_NEVER : BLOCK_UNKNOWN;
 }
 
+/* A re-encoded block keeps its sequence, so only the volume tells which incarnation wrote the
+ * records. Metadata that was set aside may know them as the block's only copy (I36). */
+enum block_status recovery_vacated_status(const struct meta_recovery *recovery, struct block_id id,
+                                          bool was_issued)
+{
+    uint64_t volume_epoch = id.volume >> EPOCH_ID_BITS;
+    if (recovery->holds && !is_in_span(volume_epoch, recovery->term))
+        return BLOCK_HELD;
+    uint64_t epoch = epoch_of_block(id);
+    bool is_later = !is_in_span(epoch, recovery->term) && !is_abandoned(recovery, epoch);
+    bool is_unused = was_issued || is_abandoned(recovery, volume_epoch);
+    return is_unused && !is_later ? BLOCK_NEVER : BLOCK_UNKNOWN;
+}
+
 enum err recovery_holds_block(struct change *change, struct block_id id, bool *out_held)
 {
     struct meta_recovery recovery;

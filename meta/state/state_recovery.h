@@ -26,6 +26,11 @@ enum err state_recovery_find(struct lane *lane, struct state *state, struct kv_s
 /* The status of a block without a referrer. */
 enum block_status recovery_block_status(const struct meta_recovery *recovery, struct block_id id,
                                         bool lease_is_closed);
+/* The status of records with this physical id in a volume that does not store the block: it has
+ * passed the block on, is retired, or has no row. `was_issued`: this history has used the volume's
+ * id, or has skipped it. */
+enum block_status recovery_vacated_status(const struct meta_recovery *recovery, struct block_id id,
+                                          bool was_issued);
 
 /* The value of SETTING_RECOVERY; at most META_SETTING_BYTES_MAX bytes. */
 void recovery_encode(const struct meta_recovery *recovery, struct bytes *out);

@@ -1,5 +1,6 @@
 /* Reads for the repair of volumes: drives, leases of a volume, blocks and what they miss. */
 #include "read.h"
+#include "state_range.h"
 
 enum err state_drive_list(struct lane *lane, struct state *state, struct drive_page **out_page)
 {
@@ -84,16 +85,15 @@ enum err state_volume_blocks(struct lane *lane, struct state *state, uint64_t vo
 {
     AUTO(block_page) page = mem_new(struct block_page);
     uint32_t capacity = 0;
-    struct row_key prefix = row_key_1(TABLE_REFERRER, volume);
-    struct row_key start = row_key_2(TABLE_REFERRER, volume, from);
+    struct row_key prefix = row_key_table(TABLE_REFERRER);
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, snapshot, &prefix);
-    kv_iterator_seek(iterator, row_key_slice(&start));
-    for (; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
-        struct block_ref ref;
-        TRY(referred_block(kv_iterator_key(iterator), kv_iterator_value(iterator), &ref));
-        if (page->count > 0 && block_id_equal(page->blocks[page->count - 1].id, ref.id))
-            continue; /* another referrer of the same block */
+    AUTO(kv_iterator) referrers = read_prefix(lane, state, snapshot, &prefix);
+    struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
+    for (struct block_ref ref;; from = ref.id.sequence + 1) {
+        enum err err = range_next_live(&view, referrers, volume, from, &ref);
+        if (err == ERR_NOT_FOUND)
+            break;
+        TRY(err);
         if (page->count == max) {
             page->truncated = true;
             break;
@@ -102,7 +102,6 @@ enum err state_volume_blocks(struct lane *lane, struct state *state, uint64_t vo
         READ_GROW(page->blocks, page->count, capacity);
         page->blocks[page->count++] = ref;
     }
-    TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);
     return OK;
 }
@@ -123,8 +122,15 @@ enum err state_block_find(struct lane *lane, struct state *state, const struct b
                           uint32_t count, struct block_ref *out_refs)
 {
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
     for (uint32_t i = 0; i < count; i++) {
-        TRY(find_block(lane, state, snapshot, ids[i], &out_refs[i]));
+        struct range_record record;
+        out_refs[i] = (struct block_ref){.id = ids[i]};
+        TRY(range_identify(&view, ids[i], &record));
+        if (record.superseded)
+            continue;
+        TRY(find_block(lane, state, snapshot, record.logical, &out_refs[i]));
+        out_refs[i].id = ids[i];
         TRY(missing_now(lane, state, snapshot, ids[i], &out_refs[i].missing));
     }
     return OK;

@@ -1,0 +1,63 @@
+/* See meta/reencode.h. */
+#include "meta/reencode.h"
+
+#include "calls.h"
+#include "meta/features.h"
+#include "state_range.h"
+
+static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
+                        struct volume *out_volume)
+{
+    struct result result;
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    TRY(client_propose(io, client, command, &result));
+    *out_volume = result.volume;
+    return OK;
+}
+
+enum err meta_reencode_start(struct io *io, struct meta_client *client,
+                             const struct reencode_request *request, struct volume *out_filling)
+{
+    if (request->data_shards + request->parity_shards > META_SHARDS_MAX)
+        return FAIL(ERR_INVALID, "cannot re-encode to %u+%u: too many shards", request->data_shards,
+                    request->parity_shards);
+    struct command command = {.type = COMMAND_REENCODE_START, .reencode_start = *request};
+    return propose(io, client, &command, out_filling);
+}
+
+enum err meta_reencode_done(struct io *io, struct meta_client *client,
+                            const struct reencode_outcome *outcome, struct volume *out_volume)
+{
+    if (outcome->stranded_count > META_STRANDED_MAX)
+        return FAIL(ERR_LIMIT, "too many stranded blocks count=%u", outcome->stranded_count);
+    struct command command = {.type = COMMAND_REENCODE_DONE, .reencode_end = *outcome};
+    return propose(io, client, &command, out_volume);
+}
+
+enum err meta_reencode_cancel(struct io *io, struct meta_client *client, uint64_t job,
+                              struct volume *out_volume)
+{
+    struct command command = {.type = COMMAND_REENCODE_CANCEL, .reencode_end = {.job = job}};
+    return propose(io, client, &command, out_volume);
+}
+
+struct locate_query {
+    struct block_id logical, physical;
+};
+
+static enum err locate_read(struct lane *lane, struct state *state, void *argument)
+{
+    struct locate_query *query = argument;
+    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
+    return range_locate(&view, query->logical, &query->physical);
+}
+
+enum err meta_block_locate(struct io *io, struct meta_client *client, struct block_id logical,
+                           struct block_id *out_physical)
+{
+    struct locate_query query = {.logical = logical};
+    TRY(client_read(io, client, locate_read, &query, false));
+    *out_physical = query.physical;
+    return OK;
+}

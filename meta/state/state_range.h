@@ -1,0 +1,72 @@
+/* Which volume stores a block: the translation between logical and physical ids (meta/reencode.h).
+ *
+ * The ranges in the volume rows are the truth. TABLE_RANGE indexes them by origin, and lists the
+ * stranded blocks, which are the only exceptions to them. */
+#pragma once
+#include "change.h"
+
+/* Keys of TABLE_RANGE are (kind, origin, number); each value is a volume id. */
+enum range_row_kind {
+    RANGE_ROW_END = 1,      /* the end of the range of a committed volume that is not its origin */
+    RANGE_ROW_JOB = 2,      /* the start of the range of a FILLING volume */
+    RANGE_ROW_STRANDED = 3, /* the sequence of a block that stayed in the source of a job */
+};
+
+static inline struct row_key range_key(enum range_row_kind kind, uint64_t origin, uint64_t number)
+{
+    return row_key_3(TABLE_RANGE, kind, origin, number);
+}
+
+/* --- reading --- */
+
+/* The store at one point in time. */
+struct range_view {
+    struct lane *lane;
+    struct kv *kv;
+    struct kv_snapshot *snapshot; /* NULL only while applying an entry */
+    struct volume recent[2];      /* the rows read last, newest first */
+};
+
+/* The row of a volume. ERR_NOT_FOUND. */
+enum err range_volume(struct range_view *view, uint64_t id, struct volume *out_volume);
+
+/* The physical id of a block; the logical id itself if no volume holds its sequence. */
+enum err range_locate(struct range_view *view, struct block_id logical,
+                      struct block_id *out_physical);
+
+/* What the records with a physical id are. */
+struct range_record {
+    struct block_id logical; /* equal to the physical id if the volume has no row */
+    enum volume_state state; /* of the volume; 0 if it has no row */
+    bool superseded;         /* another volume stores the block */
+};
+/* Fill *out_record for a physical id. */
+enum err range_identify(struct range_view *view, struct block_id physical,
+                        struct range_record *out_record);
+
+/* The first live block that `volume` stores with a sequence >= `from`, with its physical id and
+ * without `missing`. `referrers` is an iterator over TABLE_REFERRER in the same view.
+ * ERR_NOT_FOUND: there is none. */
+enum err range_next_live(struct range_view *view, struct kv_iterator *referrers, uint64_t volume,
+                         uint64_t from, struct block_ref *out_ref);
+
+/* The volumes that store a live block, by rising id. The caller frees *out_ids. */
+enum err range_volumes_in_use(struct range_view *view, uint64_t **out_ids, uint32_t *out_count);
+
+/* --- applying --- */
+
+/* A view of the store without the writes of the change. */
+static inline struct range_view range_view_of(const struct change *change)
+{
+    return (struct range_view){.lane = change->lane, .kv = change->kv};
+}
+
+/* Write the index row that a volume with this state and range needs, if any. */
+void volume_range_index(struct change *change, const struct volume *volume);
+
+/* Whether the volume stores no live block and is not the source of a job, so that it may retire. */
+enum err volume_range_is_unused(struct change *change, const struct volume *volume,
+                                bool *out_unused);
+
+/* Delete the rows of TABLE_RANGE that name a volume that retires. */
+enum err volume_range_forget(struct change *change, const struct volume *volume);

@@ -1,0 +1,14 @@
+/* The commands that start, commit and cancel a re-encoding. Verdicts: meta/reencode.h. */
+#pragma once
+#include "change.h"
+#include "entry.h"
+
+/* COMMAND_REENCODE_START. The result is the new volume. */
+enum err apply_reencode_start(struct change *change, const struct reencode_request *command,
+                              struct result *result);
+/* COMMAND_REENCODE_DONE. The result is the job's volume. */
+enum err apply_reencode_done(struct change *change, const struct reencode_outcome *command,
+                             struct result *result);
+/* COMMAND_REENCODE_CANCEL. The result is the job's volume. */
+enum err apply_reencode_cancel(struct change *change, const struct reencode_outcome *command,
+                               struct result *result);

@@ -5,6 +5,8 @@
 #include "collector.h"
 #include "damage.h"
 #include "health.h"
+#include "job_news.h"
+#include "jobs.h"
 #include "peer_inventory.h"
 #include "placement.h"
 #include "readers.h"
@@ -436,6 +438,59 @@ static enum err serve_damage(const struct request *request)
     return at_home(request, list_damage);
 }
 
+/* --- jobs --- */
+
+static enum err take_job_report(struct io *io, const struct request *request)
+{
+    struct job_report *report = mem_new(struct job_report);
+    struct job_reply reply = {0};
+    struct codec codec = codec_reader(request->arrival->head);
+    job_report_walk(&codec, report);
+    enum err err = codec_finish(&codec, "job report");
+    if (err == OK)
+        err = jobs_take_report(io, request->storage, request->arrival->peer->id, report, &reply);
+    mem_free(report);
+    TRY(err);
+    codec = codec_writer(&request->answer->head);
+    job_reply_walk(&codec, &reply);
+    return OK;
+}
+
+static enum err serve_job_report(const struct request *request)
+{
+    return at_home(request, take_job_report);
+}
+
+static enum err take_job_news(struct io *io, const struct request *request)
+{
+    struct decoder decoder = decoder_of(request->arrival->head);
+    uint64_t volume = decode_u64(&decoder);
+    TRY(decode_finish(&decoder, "job news"));
+    job_news_take(io, request->storage, volume);
+    return OK;
+}
+
+static enum err serve_job_news(const struct request *request)
+{
+    return at_home(request, take_job_news);
+}
+
+static enum err tell_gone(struct io *io, const struct request *request)
+{
+    (void)io; /* it is the home */
+    struct drive_id drive;
+    struct codec codec = codec_reader(request->arrival->head);
+    codec_raw(&codec, drive.bytes, sizeof drive.bytes);
+    TRY(codec_finish(&codec, "drive query"));
+    encode_u8(&request->answer->head, repair_drive_is_gone(request->storage, &drive));
+    return OK;
+}
+
+static enum err serve_drive_gone(const struct request *request)
+{
+    return at_home(request, tell_gone);
+}
+
 /* --- the service --- */
 
 #define HANDLER(name)                                                                              \
@@ -458,6 +513,9 @@ HANDLER(report)
 HANDLER(damage)
 HANDLER(lacking)
 HANDLER(place)
+HANDLER(job_report)
+HANDLER(job_news)
+HANDLER(drive_gone)
 
 struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
 {
@@ -485,6 +543,9 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_DAMAGE, handle_damage, service);
     rpc_handle(rpc, WIRE_LACKING, handle_lacking, service);
     rpc_handle(rpc, WIRE_PLACE, handle_place, service);
+    rpc_handle(rpc, WIRE_JOB_REPORT, handle_job_report, service);
+    rpc_handle(rpc, WIRE_JOB_NEWS, handle_job_news, service);
+    rpc_handle(rpc, WIRE_DRIVE_GONE, handle_drive_gone, service);
     return service;
 }
 

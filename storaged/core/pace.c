@@ -12,6 +12,9 @@ enum {
 #define SUM_MASK (UINT64_MAX >> COUNT_BITS)
 static const double DEMAND_WEIGHT = 4; /* of one operation under way against all of repair */
 static const double DEMAND_MIN = 1e-4; /* less is left of requests that ended seconds ago */
+static const double SHARE_MIN = 0.02;
+static const double CREDIT_S_MAX = 0.25;
+static const double WAIT_S_MAX = 1e6; /* keeps the result in range at any rate */
 
 /* One word, so that a look never sees half of a change: below the number of operations under way,
  * above the microseconds at which they ended less those at which they began. With the operations
@@ -54,13 +57,15 @@ void pace_look(struct pace *pace, const struct pace_meter *meter, uint64_t now_n
 
 bool pace_is_alone(const struct pace *pace)
 {
-    return pace->demand < DEMAND_MIN;
+    return pace->demand + pace->elsewhere < DEMAND_MIN;
 }
 
 double pace_share(const struct pace *pace, int spare)
 {
     double least = spare <= 0 ? 0.5 : spare == 1 ? 0.2 : 0.1;
-    double share = 1 / (1 + DEMAND_WEIGHT * pace->demand);
+    double sharers = spare == PACE_NOT_URGENT && pace->sharers > 1 ? pace->sharers : 1;
+    least = least / sharers > SHARE_MIN ? least / sharers : SHARE_MIN;
+    double share = 1 / (1 + DEMAND_WEIGHT * (pace->demand + pace->elsewhere) * sharers);
     return share > least ? share : least;
 }
 
@@ -81,4 +86,22 @@ uint64_t pace_rest_until(struct pace *pace, uint64_t now_ns, uint64_t busy_ns, i
     pace->resting_ns = now_ns + (uint64_t)(rest_ns < rest_ns_max ? rest_ns : rest_ns_max);
     pace->working_ns = pace->resting_ns;
     return pace->resting_ns;
+}
+
+uint64_t pace_budget_paid_ns(struct pace_budget *budget, uint64_t now_ns, double bytes_per_s)
+{
+    double least = -CREDIT_S_MAX * bytes_per_s;
+    double debt =
+        budget->debt_bytes - bytes_per_s * (double)(now_ns - budget->paid_ns) / IO_NS_PER_S;
+    budget->debt_bytes = bytes_per_s > 0 && debt > least ? debt : least;
+    budget->paid_ns = now_ns;
+    if (budget->debt_bytes <= 0)
+        return now_ns;
+    double wait_s = budget->debt_bytes / bytes_per_s;
+    return now_ns + (uint64_t)((wait_s < WAIT_S_MAX ? wait_s : WAIT_S_MAX) * IO_NS_PER_S);
+}
+
+void pace_budget_charge(struct pace_budget *budget, int64_t bytes)
+{
+    budget->debt_bytes += (double)bytes;
 }

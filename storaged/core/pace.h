@@ -7,6 +7,9 @@
  * of the time in which repair works; it is never less than half, a fifth or a tenth, for blocks
  * with no shard to spare, one, or more.
  *
+ * Clients of other hosts count too, since they use the same drives. Work that restores no
+ * redundancy divides its share among the hosts that do it, down to a fiftieth of the time for each.
+ *
  * Pure: time comes from the caller. The meter may be used from all threads, the pace from one. */
 #pragma once
 #include <stdatomic.h>
@@ -26,7 +29,12 @@ struct pace {
     double demand;       /* client operations under way, on average */
     uint64_t working_ns; /* since when without a rest */
     uint64_t resting_ns; /* until when */
+    /* Set by the caller. */
+    double elsewhere; /* the demand on other hosts */
+    uint32_t sharers; /* hosts doing work that is not urgent; 0 counts as 1 */
 };
+/* In the place of `spare`: the work restores no redundancy. */
+enum { PACE_NOT_URGENT = 1000 };
 /* Look at the meter; may be called at any rate. */
 void pace_look(struct pace *pace, const struct pace_meter *meter, uint64_t now_ns);
 /* No client did anything lately. */
@@ -36,3 +44,14 @@ double pace_share(const struct pace *pace, int spare);
 /* After a block that took `busy_ns`: until when to rest; `now_ns`: not at all. Those who work side
  * by side rest at the same time, so that clients have the drives for themselves. */
 uint64_t pace_rest_until(struct pace *pace, uint64_t now_ns, uint64_t busy_ns, int spare);
+
+/* A rate limit, as bytes that were written and not yet paid for with time; zero-initialised. */
+struct pace_budget {
+    double debt_bytes;
+    uint64_t paid_ns; /* when it was last reduced */
+};
+/* Pay at `bytes_per_s` (0: no limit) up to now, and return when the rest will be paid at that rate;
+ * `now_ns` if nothing is owed. Idle time earns at most a quarter of a second of credit. */
+uint64_t pace_budget_paid_ns(struct pace_budget *budget, uint64_t now_ns, double bytes_per_s);
+/* Add to the debt; negative to correct an estimate. */
+void pace_budget_charge(struct pace_budget *budget, int64_t bytes);

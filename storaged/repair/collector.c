@@ -454,7 +454,7 @@ static enum err judge_key(struct io *io, struct map *map, struct drive *drive,
 }
 
 static enum err judge_page(struct io *io, struct storage *storage, struct drive *drive,
-                           const struct shard_key *keys, uint32_t count)
+                           const struct shard_key *keys, uint32_t count, bool *pinned)
 {
     struct block_id *ids = mem_alloc_array(count, sizeof(struct block_id));
     enum block_status *status = mem_alloc_array(count, sizeof(enum block_status));
@@ -475,7 +475,9 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     if (err == OK && found > 0) {
         log_info("collector: found unreferenced shards directory=%s count=%u", drive->directory,
                  found);
-        err = set_pinned_aside(io, storage, records, found, &found);
+        uint32_t unwanted = found;
+        err = set_pinned_aside(io, storage, records, unwanted, &found);
+        *pinned = *pinned || found < unwanted;
     }
     if (err == OK)
         err = collector_punch(io, storage, drive, records, found);
@@ -485,34 +487,52 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     return err;
 }
 
-static enum err judge_drive(struct io *io, struct storage *storage, struct drive *drive)
+/* The records of `volume`, or all if that is 0. */
+static enum err judge_drive(struct io *io, struct storage *storage, struct drive *drive,
+                            uint64_t volume, bool *pinned)
 {
     struct shard_key *keys = mem_alloc_array(ORPHAN_PAGE, sizeof(struct shard_key));
-    struct shard_key last;
+    struct shard_key last = {.block = {volume - 1, UINT64_MAX}};
     uint32_t count = ORPHAN_PAGE;
     enum err err = OK;
-    for (bool first = true; err == OK && count == ORPHAN_PAGE && !atomic_load(&storage->stopping);
-         first = false) {
+    for (bool first = volume == 0;
+         err == OK && count == ORPHAN_PAGE && !atomic_load(&storage->stopping); first = false) {
         err = drive_index_page(io, drive, first ? NULL : &last, keys, ORPHAN_PAGE, &count);
+        while (err == OK && volume != 0 && count > 0 && keys[count - 1].block.volume != volume)
+            count--;
         if (err != OK || count == 0)
             break;
         last = keys[count - 1];
-        err = judge_page(io, storage, drive, keys, count);
+        err = judge_page(io, storage, drive, keys, count, pinned);
     }
     mem_free(keys);
     return err;
 }
 
-enum err collector_orphans(struct io *io, struct storage *storage)
+static enum err judge_drives(struct io *io, struct storage *storage, uint64_t volume, bool *pinned)
 {
     enum err worst = OK;
     uint32_t drives = atomic_load(&storage->drive_count);
     for (uint32_t i = 0; i < drives && worst != ERR_CANCELED; i++) {
         enum err err = drive_check(storage->drives[i]) == OK
-                           ? judge_drive(io, storage, storage->drives[i])
+                           ? judge_drive(io, storage, storage->drives[i], volume, pinned)
                            : OK;
         if (err != OK && err != ERR_FENCED)
             worst = err;
     }
     return worst;
+}
+
+enum err collector_orphans(struct io *io, struct storage *storage)
+{
+    bool pinned = false; /* left for the next pass */
+    return judge_drives(io, storage, 0, &pinned);
+}
+
+enum err collector_volume(struct io *io, struct storage *storage, uint64_t volume)
+{
+    assert(volume != 0);
+    bool pinned = false;
+    TRY(judge_drives(io, storage, volume, &pinned));
+    return pinned ? ERR_BUSY : OK;
 }

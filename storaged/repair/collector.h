@@ -25,3 +25,5 @@ bool collector_unwanted(const struct volume *volume, unsigned slot, const struct
                         uint64_t epoch);
 /* Ask about every block of the drives; punch those that can never be referred to. */
 enum err collector_orphans(struct io *io, struct storage *storage);
+/* The same for the records of one volume. ERR_BUSY: readers still pin some of them. */
+enum err collector_volume(struct io *io, struct storage *storage, uint64_t volume);

@@ -2,8 +2,8 @@
 #include "coordinator.h"
 
 #include "base/log.h"
+#include "jobs.h"
 #include "look.h"
-#include "move.h"
 #include "placement.h"
 #include "repair.h"
 #include "repair_targets.h"
@@ -24,7 +24,36 @@ static enum err begin_repair(struct io *io, struct storage *storage, const struc
     TRY(meta_repair_start(io, storage->meta, volume->id, slots, drives, out));
     log_info("repair: moving placement group slots volume=%" PRIu64 " slots=%#x", volume->id,
              slots);
+    jobs_announce(io, storage, out);
     return volumes_take(storage, out);
+}
+
+/* The running jobs. */
+struct activity {
+    bool any, rebuilds;
+};
+
+static enum err watch_jobs(struct io *io, struct storage *storage, const struct look *look,
+                           struct activity *activity, bool *changed)
+{
+    for (uint32_t i = 0; i < look->volumes->count; i++) {
+        const struct volume *volume = &look->volumes->volumes[i];
+        if (volume->state != VOLUME_REPAIRING)
+            continue;
+        struct job_progress job = jobs_progress(io, storage, volume);
+        if (job.state == JOB_FAILED || job.state == JOB_SILENT) {
+            struct volume now;
+            log_warn("repair: cancelling a job, choosing new targets volume=%" PRIu64 " state=%s",
+                     volume->id, job_state_name(job.state));
+            TRY(meta_repair_cancel(io, storage->meta, volume->id, volume->repair.id, &now));
+            jobs_announce(io, storage, volume);
+            *changed = true;
+        } else if (job.failures == 0) {
+            activity->any = true;
+            activity->rebuilds = activity->rebuilds || judge_slots(storage, look, volume).lost != 0;
+        }
+    }
+    return OK;
 }
 
 /* --- what to do next --- */
@@ -141,7 +170,7 @@ static enum err look_at_volume(struct io *io, struct storage *storage, const str
     if (wanted != 0 && !hopeless && !running)
         choice.moving =
             repair_targets_replace(io, storage, look->drives, volume, wanted, choice.drives);
-    if (choice.known->again_ns > io_now_ns(io) || (!running && choice.moving == 0))
+    if (choice.known->again_ns > io_now_ns(io) || choice.moving == 0)
         return OK;
     if (is_better(&choice, best))
         *best = choice;
@@ -189,14 +218,6 @@ static void back_off(struct io *io, struct repair_volume *known)
         io_now_ns(io) + (seconds < BACKOFF_S_MAX ? seconds : BACKOFF_S_MAX) * IO_NS_PER_S;
 }
 
-static enum err work_on(struct io *io, struct storage *storage, const struct choice *choice)
-{
-    struct volume volume = *choice->volume;
-    if (volume.state != VOLUME_REPAIRING)
-        TRY(begin_repair(io, storage, &volume, choice->moving, choice->drives, &volume));
-    return run_repair(io, storage, choice->known, &volume, choice->slots.spare, choice->relocates);
-}
-
 /* --- the fiber --- */
 
 /* Another host looks after the volumes now, and tells of them. */
@@ -219,12 +240,17 @@ static bool step(struct io *io, struct storage *storage)
     enum err err = look_now(io, storage, &look);
     if (err == OK)
         err = time_out(io, storage, &look, &changed);
+    struct activity activity = {0};
+    if (err == OK && !changed)
+        err = watch_jobs(io, storage, &look, &activity, &changed);
     if (err == OK && !changed)
         err = choose_volume(io, storage, &look, &choice);
     (void)io_set_deadline(io, deadline_ns);
-    bool more = err == OK && (changed || choice.volume != NULL);
-    if (err == OK && choice.volume != NULL) {
-        err = work_on(io, storage, &choice);
+    bool more = err == OK && changed;
+    if (err == OK && choice.volume != NULL &&
+        !(choice.slots.lost != 0 ? activity.rebuilds : activity.any)) {
+        struct volume started;
+        err = begin_repair(io, storage, choice.volume, choice.moving, choice.drives, &started);
         if (err == OK)
             choice.known->failures = 0;
         else

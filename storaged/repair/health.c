@@ -7,7 +7,7 @@
 
 static uint64_t estimate_seconds(struct io *io, const struct repair *repair, uint64_t degraded)
 {
-    uint64_t done = counter_value(repair->blocks) - repair->blocks_then;
+    uint64_t done = repair_blocks_done(repair) - repair->blocks_then;
     if (degraded == 0 || repair->degraded_since_ns == 0 || done == 0)
         return 0;
     double seconds = (double)(io_now_ns(io) - repair->degraded_since_ns) / IO_NS_PER_S;

@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "coordinator.h"
 #include "drives.h"
+#include "jobs.h"
+#include "worker.h"
 #include <inttypes.h>
 
 /* --- life --- */
@@ -31,6 +33,16 @@ struct repair *repair_new(struct metrics *metrics)
                       "Placement groups waiting to be rebuilt, drained or relocated.");
     repair->queue_gauge =
         metrics_gauge(metrics, "shale_repair_queue", NULL, "Damaged shards queued for repair.");
+    repair->jobs = jobs_new();
+    repair->worker = worker_new();
+    job_reporter_init(&repair->reporter);
+    throttle_init(&repair->throttle);
+    for (unsigned kind = 0; kind < JOB_KINDS; kind++) {
+        AUTO_STRING labels = mem_format("kind=\"%s\"", job_kind_name(kind));
+        repair->written[kind] =
+            metrics_counter(metrics, "shale_rebalance_written_bytes_total", labels,
+                            "Bytes of shards written by the jobs that this host ran.");
+    }
     return repair;
 }
 
@@ -38,6 +50,8 @@ void repair_free(struct repair *repair)
 {
     if (repair == NULL)
         return;
+    worker_free(repair->worker);
+    jobs_free(repair->jobs);
     buf_pool_free(repair->pool);
     mem_free(repair);
 }
@@ -45,6 +59,10 @@ void repair_free(struct repair *repair)
 void repair_wake(struct io *io, struct storage *storage)
 {
     signal_wake_all(io, &storage->repair->changed);
+    if (atomic_load(&storage->stopping)) {
+        worker_refresh(io, storage);
+        job_reporter_wake(io, storage);
+    }
 }
 
 /* --- when to work, and how much --- */
@@ -65,6 +83,10 @@ bool repair_pause(struct io *io, struct storage *storage, uint64_t busy_ns, int 
 void repair_note_unreadable(struct storage *storage, struct block_id block, bool unreadable)
 {
     struct repair *repair = storage->repair;
+    if (!storage_is_steward(storage)) {
+        job_reporter_note(&repair->reporter, block, unreadable);
+        return;
+    }
     uint32_t at = 0;
     while (at < repair->unreadable_count && !block_id_equal(repair->unreadable[at], block))
         at++;
@@ -90,10 +112,15 @@ static uint64_t count_unreadable_singly(const struct repair *repair)
         uint64_t listed = 0;
         for (uint32_t j = 0; j < repair->unreadable_count; j++)
             listed += repair->unreadable[j].volume == volume->id;
-        /* A pass takes the blocks that are lost for good out of the volume's count. */
+        /* The volume's count may be older than the list. */
         count -= listed < volume->blocks ? listed : volume->blocks;
     }
     return count;
+}
+
+uint64_t repair_blocks_done(const struct repair *repair)
+{
+    return counter_value(repair->blocks) + repair->blocks_elsewhere;
 }
 
 void repair_show(struct storage *storage)
@@ -114,7 +141,7 @@ void repair_show(struct storage *storage)
         repair->degraded_since_ns = 0;
     } else if (repair->degraded_since_ns == 0) {
         repair->degraded_since_ns = io_now_ns(storage->home);
-        repair->blocks_then = counter_value(repair->blocks);
+        repair->blocks_then = repair_blocks_done(repair);
     }
     gauge_set(repair->degraded_gauge, (int64_t)degraded);
     gauge_set(repair->unreadable_gauge, (int64_t)unreadable);
@@ -135,6 +162,9 @@ bool repair_drive_is_gone(const struct storage *storage, const struct drive_id *
 
 enum err repair_start(struct io *io, struct storage *storage)
 {
+    TRY(fiber_group_spawn(io, &storage->background, worker_fiber, storage));
+    TRY(fiber_group_spawn(io, &storage->background, job_reporter_fiber, storage));
+    TRY(fiber_group_spawn(io, &storage->background, reclaim_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, repair_fiber, storage));
     return fiber_group_spawn(io, &storage->background, mend_fiber, storage);
 }

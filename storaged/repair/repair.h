@@ -1,8 +1,7 @@
 /* Redundancy that was lost comes back.
  *
- * Two fibers on the home reactor. The first moves slots: off drives that are lost (emptied,
- * or absent for too long), off those that drain, and last of all where a volume is badly spread
- * over failure domains. A volume at a time, the one with the fewest shards to spare first:
+ * On the home reactor. The coordinator starts jobs (jobs.h), and a worker on every host runs them.
+ * A job that moves or rebuilds slots has these steps:
  *
  *   start    the metadata names the targets; the epoch grows, no lease is given any more
  *   copy     the blocks live now, while blocks under way end and leases close
@@ -12,12 +11,15 @@
  * Its state is in the metadata: a process that starts anew goes on with the list, and skips
  * shards that are there with the repair's epoch. A target that fails cancels the repair.
  *
- * The second (mend.c) writes single shards again where they belong: of blocks acknowledged with
- * shards missing, and those that reads or the scrub found damaged.
+ * The coordinator also writes single shards again where they belong (mend.c): of blocks that were
+ * acknowledged with shards missing, and those that reads or the scrub found damaged.
  *
  * Beside clients both work only a share of the time (pace.h). */
 #pragma once
+#include "job_reporter.h"
+#include "reclaim.h"
 #include "storage.h"
+#include "throttle.h"
 
 enum {
     REPAIR_WORKERS = 4,        /* blocks at a time while no client is served */
@@ -67,30 +69,44 @@ struct repair {
     struct counter *bytes, *blocks, *scrub_repairs;
     bool mends_reported;        /* a shard that was reported and is no more in the queue */
     uint64_t degraded_since_ns; /* 0: nothing is */
-    uint64_t blocks_then;       /* `blocks` in that moment */
+    uint64_t blocks_then;       /* repair_blocks_done in that moment */
     struct gauge *degraded_gauge, *unreadable_gauge, *volumes_gauge, *queue_gauge;
+
+    bool has_workers; /* feature level 7: every host runs jobs, not only the coordinator */
+    struct rebalance_settings settings; /* as last read */
+    struct jobs *jobs;
+    struct worker *worker;
+    struct job_reporter reporter;
+    struct throttle throttle;
+    struct reclaim_queue reclaim;
+    uint64_t job_bytes;        /* written by this host's jobs */
+    uint64_t blocks_elsewhere; /* repaired by other hosts, while this one was the coordinator */
+    struct counter *written[JOB_KINDS];
 };
 
 struct repair *repair_new(struct metrics *metrics);
 /* Nothing that was written from its pool is under way any more. */
 void repair_free(struct repair *repair);
-/* Start both fibers in the background of the storage. */
+/* Start the fibers in the background of the storage. */
 enum err repair_start(struct io *io, struct storage *storage);
 /* The drives changed: look now. On the home reactor. */
 void repair_wake(struct io *io, struct storage *storage);
 
-/* --- what both fibers use --- */
+/* --- shared by the fibers --- */
 
 /* After a block that took `busy_ns` and of which `spare` more shards may be lost: rest as the pace
  * wants it (pace.h). False: the storage stops. */
 bool repair_pause(struct io *io, struct storage *storage, uint64_t busy_ns, int spare);
 /* Fewer than k of the block's shards are good, or no longer so few. */
 void repair_note_unreadable(struct storage *storage, struct block_id block, bool unreadable);
+/* Blocks that were repaired on any host, as far as this one has heard. */
+uint64_t repair_blocks_done(const struct repair *repair);
 void repair_show(struct storage *storage);
-/* Shards of the slots of the drive that is away count as gone for good: it was emptied. */
+/* Shards of the slots of the drive that is away count as gone for good: it was emptied. True also
+ * for a drive that this host does not know, so workers use gone.h. */
 bool repair_drive_is_gone(const struct storage *storage, const struct drive_id *drive);
 
 /* --- mend.c --- */
 
-/* The second fiber. */
+/* Repairs single shards, until the storage stops. */
 void mend_fiber(struct io *io, void *storage);

@@ -119,6 +119,61 @@ static void requests_that_do_not_end_count(void **state)
     assert_true(world.pace.demand > 29 && world.pace.demand < 31);
 }
 
+static void clients_of_other_hosts_count(void **state)
+{
+    (void)state;
+    struct world world = new_world();
+    world.pace.elsewhere = 10;
+    assert_false(pace_is_alone(&world.pace));
+    assert_true(run(&world, 0, 0, 7, PACE_NOT_URGENT) < 0.12);
+}
+
+static void hosts_divide_the_share_of_work_that_is_not_urgent(void **state)
+{
+    (void)state;
+    struct world world = new_world();
+    world.pace.sharers = 4;
+    assert_true(run(&world, 0, 0, 7, PACE_NOT_URGENT) > 0.97);
+    world.pace.elsewhere = 10;
+    assert_true(4 * run(&world, 0, 0, 7, PACE_NOT_URGENT) < 0.12);
+    world.now_ns = world.pace.resting_ns > world.now_ns ? world.pace.resting_ns : world.now_ns;
+    assert_true(run(&world, 0, 0, 7, 0) > 0.45);
+}
+
+/* Blocks of `bytes` are written as soon as the budget allows it; returns bytes per second. */
+static double spend(struct pace_budget *budget, uint64_t *now_ns, double rate, int64_t bytes)
+{
+    double total = 0;
+    for (unsigned ms = 0; ms < 100 * 1000; ms++, *now_ns += IO_NS_PER_MS) {
+        if (pace_budget_paid_ns(budget, *now_ns, rate) > *now_ns)
+            continue;
+        pace_budget_charge(budget, bytes);
+        total += (double)bytes;
+    }
+    return total / 100;
+}
+
+static void the_rate_limit_holds_for_any_block_size_and_after_idle_time(void **state)
+{
+    (void)state;
+    struct pace_budget budget = {0};
+    uint64_t now_ns = IO_NS_PER_S;
+    for (int64_t bytes = 2000; bytes <= 2000000; bytes *= 10) {
+        now_ns += 3600 * IO_NS_PER_S;
+        assert_in_range((uint64_t)spend(&budget, &now_ns, 1e6, bytes), 980000, 1030000);
+    }
+}
+
+static void a_changed_rate_limit_applies_to_what_is_owed(void **state)
+{
+    (void)state;
+    struct pace_budget budget = {.paid_ns = IO_NS_PER_S};
+    pace_budget_charge(&budget, 1000);
+    assert_int_equal(pace_budget_paid_ns(&budget, IO_NS_PER_S, 1), 1001 * IO_NS_PER_S);
+    assert_int_equal(pace_budget_paid_ns(&budget, IO_NS_PER_S, 500), 3 * IO_NS_PER_S);
+    assert_int_equal(pace_budget_paid_ns(&budget, IO_NS_PER_S, 0), IO_NS_PER_S);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -128,6 +183,10 @@ int main(void)
         cmocka_unit_test(more_clients_never_get_less),
         cmocka_unit_test(repair_speeds_up_soon_after_the_clients_left),
         cmocka_unit_test(requests_that_do_not_end_count),
+        cmocka_unit_test(clients_of_other_hosts_count),
+        cmocka_unit_test(hosts_divide_the_share_of_work_that_is_not_urgent),
+        cmocka_unit_test(the_rate_limit_holds_for_any_block_size_and_after_idle_time),
+        cmocka_unit_test(a_changed_rate_limit_applies_to_what_is_owed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,54 @@
+/* See gone.h. */
+#include "gone.h"
+
+#include "job_wire.h"
+#include "peer.h"
+#include "repair.h"
+
+#define ASK_NS (2 * IO_NS_PER_S)
+
+static bool host_confirms(struct io *io, const struct storage *storage,
+                          const struct drive_record *record)
+{
+    if (storage->peers.find(io, storage->peers.context, record->node_id) == NULL)
+        return true; /* replaced or removed, and cannot rejoin */
+    AUTO_VALUE(rpc_answer) answer = {0};
+    struct rpc_request request = {.kind = WIRE_DRIVE_GONE,
+                                  .class = RPC_CONSENSUS,
+                                  .head = slice_of(record->id.bytes, sizeof record->id.bytes)};
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
+    enum err err = peer_ask(io, storage, record->node_id, &request, &answer);
+    (void)io_set_deadline(io, former_ns);
+    return err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
+}
+
+static bool is_gone(struct io *io, const struct storage *storage, const struct drive_page *drives,
+                    const struct drive_id *id)
+{
+    for (uint32_t i = 0; i < drives->count; i++) {
+        const struct drive_record *record = &drives->drives[i];
+        if (!drive_id_equal(&record->id, id))
+            continue;
+        if (record->node_id == storage->identity.node_id)
+            return repair_drive_is_gone(storage, id);
+        return record->standing == DRIVE_LOST && host_confirms(io, storage, record);
+    }
+    return false; /* a drive that a slot names is never forgotten, so `volume` is out of date */
+}
+
+enum err gone_slots(struct io *io, struct storage *storage, const struct volume *volume,
+                    uint32_t *out_slots)
+{
+    bool asks = storage->peers.find != NULL && storage->repair->has_workers;
+    AUTO(drive_page) drives = NULL;
+    if (asks)
+        TRY(meta_drive_list(io, storage->meta, &drives));
+    uint32_t slots = 0;
+    for (unsigned slot = 0; slot < (unsigned)volume->data_shards + volume->parity_shards; slot++) {
+        const struct drive_id *id = &volume->slots[slot];
+        if (asks ? is_gone(io, storage, drives, id) : repair_drive_is_gone(storage, id))
+            slots |= 1u << slot;
+    }
+    *out_slots = slots;
+    return OK;
+}

@@ -1,0 +1,12 @@
+/* Whether a drive can ever return, as a worker must know it before it gives a block up for lost.
+ *
+ * Only a drive's own host sees that the drive was emptied, and a worker may never have heard of the
+ * drive at all. So nothing is inferred from absence: a drive of another host is gone only if the
+ * metadata lists it as lost, and either its host confirms that or its host has left the cluster. */
+#pragma once
+#include "storage.h"
+
+/* The slots of the volume whose drives are gone for good, as a mask. A drive whose host does not
+ * respond is not gone. On the home reactor. Errors are those of the metadata. */
+enum err gone_slots(struct io *io, struct storage *storage, const struct volume *volume,
+                    uint32_t *out_slots);

@@ -1,0 +1,125 @@
+/* See job_run.h. */
+#include "job_run.h"
+
+#include "job_reporter.h"
+#include "jobs.h"
+#include "repair.h"
+#include "volumes.h"
+#include <inttypes.h>
+
+enum { PAGE_BLOCKS = 1024, BUSY_TRIES = 100, BUSY_WAIT_MS = 50 };
+
+enum job_kind job_run_kind(const struct job_run *run)
+{
+    if (run->volume.state == VOLUME_FILLING)
+        return JOB_REENCODE;
+    return run->urgent ? JOB_REBUILD : JOB_MOVE;
+}
+
+bool job_run_targets_serve(const struct job_run *run)
+{
+    for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++) {
+        if ((job_slots(&run->volume) >> slot & 1) == 0)
+            continue;
+        const struct target *target =
+            targets_find(run->storage, job_destination(&run->volume, slot));
+        if (!target_is_ok(target) || atomic_load(&target->draining))
+            return false;
+    }
+    return true;
+}
+
+enum err job_run_check(struct io *io, struct job_run *run)
+{
+    AUTO(volume_entry) entry = NULL;
+    TRY(volumes_refresh(io, run->storage));
+    enum err err = volumes_find(io, run->storage, run->volume.id, &entry);
+    if (err == ERR_NOT_FOUND || (err == OK && job_id(&entry->volume) != job_id(&run->volume)))
+        return FAIL(ERR_STALE, "job has ended volume=%" PRIu64, run->volume.id);
+    return err;
+}
+
+void job_run_count(struct job_run *run, uint64_t bytes)
+{
+    struct repair *repair = run->storage->repair;
+    run->bytes += bytes;
+    repair->job_bytes += bytes;
+    counter_add(repair->written[job_run_kind(run)], bytes);
+}
+
+/* --- a pass --- */
+
+struct page_pass {
+    struct job_run *run;
+    job_block_fn *fn;
+    void *context;
+    const struct block_page *page;
+    uint32_t count; /* of the page's blocks that are in the range */
+    uint32_t next;
+    enum err err;
+};
+
+static enum err copy_block(struct io *io, struct page_pass *pass, const struct block_ref *ref)
+{
+    for (unsigned tries = 0; pass->err == OK; tries++) {
+        struct throttle_ticket ticket;
+        uint64_t bytes = 0;
+        TRY(throttle_enter(io, pass->run, ref->bytes, &ticket));
+        enum err err = pass->fn(io, pass->context, ref, &bytes);
+        throttle_leave(io, pass->run, &ticket, bytes);
+        job_run_count(pass->run, bytes);
+        if (err != ERR_BUSY || tries == BUSY_TRIES)
+            return err;
+        if (!storage_sleep(io, pass->run->storage, BUSY_WAIT_MS))
+            return ERR_CANCELED;
+    }
+    return pass->err;
+}
+
+static void copy_fiber(struct io *io, void *argument)
+{
+    struct page_pass *pass = argument;
+    while (pass->err == OK && pass->next < pass->count) {
+        enum err err = copy_block(io, pass, &pass->page->blocks[pass->next++]);
+        if (pass->err == OK)
+            pass->err = err;
+    }
+}
+
+static enum err copy_page(struct io *io, struct page_pass *pass)
+{
+    struct fiber_group group;
+    fiber_group_init(&group);
+    TRY(fiber_group_spawn(io, &group, copy_fiber, pass));
+    for (unsigned i = 1; i < REPAIR_WORKERS; i++)
+        (void)fiber_group_spawn(io, &group, copy_fiber, pass); /* one fiber is enough */
+    fiber_group_wait(io, &group);
+    return pass->err;
+}
+
+enum err job_run_blocks(struct io *io, struct job_run *run, uint64_t volume, uint64_t from,
+                        uint64_t to, job_block_fn *fn, void *context)
+{
+    for (bool more = from < to; more;) {
+        AUTO(block_page) page = NULL;
+        TRY(meta_volume_blocks(io, run->storage->meta, volume, from, PAGE_BLOCKS, &page));
+        struct page_pass pass = {.run = run, .fn = fn, .context = context, .page = page};
+        while (pass.count < page->count && page->blocks[pass.count].id.sequence < to)
+            pass.count++;
+        if (pass.count == 0)
+            break;
+        TRY(copy_page(io, &pass));
+        from = page->blocks[pass.count - 1].id.sequence + 1;
+        more = page->truncated && pass.count == page->count;
+    }
+    return job_run_is_stopped(run) ? ERR_CANCELED : OK;
+}
+
+enum err job_run_before_commit(struct io *io, struct job_run *run)
+{
+    TRY(job_reporter_flush(io, run->storage));
+    if (job_run_targets_serve(run))
+        return OK;
+    run->target_failed = true;
+    return ERR_FENCED;
+}

@@ -1,0 +1,340 @@
+/* See worker.h. */
+#include "worker.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "job_news.h"
+#include "jobs.h"
+#include "meta/features.h"
+#include "move.h"
+#include "placement.h"
+#include "rebalance_settings.h"
+#include "repair.h"
+#include <inttypes.h>
+
+enum { BACKOFF_S_MAX = 60 };
+#define TICK_NS IO_NS_PER_S
+
+struct task {
+    struct job_run run;
+    struct volume source; /* the row that is read; for a move, the job's own */
+    enum task_state { TASK_WAITING, TASK_RUNNING, TASK_FAILED, TASK_DONE } state;
+    bool listed; /* the map holds the job, and it is this host's */
+    uint32_t failures;
+    enum err err;
+    uint64_t again_ns;
+};
+
+struct worker {
+    struct task *tasks[JOB_REPORT_JOBS_MAX]; /* oldest first */
+    uint32_t task_count;
+    struct fiber_group running;
+    struct signal wake;
+    bool due; /* look again without waiting */
+};
+
+struct worker *worker_new(void)
+{
+    struct worker *worker = mem_new(struct worker);
+    fiber_group_init(&worker->running);
+    signal_init(&worker->wake);
+    return worker;
+}
+
+void worker_free(struct worker *worker)
+{
+    for (uint32_t i = 0; i < worker->task_count; i++)
+        mem_free(worker->tasks[i]);
+    mem_free(worker);
+}
+
+void worker_refresh(struct io *io, struct storage *storage)
+{
+    struct worker *worker = storage->repair->worker;
+    worker->due = true;
+    signal_wake_all(io, &worker->wake);
+}
+
+/* --- one attempt --- */
+
+static bool knows_sources(const struct task *task)
+{
+    const struct volume *source = &task->source;
+    for (unsigned slot = 0; slot < (unsigned)source->data_shards + source->parity_shards; slot++) {
+        if (targets_find(task->run.storage, &source->slots[slot]) == NULL)
+            return false;
+    }
+    return true;
+}
+
+static enum err attempt(struct io *io, struct task *task)
+{
+    struct job_run *run = &task->run;
+    run->target_failed = false;
+    /* The coordinator may know of drives that joined since this host last looked. */
+    if (!job_run_targets_serve(run) || !knows_sources(task))
+        TRY(placement_reconcile(io, run->storage));
+    run->target_failed = !job_run_targets_serve(run);
+    if (run->target_failed)
+        return ERR_FENCED;
+    return move_run(io, run);
+}
+
+static void back_off(struct io *io, struct task *task, enum err err)
+{
+    uint64_t seconds = UINT64_C(1) << (task->failures < 6 ? task->failures : 6);
+    task->failures++;
+    task->err = err;
+    task->again_ns =
+        io_now_ns(io) + (seconds < BACKOFF_S_MAX ? seconds : BACKOFF_S_MAX) * IO_NS_PER_S;
+    log_debug("repair: job ended early volume=%" PRIu64 " cause=%s", task->run.volume.id,
+              err_text(err));
+}
+
+static void task_fiber(struct io *io, void *argument)
+{
+    struct task *task = argument;
+    struct job_run *run = &task->run;
+    struct storage *storage = run->storage;
+    enum err err = attempt(io, task);
+    task->state = TASK_WAITING;
+    if (err == OK || err == ERR_STALE) {
+        task->state = TASK_DONE;
+    } else if (!job_run_is_stopped(run)) {
+        back_off(io, task, err);
+        if (run->target_failed)
+            task->state = TASK_FAILED;
+    }
+    job_reporter_wake(io, storage);
+    worker_refresh(io, storage);
+}
+
+/* --- the list of tasks --- */
+
+static struct task *find_task(const struct worker *worker, const struct volume *row)
+{
+    for (uint32_t i = 0; i < worker->task_count; i++) {
+        const struct volume *own = &worker->tasks[i]->run.volume;
+        if (own->id == row->id && job_id(own) == job_id(row))
+            return worker->tasks[i];
+    }
+    return NULL;
+}
+
+static void take_job(struct storage *storage, const struct volume *row)
+{
+    struct worker *worker = storage->repair->worker;
+    struct task *task = find_task(worker, row);
+    if (task == NULL && worker->task_count == JOB_REPORT_JOBS_MAX)
+        return; /* the coordinator finds it silent */
+    if (task == NULL) {
+        task = worker->tasks[worker->task_count++] = mem_new(struct task);
+        *task = (struct task){.run = {.storage = storage, .volume = *row}, .source = *row};
+    }
+    task->listed = true;
+}
+
+/* Whether the job was completed or cancelled, one of its two copies is garbage now. */
+static void release(struct io *io, struct task *task)
+{
+    job_news_send_all(io, task->run.storage, &task->run.volume);
+    if (task->source.id != task->run.volume.id)
+        job_news_send_all(io, task->run.storage, &task->source);
+    mem_free(task);
+}
+
+static void take_jobs(struct io *io, struct storage *storage, const struct volume_page *jobs)
+{
+    struct worker *worker = storage->repair->worker;
+    for (uint32_t i = 0; i < worker->task_count; i++)
+        worker->tasks[i]->listed = false;
+    for (uint32_t i = 0; i < jobs->count; i++) {
+        if (job_worker(storage, &jobs->volumes[i]) == storage->identity.node_id)
+            take_job(storage, &jobs->volumes[i]);
+    }
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < worker->task_count; i++) {
+        struct task *task = worker->tasks[i];
+        if (!task->listed)
+            task->run.stopped = true;
+        if (task->listed || task->state == TASK_RUNNING)
+            worker->tasks[kept++] = task;
+        else
+            release(io, task);
+    }
+    worker->task_count = kept;
+}
+
+/* --- urgency --- */
+
+static bool is_lost(const struct drive_page *drives, const struct drive_id *id)
+{
+    for (uint32_t i = 0; i < drives->count; i++) {
+        if (drive_id_equal(&drives->drives[i].id, id))
+            return drives->drives[i].standing == DRIVE_LOST;
+    }
+    return true;
+}
+
+/* A drive that is merely offline makes no job urgent: hosts are restarted during a pause. The list
+ * of drives is read into *drives when it is first needed. */
+static enum err assess(struct io *io, struct task *task, struct drive_page **drives)
+{
+    struct storage *storage = task->run.storage;
+    const struct volume *source = &task->source;
+    int spare = source->parity_shards;
+    bool urgent = false;
+    for (unsigned slot = 0; slot < (unsigned)source->data_shards + source->parity_shards; slot++) {
+        if (target_is_ok(targets_find(storage, &source->slots[slot])))
+            continue;
+        if (*drives == NULL)
+            TRY(meta_drive_list(io, storage->meta, drives));
+        spare--;
+        urgent = urgent || is_lost(*drives, &source->slots[slot]);
+    }
+    task->run.spare = spare;
+    task->run.urgent = urgent;
+    return OK;
+}
+
+/* --- scheduling --- */
+
+/* The most urgent task that could start; NULL: none. */
+static struct task *next_task(const struct storage *storage, uint64_t now_ns)
+{
+    const struct worker *worker = storage->repair->worker;
+    struct task *best = NULL;
+    for (uint32_t i = 0; i < worker->task_count; i++) {
+        struct task *task = worker->tasks[i];
+        if (task->state != TASK_WAITING || !task->listed || task->again_ns > now_ns ||
+            (!task->run.urgent && jobs_are_paused(storage)))
+            continue;
+        if (best == NULL ||
+            (task->run.urgent && (!best->run.urgent || task->run.spare < best->run.spare)))
+            best = task;
+    }
+    return best;
+}
+
+/* The youngest throttled job gives way. It keeps what it has written. */
+static void make_room(struct worker *worker)
+{
+    struct task *youngest = NULL;
+    for (uint32_t i = 0; i < worker->task_count; i++) {
+        struct task *task = worker->tasks[i];
+        if (task->state == TASK_RUNNING && task->run.stopped)
+            return;
+        if (task->state == TASK_RUNNING && !task->run.urgent)
+            youngest = task;
+    }
+    if (youngest != NULL)
+        youngest->run.stopped = true;
+}
+
+static enum err start_tasks(struct io *io, struct storage *storage)
+{
+    struct worker *worker = storage->repair->worker;
+    while (!atomic_load(&storage->stopping)) {
+        struct task *task = next_task(storage, io_now_ns(io));
+        if (task == NULL)
+            break;
+        if (worker->running.running >= JOBS_PER_WORKER) {
+            if (task->run.urgent)
+                make_room(worker);
+            break;
+        }
+        task->state = TASK_RUNNING;
+        task->run.stopped = false;
+        enum err err = fiber_group_spawn(io, &worker->running, task_fiber, task);
+        if (err != OK)
+            task->state = TASK_WAITING;
+        TRY(err);
+    }
+    return OK;
+}
+
+/* --- a round --- */
+
+/* The rows that hold a job. */
+static enum err read_jobs(struct io *io, struct storage *storage, struct volume_page **out_jobs)
+{
+    TRY(meta_volume_list(io, storage->meta, out_jobs));
+    struct volume_page *page = *out_jobs;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        TRY(volumes_take(storage, &page->volumes[i]));
+        if (job_id(&page->volumes[i]) != 0)
+            page->volumes[count++] = page->volumes[i];
+    }
+    page->count = count;
+    return OK;
+}
+
+static enum err run_round(struct io *io, struct storage *storage)
+{
+    struct repair *repair = storage->repair;
+    struct worker *worker = repair->worker;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    repair->has_workers = level >= FEATURE_LEVEL_7;
+    AUTO(volume_page) jobs = NULL;
+    TRY(read_jobs(io, storage, &jobs));
+    jobs_prune(io, storage, jobs->volumes, jobs->count);
+    take_jobs(io, storage, jobs);
+    if (repair->has_workers && (worker->task_count > 0 || storage_is_steward(storage)))
+        TRY(rebalance_settings_load(io, storage));
+    AUTO(drive_page) drives = NULL;
+    for (uint32_t i = 0; i < worker->task_count; i++)
+        TRY(assess(io, worker->tasks[i], &drives));
+    return start_tasks(io, storage);
+}
+
+void worker_fiber(struct io *io, void *argument)
+{
+    struct storage *storage = argument;
+    struct worker *worker = storage->repair->worker;
+    while (!atomic_load(&storage->stopping) && !io_canceled(io)) {
+        worker->due = false;
+        (void)io_set_deadline(io, io_now_ns(io) + REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
+        enum err err = run_round(io, storage);
+        (void)io_set_deadline(io, 0);
+        if (err != OK && err != ERR_CANCELED)
+            log_debug("repair: worker round ended early cause=%s", err_text(err));
+        if (!worker->due)
+            (void)signal_wait(io, &worker->wake, io_now_ns(io) + TICK_NS); /* the loop checks */
+    }
+    for (uint32_t i = 0; i < worker->task_count; i++)
+        worker->tasks[i]->run.stopped = true;
+    fiber_group_wait(io, &worker->running);
+}
+
+/* --- reports --- */
+
+static enum job_state state_of(const struct task *task)
+{
+    if (task->state == TASK_FAILED)
+        return JOB_FAILED;
+    if (!task->run.urgent && jobs_are_paused(task->run.storage))
+        return JOB_PAUSED;
+    if (task->state != TASK_WAITING)
+        return JOB_RUNNING;
+    return task->failures > 0 ? JOB_RETRYING : JOB_QUEUED;
+}
+
+void worker_describe(const struct storage *storage, struct job_report *report)
+{
+    const struct worker *worker = storage->repair->worker;
+    for (uint32_t i = 0; i < worker->task_count; i++) {
+        const struct task *task = worker->tasks[i];
+        if (!task->listed)
+            continue;
+        report->throttled = report->throttled || (task->state == TASK_RUNNING && !task->run.urgent);
+        report->jobs[report->job_count++] = (struct job_progress){.volume = task->run.volume.id,
+                                                                  .id = job_id(&task->run.volume),
+                                                                  .kind = job_run_kind(&task->run),
+                                                                  .state = state_of(task),
+                                                                  .bytes = task->run.bytes,
+                                                                  .failures = task->failures,
+                                                                  .err = task->err};
+    }
+}

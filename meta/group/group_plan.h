@@ -15,10 +15,11 @@ struct plan_replica {
     uint64_t id;
     uint64_t host; /* 0: this one, while there are no others */
     bool runs;
-    bool silent; /* its host is, for a while: runs, as far as is known */
-    bool ready;  /* has nearly everything */
-    bool full;   /* is on a full drive and is to leave it */
-    bool joins;  /* was made to become a member */
+    bool silent;  /* its host is, for a while: runs, as far as is known */
+    bool ready;   /* has nearly everything */
+    bool full;    /* is on a full drive and is to leave it */
+    bool joins;   /* was made to become a member */
+    bool leaving; /* its host is being removed, so it must not vote */
     /* The zone and the rack of its host, the one that matters more first. 0: unknown. */
     uint8_t domains[2];
 };
@@ -30,13 +31,20 @@ struct plan_view {
     struct plan_replica
         replicas[PLAN_REPLICAS_MAX]; /* those that run or are known to have failed */
     uint32_t replica_count;
-    uint32_t hosts;       /* 0: only this one */
-    uint64_t own_host;    /* where the leader is */
-    uint32_t drives;      /* of this host */
-    uint32_t drives_able; /* that have a replica, or could */
-    bool place;           /* one of them takes a new replica now */
-    bool shrinks;         /* plan_shrinks was true for RECONCILE_SHRINK_NS */
+    uint32_t hosts;         /* 0: only this one */
+    uint32_t hosts_leaving; /* of those; fewer than all */
+    uint64_t own_host;      /* where the leader is */
+    uint32_t drives;        /* of this host */
+    uint32_t drives_able;   /* that have a replica, or could */
+    bool place;             /* one of them takes a new replica now */
+    bool shrinks;           /* plan_shrinks was true for RECONCILE_SHRINK_NS */
 };
+
+/* The hosts that are not being removed. */
+static inline uint32_t plan_hosts_remaining(const struct plan_view *view)
+{
+    return view->hosts - view->hosts_leaving;
+}
 
 struct plan_wanted {
     uint32_t voters, learners;
@@ -64,11 +72,12 @@ bool plan_is_settled(const struct plan_count *count);
 
 enum plan_kind {
     PLAN_NOTHING,
-    PLAN_WAIT,   /* for a replica to catch up, or for a drive */
-    PLAN_CHANGE, /* the membership, to `target` */
-    PLAN_MAKE,   /* a replica, on a drive that takes one */
-    PLAN_DELETE, /* `replica`, which is in no membership */
-    PLAN_REMAKE, /* `replica` is to be given up: the log was cut before it had all */
+    PLAN_WAIT,     /* for a replica to catch up, or for a drive */
+    PLAN_CHANGE,   /* the membership, to `target` */
+    PLAN_MAKE,     /* a replica, on a drive that takes one */
+    PLAN_DELETE,   /* `replica`, which is in no membership */
+    PLAN_REMAKE,   /* `replica` is to be given up: the log was cut before it had all */
+    PLAN_TRANSFER, /* the leadership, to the voter `replica` */
 };
 struct plan_step {
     enum plan_kind kind;
@@ -80,7 +89,8 @@ struct plan_step plan_next(const struct plan_view *view);
 /* The same with several hosts, of which each has one replica: up to two hosts the voters are on the
  * drives of the first one, and the other has a copy; from three on there are 3 or 5 voters, each on
  * another host, spread over zones and racks. PLAN_DELETE and PLAN_REMAKE may be another host's to
- * carry out. Who has no replica makes one by itself. */
+ * carry out. Who has no replica makes one by itself. Leaving hosts do not count; they keep a
+ * learner, from which they serve requests until they stop. */
 struct plan_step plan_hosts_next(const struct plan_view *view);
 /* Each host has its replica, and the voters keep up. */
 bool plan_hosts_are_settled(const struct plan_view *view);

@@ -84,7 +84,7 @@ static void choose(const struct plan_view *view, struct raft_membership *target,
                    uint32_t wanted)
 {
     const struct plan_replica *replica = find(view, id);
-    if (replica != NULL && target->voter_count < wanted &&
+    if (replica != NULL && !replica->leaving && target->voter_count < wanted &&
         !has_voter_on(view, target, replica->host))
         target->voters[target->voter_count++] = id;
 }
@@ -130,7 +130,7 @@ static void keep_others(const struct plan_view *view, struct raft_membership *ta
 /* An even number of voters bears no more losses than one less. */
 static struct plan_step choose_members(const struct plan_view *view)
 {
-    uint32_t wanted = voters_wanted(view->hosts);
+    uint32_t wanted = voters_wanted(plan_hosts_remaining(view));
     struct raft_membership target = {0};
     uint32_t kept = choose_voters(view, wanted, &target);
     if (target.voter_count % 2 == 0) {
@@ -180,7 +180,7 @@ static bool can_vote(const struct plan_view *view, uint64_t learner)
 {
     const struct raft_membership *m = &view->membership;
     const struct plan_replica *replica = find(view, learner);
-    if (replica == NULL || !replica->ready || replica->silent)
+    if (replica == NULL || !replica->ready || replica->silent || replica->leaving)
         return false;
     for (uint32_t i = 0; i < m->voter_count; i++) {
         const struct plan_replica *voter = find(view, m->voters[i]);
@@ -246,8 +246,8 @@ static void replace_id(uint64_t *ids, uint32_t count, uint64_t from, uint64_t to
 static struct plan_step leave_full_drive(const struct plan_view *view)
 {
     const struct raft_membership *m = &view->membership;
-    for (uint32_t i = 0; m->voter_count == voters_wanted(view->hosts) && i < m->learner_count;
-         i++) {
+    for (uint32_t i = 0;
+         m->voter_count == voters_wanted(plan_hosts_remaining(view)) && i < m->learner_count; i++) {
         const struct plan_replica *learner = find(view, m->learners[i]);
         const struct plan_replica *old = learner == NULL ? NULL : find_sibling(view, learner);
         if (old == NULL || learner->silent)
@@ -292,16 +292,92 @@ static struct plan_step plan_own_drives(const struct plan_view *view)
     return step;
 }
 
+/* --- hosts that leave --- */
+
+/* A voter is on a leaving host or, if only one host is to have voters, not on the leader's. */
+static bool has_misplaced_voter(const struct plan_view *view, bool few)
+{
+    for (uint32_t i = 0; i < view->replica_count; i++) {
+        const struct plan_replica *replica = &view->replicas[i];
+        if (raft_membership_is_voter(&view->membership, replica->id) &&
+            (replica->leaving || (few && replica->host != view->own_host)))
+            return true;
+    }
+    return false;
+}
+
+static bool is_current(const struct plan_view *view, uint64_t id)
+{
+    const struct plan_replica *replica = find(view, id);
+    return replica != NULL && replica->ready && !replica->silent && !replica->leaving;
+}
+
+/* The leader hands over first, so that it never has to remove itself (Raft thesis §4.2.2). */
+static struct plan_step replace_leader(const struct plan_view *view)
+{
+    const struct raft_membership *m = &view->membership;
+    for (uint32_t i = 0; i < m->voter_count; i++) {
+        if (is_current(view, m->voters[i]))
+            return (struct plan_step){.kind = PLAN_TRANSFER, .replica = m->voters[i]};
+    }
+    for (uint32_t i = 0; m->voter_count < RAFT_VOTERS_MAX && i < m->learner_count; i++) {
+        if (!is_current(view, m->learners[i]))
+            continue;
+        struct raft_membership target = *m;
+        target.voters[target.voter_count++] = m->learners[i];
+        remove_learner(&target, i);
+        return change(&target, "the leader's host is leaving");
+    }
+    return (struct plan_step){.kind = PLAN_WAIT};
+}
+
+/* The leader, then current voters and learners. Voters that lag or are silent only fill up, and
+ * never form the majority. False: the remaining hosts do not have that many. */
+static bool choose_remaining(const struct plan_view *view, uint32_t wanted,
+                             struct raft_membership *target)
+{
+    const struct raft_membership *m = &view->membership;
+    choose(view, target, view->leader, wanted);
+    for (uint32_t i = 0; i < m->voter_count + m->learner_count; i++) {
+        uint64_t id = i < m->voter_count ? m->voters[i] : m->learners[i - m->voter_count];
+        if (is_current(view, id))
+            choose(view, target, id, wanted);
+    }
+    bool has_majority = target->voter_count > wanted / 2;
+    for (uint32_t i = 0; i < m->voter_count; i++)
+        choose(view, target, m->voters[i], wanted);
+    return has_majority && target->voter_count == wanted;
+}
+
+/* All votes leave in one joint change, so the group goes straight to its final size. */
+static struct plan_step move_votes(const struct plan_view *view)
+{
+    if (find(view, view->leader)->leaving)
+        return replace_leader(view);
+    struct raft_membership target = {0};
+    if (!choose_remaining(view, voters_wanted(plan_hosts_remaining(view)), &target))
+        return (struct plan_step){.kind = PLAN_WAIT};
+    keep_others(view, &target);
+    /* A sole voter commits nothing without its learners. */
+    for (uint32_t i = target.learner_count; target.voter_count == 1 && i > 0; i--) {
+        if (find(view, target.learners[i - 1])->silent)
+            remove_learner(&target, i - 1);
+    }
+    return change(&target, "hosts are leaving");
+}
+
 /* --- the whole --- */
 
 struct plan_step plan_hosts_next(const struct plan_view *view)
 {
-    bool few = view->hosts < 3;
+    bool few = plan_hosts_remaining(view) < 3;
     struct plan_step step = settle_outsiders(view, few);
     if (step.kind == PLAN_NOTHING)
         step = leave_out_gone(view);
     if (step.kind == PLAN_NOTHING && view->lagging != 0 && find(view, view->lagging) != NULL)
         step = (struct plan_step){.kind = PLAN_REMAKE, .replica = view->lagging};
+    if (step.kind == PLAN_NOTHING && has_misplaced_voter(view, few))
+        step = move_votes(view);
     if (step.kind == PLAN_NOTHING)
         step = few ? plan_own_drives(view) : choose_members(view);
     if (step.kind == PLAN_NOTHING && !few)
@@ -318,11 +394,11 @@ bool plan_hosts_are_settled(const struct plan_view *view)
     uint32_t members = 0;
     for (uint32_t i = 0; i < view->replica_count; i++) {
         const struct plan_replica *replica = &view->replicas[i];
-        if (!replica->runs || replica->silent || !replica->ready)
+        if (!is_current(view, replica->id))
             continue;
         voters += raft_membership_is_voter(m, replica->id);
         members += raft_membership_has(m, replica->id);
     }
-    return voters >= voters_wanted(view->hosts) && voters == m->voter_count &&
-           members >= view->hosts;
+    return voters >= voters_wanted(plan_hosts_remaining(view)) && voters == m->voter_count &&
+           members >= plan_hosts_remaining(view);
 }

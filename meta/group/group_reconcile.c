@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_leaving.h"
 #include "group_lend.h"
 #include "group_voters.h"
 #include "server_core.h"
@@ -181,6 +182,7 @@ static void look(struct io *io, const struct reconciler *r,
     group_look_at_hosts(r->group, out);
     if (out->hosts < r->options.hosts_min)
         out->hosts = r->options.hosts_min;
+    group_mark_leaving(r->group, out);
 }
 
 static void note_joined(struct reconciler *r, const struct raft_membership *membership)
@@ -260,6 +262,9 @@ static void carry_out(struct io *io, struct reconciler *r, const struct plan_ste
         return;
     case PLAN_CHANGE:
         change(r, step);
+        return;
+    case PLAN_TRANSFER:
+        group_transfer_from_leaving(r->group, step->replica);
         return;
     case PLAN_MAKE:
         make(io, r);
@@ -368,9 +373,9 @@ static bool follow_leader(struct io *io, struct reconciler *r)
 /* Whether the plan is fulfilled, of this host's drives or of all hosts. */
 static bool is_settled(const struct plan_view *view, const struct plan_count *count)
 {
-    return view->hosts > 1
-               ? plan_hosts_are_settled(view) && (view->hosts > 2 || plan_is_settled(count))
-               : plan_is_settled(count);
+    return view->hosts > 1 ? plan_hosts_are_settled(view) &&
+                                 (plan_hosts_remaining(view) > 2 || plan_is_settled(count))
+                           : plan_is_settled(count);
 }
 
 /* True: look again soon. */

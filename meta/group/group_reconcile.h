@@ -55,6 +55,8 @@ struct reconciler {
     uint64_t shrink_since_ns; /* a voter is to be left out since then; 0: none */
     struct counter *rebuilt_total;
     struct gauge *voters, *voters_missing;
+    uint64_t leaving[META_HOSTS_MAX]; /* meta_group_set_leaving */
+    uint32_t leaving_count;
 };
 
 void group_reconcile_fiber(struct io *io, void *argument);

@@ -3,6 +3,7 @@
 
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_leaving.h"
 #include "meta/voters.h"
 #include "server_core.h"
 #include <assert.h>
@@ -55,6 +56,7 @@ static uint32_t count_wanted(const struct meta_group *group, const struct meta_v
     uint32_t hosts = 1;
     for (uint32_t i = 0; group->hosts != NULL && i < META_HOSTS_MAX; i++)
         hosts += group->hosts->of[i].id != 0;
+    hosts -= group_count_leaving(group);
     if (hosts >= 3)
         return hosts >= META_VOTERS_WANTED_MAX ? META_VOTERS_WANTED_MAX : 3;
     bool votes_here = hosts == 1;

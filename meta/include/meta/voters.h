@@ -21,3 +21,12 @@ struct meta_voters {
 
 /* Does not wait, and works without a leader. From the home reactor. */
 void meta_group_voters(const struct meta_group *group, struct meta_voters *out_voters);
+
+/* Name the hosts that are being removed, possibly this one; their votes then move to other hosts.
+ * `hosts_min` replaces the option of that name. Does not wait. From the home reactor. */
+void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uint32_t count,
+                            uint32_t hosts_min);
+
+/* True if this host leads and every voter of the committed membership is known to be on a host that
+ * remains. That stays true in *out_term until the leaving hosts change. From the home reactor. */
+bool meta_group_has_moved_votes(const struct meta_group *group, uint64_t *out_term);

@@ -274,9 +274,84 @@ static void a_replacement_votes_while_another_voter_is_still_gone(void **state)
     assert_int_equal(voters_that_run(&view), 4);
 }
 
+static struct plan_replica *replica_of(struct plan_view *view, uint64_t id)
+{
+    return &view->replicas[id - 10];
+}
+
+/* As carry_out, but the leadership moves too, and every configuration has a running majority. */
+static void carry_out_removal(struct plan_view *view)
+{
+    for (unsigned steps = 0; steps < STEPS_MAX; steps++) {
+        struct plan_step step = plan_hosts_next(view);
+        if (step.kind == PLAN_NOTHING)
+            return;
+        if (step.kind == PLAN_TRANSFER) {
+            assert_true(raft_membership_is_voter(&view->membership, step.replica));
+            assert_false(replica_of(view, step.replica)->silent);
+            view->leader = step.replica;
+            view->own_host = host_of(view, step.replica);
+            continue;
+        }
+        assert_int_equal(step.kind, PLAN_CHANGE);
+        assert_true(raft_membership_is_voter(&step.target, view->leader));
+        uint32_t online = 0;
+        for (uint32_t i = 0; i < step.target.voter_count; i++)
+            online += !replica_of(view, step.target.voters[i])->silent;
+        assert_true(online > step.target.voter_count / 2);
+        view->membership = step.target;
+    }
+    fail_msg("the plan does not end");
+}
+
+/* `leaving` is a mask of hosts. Host `dead` is offline, if it is one of them. */
+static void check_removal(uint32_t hosts, uint32_t leaving, uint32_t dead)
+{
+    struct plan_view view = begin(hosts);
+    carry_out(&view);
+    for (uint32_t i = 0; i < hosts; i++) {
+        view.replicas[i].leaving = (leaving >> i & 1) != 0;
+        view.replicas[i].silent = view.replicas[i].leaving && i == dead;
+        view.hosts_leaving += view.replicas[i].leaving;
+    }
+    carry_out_removal(&view);
+    uint32_t remaining = hosts - view.hosts_leaving;
+    assert_int_equal(view.membership.voter_count, remaining >= 5 ? 5 : remaining >= 3 ? 3 : 1);
+    for (uint32_t i = 0; i < hosts; i++) {
+        const struct plan_replica *replica = &view.replicas[i];
+        assert_false(replica->leaving && raft_membership_is_voter(&view.membership, replica->id));
+        assert_true(replica->silent || raft_membership_has(&view.membership, replica->id));
+    }
+    assert_true(plan_hosts_are_settled(&view));
+}
+
+static void votes_move_off_every_set_of_leaving_hosts(void **state)
+{
+    (void)state;
+    for (uint32_t hosts = 2; hosts <= 7; hosts++) {
+        for (uint32_t leaving = 1; leaving < (1u << hosts) - 1; leaving++) {
+            for (uint32_t dead = 1; dead <= hosts; dead++)
+                check_removal(hosts, leaving, dead);
+        }
+    }
+}
+
+static void a_leaving_voter_stays_until_a_successor_has_caught_up(void **state)
+{
+    (void)state;
+    struct plan_view view = begin(4);
+    carry_out(&view);
+    replica_of(&view, view.membership.voters[1])->leaving = true;
+    replica_of(&view, view.membership.learners[0])->ready = false;
+    view.hosts_leaving = 1;
+    assert_int_equal(plan_hosts_next(&view).kind, PLAN_WAIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(votes_move_off_every_set_of_leaving_hosts),
+        cmocka_unit_test(a_leaving_voter_stays_until_a_successor_has_caught_up),
         cmocka_unit_test(each_host_has_a_member_and_some_have_voters),
         cmocka_unit_test(any_host_can_be_lost_and_replaced),
         cmocka_unit_test(voters_are_never_an_even_number),

@@ -1,0 +1,87 @@
+/* See group_leaving.h and meta/voters.h. */
+#include "group_leaving.h"
+
+#include "base/log.h"
+#include "group_core.h"
+#include "group_hosts.h"
+#include "group_reconcile.h"
+#include "meta/voters.h"
+#include "server_core.h"
+
+#include <assert.h>
+
+/* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
+#define TRANSFER_INTERVAL_NS (3 * IO_NS_PER_S)
+
+static bool is_leaving(const struct meta_group *group, uint64_t host)
+{
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; i < r->leaving_count; i++) {
+        if (r->leaving[i] == host)
+            return true;
+    }
+    return false;
+}
+
+void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uint32_t count,
+                            uint32_t hosts_min)
+{
+    struct reconciler *r = group->reconciler;
+    assert(count <= META_HOSTS_MAX);
+    bool changed = count != r->leaving_count || hosts_min != r->options.hosts_min;
+    for (uint32_t i = 0; i < count; i++) {
+        changed = changed || r->leaving[i] != hosts[i];
+        r->leaving[i] = hosts[i];
+    }
+    r->leaving_count = count;
+    r->options.hosts_min = hosts_min;
+    if (changed)
+        group_reconcile_wake(group);
+}
+
+uint32_t group_count_leaving(const struct meta_group *group)
+{
+    uint32_t hosts = 1;
+    uint32_t leaving = is_leaving(group, group->peers.own_host);
+    for (uint32_t i = 0; group->hosts != NULL && i < META_HOSTS_MAX; i++) {
+        uint64_t id = group->hosts->of[i].id;
+        hosts += id != 0;
+        leaving += id != 0 && is_leaving(group, id);
+    }
+    /* The only remaining host may have joined too recently to be known here. */
+    return leaving < hosts ? leaving : hosts - 1;
+}
+
+void group_mark_leaving(const struct meta_group *group, struct plan_view *view)
+{
+    view->hosts_leaving = group_count_leaving(group);
+    for (uint32_t i = 0; i < view->replica_count; i++)
+        view->replicas[i].leaving = is_leaving(group, view->replicas[i].host);
+}
+
+void group_transfer_from_leaving(struct meta_group *group, uint64_t voter)
+{
+    struct meta_server *leader = group->leader;
+    uint64_t now_ns = io_now_ns(group->home);
+    if (now_ns < leader->transfer_next_ns || raft_transfer_leader(leader->raft, voter) != OK)
+        return;
+    leader->transfer_next_ns = now_ns + TRANSFER_INTERVAL_NS;
+    log_info("meta: this host is being removed; transferring leadership to another host");
+    server_wake(leader);
+}
+
+bool meta_group_has_moved_votes(const struct meta_group *group, uint64_t *out_term)
+{
+    const struct raft_membership *membership = group_settled_membership(group);
+    if (membership == NULL || is_leaving(group, group->peers.own_host))
+        return false;
+    for (uint32_t i = 0; i < membership->voter_count; i++) {
+        if (group_replica(group, membership->voters[i]) != NULL)
+            continue;
+        const struct group_host *host = group_host_of_replica(group, membership->voters[i]);
+        if (host == NULL || is_leaving(group, host->id))
+            return false;
+    }
+    *out_term = group->leader->term;
+    return true;
+}

@@ -13,8 +13,9 @@
 #include <stdio.h>
 
 enum {
-    KIND_FOUNDING = 1, /* claims u8 -> struct founding_word */
-    KIND_MEMBERS = 2,  /* struct members -> struct members */
+    KIND_FOUNDING = 1,    /* claims u8 -> struct founding_word */
+    KIND_MEMBERS = 2,     /* struct members -> struct members */
+    KIND_REMOVED = 0x0f0, /* node id u64 -> that host was removed u8 */
     ASK_MS = 200,
     EXCHANGE_MS = 2000,
     COMPLAIN_MS = 10000,
@@ -50,6 +51,8 @@ struct cluster {
     struct founding founding;
     struct hello hello;
     struct members members; /* with this one, once it joined */
+    struct tombstones tombstones;
+    bool was_removed;
     struct rpc *rpc;
     struct buf_pool *pool;
     struct connections *connections;
@@ -150,7 +153,10 @@ static void judge_at_home(struct io *io, void *argument)
         bytes_append_text(judgement->out_reason, "a different host responds at this address");
         judgement->result = ERR_MISMATCH;
     }
-    if (judgement->result == OK)
+    /* The handshake completes, so that a removed host can ask why it is no member. */
+    if (tombstones_have_id(&cluster->tombstones, hello.node_id))
+        member = false;
+    else if (judgement->result == OK)
         judge_incarnation(io, judgement, &hello, &member);
     peer->id = member ? hello.node_id : 0;
 }
@@ -218,7 +224,8 @@ static enum err take_members(struct cluster *cluster, struct slice text)
     enum err err = codec_finish(&codec, "cluster members");
     for (uint32_t i = 0; err == OK && i < members->count; i++) {
         bool changed = false;
-        if (members->of[i].node_id != cluster->hello.node_id)
+        if (members->of[i].node_id != cluster->hello.node_id &&
+            !tombstones_cover(&cluster->tombstones, &members->of[i]))
             err = members_put(&cluster->members, &members->of[i], &changed);
         cluster->table_changed |= changed;
     }
@@ -244,6 +251,67 @@ static enum err handle_members(struct io *io, void *context, const struct rpc_ar
         return FAIL(ERR_MISMATCH, "member list requested by a non-member address=%s",
                     arrival->peer->address);
     return bring_home(io, context, arrival, answer, say_members);
+}
+
+/* --- removed hosts --- */
+
+static void say_removed(struct io *io, void *argument)
+{
+    struct question *question = argument;
+    struct decoder decoder = decoder_of(question->arrival->head);
+    uint64_t node_id = decode_u64(&decoder);
+    (void)io; /* it is the home */
+    question->result = decode_finish(&decoder, "node id");
+    encode_u8(&question->answer->head, tombstones_have_id(&question->cluster->tombstones, node_id));
+}
+
+static enum err handle_removed(struct io *io, void *context, const struct rpc_arrival *arrival,
+                               struct rpc_answer *answer)
+{
+    return bring_home(io, context, arrival, answer, say_removed);
+}
+
+/* Without a response, as from an earlier release, nothing is learned. */
+static void ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer)
+{
+    AUTO_VALUE(bytes) head = {.max = sizeof(uint64_t)};
+    AUTO_VALUE(rpc_answer) answer = {0};
+    encode_u64(&head, cluster->hello.node_id);
+    struct rpc_request request = {.kind = KIND_REMOVED, .head = bytes_slice(&head)};
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
+    enum err err = rpc_call(io, peer, &request, &answer);
+    (void)io_set_deadline(io, former_ns);
+    cluster->was_removed |= err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
+}
+
+/* The address is still in this host's list, but its host was removed and has no successor. */
+static bool is_vacated(const struct cluster *cluster, const char *address)
+{
+    for (uint32_t i = 0; i < cluster->members.count; i++) {
+        if (strcmp(cluster->members.of[i].address, address) == 0)
+            return false;
+    }
+    return strcmp(address, cluster->list.own_address) != 0 &&
+           tombstones_have_address(&cluster->tombstones, address);
+}
+
+const struct tombstones *cluster_tombstones(const struct cluster *cluster)
+{
+    return &cluster->tombstones;
+}
+
+void cluster_set_tombstones(struct cluster *cluster, const struct tombstones *tombstones)
+{
+    cluster->tombstones = *tombstones;
+    if (!tombstones_prune(tombstones, &cluster->members, cluster->hello.node_id))
+        return;
+    cluster->table_changed = true;
+    signal_wake_all(cluster->home, &cluster->changed);
+}
+
+bool cluster_was_removed(const struct cluster *cluster)
+{
+    return cluster->was_removed;
 }
 
 /* --- seeds: the others of the list --- */
@@ -338,6 +406,7 @@ static void compare_fiber(struct io *io, void *argument)
         cluster->same++;
     else
         cluster->foreign++;
+    ask_if_removed(io, cluster, seed->peer);
 }
 
 static enum err compare(struct io *io, struct cluster *cluster)
@@ -345,6 +414,8 @@ static enum err compare(struct io *io, struct cluster *cluster)
     for (uint32_t i = 0; i < cluster->seed_count; i++)
         TRY(fiber_group_spawn(io, &cluster->fibers, compare_fiber, &cluster->seeds[i]));
     fiber_group_wait(io, &cluster->fibers);
+    if (cluster->was_removed)
+        return ERR_FENCED;
     if (cluster->foreign == 0 || cluster->same > 0)
         return OK;
     log_error("cluster: cannot join: this host's drives hold data of a different cluster; a "
@@ -401,13 +472,16 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
     uint32_t count = connections_list(io, cluster->connections, ids);
     for (uint32_t i = 0; i < count && !cluster->stopping; i++) {
         struct rpc_peer *peer = connections_find(io, cluster->connections, ids[i]);
-        if (peer != NULL)
-            (void)exchange_with(io, cluster, peer); /* it is asked again soon */
+        /* Only this fiber frees peers. After any other error the host is asked again soon. */
+        if (peer != NULL && exchange_with(io, cluster, peer) == ERR_MISMATCH)
+            ask_if_removed(io, cluster, peer);
     }
     for (uint32_t i = 0; i < cluster->seed_count && !cluster->stopping; i++) {
         const char *address = cluster->list.hosts[cluster->seeds[i].place];
-        if (members_find_address(&cluster->members, address) == NULL)
-            (void)exchange_with(io, cluster, cluster->seeds[i].peer);
+        if (members_find_address(&cluster->members, address) == NULL &&
+            !is_vacated(cluster, address) &&
+            exchange_with(io, cluster, cluster->seeds[i].peer) == ERR_MISMATCH)
+            ask_if_removed(io, cluster, cluster->seeds[i].peer);
     }
 }
 
@@ -543,7 +617,15 @@ const char *cluster_own_address(const struct cluster *cluster)
 
 uint32_t cluster_hosts_listed(const struct cluster *cluster)
 {
-    return cluster->list.count;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < cluster->list.count; i++)
+        count += !is_vacated(cluster, cluster->list.hosts[i]);
+    return count;
+}
+
+const struct members *cluster_members(const struct cluster *cluster)
+{
+    return &cluster->members;
 }
 
 /* --- keys for others --- */
@@ -629,6 +711,8 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
         rpc_public_key(cluster->secrets->key, cluster->key);
     memcpy(cluster->hello.cluster_id, options->cluster_id, CLUSTER_ID_BYTES);
     cluster->hello.node_id = options->node_id;
+    if (options->tombstones != NULL)
+        cluster_set_tombstones(cluster, options->tombstones);
     if (cluster->hello.starts < options->starts_min)
         cluster->hello.starts = options->starts_min;
     cluster->hello.starts++;
@@ -643,6 +727,7 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     TRY(connections_new(io, cluster->rpc, options->metrics, &cluster->connections));
     rpc_handle(cluster->rpc, KIND_FOUNDING, handle_founding, cluster);
     rpc_handle(cluster->rpc, KIND_MEMBERS, handle_members, cluster);
+    rpc_handle(cluster->rpc, KIND_REMOVED, handle_removed, cluster);
     make_seeds(io, cluster);
     cluster->said_ns = io_now_ns(io);
     return OK;

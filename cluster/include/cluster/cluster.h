@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "cluster/connections.h"
 #include "cluster/host_list.h"
+#include "cluster/tombstones.h"
 
 struct cluster;
 
@@ -49,6 +50,7 @@ struct cluster_options {
     uint64_t starts_min;      /* the count of starts continues from here at least */
     cluster_admit_fn *admit;  /* NULL: every host of the cluster is admitted */
     void *admit_context;
+    const struct tombstones *tombstones; /* copied; NULL: none */
 };
 
 /* How often the host was started when this was kept; 0: it is damaged. */
@@ -59,7 +61,7 @@ uint64_t cluster_kept_starts(struct slice kept);
 enum err cluster_open(struct io *io, const struct cluster_options *options,
                       struct cluster **out_cluster);
 /* Waits as long as it takes, and says in the log for whom. ERR_MISMATCH: the drives are of another
- * cluster than the other hosts. */
+ * cluster than the other hosts. ERR_FENCED: cluster_was_removed. */
 enum err cluster_meet(struct io *io, struct cluster *cluster);
 /* This host makes the cluster; false: it has joined one. */
 bool cluster_founds(const struct cluster *cluster);
@@ -80,8 +82,17 @@ struct rpc *cluster_rpc(const struct cluster *cluster);
 struct connections *cluster_connections(const struct cluster *cluster);
 /* As the others reach this host. */
 const char *cluster_own_address(const struct cluster *cluster);
-/* Of the list that the hosts are started with. */
+/* Of the list that the hosts are started with, without the addresses of removed hosts. */
 uint32_t cluster_hosts_listed(const struct cluster *cluster);
+/* The member table, which includes this host. Valid until the caller's next wait. */
+const struct members *cluster_members(const struct cluster *cluster);
+
+/* The removed hosts that this one knows. Valid until the caller's next wait. */
+const struct tombstones *cluster_tombstones(const struct cluster *cluster);
+/* Drop these hosts from the member table, and refuse them from now on. Copied; does not wait. */
+void cluster_set_tombstones(struct cluster *cluster, const struct tombstones *tombstones);
+/* Another host has reported that this one was removed from the cluster. */
+bool cluster_was_removed(const struct cluster *cluster);
 
 /* What a host sends to ask for a sealed key: it names the formats that the host can read. */
 struct slice cluster_seal_request(void);

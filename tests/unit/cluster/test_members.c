@@ -1,5 +1,6 @@
 /* The table of hosts: what is newest about each counts, in whatever order it is heard. */
 #include "cluster/members.h"
+#include "cluster/tombstones.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -191,9 +192,53 @@ static void a_table_is_read_as_it_was_written(void **state)
     }
 }
 
+static void a_tombstone_covers_a_host_and_its_predecessors_but_no_successor(void **state)
+{
+    (void)state;
+    struct member removed = {.node_id = 7, .seat = 3, .number = 20, .address = "s1:9100"};
+    struct tombstones tombstones = {.count = 1};
+    tombstones_put(&tombstones, 1, &removed);
+    struct members members = {.count = 4,
+                              .of = {removed,
+                                     {.node_id = 3, .seat = 3, .number = 10},
+                                     {.node_id = 9, .seat = 3, .number = 30},
+                                     {.node_id = 5, .seat = 5, .number = 1}}};
+    assert_true(tombstones_prune(&tombstones, &members, 5));
+    assert_int_equal(members.count, 2);
+    assert_non_null(members_find(&members, 9));
+    assert_non_null(members_find(&members, 5));
+    assert_false(tombstones_prune(&tombstones, &members, 5));
+    assert_true(tombstones_have_address(&tombstones, "s1:9100"));
+    assert_false(tombstones_have_address(&tombstones, "s2:9100"));
+    assert_false(tombstones_have_id(&tombstones, 0)); /* a host with empty drives */
+}
+
+static void the_latest_tombstones_are_stored_and_damage_is_detected(void **state)
+{
+    (void)state;
+    static const uint64_t counts[] = {1, TOMBSTONES_MAX - 1, TOMBSTONES_MAX,
+                                      3 * TOMBSTONES_MAX + 5};
+    for (unsigned i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        struct tombstones written = {.count = counts[i]};
+        struct tombstones read;
+        for (uint64_t n = written.count; n > 0; n--)
+            tombstones_put(&written, n, &(struct member){.node_id = 1000 + n});
+        AUTO_VALUE(bytes) text = {.max = TOMBSTONES_BYTES_MAX};
+        tombstones_encode(&written, &text);
+        assert_int_equal(tombstones_decode(bytes_slice(&text), &read), OK);
+        for (uint64_t n = 1; n <= written.count; n++)
+            assert_int_equal(tombstones_have_id(&read, 1000 + n),
+                             n + TOMBSTONES_MAX > written.count);
+        text.data[text.bytes / 2] ^= 1;
+        assert_int_equal(tombstones_decode(bytes_slice(&text), &read), ERR_CORRUPT);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_tombstone_covers_a_host_and_its_predecessors_but_no_successor),
+        cmocka_unit_test(the_latest_tombstones_are_stored_and_damage_is_detected),
         cmocka_unit_test(the_latest_start_counts),
         cmocka_unit_test(hosts_may_change_their_addresses_among_them),
         cmocka_unit_test(a_host_that_comes_back_empty_takes_its_seat),

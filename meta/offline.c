@@ -6,6 +6,7 @@
 #include "offline_log.h"
 #include "raft/raft.h"
 #include "read.h"
+#include "state_range.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -386,22 +387,43 @@ static struct extent_page *extents_of_blocks(const struct object *object, uint64
     return page;
 }
 
+static enum err locate_block(struct range_view *view, struct block_ref *ref)
+{
+    uint64_t origin = ref->id.volume;
+    TRY(range_locate(view, ref->id, &ref->id));
+    if (ref->id.volume != origin)
+        ref->missing = 0; /* it described the origin's slots */
+    return OK;
+}
+
+static enum err locate_extents(struct lane *lane, struct meta_offline *offline, void *argument)
+{
+    struct extent_page *page = argument;
+    struct range_view view = {.lane = lane, .kv = state_kv(offline->state)};
+    for (uint32_t i = 0; i < page->count; i++)
+        TRY(locate_block(&view, &page->extents[i].ref));
+    return OK;
+}
+
 enum err meta_offline_extents(struct io *io, struct meta_offline *offline,
                               const struct object *object, uint64_t offset,
                               struct extent_page **out_page)
 {
     assert(object->layout != LAYOUT_INLINE);
+    AUTO(extent_page) page = NULL;
     if (object->layout == LAYOUT_BLOCKS) {
-        *out_page = extents_of_blocks(object, offset);
-        return OK;
+        page = extents_of_blocks(object, offset);
+    } else {
+        struct object_query query = {.object = object, .offset = offset};
+        enum err err = on_lane(io, offline, list_extents, &query);
+        /* Nobody writes here: a manifest that nothing refers to is damage. */
+        if (err == ERR_STALE)
+            return FAIL(ERR_CORRUPT, "manifest without its referrer");
+        TRY(err);
+        page = query.extents;
     }
-    struct object_query query = {.object = object, .offset = offset};
-    enum err err = on_lane(io, offline, list_extents, &query);
-    /* Nobody writes here: a manifest that nothing refers to is damage. */
-    if (err == ERR_STALE)
-        return FAIL(ERR_CORRUPT, "manifest without its referrer");
-    TRY(err);
-    *out_page = query.extents;
+    TRY(on_lane(io, offline, locate_extents, page));
+    *out_page = TAKE(page);
     return OK;
 }
 
@@ -447,7 +469,7 @@ static enum err take_referrer(struct slice key, struct slice value,
     uint8_t kind = decode_key_u8(&decoder);
     (void)decode_key_u64(&decoder); /* which version, part or intent it is */
     TRY(decode_finish(&decoder, "referrer key"));
-    bool known = blocks->count > 0 && block_id_equal(blocks->blocks[blocks->count - 1].ref.id, id);
+    bool known = blocks->count > 0 && block_id_equal(blocks->blocks[blocks->count - 1].logical, id);
     if (known)
         return OK;
     struct referrer_row row;
@@ -457,6 +479,7 @@ static enum err take_referrer(struct slice key, struct slice value,
         return OK;
     }
     blocks->blocks[blocks->count++] = (struct meta_offline_block){
+        .logical = id,
         .ref = {.id = id, .hash = row.hash, .bytes = row.bytes, .missing = row.missing},
         .pending = kind == REFERRER_INTENT};
     return OK;
@@ -474,6 +497,9 @@ static enum err list_blocks(struct lane *lane, struct meta_offline *offline, voi
     kv_iterator_seek(iterator, row_key_slice(&from));
     for (; kv_iterator_valid(iterator) && !query->blocks->truncated; kv_iterator_next(iterator))
         TRY(take_referrer(kv_iterator_key(iterator), kv_iterator_value(iterator), query->blocks));
+    struct range_view view = {.lane = lane, .kv = state_kv(offline->state)};
+    for (uint32_t i = 0; i < query->blocks->count; i++)
+        TRY(locate_block(&view, &query->blocks->blocks[i].ref));
     return kv_iterator_error(iterator);
 }
 

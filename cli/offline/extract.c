@@ -104,6 +104,26 @@ static const struct block_ref *ref_of(const struct piece *piece)
     return piece->has_ref ? &piece->ref : NULL;
 }
 
+/* The metadata may be older than a re-encoding, or the job was not committed when its source
+ * failed. Any volume's copy will do if it has the right hash. */
+static void find_other_copy(const struct extract *extract, struct piece *piece)
+{
+    struct survey *survey = extract->node.survey;
+    struct survey_block block;
+    if (survey_find(survey, piece->ref.id, &block) &&
+        survey_judge(&block, &piece->ref).state != SURVEY_LOST)
+        return;
+    for (uint64_t cursor = 0;
+         survey_next_of_sequence(survey, piece->ref.id.sequence, &cursor, &block);) {
+        AUTO(buf) buf = NULL;
+        if (survey_judge(&block, &piece->ref).state != SURVEY_LOST &&
+            survey_read(extract->node.io, survey, &block, &piece->ref, &buf) == OK) {
+            piece->ref.id = block.id;
+            return;
+        }
+    }
+}
+
 /* Say why a piece cannot be written, if it cannot. `read_failed`: it was tried. */
 static void assess_piece(const struct extract *extract, struct piece *piece, bool read_failed)
 {
@@ -179,6 +199,8 @@ static enum offline_status write_pieces(struct extract *extract)
     bool lost = false;
     bool holes = extract->options->holes;
     for (uint32_t i = 0; i < extract->piece_count; i++) {
+        if (extract->pieces[i].has_ref)
+            find_other_copy(extract, &extract->pieces[i]);
         assess_piece(extract, &extract->pieces[i], false);
         lost = lost || extract->pieces[i].lost;
     }

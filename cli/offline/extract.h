@@ -13,7 +13,8 @@ struct candidate {
     uint32_t part_number;
     uint32_t ordinal;
     uint32_t bytes;
-    uint32_t key; /* index in extract_candidates.keys */
+    uint32_t key;   /* index in extract_candidates.keys */
+    bool reencoded; /* known of first blocks only: `written_ms` is not the time of the write */
 };
 
 /* All that the records said. */
@@ -80,6 +81,7 @@ struct write {
     uint32_t from, to;
     uint64_t written_ms;
     uint64_t bytes;
+    bool reencoded;
 };
 /* The newest write that is wanted, of the key whose candidates begin at `from`; returns how many
  * there are. *out_end: where those of the next key begin. With `tells` each is printed. */

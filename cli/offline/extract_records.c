@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 enum { CANDIDATES_MAX = 1 << 20, LISTED_MAX = 1 << 24 };
+/* A sequence begins with the Raft term of its lease (docs/formats.md). */
+enum { SEQUENCE_TERM_SHIFT = 24 };
 
 /* --- keys --- */
 
@@ -96,6 +98,7 @@ void extract_on_record(void *context, const struct survey_record *record)
         .ordinal = hint->ordinal,
         .bytes = record->block_bytes,
         .key = index_of_key(all, hint->key),
+        .reencoded = !is_first && hint->ordinal == 0,
     };
 }
 
@@ -124,10 +127,37 @@ static int compare_candidates(const void *a, const void *b)
         order = compare_ids(left->write, right->write);
     if (order == 0)
         order = compare_numbers(left->ordinal, right->ordinal);
+    if (order == 0)
+        order = compare_numbers(left->block.sequence, right->block.sequence);
     return order != 0 ? order : compare_ids(left->block, right->block);
 }
 
-/* The shards of one block say the same. */
+/* Shards of one block, or of its copies before and after a re-encoding. */
+static bool same_block(const struct candidate *a, const struct candidate *b)
+{
+    bool same_length = a->bytes == b->bytes || a->bytes == 0 || b->bytes == 0;
+    return block_id_equal(a->block, b->block) ||
+           (block_id_equal(a->write, b->write) && a->ordinal == b->ordinal &&
+            a->block.sequence == b->block.sequence && same_length);
+}
+
+static bool is_readable(const struct extract *extract, struct block_id id)
+{
+    struct survey_block block;
+    return survey_find(extract->node.survey, id, &block) &&
+           survey_judge(&block, NULL).state != SURVEY_LOST;
+}
+
+/* `kept` is the older copy, so its time stays. */
+static void merge_candidate(const struct extract *extract, struct candidate *kept,
+                            const struct candidate *other)
+{
+    if (kept->bytes == 0)
+        kept->bytes = other->bytes;
+    if (!block_id_equal(kept->block, other->block) && !is_readable(extract, kept->block))
+        kept->block = other->block;
+}
+
 void extract_sort_candidates(struct extract *extract)
 {
     struct extract_candidates *all = &extract->candidates;
@@ -137,10 +167,10 @@ void extract_sort_candidates(struct extract *extract)
     qsort(all->blocks, all->count, sizeof *all->blocks, compare_candidates);
     for (uint32_t i = 1; i < all->count; i++) {
         struct candidate *last = &all->blocks[count];
-        if (!block_id_equal(last->block, all->blocks[i].block))
+        if (same_block(last, &all->blocks[i]))
+            merge_candidate(extract, last, &all->blocks[i]);
+        else
             all->blocks[++count] = all->blocks[i];
-        else if (last->bytes == 0)
-            last->bytes = all->blocks[i].bytes;
     }
     all->count = count + 1;
 }
@@ -164,6 +194,7 @@ static bool next_write(const struct extract *extract, uint32_t key, uint32_t *cu
         if (!same_write(first, candidate))
             break;
         out->bytes += candidate->bytes;
+        out->reencoded |= candidate->reencoded;
         if (candidate->written_ms > out->written_ms)
             out->written_ms = candidate->written_ms;
     }
@@ -197,16 +228,25 @@ static bool is_wanted(const struct extract *extract, const struct write *write)
     return true;
 }
 
-/* Later by the age of its segment; of one age, by the ids, which rise within a volume. */
+/* The best guess from the ids alone: terms rise, and so do the ids of the volumes being written. */
+static bool has_later_id(struct block_id a, struct block_id b)
+{
+    int order =
+        compare_numbers(a.sequence >> SEQUENCE_TERM_SHIFT, b.sequence >> SEQUENCE_TERM_SHIFT);
+    return (order != 0 ? order : compare_ids(a, b)) > 0;
+}
+
+/* Later by the age of its segment; by the ids if the ages are equal or a re-encoding has reset
+ * one. */
 static bool is_newer(const struct extract *extract, const struct write *a, const struct write *b)
 {
-    if (a->written_ms != b->written_ms)
+    if (a->written_ms != b->written_ms && !a->reencoded && !b->reencoded)
         return a->written_ms > b->written_ms;
     const struct candidate *left = &extract->candidates.blocks[a->from];
     const struct candidate *right = &extract->candidates.blocks[b->from];
     if (left->upload_id != right->upload_id && left->upload_id != 0 && right->upload_id != 0)
         return left->upload_id > right->upload_id;
-    return compare_ids(left->write, right->write) > 0;
+    return has_later_id(left->write, right->write);
 }
 
 uint32_t extract_choose_write(const struct extract *extract, uint32_t from, bool tells,

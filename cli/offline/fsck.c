@@ -32,7 +32,7 @@ struct fsck {
     uint64_t shards_verified, shards_unchecked;
     uint64_t block_lines, damage_lines, lost_lines, undetermined_lines;
     uint64_t object_count, objects_lost, objects_undetermined, objects_readable;
-    /* Blocks whose shards are good and whose bytes are not what the metadata says; rising. */
+    /* Blocks whose shards are good and whose bytes are not what the metadata says. */
     struct block_id *wrong;
     uint32_t wrong_count, wrong_capacity;
     /* Shards of damaged records. */
@@ -264,9 +264,11 @@ static enum err check_blocks(struct fsck *fsck)
         for (uint32_t i = 0; err == OK && i < page->count; i++)
             err = check_block(fsck, &page->blocks[i]);
         if (page->count > 0)
-            after = page->blocks[page->count - 1].ref.id;
+            after = page->blocks[page->count - 1].logical;
     } while (err == OK && page->truncated);
     mem_free(page);
+    if (fsck->wrong_count > 0)
+        qsort(fsck->wrong, fsck->wrong_count, sizeof *fsck->wrong, compare_ids);
     return err;
 }
 
@@ -430,12 +432,47 @@ static void tell_block_and_hint(struct fsck *fsck, const struct survey_block *bl
     report_end(&line);
 }
 
+/* A first block names no write, unless it was re-encoded. */
+static struct block_id write_of(const struct survey_block *block, const struct block_hint *hint)
+{
+    return hint->write_id.volume != 0 ? hint->write_id : block->id;
+}
+
+/* An unfinished re-encoding, or an unfinished collection after one, leaves some shards of a block
+ * that is in a better state in another volume. */
+static bool has_better_copy(const struct fsck *fsck, const struct survey_block *block,
+                            enum block_state state)
+{
+    const struct offline_node *node = &fsck->node;
+    struct survey_block other;
+    for (uint64_t cursor = 0;
+         survey_next_of_sequence(node->survey, block->id.sequence, &cursor, &other);) {
+        if (other.torn || offline_layout_assess(node->layout, &other, NULL, false).state >= state)
+            continue;
+        AUTO(buf) buf = NULL;
+        AUTO(buf) other_buf = NULL;
+        struct block_hint hint;
+        struct block_hint other_hint;
+        if (survey_hint(node->io, node->survey, block, &buf, &hint) == OK &&
+            survey_hint(node->io, node->survey, &other, &other_buf, &other_hint) == OK &&
+            hint.ordinal == other_hint.ordinal &&
+            block_id_equal(write_of(block, &hint), write_of(&other, &other_hint)) &&
+            (block->bytes == 0 || block->bytes == other.bytes))
+            return true;
+    }
+    return false;
+}
+
 static void check_records(struct fsck *fsck)
 {
     struct survey_block block;
     for (uint64_t cursor = 0; survey_next(fsck->node.survey, &cursor, &block);) {
         struct block_verdict verdict =
             offline_layout_assess(fsck->node.layout, &block, NULL, false);
+        if (has_fault(&verdict) && has_better_copy(fsck, &block, verdict.state)) {
+            fsck->orphan_count++;
+            continue;
+        }
         fsck->torn_count += block.torn;
         if (!block.torn)
             count_block(fsck, &verdict);

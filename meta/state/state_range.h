@@ -23,7 +23,7 @@ static inline struct row_key range_key(enum range_row_kind kind, uint64_t origin
 struct range_view {
     struct lane *lane;
     struct kv *kv;
-    struct kv_snapshot *snapshot; /* NULL only while applying an entry */
+    struct kv_snapshot *snapshot; /* NULL only where nothing else writes */
     struct volume recent[2];      /* the rows read last, newest first */
 };
 

@@ -346,7 +346,8 @@ bool survey_next(const struct survey *survey, uint64_t *cursor, struct survey_bl
     return true;
 }
 
-bool survey_find(const struct survey *survey, struct block_id id, struct survey_block *out_block)
+/* The index of the first shard of this block or a later one. */
+static uint64_t lower_bound(const struct survey *survey, struct block_id id)
 {
     struct survey_shard wanted = {.block = id};
     uint64_t low = 0;
@@ -357,10 +358,29 @@ bool survey_find(const struct survey *survey, struct block_id id, struct survey_
         else
             high = middle;
     }
+    return low;
+}
+
+bool survey_find(const struct survey *survey, struct block_id id, struct survey_block *out_block)
+{
+    uint64_t low = lower_bound(survey, id);
     *out_block = (struct survey_block){.id = id};
     if (low == survey->shard_count || !block_id_equal(survey->shards[low].block, id))
         return false;
     return survey_next(survey, &low, out_block);
+}
+
+bool survey_next_of_sequence(const struct survey *survey, uint64_t sequence, uint64_t *cursor,
+                             struct survey_block *out_block)
+{
+    while (*cursor < survey->shard_count) {
+        uint64_t volume = survey->shards[*cursor].block.volume;
+        *cursor = volume == UINT64_MAX ? survey->shard_count
+                                       : lower_bound(survey, (struct block_id){volume + 1, 0});
+        if (survey_find(survey, (struct block_id){volume, sequence}, out_block))
+            return true;
+    }
+    return false;
 }
 
 void survey_refer(struct survey *survey, struct survey_block *block)

@@ -78,7 +78,8 @@ enum err meta_offline_version_list(struct io *io, struct meta_offline *offline, 
 /* Keys of a bucket in order, after `after`; META_LIST_MAX a page. */
 enum err meta_offline_object_list(struct io *io, struct meta_offline *offline, uint64_t bucket_id,
                                   struct slice after, struct list_page **out_page);
-/* Extents of an object of either layout with blocks, from `offset` on. */
+/* Extents of an object of either layout with blocks, from `offset` on, with physical ids
+ * (meta/reencode.h). */
 enum err meta_offline_extents(struct io *io, struct meta_offline *offline,
                               const struct object *object, uint64_t offset,
                               struct extent_page **out_page);
@@ -91,15 +92,16 @@ enum err meta_offline_volume_list(struct io *io, struct meta_offline *offline,
 
 enum { META_OFFLINE_BLOCKS_MAX = 1024 };
 struct meta_offline_block {
-    struct block_ref ref;
-    bool pending; /* only by an upload in progress: not part of any object yet */
+    struct block_id logical;
+    struct block_ref ref; /* with the physical id */
+    bool pending;         /* only by an upload in progress: not part of any object yet */
 };
 struct meta_offline_blocks {
     struct meta_offline_block blocks[META_OFFLINE_BLOCKS_MAX];
     uint32_t count;
     bool truncated; /* continue after the last one */
 };
-/* Blocks that something refers to, each once, by rising id, strictly after `after` (the null id:
- * from the start). */
+/* Blocks that something refers to, each once, by rising logical id, strictly after `after` (the
+ * null id: from the start). */
 enum err meta_offline_block_list(struct io *io, struct meta_offline *offline, struct block_id after,
                                  struct meta_offline_blocks *out_blocks);

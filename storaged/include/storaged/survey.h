@@ -104,6 +104,10 @@ struct survey_block {
 bool survey_next(const struct survey *survey, uint64_t *cursor, struct survey_block *out_block);
 /* False, with only the id set, when no record of it is there. */
 bool survey_find(const struct survey *survey, struct block_id id, struct survey_block *out_block);
+/* Iterate over the blocks with this sequence in any volume: a re-encoded block keeps its sequence,
+ * but unrelated blocks may have it too. Start with *cursor 0. */
+bool survey_next_of_sequence(const struct survey *survey, uint64_t sequence, uint64_t *cursor,
+                             struct survey_block *out_block);
 /* Something names the block. */
 void survey_refer(struct survey *survey, struct survey_block *block);
 

@@ -437,6 +437,13 @@ const struct flag server_flags[] = {
      .default_text = "64",
      .help = "Size of a segment of the metadata log, in MiB. Each replica preallocates three, and "
              "keeps up to 16 for replicas that lag."},
+    {.name = "rebalance-delay",
+     .value = "SECONDS",
+     FIELD(rebalance_delay_s),
+     .max = 30 * 86400,
+     .default_value = "600",
+     .help = "How long drives and hosts must be unchanged before data is moved only to balance it "
+             "or to change its profile. Data that lacks redundancy never waits."},
     {.name = "source-connections",
      .value = "N",
      FIELD(source_connections_max),

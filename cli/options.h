@@ -46,7 +46,8 @@ struct server_options {
     uint32_t reactor_count; /* 0 = one per processor */
     enum io_way io_way;
     uint64_t body_budget_mib;
-    uint64_t cache_mib;              /* 0: by the number of drives */
+    uint64_t cache_mib; /* 0: by the number of drives */
+    uint32_t rebalance_delay_s;
     uint64_t raft_segment_mib;       /* 0: the default */
     uint64_t lifecycle_day_s;        /* 0: a day */
     uint32_t source_connections_max; /* per reactor; 0 = the default */

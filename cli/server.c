@@ -239,6 +239,8 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .day_ms = options->lifecycle_day_s * 1000,
         .web_identity = options->web_identity,
         .checks_mounts = true,
+        .rebalance_delay_s = options->rebalance_delay_s > 0 ? options->rebalance_delay_s
+                                                            : STORAGE_REBALANCE_DELAY_NONE,
         .redundancy = {options->data_shards, options->parity_shards},
         .location = options->location,
         .accepts_loss = options->accept_loss,

@@ -366,6 +366,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .redundancy = options->redundancy,
         .location = options->location,
         .out_s = options->out_s,
+        .rebalance_delay_s = options->rebalance_delay_s,
         .out_no_spare_s = options->out_no_spare_s,
         .accepts_loss = options->accepts_loss,
         .drives_changed = drives_changed,

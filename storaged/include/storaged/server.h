@@ -18,6 +18,8 @@ enum {
     STORAGE_DRIVES_MAX = 24,      /* of a node at a time */
     STORAGE_DRIVES_LIFE_MAX = 96, /* opened between start and stop */
     STORAGE_WRITES_TEXT_BYTES = 1024,
+    STORAGE_REBALANCE_DELAY_S = 600,
+    STORAGE_REBALANCE_DELAY_NONE = INT32_MAX,
 };
 
 /* With so many drives that are not full writes go on: a majority of the metadata's voters. */
@@ -62,6 +64,9 @@ struct storage_options {
     uint32_t out_s;          /* a drive that is away so long counts as lost: rebuilt; 0 = 600 */
     uint32_t scrub_pass_s;   /* all records are read once in so long; 0 = 14 days */
     uint32_t out_no_spare_s; /* the same when the next loss would lose data; 0 = 60 */
+    /* Balancing and changes of profile wait until the drives have been unchanged for so long.
+     * 0: STORAGE_REBALANCE_DELAY_S; STORAGE_REBALANCE_DELAY_NONE: they do not wait. */
+    uint32_t rebalance_delay_s;
     bool accepts_loss; /* start although more drives are gone than the redundancy bears, and write
                           with less parity than was promised before */
     const struct storage_peers *peers; /* copied; NULL: there are no other hosts */

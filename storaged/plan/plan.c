@@ -1,0 +1,169 @@
+/* Orders the work of one round. See plan.h. */
+#include "plan.h"
+
+#include "planner.h"
+#include <assert.h>
+
+enum {
+    /* A round gives up on volumes of one urgency after this many that cannot start. It begins at a
+     * random volume, so those that can are found in a later round. */
+    FAILURES_MAX = 48,
+    SPARES = CODEC_PARITY_SHARDS_MAX + 2,
+};
+
+/* --- running jobs --- */
+
+static bool must_cancel(struct planner *planner, const struct plan_job *job)
+{
+    const struct plan_cluster *cluster = planner->cluster;
+    const struct plan_volume *volume = &cluster->volumes[job->volume];
+    for (uint32_t slots = job->slots; slots != 0; slots &= slots - 1) {
+        const struct plan_drive *drive =
+            &cluster->drives[job->placement.drives[__builtin_ctz(slots)]];
+        if (drive->standing != DRIVE_IN_SERVICE || !drive->online)
+            return true;
+    }
+    /* A volume has one job at a time, and a lost shard must not wait for a lesser one. */
+    uint32_t lost = planner_slots(planner, &volume->placement, DRIVE_LOST);
+    if (job->action == PLAN_MOVE)
+        return lost != 0 && (lost & job->slots) == 0;
+    /* The operator may have taken back a decision to lower the parity. */
+    uint8_t parity = job->placement.profile.parity_shards;
+    return parity < volume->placement.profile.parity_shards &&
+           parity < cluster->targets[volume->storage_class].parity_min;
+}
+
+static void review_running(struct planner *planner)
+{
+    struct plan *plan = planner->plan;
+    for (uint32_t i = 0; i < planner->cluster->running_count; i++) {
+        struct plan_job job = planner->cluster->running[i];
+        assert(job.volume < planner->cluster->volume_count);
+        struct diagnosis *diagnosis = &planner->diagnoses[job.volume];
+        job.reason = diagnosis->reason;
+        job.stalled = job.stalled || diagnosis->spare < 0;
+        if (job.reason == WORK_BALANCE) {
+            plan->remaining[WORK_BALANCE].volumes++;
+            plan->remaining[WORK_BALANCE].bytes += shard_bytes(job.bytes, job.placement.profile) *
+                                                   (unsigned)__builtin_popcount(job.slots);
+        }
+        if (!must_cancel(planner, &job))
+            planner_account(planner, &job);
+        else if (plan->cancel_count < PLAN_JOBS_MAX)
+            plan->cancels[plan->cancel_count++] = i;
+        diagnosis->has_job = true;
+    }
+}
+
+/* --- new jobs --- */
+
+/* Within a reason, volumes with the fewest spare shards come first. 0: fewer than k are online. */
+static unsigned urgency_of(struct diagnosis diagnosis)
+{
+    return diagnosis.spare < 0 ? 0 : (unsigned)diagnosis.spare + 1;
+}
+
+/* The outcome for the volumes of one reason. */
+struct outcome {
+    bool proceeds; /* some job has started, or only waits for its turn */
+    struct plan_obstacle obstacle;
+};
+
+static void plan_urgency(struct planner *planner, enum work_reason reason, unsigned urgency,
+                         struct outcome *outcome)
+{
+    const struct plan_cluster *cluster = planner->cluster;
+    uint32_t first = (uint32_t)random_below(&planner->random, cluster->volume_count);
+    uint32_t failures = 0;
+    for (uint32_t i = 0; i < cluster->volume_count && failures < FAILURES_MAX; i++) {
+        uint32_t index = (first + i) % cluster->volume_count;
+        struct diagnosis diagnosis = planner->diagnoses[index];
+        if (diagnosis.reason != reason || urgency_of(diagnosis) != urgency || diagnosis.has_job ||
+            cluster->volumes[index].postponed)
+            continue;
+        struct plan_obstacle obstacle;
+        enum attempt attempt = jobs_plan(planner, index, &obstacle);
+        failures += attempt != ATTEMPT_STARTED;
+        if (attempt != ATTEMPT_BLOCKED)
+            outcome->proceeds = true;
+        else if (outcome->obstacle.kind == OBSTACLE_NONE ||
+                 (obstacle.kind == outcome->obstacle.kind &&
+                  obstacle.volume < outcome->obstacle.volume))
+            outcome->obstacle = obstacle; /* the lowest id, so that the message stays the same */
+    }
+}
+
+/* True if work of this reason is under way. */
+static bool plan_reason(struct planner *planner, enum work_reason reason)
+{
+    struct plan *plan = planner->plan;
+    uint32_t urgencies = 0;
+    for (uint32_t i = 0; i < planner->cluster->volume_count; i++) {
+        if (planner->diagnoses[i].reason == reason)
+            urgencies |= 1u << urgency_of(planner->diagnoses[i]);
+    }
+    struct outcome outcome = {.proceeds = planner->jobs[reason] > 0};
+    for (unsigned urgency = 0; urgency < SPARES; urgency++) {
+        if ((urgencies >> urgency & 1) != 0)
+            plan_urgency(planner, reason, urgency, &outcome);
+    }
+    /* Space that running jobs have reserved is no obstacle: their sources will free as much. */
+    if (outcome.obstacle.kind == OBSTACLE_NONE ||
+        (outcome.proceeds && outcome.obstacle.kind == OBSTACLE_SPACE))
+        return outcome.proceeds;
+    if (!outcome.proceeds)
+        plan->blocked_reasons |= 1u << reason;
+    if (plan->obstacle.kind == OBSTACLE_NONE)
+        plan->obstacle = outcome.obstacle;
+    return outcome.proceeds;
+}
+
+static void plan_balance(struct planner *planner, bool others_come_first)
+{
+    struct plan *plan = planner->plan;
+    if (others_come_first) {
+        plan->remaining[WORK_BALANCE].bytes += (uint64_t)balance_forecast(planner);
+        return;
+    }
+    /* Urgent work that lacks space on some drives gets it by moving shards off them. */
+    bool makes_room = plan->obstacle.kind == OBSTACLE_SPACE;
+    bool is_due = planner->cluster->is_stable || makes_room;
+    balance_plan(planner, is_due && (!planner->degraded || makes_room));
+    if (plan->remaining[WORK_BALANCE].volumes == 0 || planner->jobs[WORK_BALANCE] > 0)
+        return;
+    if (planner->degraded && plan->obstacle.kind == OBSTACLE_NONE)
+        plan->obstacle = (struct plan_obstacle){.kind = OBSTACLE_DEGRADED, .reason = WORK_BALANCE};
+    plan->blocked_reasons |= (uint32_t)planner->degraded << WORK_BALANCE;
+    plan->awaits_stability |= !is_due && !planner->degraded;
+}
+
+void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
+{
+    AUTO(planner) planner = planner_new(cluster, out_plan);
+    if (cluster->volume_count == 0)
+        return;
+    review_running(planner);
+    bool proceeds = false;
+    for (enum work_reason reason = WORK_REBUILD; reason < WORK_PROFILE; reason++) {
+        if (out_plan->remaining[reason].volumes > 0)
+            proceeds |= plan_reason(planner, reason);
+    }
+    if (cluster->scope != PLAN_EVERYTHING)
+        return;
+    if (out_plan->remaining[WORK_PROFILE].volumes > 0) {
+        out_plan->awaits_stability = !cluster->is_stable;
+        if (cluster->is_stable && !proceeds)
+            proceeds = plan_reason(planner, WORK_PROFILE);
+    }
+    bool profile_waits = out_plan->awaits_stability && out_plan->obstacle.kind != OBSTACLE_SPACE;
+    plan_balance(planner, proceeds || profile_waits);
+}
+
+bool plan_is_settled(const struct plan *plan)
+{
+    for (unsigned reason = 0; reason < WORK_REASONS; reason++) {
+        if (plan->remaining[reason].volumes > 0)
+            return false;
+    }
+    return true;
+}

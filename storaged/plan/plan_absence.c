@@ -1,0 +1,38 @@
+/* Determines what giving up an offline drive would achieve. See plan.h. */
+#include "planner.h"
+
+#include "base/mem.h"
+
+enum { TRIES_PER_DRIVE = 64 };
+
+void plan_absences(const struct plan_cluster *cluster, struct plan_absence *out_absences)
+{
+    struct plan *plan = mem_new(struct plan);
+    AUTO(planner) planner = planner_new(cluster, plan);
+    uint8_t tries[PLAN_DRIVES_MAX] = {0};
+    for (uint32_t i = 0; i < cluster->drive_count; i++)
+        out_absences[i] = (struct plan_absence){0};
+    for (uint32_t i = 0; i < cluster->volume_count; i++) {
+        const struct plan_placement *placement = &cluster->volumes[i].placement;
+        int8_t spare = planner->diagnoses[i].spare;
+        for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
+            uint16_t drive = placement->drives[slot];
+            struct plan_absence *absence = &out_absences[drive];
+            absence->is_named = true;
+            absence->no_spare |= spare <= 0;
+            if (cluster->drives[drive].online || absence->can_move || spare < 0 ||
+                tries[drive] == TRIES_PER_DRIVE)
+                continue;
+            tries[drive]++;
+            absence->can_move = jobs_can_replace(planner, i, slot);
+        }
+    }
+    for (uint32_t i = 0; i < cluster->drive_count; i++)
+        out_absences[i].can_move |= !out_absences[i].is_named;
+    for (uint32_t i = 0; i < cluster->running_count; i++) {
+        const struct plan_placement *placement = &cluster->running[i].placement;
+        for (unsigned slot = 0; slot < plan_width(placement->profile); slot++)
+            out_absences[placement->drives[slot]].is_named = true;
+    }
+    mem_free(plan);
+}

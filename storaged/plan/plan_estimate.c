@@ -1,0 +1,187 @@
+/* Predicts the cluster after a change. See plan.h. */
+#include "planner.h"
+
+#include "base/mem.h"
+#include <assert.h>
+#include <stdio.h>
+
+enum { BISECTIONS = 50 };
+
+/* One of the two clusters that are compared. */
+struct side {
+    struct plan plan;
+    struct planner *planner;
+    double capacities[PLAN_DRIVES_MAX]; /* what Shale stores on a drive plus what it still may */
+};
+
+static struct side *side_new(const struct plan_cluster *cluster)
+{
+    struct side *side = mem_new(struct side);
+    side->planner = planner_new(cluster, &side->plan);
+    for (uint32_t i = 0; i < cluster->drive_count; i++)
+        side->capacities[i] =
+            side->planner->loads[i].stored + (double)cluster->drives[i].room_bytes;
+    return side;
+}
+
+static void side_free(struct side *side)
+{
+    planner_free(side->planner);
+    mem_free(side);
+}
+DEFINE_AUTO(side, side_free)
+
+/* The most object data that the drives hold with the goal's profile. */
+static double usable_bytes(const struct side *side, const struct goal *goal, double capacity)
+{
+    if (goal->profile.data_shards == 0)
+        return 0;
+    double width = plan_width(goal->profile);
+    double low = 0;
+    double high = capacity / width;
+    for (unsigned i = 0; i < BISECTIONS; i++) {
+        double middle = (low + high) / 2;
+        struct limits limits = {0};
+        limits_add(&limits, goal->profile, goal->survives, middle);
+        double held = shares_capacity(side->planner->cluster, side->capacities, &limits);
+        *(held >= middle * width * (1 - 1e-9) ? &low : &high) = middle;
+    }
+    return high * goal->profile.data_shards;
+}
+
+static struct tolerance tolerance_of_goal(const struct goal *goal, struct spread_rule rule)
+{
+    /* As in status, "zones" is the level that the policy protects. */
+    enum level level = rule.domain == DOMAIN_RACK ? LEVEL_RACK : LEVEL_ZONE;
+    return (struct tolerance){goal->survives.drives, goal->survives.failures[LEVEL_HOST],
+                              rule.domain != DOMAIN_NONE ? goal->survives.failures[level] : 0};
+}
+
+static struct storage_outlook outlook_of(const struct side *side, uint8_t storage_class)
+{
+    const struct plan_cluster *cluster = side->planner->cluster;
+    const struct goal *goal = planner_goal(side->planner, storage_class);
+    struct storage_outlook outlook = {
+        .profile = goal->profile,
+        .tolerates = tolerance_of_goal(goal, cluster->targets[storage_class].rule),
+        .stored_bytes = (uint64_t)side->planner->final_bytes};
+    uint64_t hosts = 0;
+    for (uint32_t i = 0; i < cluster->drive_count; i++) {
+        if (cluster->drives[i].standing != DRIVE_IN_SERVICE)
+            continue;
+        hosts |= UINT64_C(1) << cluster->drives[i].site.host;
+        outlook.drives++;
+        outlook.capacity_bytes += (uint64_t)side->capacities[i];
+    }
+    outlook.hosts = (uint32_t)__builtin_popcountll(hosts);
+    outlook.usable_bytes = (uint64_t)usable_bytes(side, goal, (double)outlook.capacity_bytes);
+    return outlook;
+}
+
+/* --- refusals; every text fits --- */
+
+static void check_profile(const struct side *after, const struct storage_change *change,
+                          uint8_t storage_class, struct storage_estimate *estimate)
+{
+    struct redundancy goal = planner_goal(after->planner, storage_class)->profile;
+    struct redundancy wanted = after->planner->cluster->targets[storage_class].profile;
+    bool is_named = change->sets_profile && change->storage_class == storage_class &&
+                    change->profile.data_shards > 0;
+    if (is_named ? profile_equal(goal, change->profile) : goal.data_shards > 0)
+        return;
+    wanted = is_named ? change->profile : wanted;
+    uint8_t parity = after->planner->cluster->targets[storage_class].parity_min;
+    estimate->verdict = ESTIMATE_TOO_FEW_DRIVES;
+    if (wanted.data_shards == 0 || !is_named)
+        (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
+                       "%u parity shards need at least %u drives in enough failure domains, and %u "
+                       "drives on %u hosts would remain; add drives or hosts, or lower the parity "
+                       "with --allow-lower-parity",
+                       parity, parity + 1u, estimate->after.drives, estimate->after.hosts);
+    else
+        (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
+                       "%u+%u needs %u drives in enough failure domains, and there are %u drives "
+                       "on %u hosts; add drives or hosts, or choose a narrower profile",
+                       wanted.data_shards, wanted.parity_shards, plan_width(wanted),
+                       estimate->after.drives, estimate->after.hosts);
+}
+
+static void check_tolerance(const struct side *before, const struct side *after,
+                            uint8_t storage_class, struct storage_estimate *estimate)
+{
+    const struct goal *old = planner_goal(before->planner, storage_class);
+    const struct goal *new = planner_goal(after->planner, storage_class);
+    struct tolerance was =
+        tolerance_of_goal(old, before->planner->cluster->targets[storage_class].rule);
+    struct tolerance is =
+        tolerance_of_goal(new, after->planner->cluster->targets[storage_class].rule);
+    /* Lost drives may have lowered the profile of new blocks, but not that of stored ones. */
+    uint8_t committed = before->planner->cluster->targets[storage_class].parity_min;
+    was.drives = was.drives > committed ? was.drives : committed;
+    if (is.drives >= was.drives && is.hosts >= was.hosts && is.zones >= was.zones)
+        return;
+    bool drives = is.drives < was.drives;
+    bool hosts = is.hosts < was.hosts;
+    estimate->verdict = ESTIMATE_LOWER_PARITY;
+    (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
+                   "with %u+%u on %u drives of %u hosts, the number of %s failures that data "
+                   "tolerates would fall from %d to %d; pass --allow-lower-parity to accept that",
+                   new->profile.data_shards, new->profile.parity_shards, estimate->after.drives,
+                   estimate->after.hosts,
+                   drives  ? "drive"
+                   : hosts ? "host"
+                           : "zone",
+                   drives  ? was.drives
+                   : hosts ? was.hosts
+                           : was.zones,
+                   drives  ? is.drives
+                   : hosts ? is.hosts
+                           : is.zones);
+}
+
+static void check_space(const struct side *after, struct storage_estimate *estimate)
+{
+    const struct planner *planner = after->planner;
+    double held = shares_capacity(planner->cluster, after->capacities, &planner->limits);
+    bool takes_space = estimate->after.stored_bytes > estimate->before.stored_bytes ||
+                       estimate->after.drives < estimate->before.drives;
+    if (!takes_space || held >= planner->final_bytes * (1 - 1e-6))
+        return;
+    char sizes[3][PLANNER_TEXT_BYTES];
+    estimate->verdict = ESTIMATE_NO_SPACE;
+    (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
+                   "the data would take %s with %u+%u, of which %u drives on %u hosts can hold %s; "
+                   "delete objects, or add at least %s of drives",
+                   explain_size(planner->final_bytes, sizes[0]),
+                   estimate->after.profile.data_shards, estimate->after.profile.parity_shards,
+                   estimate->after.drives, estimate->after.hosts, explain_size(held, sizes[1]),
+                   explain_size(planner->final_bytes - held, sizes[2]));
+}
+
+void plan_estimate(const struct plan_cluster *before, const struct plan_cluster *after,
+                   const struct storage_change *change, struct storage_estimate *out_estimate)
+{
+    assert(before->drive_count == after->drive_count);
+    assert(change->storage_class < STORAGE_CLASS_COUNT);
+    AUTO(side) old = side_new(before);
+    AUTO(side) new = side_new(after);
+    uint64_t classes = UINT64_C(1) << change->storage_class;
+    for (uint32_t i = 0; i < after->volume_count; i++)
+        classes |= (uint64_t)(after->volumes[i].blocks > 0) << after->volumes[i].storage_class;
+    *out_estimate = (struct storage_estimate){
+        .before = outlook_of(old, change->storage_class),
+        .after = outlook_of(new, change->storage_class),
+        .move_bytes = (uint64_t)(new->planner->move_bytes + balance_forecast(new->planner)),
+        .reencode_bytes = (uint64_t) new->planner->reencode_bytes};
+
+    for (; classes != 0 && out_estimate->verdict == ESTIMATE_OK; classes &= classes - 1) {
+        uint8_t storage_class = (uint8_t)__builtin_ctzll(classes);
+        bool is_affected = change->removed_count > 0 || storage_class == change->storage_class;
+        if (is_affected)
+            check_profile(new, change, storage_class, out_estimate);
+        if (is_affected && out_estimate->verdict == ESTIMATE_OK && !change->allows_lower_parity)
+            check_tolerance(old, new, storage_class, out_estimate);
+    }
+    if (out_estimate->verdict == ESTIMATE_OK)
+        check_space(new, out_estimate);
+}

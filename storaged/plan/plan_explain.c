@@ -1,0 +1,79 @@
+/* Tells an operator why work cannot start, and what it needs. See plan.h. */
+#include "planner.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+const char *explain_size(double bytes, char out_text[PLANNER_TEXT_BYTES])
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    unsigned unit = 0;
+    for (; bytes >= 1024 && unit + 1 < sizeof units / sizeof units[0]; unit++)
+        bytes /= 1024;
+    (void)snprintf(out_text, PLANNER_TEXT_BYTES, "%.*f %s", unit > 0, bytes, /* it fits */
+                   units[unit]);
+    return out_text;
+}
+
+static const char *action_of(enum work_reason reason)
+{
+    static const char *const actions[WORK_REASONS] = {
+        [WORK_REBUILD] = "rebuild", [WORK_TOLERANCE] = "re-encode", [WORK_SPREAD] = "relocate",
+        [WORK_DRAIN] = "evacuate",  [WORK_PROFILE] = "re-encode",   [WORK_BALANCE] = "move"};
+    return actions[reason];
+}
+
+static const char *plural(uint32_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+static void explain_cause(const struct plan_obstacle *obstacle, char *out, size_t bytes)
+{
+    unsigned k = obstacle->profile.data_shards;
+    unsigned m = obstacle->profile.parity_shards;
+    char size[PLANNER_TEXT_BYTES];
+    /* Every text fits. */
+    if (obstacle->kind == OBSTACLE_UNREADABLE)
+        (void)snprintf(out, bytes,
+                       "fewer than %u of its %u drives are online; bring back %u more (shale admin "
+                       "drives)",
+                       k, k + m, obstacle->drives);
+    else if (obstacle->kind == OBSTACLE_NARROWER)
+        (void)snprintf(out, bytes,
+                       "its profile needs %u suitable drives, and too few remain; bring back or "
+                       "replace the lost drives, or re-encode to %u+%u with shale admin hosts "
+                       "remove or shale admin redundancy set %u+%u",
+                       obstacle->drives, k, m, k, m);
+    else if (obstacle->kind == OBSTACLE_DRIVES)
+        (void)snprintf(out, bytes,
+                       "%u+%u needs %u online drives in enough failure domains; bring back offline "
+                       "drives, or add drives or hosts",
+                       k, m, obstacle->drives);
+    else
+        (void)snprintf(out, bytes,
+                       "%u+%u needs %s above the reserve on %u drive%s, and %u %s that much%s; "
+                       "delete objects, free space or add drives",
+                       k, m, explain_size((double)obstacle->room_bytes, size), obstacle->drives,
+                       plural(obstacle->drives), obstacle->drives_with_room,
+                       obstacle->drives_with_room == 1 ? "has" : "have",
+                       obstacle->drives_with_room >= obstacle->drives
+                           ? ", but in too few failure domains"
+                           : "");
+}
+
+void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TEXT_BYTES])
+{
+    out_text[0] = '\0';
+    if (obstacle->kind == OBSTACLE_NONE)
+        return;
+    if (obstacle->kind == OBSTACLE_DEGRADED) {
+        (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
+                       "cannot balance the drives: some data is degraded; bring back or replace "
+                       "the offline drives (shale admin drives)");
+        return;
+    }
+    int used = snprintf(out_text, BACKLOG_TEXT_BYTES, "cannot %s placement group %" PRIu64 ": ",
+                        action_of(obstacle->reason), obstacle->volume);
+    explain_cause(obstacle, out_text + used, BACKLOG_TEXT_BYTES - (size_t)used);
+}

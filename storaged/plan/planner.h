@@ -1,0 +1,186 @@
+/* The working state of one planning round, shared by the files of this folder. */
+#pragma once
+#include "erasure/codec.h"
+#include "plan.h"
+
+enum { PLANNER_TEXT_BYTES = 32, HOST_FAILURES_MAX = 2 };
+
+enum level { LEVEL_HOST, LEVEL_ZONE, LEVEL_RACK, LEVELS };
+
+/* What the shards of a placement survive, not counting those on lost drives. */
+struct survival {
+    int8_t drives; /* negative: fewer than k shards remain */
+    uint8_t failures[LEVELS];
+    uint8_t largest[LEVELS]; /* the most shards in one host, zone or rack */
+};
+
+/* The most that one drive, and one host, zone or rack, can hold without loss of tolerance. */
+struct limits {
+    double drive, of[LEVELS];
+};
+
+/* A target, fitted to the drives that stay in service. */
+struct goal {
+    bool known;
+    struct redundancy profile; /* {0, 0}: none fits */
+    struct survival survives;  /* when placed as well as possible */
+};
+
+/* What is wrong with one volume. */
+struct diagnosis {
+    uint8_t reason; /* enum work_reason; WORK_BALANCE: nothing is */
+    int8_t spare;   /* online shards beyond k */
+    bool reencodes; /* it should get the goal's profile */
+    bool has_job;
+};
+
+/* Rebuilds have job slots of their own, so that other jobs, which may be paused, delay none. */
+enum tier { TIER_REBUILD, TIER_OTHER, TIERS };
+
+struct drive_load {
+    double stored; /* bytes once the running and planned jobs are done */
+    double kept;   /* the same without the volumes that will be re-encoded */
+    double share;  /* what it would store in a balanced cluster */
+    uint64_t room_bytes;
+    uint32_t jobs[TIERS];
+    uint64_t job_bytes[TIERS];
+};
+
+struct planner {
+    const struct plan_cluster *cluster;
+    struct plan *plan;
+    uint64_t random;
+    struct diagnosis *diagnoses; /* by volume */
+    struct drive_load loads[PLAN_DRIVES_MAX];
+    uint32_t host_rebuilds[PLAN_SITES_MAX];
+    uint32_t jobs[WORK_REASONS]; /* running or planned, and not stalled */
+    struct goal goals[STORAGE_CLASS_COUNT];
+    /* The most data shards that fit, plus one; 0: not computed yet. */
+    uint8_t widest[HOST_FAILURES_MAX + 1][DOMAIN_ZONE + 1][CODEC_PARITY_SHARDS_MAX + 1];
+    struct limits limits;
+    double final_bytes;                /* of all shards once every volume has its final profile */
+    double reencode_bytes, move_bytes; /* that remain, without balancing */
+    bool degraded;                     /* a volume with data has a slot that is offline or lost */
+};
+
+enum attempt { ATTEMPT_STARTED, ATTEMPT_BUSY, ATTEMPT_BLOCKED };
+
+static inline bool profile_equal(struct redundancy a, struct redundancy b)
+{
+    return a.data_shards == b.data_shards && a.parity_shards == b.parity_shards;
+}
+
+static inline uint32_t all_slots(struct redundancy profile)
+{
+    return (1u << plan_width(profile)) - 1;
+}
+
+static inline uint64_t shard_bytes(uint64_t bytes, struct redundancy profile)
+{
+    return (bytes + profile.data_shards - 1) / profile.data_shards;
+}
+
+static inline bool drive_is_usable(const struct plan_drive *drive)
+{
+    return drive->standing == DRIVE_IN_SERVICE && drive->online && drive->capacity_bytes > 0;
+}
+
+/* --- plan_survey.c --- */
+
+/* Diagnose every volume, and add up the loads and the remaining work. `plan` is zeroed first. */
+struct planner *planner_new(const struct plan_cluster *cluster, struct plan *plan);
+void planner_free(struct planner *planner);
+DEFINE_AUTO(planner, planner_free)
+
+/* Computed on first use. */
+const struct goal *planner_goal(struct planner *planner, uint8_t storage_class);
+/* True if the drives in service, online or not, can hold the profile under the rule. */
+bool planner_fits(struct planner *planner, struct spread_rule rule, struct redundancy profile);
+/* The class's rule, as far as the volume's parity allows. */
+struct spread_rule planner_rule(const struct planner *planner, const struct plan_volume *volume);
+/* The slots whose drives have this standing. */
+uint32_t planner_slots(const struct planner *planner, const struct plan_placement *placement,
+                       enum drive_standing standing);
+/* Charge a running or planned job to its drives. */
+void planner_account(struct planner *planner, const struct plan_job *job);
+/* True if a drive of the job already has as many jobs as it should. */
+bool planner_is_busy(const struct planner *planner, const struct plan_job *job);
+/* Add the job to the plan unless its drives are busy. */
+enum attempt planner_start(struct planner *planner, const struct plan_job *job);
+
+/* --- plan_place.c --- */
+
+/* What the slots to be placed need. */
+struct demand {
+    struct spread_rule rule;
+    uint64_t shard_bytes;
+    uint64_t room_bytes;
+    unsigned margin_percent; /* of a drive's capacity that must stay free in addition */
+    bool is_rebuild;
+    uint64_t shunned_hosts;
+    const struct plan_placement *avoided; /* whose drives are not chosen; may be NULL */
+};
+
+/* Slots with PLAN_NO_DRIVE do not count. */
+struct survival place_survival(const struct plan_cluster *cluster,
+                               const struct plan_placement *placement);
+/* True if `a` survives every kind of failure at least as often as `b`. */
+bool survival_covers(struct survival a, struct survival b);
+/* True if the rule's failures are survived. */
+bool survival_satisfies(struct survival survival, struct spread_rule rule);
+/* What must remain of `before` where only the target has to be kept. */
+struct survival survival_promised(struct survival before, const struct plan_target *target);
+/* True if a slot of the placement is on the drive. */
+bool place_uses(const struct plan_placement *placement, uint32_t drive);
+/* The bytes that the demand may still write to the drive; 0 if it is not usable. */
+uint64_t place_room(const struct planner *planner, const struct demand *demand, uint32_t drive);
+/* True if the drive is usable, is not avoided and has room. */
+bool place_accepts(const struct planner *planner, const struct demand *demand, uint32_t drive);
+/* Choose drives for `slots`: spread as widely as possible, and otherwise the emptiest. Returns the
+ * slots that got one; the others are set to PLAN_NO_DRIVE. */
+uint32_t place_slots(struct planner *planner, const struct demand *demand, uint32_t slots,
+                     struct plan_placement *placement);
+/* Exchange the drives of `slots` for emptier ones wherever that costs no tolerance. */
+void place_refine(struct planner *planner, const struct demand *demand, uint32_t slots,
+                  struct plan_placement *placement);
+/* As spread_relocate. Returns the slots that `placement` now has on other drives. */
+uint32_t place_relocate(struct planner *planner, const struct demand *demand,
+                        struct plan_placement *placement);
+
+/* --- plan_jobs.c --- */
+
+/* Plan the next job of a volume that has a reason to move. Sets `out_obstacle` if it is blocked. */
+enum attempt jobs_plan(struct planner *planner, uint32_t volume,
+                       struct plan_obstacle *out_obstacle);
+/* True if the slot could be rebuilt on another drive, were its drive given up. */
+bool jobs_can_replace(struct planner *planner, uint32_t volume, unsigned slot);
+/* The size of the slots that re-encoding creates. */
+uint64_t jobs_slot_bytes(const struct planner *planner);
+/* The space that each shard of the volume's first `bytes` takes with this profile. */
+uint64_t jobs_room_needed(const struct plan_volume *volume, uint64_t bytes,
+                          struct redundancy profile);
+/* The fewest bytes that can be re-encoded. */
+uint64_t jobs_range_min(const struct plan_volume *volume);
+
+/* --- plan_shares.c --- */
+
+/* Add `bytes` per slot of a placement with this survival. */
+void limits_add(struct limits *limits, struct redundancy profile, struct survival survives,
+                double bytes);
+/* Set each drive's share of `total` bytes: in proportion to capacity, within the limits. */
+void shares_assign(struct planner *planner, double total);
+/* The most that the drives in service hold within the limits, if each has `capacities[i]`. */
+double shares_capacity(const struct plan_cluster *cluster, const double *capacities,
+                       const struct limits *limits);
+
+/* --- plan_balance.c --- */
+
+/* The bytes that balancing will move after all other work. */
+double balance_forecast(struct planner *planner);
+/* Determine what remains to be balanced, and if `may_start`, plan jobs for it. */
+void balance_plan(struct planner *planner, bool may_start);
+
+/* --- plan_explain.c --- */
+
+/* "1.5 GiB". Returns `out_text`. */
+const char *explain_size(double bytes, char out_text[PLANNER_TEXT_BYTES]);

@@ -1,6 +1,7 @@
 /* Encoding of entries, commands and results. */
 #include "entry.h"
 #include "meta/settings.h"
+#include "meta/storage_class.h"
 #include "usage_rows.h"
 #include <assert.h>
 
@@ -422,6 +423,20 @@ static void walk_fields(struct codec *codec, struct command *command)
         return;
     case COMMAND_VOLUME_CREATE:
         walk_volume(codec, &command->volume);
+        return;
+    case COMMAND_VOLUME_CREATE_IN_CLASS:
+        walk_volume(codec, &command->volume);
+        CODEC_NUMBER(codec, command->volume.storage_class, STORAGE_CLASS_COUNT - 1);
+        return;
+    case COMMAND_VOLUME_SEAL:
+    case COMMAND_VOLUME_RETIRE:
+    case COMMAND_VOLUME_REMOVE:
+        codec_number(codec, &command->volume_id, UINT64_MAX);
+        return;
+    case COMMAND_VOLUME_COUNT:
+        codec_number(codec, &command->range.origin, UINT64_MAX);
+        codec_number(codec, &command->range.from, UINT64_MAX);
+        codec_number(codec, &command->range.to, UINT64_MAX);
         return;
     case COMMAND_LEASE_OPEN:
     case COMMAND_LEASE_CLOSING:

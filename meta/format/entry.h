@@ -66,6 +66,11 @@ enum command_type {
     COMMAND_REENCODE_START = 39, /* 39 to 41: feature level 7 */
     COMMAND_REENCODE_DONE = 40,
     COMMAND_REENCODE_CANCEL = 41,
+    /* feature level 7; 36 and 37 read rows of the object role */
+    COMMAND_VOLUME_SEAL = 35,
+    COMMAND_VOLUME_RETIRE = 36,
+    COMMAND_VOLUME_REMOVE = 37,
+    COMMAND_VOLUME_CREATE_IN_CLASS = 38,
     COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
     COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
     COMMAND_OBJECT_PUT = 66,
@@ -101,7 +106,8 @@ enum command_type {
     COMMAND_OBJECT_PUT_CLASS = 94,
     COMMAND_OBJECT_COPY_CLASS = 95,
     COMMAND_UPLOAD_CREATE_CLASS = 100,
-    COMMAND_RELOCATE = 101, /* feature level 7 */
+    COMMAND_RELOCATE = 101,     /* feature level 7 */
+    COMMAND_VOLUME_COUNT = 102, /* a bounded step; feature level 7 */
 };
 
 struct command_session {
@@ -141,6 +147,7 @@ struct command_recovered {
 struct command_volume {
     uint8_t data_shards, parity_shards;
     struct drive_id slots[META_SHARDS_MAX];
+    uint8_t storage_class; /* COMMAND_VOLUME_CREATE_IN_CLASS */
 };
 struct command_lease {
     uint64_t volume, from, to, holder, boot;
@@ -264,6 +271,8 @@ struct command {
         struct reencode_request reencode_start;
         struct reencode_outcome reencode_end; /* `stranded` is owned after decoding */
         struct command_volume volume;
+        uint64_t volume_id;
+        struct volume_range range;
         struct command_lease lease;
         struct command_put put;
         struct command_copy copy;

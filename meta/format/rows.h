@@ -31,7 +31,8 @@ enum row_table {
     TABLE_NODE = 0x16,   /* reserved */
     TABLE_ACCESS = 0x17, /* people and what they may do */
     TABLE_SETTING = 0x18,
-    TABLE_RANGE = 0x1b, /* which volume stores a re-encoded block (state_range.h) */
+    TABLE_VOLUME_REMOVED = 0x1a, /* state_volume.c */
+    TABLE_RANGE = 0x1b,          /* which volume stores a re-encoded block (state_range.h) */
     /* objects */
     TABLE_BUCKET = 0x40,
     TABLE_BUCKET_CONFIG = 0x41,
@@ -49,8 +50,9 @@ enum row_table {
     TABLE_INTENT_BLOCK = 0x4d,
     TABLE_FREE = 0x4e,
     TABLE_JOB = 0x4f,
-    TABLE_REPAIR = 0x50, /* blocks with missing shards */
-    TABLE_NULL = 0x51,   /* which row of the history is the "null" version */
+    TABLE_REPAIR = 0x50,      /* blocks with missing shards */
+    TABLE_NULL = 0x51,        /* which row of the history is the "null" version */
+    TABLE_VOLUME_SIZE = 0x54, /* state_volume_size.c */
 };
 
 enum {

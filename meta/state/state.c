@@ -9,6 +9,8 @@
 #include "state_recovery.h"
 #include "state_reencode.h"
 #include "state_usage.h"
+#include "state_volume.h"
+#include "volume_feed.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -20,6 +22,7 @@ struct state {
     struct bucket_cache buckets;
     struct open_buckets open_buckets;
     struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
+    struct volume_feed volume_feed;
     struct bytes membership;
     enum err stopped; /* after a trouble of the store: its contents are not known any more */
 };
@@ -70,6 +73,7 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
         .kv = kv, .batch = kv_batch_new(kv), .membership = {.max = MEMBERSHIP_BYTES_MAX}};
     bucket_cache_init(&state->buckets);
     TRY(load_applied(lane, state));
+    volume_feed_init(&state->volume_feed, state->applied.index);
     TRY(load_membership(lane, state));
     TRY(load_config_kinds(lane, state));
     bool any_quota = false;
@@ -108,6 +112,11 @@ bool state_any_quota(struct state *state)
 struct bucket_cache *state_bucket_cache(struct state *state)
 {
     return &state->buckets;
+}
+
+struct volume_feed *state_volume_feed(struct state *state)
+{
+    return &state->volume_feed;
 }
 
 struct state_position state_position(const struct state *state)
@@ -166,6 +175,7 @@ static enum err change_commit(struct state *state, struct change *change)
     TRY(kv_write(change->lane, state->kv, state->batch)); /* failed: the cache stays shut */
     if (has_buckets)
         bucket_cache_write_end(&state->buckets);
+    volume_feed_note(&state->volume_feed, change);
     state->applied = change->applied;
     return OK;
 }
@@ -207,6 +217,7 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     case COMMAND_REPAIR_CANCEL:
         return apply_repair_cancel(change, &command->repair, result);
     case COMMAND_VOLUME_CREATE:
+    case COMMAND_VOLUME_CREATE_IN_CLASS:
         return apply_volume_create(change, &command->volume, result);
     case COMMAND_REENCODE_START:
         return apply_reencode_start(change, &command->reencode_start, result);
@@ -214,6 +225,14 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_reencode_done(change, &command->reencode_end, result);
     case COMMAND_REENCODE_CANCEL:
         return apply_reencode_cancel(change, &command->reencode_end, result);
+    case COMMAND_VOLUME_SEAL:
+        return apply_volume_seal(change, command->volume_id, result);
+    case COMMAND_VOLUME_RETIRE:
+        return apply_volume_retire(change, command->volume_id, result);
+    case COMMAND_VOLUME_REMOVE:
+        return apply_volume_remove(change, command->volume_id);
+    case COMMAND_VOLUME_COUNT:
+        return apply_volume_count(change, command->range);
     case COMMAND_LEASE_OPEN:
         return apply_lease_open(change, &command->lease, result);
     case COMMAND_LEASE_CLOSING:

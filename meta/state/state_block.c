@@ -9,6 +9,7 @@
 #include "apply.h"
 #include "base/hash.h"
 #include "state_recovery.h"
+#include "state_volume.h"
 #include <inttypes.h>
 
 enum { INTENTS_DROPPED_PER_TICK = 8 };
@@ -171,6 +172,8 @@ static enum err reference_drop(struct change *change, const struct block_ref *re
     struct row_key all = row_key_2(TABLE_REFERRER, id.volume, id.sequence);
     bool last = change_empty(change, &all);
     TRY(change->broken);
+    if (last)
+        volume_size_remove(change, ref);
     bool held = false; /* then the search for orphans finds it once the hold is lifted */
     if (last)
         TRY(recovery_holds_block(change, id, &held));
@@ -271,6 +274,7 @@ enum err apply_block_stage(struct change *change, const struct command_stage *co
     reference_add(change, ref, command->bucket_id, slice_of(NULL, 0),
                   (struct referrer){.kind = REFERRER_INTENT, .id = intent});
     repair_add(change, ref);
+    volume_size_add(change, ref);
     result_stamp(result, intent, change->wall_ms);
     return OK;
 }
@@ -353,6 +357,7 @@ static enum err block_claim_new(struct change *change, const struct block_use *u
 {
     TRY(use_check(change, use));
     repair_add(change, &use->ref);
+    volume_size_add(change, &use->ref);
     return OK;
 }
 

@@ -133,7 +133,7 @@ enum err apply_drive_forget(struct change *change, const struct drive_record *co
         struct volume_row volume;
         if (change_check(change, volume_row_decode(scan.value, &volume)) != OK)
             break;
-        named = volume_names(&volume.volume, &command->id);
+        named = volume.volume.state != VOLUME_RETIRED && volume_names(&volume.volume, &command->id);
     }
     change_scan_deinit(&scan);
     TRY(change->broken);
@@ -180,7 +180,8 @@ enum err apply_volume_create(struct change *change, const struct command_volume 
                    .epoch = 1,
                    .state = VOLUME_OPEN,
                    .data_shards = command->data_shards,
-                   .parity_shards = command->parity_shards},
+                   .parity_shards = command->parity_shards,
+                   .storage_class = command->storage_class},
     };
     memcpy(row.volume.slots, command->slots, sizeof row.volume.slots);
     for (unsigned slot = 0; slot < volume_slots(&row.volume); slot++)
@@ -231,6 +232,8 @@ enum err apply_repair_start(struct change *change, const struct command_repair *
     struct volume *volume = &row.volume;
     if (volume->repair.id != 0)
         return FAIL(ERR_BUSY, "volume=%" PRIu64 " is being repaired", command->volume);
+    if (volume->state == VOLUME_RETIRED || volume->state == VOLUME_FILLING)
+        return FAIL(ERR_STALE, "volume=%" PRIu64 " has no blocks to repair", command->volume);
     TRY(targets_check(change, volume, command));
     volume->epoch++;
     volume->state = VOLUME_REPAIRING;
@@ -244,7 +247,7 @@ enum err apply_repair_start(struct change *change, const struct command_repair *
 static void repair_end(struct change *change, struct volume_row *row, struct result *result)
 {
     row->volume.epoch++;
-    row->volume.state = VOLUME_OPEN;
+    row->volume.state = row->volume.sealed ? VOLUME_SEALED : VOLUME_OPEN;
     row->volume.repair = (struct volume_repair){.id = 0};
     volume_write(change, row, result);
 }

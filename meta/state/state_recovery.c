@@ -183,3 +183,11 @@ enum err recovery_holds_block(struct change *change, struct block_id id, bool *o
     *out_held = recovery_block_status(&recovery, id, true) == BLOCK_HELD;
     return OK;
 }
+
+enum err recovery_holds_any(struct change *change, bool *out_holds)
+{
+    struct meta_recovery recovery;
+    TRY(record_read(change, &recovery));
+    *out_holds = recovery.holds;
+    return OK;
+}

@@ -34,3 +34,5 @@ enum block_status recovery_vacated_status(const struct meta_recovery *recovery, 
 
 /* The value of SETTING_RECOVERY; at most META_SETTING_BYTES_MAX bytes. */
 void recovery_encode(const struct meta_recovery *recovery, struct bytes *out);
+/* Whether the blocks of other incarnations are being kept. */
+enum err recovery_holds_any(struct change *change, bool *out_holds);

@@ -1,0 +1,106 @@
+/* See meta/class_names.h. The names are one setting, to which names are only ever appended. */
+#include "meta/class_names.h"
+
+#include "calls.h"
+#include "meta/features.h"
+#include "meta/settings.h"
+
+enum { NAMES_VERSION = 1, CUSTOM_MAX = STORAGE_CLASS_COUNT - STORAGE_CLASS_CUSTOM_MIN };
+
+#define SETTING_CLASS_NAMES ((enum setting_kind)13)
+
+static void walk(struct codec *codec, struct class_names *names)
+{
+    codec_version(codec, NAMES_VERSION);
+    CODEC_NUMBER(codec, names->custom_count, CUSTOM_MAX);
+    for (uint32_t i = 0; i < names->custom_count && i < CUSTOM_MAX; i++)
+        codec_text(codec, names->custom[i], sizeof names->custom[i]);
+}
+
+static enum err load(struct io *io, struct meta_client *client, struct bytes *out_value,
+                     struct class_names *out_names)
+{
+    *out_names = (struct class_names){.custom_count = 0};
+    enum err err = meta_setting_find(io, client, SETTING_CLASS_NAMES, 0, out_value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    struct codec codec = codec_reader(bytes_slice(out_value));
+    walk(&codec, out_names);
+    return codec_finish(&codec, "storage class names");
+}
+
+enum err meta_class_names(struct io *io, struct meta_client *client, struct class_names *out_names)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    return load(io, client, &value, out_names);
+}
+
+const char *class_name(const struct class_names *names, uint8_t id)
+{
+    if (id < STORAGE_CLASS_CUSTOM_MIN)
+        return storage_class_builtin_name(id);
+    uint32_t at = id - (uint32_t)STORAGE_CLASS_CUSTOM_MIN;
+    return at < names->custom_count ? names->custom[at] : NULL;
+}
+
+bool class_name_is_valid(struct slice name)
+{
+    bool valid = name.bytes > 0 && name.bytes <= STORAGE_CLASS_NAME_BYTES_MAX;
+    for (size_t i = 0; valid && i < name.bytes; i++) {
+        uint8_t c = name.data[i];
+        valid = (c >= 'A' && c <= 'Z') || (i > 0 && ((c >= '0' && c <= '9') || c == '_'));
+    }
+    return valid;
+}
+
+static bool find_custom(const struct class_names *names, struct slice name, uint8_t *out_id)
+{
+    for (uint32_t i = 0; i < names->custom_count; i++) {
+        if (slice_equal_text(name, names->custom[i])) {
+            *out_id = (uint8_t)(STORAGE_CLASS_CUSTOM_MIN + i);
+            return true;
+        }
+    }
+    return false;
+}
+
+enum err meta_class_find(struct io *io, struct meta_client *client, struct slice name,
+                         uint8_t *out_id)
+{
+    if (storage_class_builtin_find(name, out_id))
+        return OK;
+    if (!class_name_is_valid(name))
+        return ERR_NOT_FOUND;
+    struct class_names names;
+    TRY(meta_class_names(io, client, &names));
+    return find_custom(&names, name, out_id) ? OK : ERR_NOT_FOUND;
+}
+
+enum err meta_class_add(struct io *io, struct meta_client *client, struct slice name,
+                        uint8_t *out_id)
+{
+    if (storage_class_builtin_find(name, out_id))
+        return OK;
+    if (!class_name_is_valid(name))
+        return FAIL(ERR_INVALID, "invalid storage class name");
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    /* Each round ends with one more name, ours or a rival's, so the loop ends. */
+    for (;;) {
+        AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
+        AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+        struct class_names names;
+        TRY(load(io, client, &stored, &names));
+        if (find_custom(&names, name, out_id))
+            return OK;
+        if (names.custom_count == CUSTOM_MAX)
+            return FAIL(ERR_LIMIT, "too many storage classes");
+        memcpy(names.custom[names.custom_count++], name.data, name.bytes);
+        struct codec codec = codec_writer(&value);
+        walk(&codec, &names);
+        struct slice expected = bytes_slice(&stored);
+        enum err err =
+            meta_setting_put(io, client, SETTING_CLASS_NAMES, 0, &expected, bytes_slice(&value));
+        if (err != OK && err != ERR_PRECONDITION)
+            return err;
+    }
+}

@@ -1,0 +1,30 @@
+/* The names of storage classes: Amazon's (meta/storage_class.h) and those that an operator has
+ * added. Objects store the id, so an id keeps its name for ever. Errors: meta/client.h. */
+#pragma once
+#include "meta/client.h"
+#include "meta/storage_class.h"
+
+struct class_names {
+    /* By id - STORAGE_CLASS_CUSTOM_MIN; an empty string is an unused id. */
+    char custom[STORAGE_CLASS_COUNT - STORAGE_CLASS_CUSTOM_MIN][STORAGE_CLASS_NAME_BYTES_MAX + 1];
+    uint32_t custom_count;
+};
+
+/* All custom names, in one read of a single row. Works at every feature level. */
+enum err meta_class_names(struct io *io, struct meta_client *client, struct class_names *out_names);
+
+/* The name of any class; NULL for an unused id. */
+const char *class_name(const struct class_names *names, uint8_t id);
+
+/* Whether a custom class can have this name: a capital letter, then capital letters, digits and
+ * underscores, STORAGE_CLASS_NAME_BYTES_MAX in all. */
+bool class_name_is_valid(struct slice name);
+
+/* The id of a class; Amazon's names cost no read. ERR_NOT_FOUND. */
+enum err meta_class_find(struct io *io, struct meta_client *client, struct slice name,
+                         uint8_t *out_id);
+
+/* The same, but an unknown name is added. ERR_INVALID: not a valid name. ERR_LIMIT: all ids are
+ * used. ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7. */
+enum err meta_class_add(struct io *io, struct meta_client *client, struct slice name,
+                        uint8_t *out_id);

@@ -88,6 +88,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
         list_init(&reactor->retired);
     }
     make_counters(storage);
+    volumes_init(storage);
     storage->topology = mem_new(struct topology);
     storage->repair = repair_new(storage->metrics);
     storage->repair_queue.degraded_gauge = storage->repair->degraded_gauge;
@@ -395,19 +396,6 @@ const char *drive_state_text(enum drive_state state)
     return "unknown";
 }
 
-static uint32_t count_slots(struct storage *storage, const struct drive_id *id)
-{
-    uint32_t slots = 0;
-    pthread_mutex_lock(storage->mutex);
-    for (uint32_t i = 0; i < storage->volume_count; i++) {
-        const struct volume_entry *entry = storage->volumes[i];
-        for (unsigned slot = 0; slot < volume_slots(entry); slot++)
-            slots += drive_id_equal(&entry->volume.slots[slot], id);
-    }
-    pthread_mutex_unlock(storage->mutex);
-    return slots;
-}
-
 static struct drive_status status_of(struct storage *storage, const struct known_drive *known)
 {
     struct drive_status status = {
@@ -415,7 +403,7 @@ static struct drive_status status_of(struct storage *storage, const struct known
         .id = known->entry.id,
         .state = drives_state(known),
         .fresh = known->fresh,
-        .slots = count_slots(storage, &known->entry.id),
+        .slots = volumes_slots_on(storage, &known->entry.id),
     };
     struct drive *drive = known->drive;
     if (drive == NULL)
@@ -471,16 +459,15 @@ struct drain_plan storage_plan_drain(struct io *io, struct storage *storage,
 {
     assert(io == storage->home);
     struct drain_plan plan = {.drives_needed = 0};
-    pthread_mutex_lock(storage->mutex);
-    for (uint32_t i = 0; i < storage->volume_count; i++) {
-        const struct volume_entry *entry = storage->volumes[i];
+    AUTO(volume_list) volumes = volumes_list(storage, VOLUMES_ALL);
+    for (uint32_t i = 0; i < volumes->count; i++) {
+        const struct volume_entry *entry = volumes->entries[i];
         if (entry->volume.state == VOLUME_RETIRED || !is_in(entry, drive) ||
             volume_slots(entry) <= plan.drives_needed)
             continue;
         plan.drives_needed = volume_slots(entry);
         plan.widest = (struct redundancy){entry->volume.data_shards, entry->volume.parity_shards};
     }
-    pthread_mutex_unlock(storage->mutex);
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         const struct target *other = storage->targets[i];
         plan.drives_left += target_is_ok(other) && !atomic_load(&other->draining) &&

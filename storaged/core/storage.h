@@ -10,7 +10,7 @@
 #include "target.h"
 
 enum {
-    STORAGE_VOLUMES_MAX = 65536,
+    STORAGE_VOLUMES_MAX = 1 << 20,
     STORAGE_TARGETS_MAX = 1024,       /* drives of all hosts that were known in one life */
     STORAGE_BUFFER_BYTES = 128 << 20, /* for bytes that writers must copy, stripes, read pieces */
 };
@@ -20,8 +20,8 @@ enum {
 struct volume_entry {
     struct volume volume;
     struct target *targets[META_SHARDS_MAX]; /* by slot; NULL: not known */
-    struct codec *codec;
-    uint32_t index; /* in the table, for ever */
+    struct codec *codec;                     /* borrowed from the map */
+    struct volume_entry *next_in_bucket;     /* volume_map.c */
     bool misplaced; /* it does not survive the failures that the cluster's policy promises */
     _Atomic uint32_t references;
     _Atomic bool drained; /* no block is begun on it */
@@ -37,6 +37,7 @@ struct held_lease {
     bool closing;
 };
 struct reactor_volume {
+    uint64_t id;
     struct held_lease *lease; /* NULL: none yet */
     bool opening;
 };
@@ -47,8 +48,8 @@ struct reactor_store {
     struct storage *storage;
     struct fiber_group group;
     struct appender *appenders[STORAGE_DRIVES_LIFE_MAX]; /* NULL until used */
-    struct reactor_volume *volumes;                      /* by index of the volume */
-    uint32_t volume_capacity;
+    struct reactor_volume *volumes; /* those with a lease, or about to get one */
+    uint32_t volume_count, volume_capacity;
     struct signal lease_opened;
     struct list retired; /* of struct held_lease: closed once unused */
     bool tending;
@@ -110,9 +111,8 @@ struct storage {
     struct meta_client *meta;
     uint64_t boot; /* nonce of this start */
 
-    pthread_mutex_t *mutex; /* guards the table of volumes and the repair queue */
-    struct volume_entry **volumes;
-    uint32_t volume_count, volume_capacity;
+    pthread_mutex_t *mutex;            /* guards the table of volumes and the repair queue */
+    struct volume_cache *volume_cache; /* volumes.h */
     struct repair_queue repair_queue;
     struct pace_meter clients; /* their reads and writes of blocks */
     struct repair *repair;     /* home reactor */

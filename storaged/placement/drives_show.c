@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "drive.h"
 #include "drives.h"
+#include "volumes.h"
 #include <inttypes.h>
 
 enum { SLOW_FACTOR = 4, SLOW_TICKS = 60 };
@@ -109,35 +110,17 @@ static void make_gauges(struct storage *storage, struct known_drive *known)
 
 static void show_volumes(struct storage *storage)
 {
-    enum { PROFILES_MAX = 64 };
-    struct {
-        struct redundancy profile;
-        uint32_t count;
-    } seen[PROFILES_MAX];
-    uint32_t seen_count = 0;
-    pthread_mutex_lock(storage->mutex);
-    for (uint32_t i = 0; i < storage->volume_count; i++) {
-        const struct volume *volume = &storage->volumes[i]->volume;
-        uint32_t at = 0;
-        while (at < seen_count && (seen[at].profile.data_shards != volume->data_shards ||
-                                   seen[at].profile.parity_shards != volume->parity_shards))
-            at++;
-        if (at == PROFILES_MAX)
-            continue;
-        if (at == seen_count) {
-            seen[seen_count].profile =
-                (struct redundancy){volume->data_shards, volume->parity_shards};
-            seen[seen_count++].count = 0;
+    for (unsigned data = 1; data <= CODEC_DATA_SHARDS_MAX; data++) {
+        for (unsigned parity = 0; parity <= CODEC_PARITY_SHARDS_MAX; parity++) {
+            uint32_t count = 0;
+            if (!volumes_of_profile(storage, (struct redundancy){(uint8_t)data, (uint8_t)parity},
+                                    &count))
+                continue;
+            AUTO_STRING labels = mem_format("profile=\"%u+%u\"", data, parity);
+            gauge_set(metrics_gauge(storage->metrics, "shale_volumes", labels,
+                                    "Placement groups by erasure profile."),
+                      count);
         }
-        seen[at].count += volume->state != VOLUME_RETIRED;
-    }
-    pthread_mutex_unlock(storage->mutex);
-    for (uint32_t i = 0; i < seen_count; i++) {
-        AUTO_STRING labels = mem_format("profile=\"%u+%u\"", seen[i].profile.data_shards,
-                                        seen[i].profile.parity_shards);
-        gauge_set(metrics_gauge(storage->metrics, "shale_volumes", labels,
-                                "Placement groups by erasure profile."),
-                  seen[i].count);
     }
 }
 

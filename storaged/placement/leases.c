@@ -7,16 +7,20 @@
 
 enum { LEASE_IDLE_S = 60, CLOSE_TIMEOUT_S = 10, OPEN_TRIES = 64 };
 
-static struct reactor_volume *volume_at(struct reactor_store *reactor, uint32_t index)
+/* Added if necessary. The pointer is valid until the fiber waits. */
+static struct reactor_volume *volume_at(struct reactor_store *reactor, uint64_t id)
 {
-    if (index >= reactor->volume_capacity) {
-        uint32_t capacity = index + 16;
-        reactor->volumes = mem_resize(reactor->volumes, capacity * sizeof(struct reactor_volume));
-        memset(reactor->volumes + reactor->volume_capacity, 0,
-               (capacity - reactor->volume_capacity) * sizeof(struct reactor_volume));
-        reactor->volume_capacity = capacity;
+    for (uint32_t i = 0; i < reactor->volume_count; i++) {
+        if (reactor->volumes[i].id == id)
+            return &reactor->volumes[i];
     }
-    return &reactor->volumes[index];
+    if (reactor->volume_count == reactor->volume_capacity) {
+        reactor->volume_capacity += 16;
+        reactor->volumes =
+            mem_resize(reactor->volumes, reactor->volume_capacity * sizeof(struct reactor_volume));
+    }
+    reactor->volumes[reactor->volume_count] = (struct reactor_volume){.id = id};
+    return &reactor->volumes[reactor->volume_count++];
 }
 
 static void retire(struct reactor_store *reactor, struct reactor_volume *volume)
@@ -26,15 +30,15 @@ static void retire(struct reactor_store *reactor, struct reactor_volume *volume)
 }
 
 /* A fresh lease in the place of what is left of the old one. One fiber at a time. */
-static enum err open_lease(struct io *io, struct storage *storage, uint32_t index, uint64_t id)
+static enum err open_lease(struct io *io, struct storage *storage, uint64_t id)
 {
     struct reactor_store *reactor = storage_reactor(io, storage);
-    assert(!volume_at(reactor, index)->opening);
-    volume_at(reactor, index)->opening = true;
+    assert(!volume_at(reactor, id)->opening);
+    volume_at(reactor, id)->opening = true;
     struct lease lease = {.volume = 0};
     enum err err =
         meta_lease_open(io, storage->meta, id, storage->identity.node_id, storage->boot, &lease);
-    struct reactor_volume *volume = volume_at(reactor, index);
+    struct reactor_volume *volume = volume_at(reactor, id);
     volume->opening = false;
     if (err == OK) {
         retire(reactor, volume);
@@ -48,7 +52,6 @@ static enum err open_lease(struct io *io, struct storage *storage, uint32_t inde
 
 struct renewal {
     struct storage *storage;
-    uint32_t index;
     uint64_t volume;
 };
 
@@ -57,21 +60,20 @@ static void renew_fiber(struct io *io, void *argument)
     struct renewal renewal = *(struct renewal *)argument;
     mem_free(argument);
     struct reactor_store *reactor = storage_reactor(io, renewal.storage);
-    if (!volume_at(reactor, renewal.index)->opening)
-        (void)open_lease(io, renewal.storage, renewal.index,
-                         renewal.volume); /* tried again when needed */
+    if (!volume_at(reactor, renewal.volume)->opening)
+        (void)open_lease(io, renewal.storage, renewal.volume); /* tried again when needed */
     leases_tend(io, renewal.storage);
 }
 
 static void renew_ahead(struct io *io, struct storage *storage, const struct volume_entry *entry)
 {
     struct reactor_store *reactor = storage_reactor(io, storage);
-    struct reactor_volume *volume = volume_at(reactor, entry->index);
+    struct reactor_volume *volume = volume_at(reactor, entry->volume.id);
     uint64_t range = volume->lease->lease.to - volume->lease->lease.from;
     if (volume->opening || volume->lease->lease.to - volume->lease->next > range / 4)
         return;
     struct renewal *renewal = mem_new(struct renewal);
-    *renewal = (struct renewal){storage, entry->index, entry->volume.id};
+    *renewal = (struct renewal){storage, entry->volume.id};
     if (fiber_group_spawn(io, &reactor->group, renew_fiber, renewal) != OK)
         mem_free(renewal);
 }
@@ -86,17 +88,17 @@ enum err leases_take(struct io *io, struct storage *storage, struct volume_entry
                      struct held_lease **out_lease, struct block_id *out_block)
 {
     struct reactor_store *reactor = storage_reactor(io, storage);
-    for (unsigned i = 0; !is_usable(volume_at(reactor, entry->index), entry); i++) {
+    for (unsigned i = 0; !is_usable(volume_at(reactor, entry->volume.id), entry); i++) {
         if (i == OPEN_TRIES)
             return FAIL(ERR_BUSY, "leases are exhausted faster than they are granted");
-        if (volume_at(reactor, entry->index)->opening)
+        if (volume_at(reactor, entry->volume.id)->opening)
             TRY(signal_wait(io, &reactor->lease_opened, 0));
         else
-            TRY(open_lease(io, storage, entry->index, entry->volume.id));
+            TRY(open_lease(io, storage, entry->volume.id));
         if (atomic_load(&entry->drained))
             return FAIL(ERR_STALE_EPOCH, "placement group is drained");
     }
-    struct held_lease *held = volume_at(reactor, entry->index)->lease;
+    struct held_lease *held = volume_at(reactor, entry->volume.id)->lease;
     /* It was opened on a later epoch than the map that the caller has. */
     if (held->lease.epoch != entry->volume.epoch)
         return FAIL(ERR_STALE_EPOCH, "placement group has changed");
@@ -117,17 +119,31 @@ void leases_return(struct held_lease *lease)
 /* --- closing --- */
 
 /* Orphans may lie under a lease that blocks were taken from; the next block opens another. */
-static void retire_idle(struct io *io, struct reactor_store *reactor)
+static bool is_idle(struct io *io, const struct held_lease *lease)
 {
-    uint64_t now_ns = io_now_ns(io);
-    for (uint32_t i = 0; i < reactor->volume_capacity; i++) {
+    return lease->uses == 0 && lease->next > lease->lease.from &&
+           io_now_ns(io) - lease->used_at_ns > LEASE_IDLE_S * IO_NS_PER_S;
+}
+
+/* Its volume was sealed or repaired. Blocks that were begun under it still complete. */
+static bool is_outdated(const struct storage *storage, const struct held_lease *lease)
+{
+    AUTO(volume_entry) entry = volumes_peek(storage, lease->lease.volume);
+    return entry == NULL || entry->volume.epoch > lease->lease.epoch;
+}
+
+static void retire_unneeded(struct io *io, struct reactor_store *reactor)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < reactor->volume_count; i++) {
         struct reactor_volume *volume = &reactor->volumes[i];
-        struct held_lease *lease = volume->lease;
-        if (lease != NULL && !volume->opening && lease->uses == 0 &&
-            lease->next > lease->lease.from &&
-            now_ns - lease->used_at_ns > LEASE_IDLE_S * IO_NS_PER_S)
+        if (volume->lease != NULL && !volume->opening &&
+            (is_idle(io, volume->lease) || is_outdated(reactor->storage, volume->lease)))
             retire(reactor, volume);
+        if (volume->lease != NULL || volume->opening)
+            reactor->volumes[kept++] = *volume;
     }
+    reactor->volume_count = kept;
 }
 
 static struct held_lease *first_unused(struct reactor_store *reactor)
@@ -146,7 +162,7 @@ void leases_tend(struct io *io, struct storage *storage)
     if (reactor->tending)
         return;
     reactor->tending = true;
-    retire_idle(io, reactor);
+    retire_unneeded(io, reactor);
     uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + CLOSE_TIMEOUT_S * IO_NS_PER_S);
     enum err err = OK;
     for (struct held_lease *lease; err == OK && (lease = first_unused(reactor)) != NULL;) {
@@ -166,11 +182,11 @@ uint32_t leases_drain(struct io *io, struct storage *storage, uint64_t volume)
 {
     struct reactor_store *reactor = storage_reactor(io, storage);
     uint32_t left = 0;
-    for (uint32_t i = 0; i < reactor->volume_capacity; i++) {
+    for (uint32_t i = 0; i < reactor->volume_count; i++) {
         struct reactor_volume *held = &reactor->volumes[i];
         if (held->lease != NULL && held->lease->lease.volume == volume)
             retire(reactor, held);
-        left += held->opening; /* perhaps of this one */
+        left += held->opening && held->id == volume;
     }
     leases_tend(io, storage);
     LIST_EACH(struct held_lease, lease, &reactor->retired, node)
@@ -182,7 +198,7 @@ uint32_t leases_drain(struct io *io, struct storage *storage, uint64_t volume)
 
 void leases_deinit(struct reactor_store *reactor)
 {
-    for (uint32_t i = 0; i < reactor->volume_capacity; i++)
+    for (uint32_t i = 0; i < reactor->volume_count; i++)
         mem_free(reactor->volumes[i].lease);
     mem_free(reactor->volumes);
     while (!list_empty(&reactor->retired))

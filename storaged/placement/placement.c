@@ -161,8 +161,9 @@ static struct volume_entry *pick(struct storage *storage, struct reactor_store *
 {
     struct choice choice = {.fitness = FULL};
     pthread_mutex_lock(storage->mutex);
-    for (uint32_t i = 0; i < storage->volume_count; i++) {
-        struct candidate candidate = {.entry = storage->volumes[i]};
+    const struct volume_index *open = volumes_open_locked(storage);
+    for (uint32_t i = 0; i < open->count; i++) {
+        struct candidate candidate = {.entry = open->entries[i]};
         enum fitness fitness = judge(storage, candidate.entry, bytes, &candidate.load);
         if (fitness == FULL)
             choice.full_bytes = bytes / candidate.entry->volume.data_shards;
@@ -306,8 +307,9 @@ static uint32_t count_volumes(struct storage *storage, struct redundancy rung, s
     for (uint32_t i = 0; i < pool->count; i++)
         pool->drives[i].preferred = true;
     pthread_mutex_lock(storage->mutex);
-    for (uint32_t i = 0; i < storage->volume_count; i++) {
-        const struct volume_entry *entry = storage->volumes[i];
+    const struct volume_index *open = volumes_open_locked(storage);
+    for (uint32_t i = 0; i < open->count; i++) {
+        const struct volume_entry *entry = open->entries[i];
         uint32_t load;
         enum fitness fitness = judge(storage, entry, 0, &load);
         if (fitness > FITS_SLOW || entry->volume.data_shards != rung.data_shards)
@@ -381,8 +383,9 @@ static uint32_t count_without(struct storage *storage, uint64_t host, uint8_t pa
 {
     uint32_t count = 0;
     pthread_mutex_lock(storage->mutex);
-    for (uint32_t i = 0; i < storage->volume_count; i++) {
-        const struct volume_entry *entry = storage->volumes[i];
+    const struct volume_index *open = volumes_open_locked(storage);
+    for (uint32_t i = 0; i < open->count; i++) {
+        const struct volume_entry *entry = open->entries[i];
         uint32_t load;
         enum fitness fitness = judge(storage, entry, 0, &load);
         bool touches = (fitness > FITS_OTHER && fitness != FITS_WEAKER) || entry->misplaced ||
@@ -502,7 +505,8 @@ static enum err forget_drives(struct io *io, struct storage *storage)
 {
     for (uint32_t i = 0; i < storage->known_count; i++) {
         struct drive_id id = storage->known[i].entry.id;
-        if (storage->known[i].state != ROSTER_LOST || !storage->known[i].told_lost)
+        if (storage->known[i].state != ROSTER_LOST || !storage->known[i].told_lost ||
+            volumes_slots_on(storage, &id) > 0)
             continue;
         enum err err = meta_drive_forget(io, storage->meta, &id);
         if (err == OK)
@@ -577,6 +581,8 @@ void placement_tick(struct io *io, struct storage *storage, uint64_t tick)
     enum err err = OK;
     if (tick % REFRESH_TICKS == 0 || topology_expects_hosts(storage))
         err = placement_reconcile(io, storage);
+    else
+        err = volumes_refresh(io, storage);
     if (err == OK && tick % FORGET_TICKS == 0)
         err = forget_drives(io, storage);
     (void)io_set_deadline(io, deadline_ns);

@@ -195,18 +195,31 @@ static struct redundancy fit_profile(const struct layout *layout, struct storage
     return profile;
 }
 
+struct redundancy layout_profile(const struct layout *layout, uint8_t storage_class)
+{
+    assert(storage_class < STORAGE_CLASS_COUNT);
+    return layout->profiles[layout->profiles[storage_class].data_shards > 0 ? storage_class : 0];
+}
+
 struct storage_policy policy_derive(const struct layout *layout)
+{
+    return policy_derive_class(layout, STORAGE_CLASS_STANDARD);
+}
+
+struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class)
 {
     struct layout remaining = layout_remaining(layout);
     layout = &remaining;
     uint32_t failures = host_failures_promised(layout);
-    struct redundancy wanted = requested_profile(layout);
+    struct redundancy stored = layout_profile(layout, storage_class);
+    struct redundancy wanted = stored.data_shards > 0 ? stored : requested_profile(layout);
     bool is_default = wanted.data_shards == 0;
     if (is_default) {
         uint8_t parity = ladder_rung(count_drives(layout), wanted, 0).parity_shards;
         wanted = (struct redundancy){LADDER_DATA_SHARDS_MAX, (uint8_t)larger(parity, failures)};
     }
-    wanted.parity_shards = (uint8_t)larger(wanted.parity_shards, layout->parity_committed);
+    if (stored.data_shards == 0)
+        wanted.parity_shards = (uint8_t)larger(wanted.parity_shards, layout->parity_committed);
 
     struct storage_policy policy = {
         .host_failures = (uint8_t)smaller(failures, wanted.parity_shards),

@@ -2,6 +2,7 @@
  * get the same policy. docs/clusters.md states the result for operators. */
 #pragma once
 #include "base/codec.h"
+#include "meta/storage_class.h"
 #include "spread.h"
 
 /* What a host publishes about itself (SETTING_HOST). */
@@ -24,6 +25,9 @@ struct layout {
     struct layout_host hosts[META_HOSTS_MAX];
     uint32_t host_count;
     uint8_t parity_committed; /* the most parity that the cluster has promised so far */
+    /* What an operator has set for each class. It overrides the flags and `parity_committed`.
+     * {0, 0}: class 0 follows those, and any other class follows class 0. */
+    struct redundancy profiles[STORAGE_CLASS_COUNT];
 };
 
 /* NULL: not a member. */
@@ -39,6 +43,12 @@ struct spread_site layout_site(const struct layout *layout, uint64_t id);
 /* The policy of the hosts that remain. Its profile is {0, 0} if their drives cannot hold any block
  * with the required parity. */
 struct storage_policy policy_derive(const struct layout *layout);
+
+/* The same for the volumes of one storage class; policy_derive is that of class 0. */
+struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class);
+
+/* The profile that an operator has set for the class or for class 0. {0, 0}: there is none. */
+struct redundancy layout_profile(const struct layout *layout, uint8_t storage_class);
 
 static inline struct spread_rule policy_rule(struct storage_policy policy)
 {

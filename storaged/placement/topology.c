@@ -1,12 +1,14 @@
 /* See storaged/topology.h and topology_state.h. */
 #include "storaged/topology.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
 #include "meta/features.h"
 #include "meta/settings.h"
 #include "topology_state.h"
+#include "volumes.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -214,6 +216,10 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     TRY(load_layout(io, storage, drives, &layout));
     TRY(commit_parity(io, storage, &layout));
     struct storage_policy policy = policy_derive(&layout);
+    struct storage_policy class_policies[STORAGE_CLASS_COUNT];
+    for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++)
+        class_policies[i] =
+            layout.profiles[i].data_shards > 0 ? policy_derive_class(&layout, (uint8_t)i) : policy;
     char warning[STORAGE_POLICY_WARNING_BYTES] = "";
     explain(storage, &layout, policy, warning);
     if (!is_incomplete(storage, &layout))
@@ -222,6 +228,7 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     pthread_mutex_lock(storage->mutex);
     topology->layout = layout;
     topology->policy = policy;
+    memcpy(topology->class_policies, class_policies, sizeof class_policies);
     memcpy(topology->warning, warning, sizeof warning);
     pthread_mutex_unlock(storage->mutex);
     atomic_store(&topology->is_shared, topology->published);
@@ -232,18 +239,26 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
 
 /* --- queries --- */
 
+struct storage_policy storage_class_policy(const struct storage *storage, uint8_t storage_class)
+{
+    assert(storage_class < STORAGE_CLASS_COUNT);
+    pthread_mutex_lock(storage->mutex);
+    struct storage_policy policy = storage->topology->class_policies[storage_class];
+    struct redundancy stored = layout_profile(&storage->topology->layout, storage_class);
+    pthread_mutex_unlock(storage->mutex);
+    if (storage->peers.find != NULL)
+        return policy;
+    bool is_stored = stored.data_shards > 0;
+    uint8_t floor = is_stored ? stored.parity_shards : atomic_load(&storage->parity_floor);
+    struct redundancy wanted = is_stored ? stored : storage->options.redundancy;
+    return (struct storage_policy){
+        .profile = ladder_rung(atomic_load(&storage->member_count), wanted, floor),
+        .parity_floor = floor};
+}
+
 struct storage_policy storage_policy(const struct storage *storage)
 {
-    if (storage->peers.find == NULL) {
-        uint8_t floor = atomic_load(&storage->parity_floor);
-        return (struct storage_policy){.profile = ladder_rung(atomic_load(&storage->member_count),
-                                                              storage->options.redundancy, floor),
-                                       .parity_floor = floor};
-    }
-    pthread_mutex_lock(storage->mutex);
-    struct storage_policy policy = storage->topology->policy;
-    pthread_mutex_unlock(storage->mutex);
-    return policy;
+    return storage_class_policy(storage, STORAGE_CLASS_STANDARD);
 }
 
 bool storage_policy_warning(const struct storage *storage,
@@ -284,10 +299,31 @@ void storage_host_domains(const struct storage *storage, uint64_t node_id, uint8
 
 bool storage_is_bootstrapped(const struct storage *storage)
 {
-    pthread_mutex_lock(storage->mutex);
-    bool has_volumes = storage->volume_count > 0;
-    pthread_mutex_unlock(storage->mutex);
-    return has_volumes;
+    return volumes_count(storage, VOLUMES_ALL) > 0;
+}
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    const uint64_t pair[] = {hash, value};
+    return hash64_of(slice_of(pair, sizeof pair));
+}
+
+uint64_t topology_signature(const struct storage *storage)
+{
+    const struct topology *topology = storage->topology;
+    uint64_t hash = atomic_load(&storage->target_count);
+    for (uint32_t i = 0; i < topology->layout.host_count; i++) {
+        const struct layout_host *host = &topology->layout.hosts[i];
+        hash = mix(hash, host->id);
+        hash = mix(hash, hash64_of(slice_of_text(host->flags.location.zone)));
+        hash = mix(hash, hash64_of(slice_of_text(host->flags.location.rack)));
+    }
+    uint8_t rules[STORAGE_CLASS_COUNT][2];
+    for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++) {
+        rules[i][0] = topology->class_policies[i].host_failures;
+        rules[i][1] = (uint8_t)topology->class_policies[i].domain;
+    }
+    return mix(hash, hash64_of(slice_of(rules, sizeof rules)));
 }
 
 struct spread_rule topology_rule(const struct storage *storage)

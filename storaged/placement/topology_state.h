@@ -7,6 +7,7 @@
 struct topology {
     struct layout layout; /* no hosts: a single host, or not loaded yet */
     struct storage_policy policy;
+    struct storage_policy class_policies[STORAGE_CLASS_COUNT]; /* [0] equals `policy` */
     char warning[STORAGE_POLICY_WARNING_BYTES];
     _Atomic bool is_shared; /* feature level 5: all hosts derive the policy from the same rows */
     bool published;         /* this host's flags, since it started */
@@ -28,6 +29,10 @@ bool topology_is_incomplete(const struct storage *storage);
 /* True while a host of the --cluster list has not joined, or has not registered its drives yet. On
  * the home reactor. */
 bool topology_expects_hosts(const struct storage *storage);
+
+/* Changes whenever a drive becomes known, a host changes its site, or a class its rule. On the home
+ * reactor. */
+uint64_t topology_signature(const struct storage *storage);
 
 /* The rule for volumes; the empty rule on a single host. From any reactor. */
 struct spread_rule topology_rule(const struct storage *storage);

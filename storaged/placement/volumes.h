@@ -1,6 +1,8 @@
-/* The volumes of this node's metadata, by index; entries are replaced when the volume changes. */
+/* This host's copy of the volume map. An entry is immutable, and replaced when its volume changes.
+ * The copy is kept current by fetching changes, so only volumes_list(VOLUMES_ALL) and a change of
+ * the cluster's layout take time that grows with the number of volumes. From any reactor. */
 #pragma once
-#include "storage.h"
+#include "volume_map.h"
 
 static inline unsigned volume_slots(const struct volume_entry *entry)
 {
@@ -26,15 +28,56 @@ static inline void volume_entry_free(struct volume_entry *entry)
 }
 DEFINE_AUTO(volume_entry, volume_entry_free)
 
-/* The volume as it is now, with a reference; asks the metadata service when it is not known.
- * ERR_NOT_FOUND: there is none. */
+/* An empty map. */
+void volumes_init(struct storage *storage);
+/* After the last user of an entry has ended. */
+void volumes_deinit(struct storage *storage);
+
+/* --- lookups; entries come with a reference --- */
+
+/* The entry in this host's copy, or NULL. Never waits. */
+struct volume_entry *volumes_peek(const struct storage *storage, uint64_t volume);
+/* The same, with a refresh if the volume is not known. ERR_NOT_FOUND: there is none. */
 enum err volumes_find(struct io *io, struct storage *storage, uint64_t volume,
                       struct volume_entry **out_entry);
-/* Take what the metadata service lists: new volumes, new epochs, slots whose drive is here now. */
+/* The volume, neither filling nor retired, whose range contains the id that an object names; with a
+ * refresh if there is none. ERR_NOT_FOUND. */
+enum err volumes_find_block(struct io *io, struct storage *storage, struct block_id logical,
+                            struct volume_entry **out_entry);
+
+struct volume_list {
+    struct volume_entry **entries; /* by ascending id */
+    uint32_t count;
+    uint64_t version; /* of the map when the list was made */
+};
+/* Accepts NULL. */
+void volume_list_free(struct volume_list *list);
+DEFINE_AUTO(volume_list, volume_list_free)
+
+/* A snapshot of one set. Never waits. */
+struct volume_list *volumes_list(const struct storage *storage, enum volume_set set);
+/* The same for up to `max` entries with ids above `after`. */
+struct volume_list *volumes_page(const struct storage *storage, enum volume_set set, uint64_t after,
+                                 uint32_t max);
+/* The open volumes without a copy. Borrowed while the caller holds storage->mutex. */
+const struct volume_index *volumes_open_locked(const struct storage *storage);
+
+/* A number above 0 that rises whenever an entry is added, replaced or removed. */
+uint64_t volumes_version(const struct storage *storage);
+/* The number of volumes in a set. */
+uint32_t volumes_count(const struct storage *storage, enum volume_set set);
+/* The slots that volumes other than retired ones have on a drive. */
+uint32_t volumes_slots_on(const struct storage *storage, const struct drive_id *drive);
+/* The volumes of a profile other than retired ones. False: the map has never had one. */
+bool volumes_of_profile(const struct storage *storage, struct redundancy profile,
+                        uint32_t *out_count);
+
+/* --- keeping it current --- */
+
+/* Apply every change that was committed before the call. Concurrent calls share one read. */
 enum err volumes_refresh(struct io *io, struct storage *storage);
-/* Take one that it just told; an older one than is known changes nothing. */
+/* Apply the row that a command has returned; an outdated one changes nothing. */
 enum err volumes_take(struct storage *storage, const struct volume *volume);
-/* After a failed read: true if the metadata has other drives for the volume than `entry`. Another
- * host may have moved its slots since the last refresh. */
+/* After a failed read: refresh, and return whether the volume now has other drives or another range
+ * than `entry`, or is retired. */
 bool volumes_has_moved(struct io *io, struct storage *storage, const struct volume_entry *entry);
-void volumes_deinit(struct storage *storage);

@@ -43,6 +43,7 @@ struct block_hint {
     uint32_t ordinal;         /* of the block in the object or part, from 0 */
     uint64_t upload_id;
     uint32_t part_number;
+    uint8_t storage_class; /* selects the volume and is not stored; meta/storage_class.h */
 };
 
 /* Choose a volume (two random leased ones, the less loaded), take a block id, reserve space.

@@ -21,6 +21,10 @@ struct storage_policy {
 /* The policy in effect. On a single host only `profile` and `parity_floor` are set. */
 struct storage_policy storage_policy(const struct storage *storage);
 
+/* The same for one storage class (meta/storage_class.h); storage_policy is that of class 0. Its
+ * `profile` is the target of the class's volumes. */
+struct storage_policy storage_class_policy(const struct storage *storage, uint8_t storage_class);
+
 /* True if a flag of any host is not in effect; `out_text` then has the cause and the remedy. */
 bool storage_policy_warning(const struct storage *storage,
                             char out_text[STORAGE_POLICY_WARNING_BYTES]);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "meta/volumes.h"
 #include <assert.h>
 #include <pthread.h>
 
@@ -212,6 +213,96 @@ enum err meta_volume_list(struct io *io, struct meta_client *client, struct volu
     page->volumes = mem_copy(client->server->volumes, page->count * sizeof(struct volume));
     *out_page = page;
     return OK;
+}
+
+enum err meta_volume_page(struct io *io, struct meta_client *client, uint64_t after,
+                          struct volume_page **out_page)
+{
+    static_assert((int)FAKE_VOLUMES_MAX <= (int)META_VOLUME_PAGE_MAX);
+    if (after == 0)
+        return meta_volume_list(io, client, out_page);
+    *out_page = mem_new(struct volume_page);
+    return OK;
+}
+
+void volume_changes_free(struct volume_changes *changes)
+{
+    mem_free(changes);
+}
+
+/* Tests change volumes in place, so every refresh must read all of them. */
+enum err meta_volume_changes(struct io *io, struct meta_client *client, uint64_t cursor,
+                             struct volume_changes **out_changes)
+{
+    (void)io, (void)client, (void)cursor;
+    *out_changes = mem_new(struct volume_changes);
+    (*out_changes)->overflow = true;
+    return OK;
+}
+
+enum err meta_volume_sizes(struct io *io, struct meta_client *client,
+                           const struct volume_range *ranges, uint32_t count,
+                           struct volume_size *out_sizes)
+{
+    TRY(think(io));
+    LOCKED(client->server);
+    for (uint32_t i = 0; i < count; i++) {
+        out_sizes[i] = (struct volume_size){.exact = true, .counted = true};
+        for (uint32_t j = 0; j < client->server->live_count; j++) {
+            const struct block_ref *ref = &client->server->live[j];
+            bool inside = ref->id.volume == ranges[i].origin &&
+                          ref->id.sequence >= ranges[i].from && ref->id.sequence < ranges[i].to;
+            out_sizes[i].bytes += inside ? ref->bytes : 0;
+            out_sizes[i].blocks += inside;
+        }
+    }
+    return OK;
+}
+
+enum err meta_volume_is_removed(struct io *io, struct meta_client *client, uint64_t volume,
+                                bool *out_removed)
+{
+    (void)client, (void)volume;
+    *out_removed = false;
+    return think(io);
+}
+
+/* The commands of feature level 7 are refused, as by any cluster at this level. */
+
+enum err meta_volume_create_in_class(struct io *io, struct meta_client *client,
+                                     uint8_t storage_class, uint8_t data_shards,
+                                     uint8_t parity_shards, const struct drive_id *drives,
+                                     struct volume *out_volume)
+{
+    if (storage_class != 0)
+        return ERR_UNSUPPORTED;
+    return meta_volume_create(io, client, data_shards, parity_shards, drives, out_volume);
+}
+
+enum err meta_volume_seal(struct io *io, struct meta_client *client, uint64_t volume,
+                          struct volume *out_volume)
+{
+    (void)io, (void)client, (void)volume, (void)out_volume;
+    return ERR_UNSUPPORTED;
+}
+
+enum err meta_volume_retire(struct io *io, struct meta_client *client, uint64_t volume,
+                            struct volume *out_volume)
+{
+    (void)io, (void)client, (void)volume, (void)out_volume;
+    return ERR_UNSUPPORTED;
+}
+
+enum err meta_volume_remove(struct io *io, struct meta_client *client, uint64_t volume)
+{
+    (void)io, (void)client, (void)volume;
+    return ERR_UNSUPPORTED;
+}
+
+enum err meta_volume_count(struct io *io, struct meta_client *client, struct volume_range range)
+{
+    (void)io, (void)client, (void)range;
+    return ERR_UNSUPPORTED;
 }
 
 enum err meta_lease_open(struct io *io, struct meta_client *client, uint64_t volume,

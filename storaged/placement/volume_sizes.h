@@ -1,0 +1,16 @@
+/* How much data the volumes hold. */
+#pragma once
+#include "meta/volumes.h"
+#include "volumes.h"
+
+/* The live blocks of each volume in the list: out_sizes[i] belongs to list->entries[i]. It costs
+ * about one metadata row per volume. A retired volume is empty; a filling one has the size that it
+ * will have. From any reactor. */
+enum err volume_sizes(struct io *io, struct storage *storage, const struct volume_list *list,
+                      struct volume_size *out_sizes);
+
+/* What one slot of the volume stores, without record headers and padding. */
+static inline uint64_t volume_slot_bytes(const struct volume *volume, struct volume_size size)
+{
+    return (size.bytes + volume->data_shards - 1) / volume->data_shards;
+}

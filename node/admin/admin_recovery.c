@@ -1,37 +1,12 @@
 /* Forced recoveries for the operator: the routes under /recovery. */
 #include "admin_recovery.h"
 
+#include "admin_ids.h"
 #include "admin_json.h"
 #include "base/mem.h"
-#include "cluster/cluster.h"
 #include "meta/recovery.h"
 
-#include <inttypes.h>
-
 #define CALL_NS (10 * IO_NS_PER_S)
-
-static json_t *describe_id(uint64_t id)
-{
-    AUTO_STRING text = mem_format("%016" PRIx64, id);
-    return json_string(text);
-}
-
-/* null on a single host, and for a host that has left the cluster. */
-static json_t *describe_address(struct node *node, uint64_t host)
-{
-    const struct cluster *cluster = node_cluster(node);
-    struct host_state hosts[CLUSTER_HOSTS_MAX];
-    if (cluster == NULL)
-        return json_null();
-    if (host == storage_identity_of(node_storage(node))->node_id)
-        return admin_json_text(cluster_own_address(cluster));
-    uint32_t count = connections_show(cluster_connections(cluster), hosts);
-    for (uint32_t i = 0; i < count; i++) {
-        if (hosts[i].node_id == host)
-            return admin_json_text(hosts[i].address);
-    }
-    return json_null();
-}
 
 static json_t *describe(struct io *io, struct node *node, const struct meta_recovery *record)
 {
@@ -40,15 +15,15 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
         const struct meta_set_aside *replica = &record->set_aside[i];
         (void)json_array_append_new(
             replicas,
-            json_pack("{s:o, s:o, s:o, s:o, s:o, s:b}", "host", describe_id(replica->host),
-                      "address", describe_address(node, replica->host), "directory",
+            json_pack("{s:o, s:o, s:o, s:o, s:o, s:b}", "host", admin_describe_id(replica->host),
+                      "address", admin_describe_address(node, replica->host), "directory",
                       admin_json_text(replica->directory), "last_term",
                       admin_json_number(replica->last_term), "last_index",
                       admin_json_number(replica->last_index), "accepted", (int)replica->accepted));
     }
     return json_pack("{s:o, s:o, s:b, s:b, s:o}", "incarnation",
                      admin_json_number(record->incarnation), "recovery",
-                     record->incarnation == 0 ? json_null() : describe_id(record->id), "hold",
+                     record->incarnation == 0 ? json_null() : admin_describe_id(record->id), "hold",
                      (int)record->holds, "conflict", (int)node_has_recovery_conflict(io, node),
                      "set_aside", replicas);
 }

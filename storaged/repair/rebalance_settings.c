@@ -17,11 +17,12 @@ static void row_walk(struct codec *codec, uint64_t *value)
     codec_number(codec, value, INT64_MAX);
 }
 
-enum err rebalance_settings_load(struct io *io, struct storage *storage)
+enum err rebalance_settings_read(struct io *io, struct meta_client *meta,
+                                 struct rebalance_settings *out_settings)
 {
     AUTO(setting_page) page = NULL;
     struct rebalance_settings settings = {0};
-    TRY(meta_setting_list(io, storage->meta, SETTING_REBALANCE, 0, &page));
+    TRY(meta_setting_list(io, meta, SETTING_REBALANCE, 0, &page));
     for (uint32_t i = 0; i < page->count && page->settings[i].id <= ROW_LIMIT; i++) {
         struct codec codec = codec_reader(bytes_slice(&page->settings[i].value));
         uint64_t value = 0;
@@ -32,8 +33,13 @@ enum err rebalance_settings_load(struct io *io, struct storage *storage)
         else
             settings.limit_bytes_per_s = value;
     }
-    storage->repair->settings = settings;
+    *out_settings = settings;
     return OK;
+}
+
+enum err rebalance_settings_load(struct io *io, struct storage *storage)
+{
+    return rebalance_settings_read(io, storage->meta, &storage->repair->settings);
 }
 
 static enum err store(struct io *io, struct storage *storage, uint64_t row, uint64_t value)

@@ -25,7 +25,7 @@ struct job_progress {
     enum job_kind kind;
     enum job_state state;
     uint64_t bytes;    /* of shards written so far */
-    uint32_t failures; /* attempts that failed */
+    uint32_t failures; /* attempts that failed in a row */
     enum err err;      /* of the last of those */
 };
 
@@ -65,6 +65,10 @@ const char *job_state_name(enum job_state state);
  * ERR_UNSUPPORTED: the coordinator runs an earlier release. Other errors: it is unreachable. */
 enum err rebalance_status(struct io *io, struct storage *storage, struct rebalance_status *out);
 
+/* Read the stored settings. Unlike the other functions, from any reactor. Errors as in
+ * meta/client.h, and ERR_CORRUPT. */
+enum err rebalance_settings_read(struct io *io, struct meta_client *meta,
+                                 struct rebalance_settings *out_settings);
 /* Store whether data movement is paused. ERR_UNSUPPORTED: the cluster is below feature level 7. */
 enum err rebalance_set_paused(struct io *io, struct storage *storage, bool paused);
 /* Store the rate limit; 0 removes it. Errors as above. */

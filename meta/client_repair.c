@@ -1,5 +1,6 @@
 /* Typed calls for the storage daemon: drives, volumes and their repair. */
 #include "calls.h"
+#include "state_removal.h"
 
 enum {
     BLOCKS_FOUND_MAX = 4096,
@@ -34,7 +35,11 @@ enum err meta_drive_forget(struct io *io, struct meta_client *client, const stru
 static enum err drive_list_read(struct lane *lane, struct state *state, void *argument)
 {
     struct drive_page **page = argument;
-    return state_drive_list(lane, state, page);
+    AUTO(drive_page) drives = NULL;
+    TRY(state_drive_list(lane, state, &drives));
+    TRY(state_removals_mark_drives(lane, state, drives));
+    *page = TAKE(drives);
+    return OK;
 }
 
 enum err meta_drive_list(struct io *io, struct meta_client *client, struct drive_page **out_page)

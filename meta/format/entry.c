@@ -384,6 +384,11 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_ACCESS_PUT:
         walk_access(codec, &command->access);
         return;
+    case COMMAND_HOST_STOP:
+    case COMMAND_HOST_REMOVE:
+        codec_u64(codec, &command->host.host);
+        codec_number(codec, &command->host.term, UINT64_MAX);
+        return;
     case COMMAND_RECOVERED:
         codec_number(codec, &command->recovered.incarnation, UINT64_MAX);
         codec_u64(codec, &command->recovered.id);

@@ -71,6 +71,8 @@ enum command_type {
     COMMAND_VOLUME_RETIRE = 36,
     COMMAND_VOLUME_REMOVE = 37,
     COMMAND_VOLUME_CREATE_IN_CLASS = 38,
+    COMMAND_HOST_STOP = 43,    /* feature level 7 */
+    COMMAND_HOST_REMOVE = 44,  /* feature level 7 */
     COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
     COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
     COMMAND_OBJECT_PUT = 66,
@@ -143,6 +145,9 @@ struct command_setting {
 struct command_recovered {
     uint64_t incarnation, id;
     bool holds;
+};
+struct command_host {
+    uint64_t host, term;
 };
 struct command_volume {
     uint8_t data_shards, parity_shards;
@@ -265,6 +270,7 @@ struct command {
         struct command_access access;
         struct command_setting setting;
         struct command_recovered recovered;
+        struct command_host host;
         struct drive_record drive;
         struct command_repair repair;
         struct command_repaired repaired;

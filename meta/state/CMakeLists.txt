@@ -6,4 +6,5 @@ shale_module(meta_state
             state_setting.c state_upload.c state_usage.c state_usage_count.c state_usage_read.c
             state_version.c state_volume.c
             state_volume_size.c volume_feed.c
+            state_removal.c
     EXPORTS meta_format)

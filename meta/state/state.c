@@ -8,6 +8,7 @@
 #include "session.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
+#include "state_removal.h"
 #include "state_usage.h"
 #include "state_volume.h"
 #include "volume_feed.h"
@@ -183,6 +184,7 @@ static enum err change_commit(struct state *state, struct change *change)
 static enum err apply_verdict(struct change *change, const struct command *command,
                               struct result *result)
 {
+    TRY(removal_check_command(change, command));
     switch (command->type) {
     case COMMAND_OPEN_SESSION:
     case COMMAND_TICK:
@@ -204,6 +206,10 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_access_replace(change, &command->access);
     case COMMAND_SETTING_PUT:
         return apply_setting_put(change, &command->setting);
+    case COMMAND_HOST_STOP:
+        return apply_host_stop(change, &command->host);
+    case COMMAND_HOST_REMOVE:
+        return apply_host_remove(change, &command->host);
     case COMMAND_DRIVE_REGISTER:
         return apply_drive_register(change, &command->drive);
     case COMMAND_DRIVE_STANDING:

@@ -38,6 +38,11 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 
 
 MUTANTS = (
+    Mutant("host-removed-with-slots", "meta/state/state_removal.c", "if (volume_uses(&row.volume, drives))",
+           "if (false && volume_uses(&row.volume, drives))", ("test_state_removal",)),
+    Mutant("removed-host-returns", "meta/state/state_removal.c",
+           "return check_not_removed(change, command->drive.node_id);",
+           "return OK;", ("test_state_removal",)),
     Mutant("commit-told-before-apply", "meta/raft/replicate.c",
            "return raft->commit < raft->applied ? raft->commit : raft->applied;", "return raft->commit;",
            ("test_metadata_hosts",)),

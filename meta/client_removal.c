@@ -1,0 +1,89 @@
+/* See meta/removal.h. */
+#include "meta/removal.h"
+
+#include "calls.h"
+#include "meta/features.h"
+#include "meta/settings.h"
+#include "state_removal.h"
+
+static enum err removals_read(struct lane *lane, struct state *state, void *argument)
+{
+    return state_removals_find(lane, state, argument);
+}
+
+enum err meta_removals_find(struct io *io, struct meta_client *client,
+                            struct host_removals *out_removals)
+{
+    return client_read(io, client, removals_read, out_removals, true);
+}
+
+enum err meta_removals_replace(struct io *io, struct meta_client *client,
+                               const struct host_removals *expected,
+                               const struct host_removals *wanted)
+{
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
+    AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
+    struct host_removals next = *wanted;
+    next.generation = expected->generation + 1;
+    host_removals_encode(expected, &before);
+    host_removals_encode(&next, &after);
+    struct slice old_value = bytes_slice(&before);
+    return meta_setting_put(io, client, SETTING_HOST_REMOVALS, 0, &old_value, bytes_slice(&after));
+}
+
+struct volume_query {
+    uint64_t from, found;
+};
+
+static enum err next_volume_read(struct lane *lane, struct state *state, void *argument)
+{
+    struct volume_query *query = argument;
+    return state_removals_next_volume(lane, state, query->from, &query->found);
+}
+
+enum err meta_removals_next_volume(struct io *io, struct meta_client *client, uint64_t from,
+                                   uint64_t *out_volume)
+{
+    struct volume_query query = {.from = from};
+    TRY(client_read(io, client, next_volume_read, &query, false));
+    *out_volume = query.found;
+    return OK;
+}
+
+static enum err propose_step(struct io *io, struct meta_client *client, enum command_type type,
+                             uint64_t host, uint64_t term)
+{
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    struct command command = {.type = type, .host = {.host = host, .term = term}};
+    return client_command(io, client, &command);
+}
+
+enum err meta_host_stop(struct io *io, struct meta_client *client, uint64_t host, uint64_t term)
+{
+    return propose_step(io, client, COMMAND_HOST_STOP, host, term);
+}
+
+enum err meta_host_remove(struct io *io, struct meta_client *client, uint64_t host, uint64_t term)
+{
+    return propose_step(io, client, COMMAND_HOST_REMOVE, host, term);
+}
+
+enum err meta_tombstones_visit(struct io *io, struct meta_client *client,
+                               void (*visit)(void *context, const struct host_tombstone *tombstone),
+                               void *context)
+{
+    uint64_t from = 0;
+    for (bool more = true; more;) {
+        AUTO(setting_page) page = NULL;
+        TRY(meta_setting_list(io, client, SETTING_HOST_TOMBSTONE, from, &page));
+        for (uint32_t i = 0; i < page->count; i++) {
+            struct host_tombstone tombstone;
+            TRY(host_tombstone_decode(bytes_slice(&page->settings[i].value), &tombstone));
+            visit(context, &tombstone);
+            from = page->settings[i].id + 1;
+        }
+        more = page->truncated;
+    }
+    return OK;
+}

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "drives.h"
 #include "meta/features.h"
+#include "meta/removal.h"
 #include "meta/settings.h"
 #include "topology_state.h"
 #include "volumes.h"
@@ -108,6 +109,20 @@ static enum err load_layout(struct io *io, const struct storage *storage,
     return OK;
 }
 
+/* *out_lowers_parity: a removal in progress allows less parity than is committed. */
+static enum err mark_leaving(struct io *io, const struct storage *storage, struct layout *layout,
+                             bool *out_lowers_parity)
+{
+    struct host_removals removals;
+    TRY(meta_removals_find(io, storage->meta, &removals));
+    for (uint32_t i = 0; i < layout->host_count; i++)
+        layout->hosts[i].leaving = host_removals_find(&removals, layout->hosts[i].id) != NULL;
+    *out_lowers_parity = false;
+    for (uint32_t i = 0; i < removals.count; i++)
+        *out_lowers_parity |= removals.of[i].lowers_parity;
+    return OK;
+}
+
 static bool is_incomplete(const struct storage *storage, const struct layout *layout)
 {
     uint32_t with_drives = 0;
@@ -130,8 +145,10 @@ bool topology_expects_hosts(const struct storage *storage)
 /* --- the committed parity --- */
 
 /* The parity only rises, so that neither lost drives nor a restart with other flags weaken new
- * objects unnoticed. A host that runs with --accept-loss lowers it to what the layout asks for. */
-static enum err commit_parity(struct io *io, struct storage *storage, struct layout *layout)
+ * objects unnoticed. --accept-loss, or a removal with --allow-lower-parity, lowers it to what the
+ * layout asks for. */
+static enum err commit_parity(struct io *io, struct storage *storage, struct layout *layout,
+                              bool removal_lowers)
 {
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
     enum err err = meta_setting_find(io, storage->meta, SETTING_PARITY, 0, &stored);
@@ -148,7 +165,7 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
     layout->parity_committed = committed;
     if (!storage->topology->published || layout->host_count < 2 || is_incomplete(storage, layout))
         return OK;
-    bool lowers = storage->options.accepts_loss && parity < committed;
+    bool lowers = (storage->options.accepts_loss || removal_lowers) && parity < committed;
     bool raises = storage_is_steward(storage) && (parity > committed || !exists);
     if (!lowers && !raises)
         return OK;
@@ -156,7 +173,8 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
         parity = committed;
     struct slice expected = bytes_slice(&stored);
     err = meta_setting_put(io, storage->meta, SETTING_PARITY, 0, &expected, slice_of(&parity, 1));
-    if (err == OK)
+    /* All hosts race to lower it for a removal, and the old parity may fit no drives. */
+    if (err == OK || (removal_lowers && lowers))
         layout->parity_committed = parity;
     return err == ERR_PRECONDITION ? OK : err; /* the next refresh reads the new value */
 }
@@ -214,7 +232,9 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     struct topology *topology = storage->topology;
     struct layout layout;
     TRY(load_layout(io, storage, drives, &layout));
-    TRY(commit_parity(io, storage, &layout));
+    bool removal_lowers = false;
+    TRY(mark_leaving(io, storage, &layout, &removal_lowers));
+    TRY(commit_parity(io, storage, &layout, removal_lowers));
     struct storage_policy policy = policy_derive(&layout);
     struct storage_policy class_policies[STORAGE_CLASS_COUNT];
     for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++)

@@ -202,6 +202,8 @@ static enum err collect(struct io *io, struct storage *storage, bool orphans)
     enum err err = storage_is_steward(storage) ? collector_free(io, storage) : OK;
     if (err == OK)
         err = collector_stale(io, storage);
+    if (err == OK)
+        err = collector_vacated(io, storage);
     if (err == OK && orphans)
         err = collector_orphans(io, storage);
     fiber_mutex_unlock(io, &storage->collecting);

@@ -4,12 +4,13 @@
  * Each shard that is asked gets a fiber, so that all drives work at the same time and the first k
  * good answers win. An answer that comes after that is dropped; its buffer lives until then, and
  * is of the storage's pool, because the reader and the reader's pool may be gone. */
+#include "block_reader.h"
+
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
-#include "hosts.h"
-#include "placement.h"
+#include "volumes.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -564,51 +565,27 @@ static enum err read_striped(struct io *io, struct block_reading *reading, uint3
                : FAIL(ERR_CORRUPT, "hash mismatch in a decoded block");
 }
 
-static enum err read_block(struct io *io, struct storage *storage, const struct block_ref *ref,
-                           uint32_t offset, uint32_t bytes, struct buf_pool *pool,
-                           struct buf **out_buf, size_t *out_offset)
+enum err block_read_from(struct io *io, struct storage *storage, struct volume_entry *entry,
+                         const struct block_ref *ref, struct block_piece *piece)
 {
-    struct block_reading reading = {.storage = storage, .ref = ref};
-    signal_init(&reading.answered);
-    AUTO(volume_entry) entry = NULL;
-    TRY(placement_volume(io, storage, ref->id.volume, &entry));
-    reading.entry = entry;
-    enum err err = OK;
-    if (slots_of(&reading) == 1) {
-        err = read_single(io, &reading, offset, bytes, pool, out_buf, out_offset);
-    } else {
-        AUTO(buf) buf = NULL;
-        TRY(buf_pool_get(pool, bytes, &buf));
-        err = entry->volume.data_shards == 1 ? read_copy(io, &reading, offset, bytes, buf)
-                                             : read_striped(io, &reading, offset, bytes, buf);
-        for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++)
-            drop_ask(&reading, slot);
-        if (err == OK) {
-            *out_buf = TAKE(buf);
-            *out_offset = 0;
-        }
-    }
-    bool lacks_shards = err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_FENCED;
-    return lacks_shards && volumes_has_moved(io, storage, entry) ? ERR_STALE_EPOCH : err;
-}
-
-enum err block_read(struct io *io, struct storage_client *client, const struct block_ref *ref,
-                    uint32_t offset, uint32_t bytes, struct buf_pool *pool, struct buf **out_buf,
-                    size_t *out_offset)
-{
+    uint32_t offset = piece->offset;
+    uint32_t bytes = piece->bytes;
     assert(bytes > 0);
     assert(bytes <= BLOCK_READ_BYTES_MAX);
     assert((uint64_t)offset + bytes <= ref->bytes);
-    struct storage *storage = client->storage;
-    uint64_t since_ns = io_now_ns(io);
-    enum err err = OK;
-    do {
-        pace_meter_begin(&storage->clients, io_now_ns(io));
-        err = read_block(io, storage, ref, offset, bytes, pool, out_buf, out_offset);
-        pace_meter_end(&storage->clients, io_now_ns(io));
-    } while (err == ERR_STALE_EPOCH ||
-             (err == ERR_FENCED && hosts_await_restart(io, storage, since_ns)));
-    if (err == OK)
-        counter_add(storage->read_bytes, bytes);
-    return err;
+    assert(ref->id.volume == entry->volume.id);
+    struct block_reading reading = {.storage = storage, .entry = entry, .ref = ref};
+    signal_init(&reading.answered);
+    if (slots_of(&reading) == 1)
+        return read_single(io, &reading, offset, bytes, piece->pool, &piece->buf, &piece->at);
+    AUTO(buf) buf = NULL;
+    TRY(buf_pool_get(piece->pool, bytes, &buf));
+    enum err err = entry->volume.data_shards == 1 ? read_copy(io, &reading, offset, bytes, buf)
+                                                  : read_striped(io, &reading, offset, bytes, buf);
+    for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++)
+        drop_ask(&reading, slot);
+    TRY(err);
+    piece->buf = TAKE(buf);
+    piece->at = 0;
+    return OK;
 }

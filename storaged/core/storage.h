@@ -113,6 +113,11 @@ struct storage {
 
     pthread_mutex_t *mutex;            /* guards the table of volumes and the repair queue */
     struct volume_cache *volume_cache; /* volumes.h */
+    struct {
+        struct former_layout *newest;
+        uint32_t count;
+        bool overflow, collecting;
+    } former; /* former_layouts.h; guarded by the mutex */
     struct repair_queue repair_queue;
     struct pace_meter clients; /* their reads and writes of blocks */
     struct repair *repair;     /* home reactor */

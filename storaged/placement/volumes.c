@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "former_layouts.h"
 #include "meta/volumes.h"
 #include "topology_state.h"
 #include <assert.h>
@@ -62,6 +63,7 @@ void volumes_deinit(struct storage *storage)
     const struct volume_index *all = &cache->map.sets[VOLUMES_ALL];
     for (uint32_t i = 0; i < all->count; i++)
         volume_unref(all->entries[i]);
+    former_layouts_deinit(storage);
     volume_map_deinit(&cache->map);
     for (unsigned data = 1; data <= CODEC_DATA_SHARDS_MAX; data++) {
         for (unsigned parity = 0; parity <= CODEC_PARITY_SHARDS_MAX; parity++)
@@ -87,7 +89,7 @@ struct volume_entry *volumes_peek(const struct storage *storage, uint64_t volume
     return ref_and_unlock(storage, volume_map_find(&storage->volume_cache->map, volume));
 }
 
-static struct volume_entry *peek_block(const struct storage *storage, struct block_id logical)
+struct volume_entry *volumes_peek_block(const struct storage *storage, struct block_id logical)
 {
     pthread_mutex_lock(storage->mutex);
     return ref_and_unlock(storage, volume_map_locate(&storage->volume_cache->map, logical));
@@ -110,11 +112,11 @@ enum err volumes_find(struct io *io, struct storage *storage, uint64_t volume,
 enum err volumes_find_block(struct io *io, struct storage *storage, struct block_id logical,
                             struct volume_entry **out_entry)
 {
-    struct volume_entry *entry = peek_block(storage, logical);
+    struct volume_entry *entry = volumes_peek_block(storage, logical);
     /* A refresh can see half of a re-encoding that commits while it reads; the next sees all. */
     for (unsigned i = 0; i < 2 && entry == NULL && storage->meta != NULL; i++) {
         TRY(volumes_refresh(io, storage));
-        entry = peek_block(storage, logical);
+        entry = volumes_peek_block(storage, logical);
     }
     if (entry == NULL)
         return FAIL(ERR_NOT_FOUND,
@@ -239,6 +241,7 @@ static void replace_locked(struct storage *storage, uint64_t id, struct volume_e
     old = entry != NULL ? volume_map_put(&cache->map, entry) : volume_map_remove(&cache->map, id);
     if (old == NULL && entry == NULL)
         return;
+    former_layouts_note(storage, old, entry);
     adjust_totals(cache, entry, 1);
     adjust_totals(cache, old, -1);
     atomic_fetch_add(&cache->version, 1);
@@ -448,14 +451,4 @@ enum err volumes_refresh(struct io *io, struct storage *storage)
     struct refresh_call call = {.storage = storage, .deadline_ns = io_deadline(io)};
     io_call(io, storage->home, refresh_at_home, &call);
     return call.err;
-}
-
-bool volumes_has_moved(struct io *io, struct storage *storage, const struct volume_entry *entry)
-{
-    if (storage->meta == NULL || volumes_refresh(io, storage) != OK)
-        return false;
-    AUTO(volume_entry) now = volumes_peek(storage, entry->volume.id);
-    return now == NULL || memcmp(now->targets, entry->targets, sizeof now->targets) != 0 ||
-           volume_range(&now->volume).from != volume_range(&entry->volume).from ||
-           (now->volume.state == VOLUME_RETIRED && entry->volume.state != VOLUME_RETIRED);
 }

@@ -40,8 +40,10 @@ struct volume_entry *volumes_peek(const struct storage *storage, uint64_t volume
 /* The same, with a refresh if the volume is not known. ERR_NOT_FOUND: there is none. */
 enum err volumes_find(struct io *io, struct storage *storage, uint64_t volume,
                       struct volume_entry **out_entry);
-/* The volume, neither filling nor retired, whose range contains the id that an object names; with a
- * refresh if there is none. ERR_NOT_FOUND. */
+/* The volume, neither filling nor retired, whose range contains the id that an object names, or
+ * NULL. Never waits. */
+struct volume_entry *volumes_peek_block(const struct storage *storage, struct block_id logical);
+/* The same, with a refresh if there is none. ERR_NOT_FOUND. */
 enum err volumes_find_block(struct io *io, struct storage *storage, struct block_id logical,
                             struct volume_entry **out_entry);
 
@@ -78,6 +80,3 @@ bool volumes_of_profile(const struct storage *storage, struct redundancy profile
 enum err volumes_refresh(struct io *io, struct storage *storage);
 /* Apply the row that a command has returned; an outdated one changes nothing. */
 enum err volumes_take(struct storage *storage, const struct volume *volume);
-/* After a failed read: refresh, and return whether the volume now has other drives or another range
- * than `entry`, or is retired. */
-bool volumes_has_moved(struct io *io, struct storage *storage, const struct volume_entry *entry);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "damage.h"
 #include "losses.h"
+#include "meta/reencode.h"
 #include "meta/usage.h"
 #include "placement.h"
 #include "storaged/topology.h"
@@ -166,15 +167,28 @@ static struct block_audit examine_block(struct io *io, const struct audit *audit
     return examine(audit, &entry->volume, missing);
 }
 
+/* A re-encoding may commit between the two lookups, so absence counts only if nothing moved. */
+static enum err find_live(struct io *io, struct storage *storage, struct block_id logical,
+                          struct block_ref *out_ref)
+{
+    for (struct block_id id = logical;;) {
+        TRY(meta_block_find(io, storage->meta, &id, 1, out_ref));
+        if (out_ref->bytes > 0)
+            return OK;
+        uint64_t tried = id.volume;
+        TRY(meta_block_locate(io, storage->meta, logical, &id));
+        if (id.volume == tried)
+            return FAIL(ERR_NOT_FOUND, "the block is unreferenced");
+    }
+}
+
 enum err audit_block(struct io *io, const struct audit *audit, struct block_id block,
                      struct block_audit *out_block)
 {
     struct block_ref ref;
     AUTO(volume_entry) entry = NULL;
-    TRY(meta_block_find(io, audit->storage->meta, &block, 1, &ref));
-    if (ref.bytes == 0)
-        return FAIL(ERR_NOT_FOUND, "the block is unreferenced");
-    TRY(volumes_find(io, audit->storage, block.volume, &entry));
+    TRY(find_live(io, audit->storage, block, &ref));
+    TRY(volumes_find(io, audit->storage, ref.id.volume, &entry));
     *out_block = examine_block(io, audit, entry, &ref);
     return OK;
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "former_layouts.h"
 #include "index_rows.h"
 #include "peer.h"
 #include "placement.h"
@@ -14,6 +15,7 @@
 enum {
     FREE_PAGE = 1024,
     ORPHAN_PAGE = 1024,
+    SWEEP_DOUBLINGS_MAX = 5,  /* of the second that a range with pinned records waits */
     PAGES_MAX = 100000,       /* of one pass */
     RUN_BYTES_MAX = 16 << 20, /* of neighbours in one punch, for which writers wait */
 };
@@ -370,24 +372,6 @@ enum err collector_free(struct io *io, struct storage *storage)
 
 /* --- orphans, and what no volume wants any more --- */
 
-/* The map as it is committed, for as long as one page is judged. */
-struct map {
-    struct volume_page *page;
-    uint32_t last; /* where the last one was found */
-};
-
-static const struct volume *map_find(struct map *map, uint64_t volume)
-{
-    for (uint32_t i = 0; i < map->page->count; i++) {
-        uint32_t at = (map->last + i) % map->page->count;
-        if (map->page->volumes[at].id != volume)
-            continue;
-        map->last = at;
-        return &map->page->volumes[at];
-    }
-    return NULL;
-}
-
 /* The records of the slot on the drive that count are those from this epoch on (0: all), or none
  * (UINT64_MAX); `*out_repair`: that epoch counts too. */
 static uint64_t epoch_wanted(const struct volume *volume, unsigned slot, const struct drive *drive,
@@ -413,10 +397,11 @@ bool collector_unwanted(const struct volume *volume, unsigned slot, const struct
 }
 
 /* Of a block that lives: by the volume's map alone. */
-static enum err judge_live(struct io *io, struct map *map, struct drive *drive,
+static enum err judge_live(struct io *io, struct storage *storage, struct drive *drive,
                            const struct shard_key *key, struct index_record *out, bool *out_punch)
 {
-    const struct volume *volume = map_find(map, key->block.volume);
+    AUTO(volume_entry) entry = volumes_peek(storage, key->block.volume);
+    const struct volume *volume = entry != NULL ? &entry->volume : NULL;
     *out_punch = false;
     if (volume == NULL || key->slot >= volume->data_shards + volume->parity_shards)
         return OK;
@@ -431,7 +416,7 @@ static enum err judge_live(struct io *io, struct map *map, struct drive *drive,
     return err;
 }
 
-static enum err judge_key(struct io *io, struct map *map, struct drive *drive,
+static enum err judge_key(struct io *io, struct storage *storage, struct drive *drive,
                           const struct shard_key *key, enum block_status status,
                           struct index_record *out, bool *out_punch)
 {
@@ -442,7 +427,7 @@ static enum err judge_key(struct io *io, struct map *map, struct drive *drive,
         return OK;
     case BLOCK_UNKNOWN:
     case BLOCK_LIVE:
-        return judge_live(io, map, drive, key, out, out_punch);
+        return judge_live(io, storage, drive, key, out, out_punch);
     case BLOCK_NEVER:
         *out_punch = true;
         enum err err = find_record(io, drive, key, &place, out);
@@ -460,16 +445,14 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     enum block_status *status = mem_alloc_array(count, sizeof(enum block_status));
     struct index_record *records = mem_alloc_array(count, sizeof(struct index_record));
     uint32_t found = 0;
-    AUTO(volume_page) volumes = NULL;
     for (uint32_t i = 0; i < count; i++)
         ids[i] = keys[i].block;
     enum err err = meta_block_status(io, storage->meta, ids, count, status);
     if (err == OK)
-        err = meta_volume_list(io, storage->meta, &volumes);
-    struct map map = {.page = volumes};
+        err = volumes_refresh(io, storage);
     for (uint32_t i = 0; err == OK && i < count; i++) {
         bool punch = false;
-        err = judge_key(io, &map, drive, &keys[i], status[i], &records[found], &punch);
+        err = judge_key(io, storage, drive, &keys[i], status[i], &records[found], &punch);
         found += punch;
     }
     if (err == OK && found > 0) {
@@ -487,35 +470,41 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     return err;
 }
 
-/* The records of `volume`, or all if that is 0. */
+static bool is_before(struct block_id a, struct block_id b)
+{
+    return a.volume != b.volume ? a.volume < b.volume : a.sequence < b.sequence;
+}
+
+/* The records after the key `after` (NULL: from the start) whose ids are below `end`. */
 static enum err judge_drive(struct io *io, struct storage *storage, struct drive *drive,
-                            uint64_t volume, bool *pinned)
+                            const struct shard_key *after, struct block_id end, bool *out_pinned)
 {
     struct shard_key *keys = mem_alloc_array(ORPHAN_PAGE, sizeof(struct shard_key));
-    struct shard_key last = {.block = {volume - 1, UINT64_MAX}};
+    struct shard_key last;
     uint32_t count = ORPHAN_PAGE;
     enum err err = OK;
-    for (bool first = volume == 0;
-         err == OK && count == ORPHAN_PAGE && !atomic_load(&storage->stopping); first = false) {
-        err = drive_index_page(io, drive, first ? NULL : &last, keys, ORPHAN_PAGE, &count);
-        while (err == OK && volume != 0 && count > 0 && keys[count - 1].block.volume != volume)
+    for (; err == OK && count == ORPHAN_PAGE && !atomic_load(&storage->stopping); after = &last) {
+        err = drive_index_page(io, drive, after, keys, ORPHAN_PAGE, &count);
+        while (err == OK && count > 0 && !is_before(keys[count - 1].block, end))
             count--;
         if (err != OK || count == 0)
             break;
         last = keys[count - 1];
-        err = judge_page(io, storage, drive, keys, count, pinned);
+        err = judge_page(io, storage, drive, keys, count, out_pinned);
     }
     mem_free(keys);
     return err;
 }
 
-static enum err judge_drives(struct io *io, struct storage *storage, uint64_t volume, bool *pinned)
+enum err collector_orphans(struct io *io, struct storage *storage)
 {
+    struct block_id end = {UINT64_MAX, UINT64_MAX};
+    bool pinned = false; /* left for the next pass */
     enum err worst = OK;
     uint32_t drives = atomic_load(&storage->drive_count);
     for (uint32_t i = 0; i < drives && worst != ERR_CANCELED; i++) {
         enum err err = drive_check(storage->drives[i]) == OK
-                           ? judge_drive(io, storage, storage->drives[i], volume, pinned)
+                           ? judge_drive(io, storage, storage->drives[i], NULL, end, &pinned)
                            : OK;
         if (err != OK && err != ERR_FENCED)
             worst = err;
@@ -523,16 +512,58 @@ static enum err judge_drives(struct io *io, struct storage *storage, uint64_t vo
     return worst;
 }
 
-enum err collector_orphans(struct io *io, struct storage *storage)
+/* --- what a move or a re-encoding has left behind --- */
+
+/* True if nothing is left to do on this drive. One that is offline is searched when it returns. */
+static bool sweep_drive(struct io *io, struct storage *storage, const struct former_layout *layout,
+                        const struct drive_id *id)
 {
-    bool pinned = false; /* left for the next pass */
-    return judge_drives(io, storage, 0, &pinned);
+    const struct target *target = targets_find(storage, id);
+    if (target == NULL || target->drive == NULL || drive_check(target->drive) != OK)
+        return true;
+    uint64_t volume = layout->entry->volume.id;
+    struct volume_range range = layout->range;
+    struct shard_key after = {.block = range.from > 0 ? (struct block_id){volume, range.from - 1}
+                                                      : (struct block_id){volume - 1, UINT64_MAX},
+                              .slot = META_SHARDS_MAX - 1};
+    bool pinned = false;
+    enum err err = drive_index_drain(io, target->drive); /* pages leave out pending rows */
+    if (err == OK)
+        err = judge_drive(io, storage, target->drive, &after, (struct block_id){volume, range.to},
+                          &pinned);
+    return err == OK && !pinned;
 }
 
-enum err collector_volume(struct io *io, struct storage *storage, uint64_t volume)
+static void sweep_layout(struct io *io, struct storage *storage, struct former_layout *layout)
 {
-    assert(volume != 0);
-    bool pinned = false;
-    TRY(judge_drives(io, storage, volume, &pinned));
-    return pinned ? ERR_BUSY : OK;
+    const struct volume *volume = &layout->entry->volume;
+    for (unsigned slot = 0; slot < volume_slots(layout->entry); slot++) {
+        uint32_t bit = 1u << slot;
+        if ((layout->slots & bit) != 0 && sweep_drive(io, storage, layout, &volume->slots[slot]))
+            layout->slots &= ~bit;
+        if ((layout->repair_slots & bit) != 0 &&
+            sweep_drive(io, storage, layout, &volume->repair.drives[slot]))
+            layout->repair_slots &= ~bit;
+    }
+    layout->sweep_ns = io_now_ns(io) + (IO_NS_PER_S << layout->sweeps);
+    layout->sweeps += layout->sweeps < SWEEP_DOUBLINGS_MAX;
+}
+
+enum err collector_vacated(struct io *io, struct storage *storage)
+{
+    bool overflow = false;
+    struct former_layout *next = former_layouts_first(storage, &overflow);
+    storage->collects_orphans |= overflow;
+    while (next != NULL) {
+        struct former_layout *layout = next;
+        next = layout->next;
+        if (atomic_load(&storage->stopping))
+            return ERR_CANCELED;
+        if (io_now_ns(io) >= layout->sweep_ns)
+            sweep_layout(io, storage, layout);
+        if (layout->slots == 0 && layout->repair_slots == 0 &&
+            !readers_need_range(io, storage, layout->guard_epoch, layout->range))
+            former_layouts_remove(storage, layout);
+    }
+    return OK;
 }

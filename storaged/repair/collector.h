@@ -1,5 +1,6 @@
-/* Giving space back. Nothing is punched without a committed statement (I23): either
- * a block is on a group's free list, or its lease is closed and nothing refers to it. */
+/* Giving space back. Nothing is punched without a committed statement (I23): a block is on the
+ * free list, or its lease is closed and nothing refers to it, or the volume map stores it elsewhere
+ * (I54). */
 #pragma once
 #include "drive_index.h"
 #include "storage.h"
@@ -25,5 +26,5 @@ bool collector_unwanted(const struct volume *volume, unsigned slot, const struct
                         uint64_t epoch);
 /* Ask about every block of the drives; punch those that can never be referred to. */
 enum err collector_orphans(struct io *io, struct storage *storage);
-/* The same for the records of one volume. ERR_BUSY: readers still pin some of them. */
-enum err collector_volume(struct io *io, struct storage *storage, uint64_t volume);
+/* The same, only where recent changes of the volume map have left records behind. */
+enum err collector_vacated(struct io *io, struct storage *storage);

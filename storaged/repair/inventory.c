@@ -67,11 +67,11 @@ static enum err compare_slot(struct io *io, struct inventory *inventory,
 
 static enum err compare(struct io *io, struct inventory *inventory)
 {
-    AUTO(volume_page) page = NULL;
     inventory->missing = 0;
-    TRY(meta_volume_list(io, inventory->storage->meta, &page));
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct volume *volume = &page->volumes[i];
+    TRY(volumes_refresh(io, inventory->storage));
+    AUTO(volume_list) list = volumes_list(inventory->storage, VOLUMES_ALL);
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct volume *volume = &list->entries[i]->volume;
         for (unsigned slot = 0; slot < (unsigned)volume->data_shards + volume->parity_shards;
              slot++) {
             if (drive_id_equal(&volume->slots[slot], &inventory->drive->superblock->drive))

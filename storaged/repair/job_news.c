@@ -1,11 +1,12 @@
 /* See job_news.h. */
 #include "job_news.h"
 
+#include "base/log.h"
 #include "job_wire.h"
 #include "peer.h"
-#include "reclaim.h"
 #include "repair.h"
 #include "worker.h"
+#include <inttypes.h>
 
 #define SEND_NS (2 * IO_NS_PER_S)
 
@@ -71,6 +72,6 @@ void job_news_send_all(struct io *io, struct storage *storage, const struct volu
 void job_news_take(struct io *io, struct storage *storage, uint64_t volume)
 {
     if (volume != 0)
-        reclaim_add(storage, volume);
+        log_debug("repair: a job has ended volume=%" PRIu64, volume);
     worker_refresh(io, storage);
 }

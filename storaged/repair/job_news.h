@@ -1,11 +1,10 @@
 /* Tells hosts that a job has begun or ended, so that they need not wait for their next refresh of
- * the volume map. News is only a hint: a host that misses it finds the job within seconds, and the
- * old records in its next pass over orphans. On the home reactor; nothing here waits. */
+ * the volume map. The refresh also starts the collection of old records (former_layouts.h). News is
+ * only a hint. On the home reactor; nothing here waits. */
 #pragma once
 #include "storage.h"
 
-/* Tell one host, which may be this one (0: none). Unless `volume` is 0, the host also reclaims the
- * records of that volume that the map no longer wants. */
+/* Tell one host, which may be this one (0: none). `volume`: of a job that has ended, or 0. */
 void job_news_send(struct io *io, struct storage *storage, uint64_t host, uint64_t volume);
 /* Send news of `row`'s volume to the host of every drive that the row names. */
 void job_news_send_all(struct io *io, struct storage *storage, const struct volume *row);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "hosts.h"
+#include "volumes.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -11,13 +12,14 @@ enum { POLL_MS_MAX = 200 };
 /* --- the guards of this host --- */
 
 struct asked_block {
-    struct block_id id;
-    uint32_t index; /* in the question */
+    struct block_id id; /* physical */
+    uint64_t origin;    /* of its volume; 0: this host does not know the volume */
+    uint32_t index;     /* in the question */
 };
 
 struct inspection {
     struct storage *storage;
-    struct asked_block *blocks; /* sorted by id */
+    struct asked_block *blocks; /* sorted by sequence */
     uint32_t count;
     struct wire_pinned *answer;
     bool unexpired; /* a guard younger than READ_GUARD_S_MAX protects something */
@@ -27,12 +29,18 @@ static int compare_blocks(const void *left, const void *right)
 {
     struct block_id a = ((const struct asked_block *)left)->id;
     struct block_id b = ((const struct asked_block *)right)->id;
-    if (a.volume != b.volume)
-        return a.volume < b.volume ? -1 : 1;
     return (a.sequence > b.sequence) - (a.sequence < b.sequence);
 }
 
-/* A block is asked about once for each of its records, so it may occur several times. */
+/* Guards pin logical ids. A volume that is too new or too old for this host's map may have any
+ * earlier volume as its origin. */
+static bool may_store(const struct asked_block *asked, struct block_id logical)
+{
+    return asked->origin != 0 ? asked->origin == logical.volume
+                              : asked->id.volume >= logical.volume;
+}
+
+/* A sequence occurs once for each record of a block, and in several volumes. */
 static void mark_block(const struct inspection *inspection, struct block_id id)
 {
     struct asked_block key = {.id = id};
@@ -41,10 +49,12 @@ static void mark_block(const struct inspection *inspection, struct block_id id)
         bsearch(&key, first, inspection->count, sizeof key, compare_blocks);
     if (found == NULL)
         return;
-    while (found > first && block_id_equal(found[-1].id, id))
+    while (found > first && found[-1].id.sequence == id.sequence)
         found--;
-    for (; found < first + inspection->count && block_id_equal(found->id, id); found++)
-        inspection->answer->bits[found->index / 8] |= (uint8_t)(1u << found->index % 8);
+    for (; found < first + inspection->count && found->id.sequence == id.sequence; found++) {
+        if (may_store(found, id))
+            inspection->answer->bits[found->index / 8] |= (uint8_t)(1u << found->index % 8);
+    }
 }
 
 static void inspect_reactor(struct io *io, void *argument)
@@ -84,8 +94,13 @@ void readers_answer(struct io *io, struct storage *storage, const struct wire_pi
         .blocks = mem_alloc_array(question->count + (size_t)1, sizeof(struct asked_block)),
         .count = question->count,
         .answer = out_answer};
-    for (uint32_t i = 0; i < question->count; i++)
-        inspection.blocks[i] = (struct asked_block){.id = question->blocks[i], .index = i};
+    for (uint32_t i = 0; i < question->count; i++) {
+        AUTO(volume_entry) entry = volumes_peek(storage, question->blocks[i].volume);
+        inspection.blocks[i] =
+            (struct asked_block){.id = question->blocks[i],
+                                 .origin = entry != NULL ? volume_range(&entry->volume).origin : 0,
+                                 .index = i};
+    }
     qsort(inspection.blocks, question->count, sizeof(struct asked_block), compare_blocks);
     inspect(io, question->epoch, &inspection);
     mem_free(inspection.blocks);
@@ -97,6 +112,41 @@ uint64_t readers_answer_guards(struct io *io, struct storage *storage, uint64_t 
     struct inspection inspection = {.storage = storage, .answer = &answer};
     inspect(io, epoch, &inspection);
     return inspection.unexpired ? answer.epoch : 0;
+}
+
+struct range_question {
+    struct storage *storage;
+    uint64_t epoch;
+    struct volume_range range;
+    bool needed;
+};
+
+static void inspect_range(struct io *io, void *argument)
+{
+    struct range_question *question = argument;
+    struct volume_range range = question->range;
+    uint64_t now_ns = io_now_ns(io);
+    LIST_EACH(struct read_guard, guard, &storage_reactor(io, question->storage)->guards, node)
+    {
+        if (guard->epoch >= question->epoch || question->needed)
+            return;
+        question->needed =
+            !guard->narrowed && now_ns < guard->begun_ns + READ_GUARD_S_MAX * IO_NS_PER_S;
+        for (uint32_t i = 0; i < guard->extent_count; i++) {
+            struct block_id id = guard->extents[i].ref.id;
+            question->needed |=
+                id.volume == range.origin && range.from <= id.sequence && id.sequence < range.to;
+        }
+    }
+}
+
+bool readers_need_range(struct io *io, struct storage *storage, uint64_t epoch,
+                        struct volume_range range)
+{
+    struct range_question question = {.storage = storage, .epoch = epoch, .range = range};
+    for (unsigned i = 0; i < storage->reactor_count && !question.needed; i++)
+        io_call(io, storage->reactors[i].io, inspect_range, &question);
+    return question.needed;
 }
 
 /* --- all hosts --- */

@@ -30,10 +30,15 @@ struct readers {
  * offline for too long to read. A host of a release without WIRE_PINS cannot narrow its guards, so
  * they must end. ERR_CANCELED: the storage stops. */
 enum err readers_await(struct io *io, struct storage *storage, struct readers *out_readers);
-/* After readers_await: set out_pinned[i] to whether one of these readers may still read blocks[i].
- * count is at most WIRE_KEYS_MAX. While a host with readers does not answer, all are pinned. */
+/* After readers_await: set out_pinned[i] to whether one of these readers may still read the records
+ * with the physical id blocks[i]. count is at most WIRE_KEYS_MAX. While a host with readers does
+ * not answer, all are pinned. */
 void readers_find_pinned(struct io *io, struct storage *storage, struct readers *readers,
                          const struct block_id *blocks, uint32_t count, bool *out_pinned);
+
+/* True if a guard of this host from before `epoch` may still read a block of the range. */
+bool readers_need_range(struct io *io, struct storage *storage, uint64_t epoch,
+                        struct volume_range range);
 
 /* Answer WIRE_PINS for the guards of this host. */
 void readers_answer(struct io *io, struct storage *storage, const struct wire_pins *question,

@@ -164,7 +164,6 @@ enum err repair_start(struct io *io, struct storage *storage)
 {
     TRY(fiber_group_spawn(io, &storage->background, worker_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, job_reporter_fiber, storage));
-    TRY(fiber_group_spawn(io, &storage->background, reclaim_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, repair_fiber, storage));
     return fiber_group_spawn(io, &storage->background, mend_fiber, storage);
 }

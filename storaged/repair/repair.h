@@ -17,7 +17,6 @@
  * Beside clients both work only a share of the time (pace.h). */
 #pragma once
 #include "job_reporter.h"
-#include "reclaim.h"
 #include "storage.h"
 #include "throttle.h"
 
@@ -78,7 +77,6 @@ struct repair {
     struct worker *worker;
     struct job_reporter reporter;
     struct throttle throttle;
-    struct reclaim_queue reclaim;
     uint64_t job_bytes;        /* written by this host's jobs */
     uint64_t blocks_elsewhere; /* repaired by other hosts, while this one was the coordinator */
     struct counter *written[JOB_KINDS];

@@ -130,13 +130,10 @@ static void report(struct io *io, const struct scrubbing *scrubbing, const struc
 static enum err has_moved_away(struct io *io, const struct scrubbing *scrubbing,
                                const struct shard_key *key, uint64_t epoch, bool *out_moved)
 {
-    AUTO(volume_page) page = NULL;
-    TRY(meta_volume_list(io, scrubbing->storage->meta, &page));
-    *out_moved = false;
-    for (uint32_t i = 0; i < page->count; i++) {
-        if (page->volumes[i].id == key->block.volume)
-            *out_moved = collector_unwanted(&page->volumes[i], key->slot, scrubbing->drive, epoch);
-    }
+    TRY(volumes_refresh(io, scrubbing->storage));
+    AUTO(volume_entry) entry = volumes_peek(scrubbing->storage, key->block.volume);
+    *out_moved =
+        entry != NULL && collector_unwanted(&entry->volume, key->slot, scrubbing->drive, epoch);
     return OK;
 }
 
@@ -248,10 +245,9 @@ static enum err compare_page(struct io *io, const struct scrubbing *scrubbing,
 static enum err compare_slot(struct io *io, const struct scrubbing *scrubbing,
                              const struct volume *volume, unsigned slot)
 {
-    AUTO(volume_entry) entry = NULL;
-    TRY(volumes_find(io, scrubbing->storage, volume->id, &entry));
+    AUTO(volume_entry) entry = volumes_peek(scrubbing->storage, volume->id);
     uint64_t from = 0;
-    for (bool more = true; more && goes_on(io, scrubbing);) {
+    for (bool more = entry != NULL; more && goes_on(io, scrubbing);) {
         AUTO(block_page) page = NULL;
         TRY(meta_volume_blocks(io, scrubbing->storage->meta, volume->id, from, PAGE_BLOCKS, &page));
         if (page->count == 0)
@@ -269,10 +265,10 @@ static enum err compare_slot(struct io *io, const struct scrubbing *scrubbing,
 static enum err compare(struct io *io, const struct scrubbing *scrubbing)
 {
     const struct drive_id *id = &scrubbing->drive->superblock->drive;
-    AUTO(volume_page) page = NULL;
-    TRY(meta_volume_list(io, scrubbing->storage->meta, &page));
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct volume *volume = &page->volumes[i];
+    TRY(volumes_refresh(io, scrubbing->storage));
+    AUTO(volume_list) list = volumes_list(scrubbing->storage, VOLUMES_ALL);
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct volume *volume = &list->entries[i]->volume;
         for (unsigned slot = 0; slot < (unsigned)volume->data_shards + volume->parity_shards;
              slot++) {
             if (drive_id_equal(&volume->slots[slot], id))

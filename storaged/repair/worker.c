@@ -9,6 +9,7 @@
 #include "move.h"
 #include "placement.h"
 #include "rebalance_settings.h"
+#include "reencode.h"
 #include "repair.h"
 #include <inttypes.h>
 
@@ -77,7 +78,7 @@ static enum err attempt(struct io *io, struct task *task)
     run->target_failed = !job_run_targets_serve(run);
     if (run->target_failed)
         return ERR_FENCED;
-    return move_run(io, run);
+    return run->volume.state == VOLUME_FILLING ? reencode_run(io, run) : move_run(io, run);
 }
 
 static void back_off(struct io *io, struct task *task, enum err err)
@@ -132,6 +133,12 @@ static void take_job(struct storage *storage, const struct volume *row)
         *task = (struct task){.run = {.storage = storage, .volume = *row}, .source = *row};
     }
     task->listed = true;
+    if (row->state == VOLUME_FILLING) {
+        struct block_id first = {row->range.origin, row->range.from};
+        AUTO(volume_entry) source = volumes_peek_block(storage, first);
+        if (source != NULL)
+            task->source = source->volume;
+    }
 }
 
 /* Whether the job was completed or cancelled, one of its two copies is garbage now. */

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "meta/features.h"
+#include "meta/reencode.h"
 #include "meta/settings.h"
 #include "meta/volumes.h"
 #include <assert.h>
@@ -648,6 +649,37 @@ enum drive_standing fake_meta_standing(struct meta_group *server, const struct d
 {
     const struct drive_record *known = find_drive(server, drive);
     return known == NULL ? 0 : known->standing;
+}
+
+/* --- re-encoding needs a higher feature level; its tests link state_meta.c --- */
+
+enum err meta_block_locate(struct io *io, struct meta_client *client, struct block_id logical,
+                           struct block_id *out_physical)
+{
+    (void)client;
+    *out_physical = logical;
+    return think(io);
+}
+
+enum err meta_reencode_start(struct io *io, struct meta_client *client,
+                             const struct reencode_request *request, struct volume *out_filling)
+{
+    (void)io, (void)client, (void)request, (void)out_filling;
+    return ERR_UNSUPPORTED;
+}
+
+enum err meta_reencode_done(struct io *io, struct meta_client *client,
+                            const struct reencode_outcome *outcome, struct volume *out_volume)
+{
+    (void)io, (void)client, (void)outcome, (void)out_volume;
+    return ERR_UNSUPPORTED;
+}
+
+enum err meta_reencode_cancel(struct io *io, struct meta_client *client, uint64_t job,
+                              struct volume *out_volume)
+{
+    (void)io, (void)client, (void)job, (void)out_volume;
+    return ERR_UNSUPPORTED;
 }
 
 /* --- settings: only the hosts of a cluster use them --- */

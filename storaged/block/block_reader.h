@@ -1,0 +1,17 @@
+/* Reading a block from one given volume. block_read (block_lookup.c) finds that volume. */
+#pragma once
+#include "storage.h"
+
+/* Bytes [offset, offset + bytes) of a block, 1..BLOCK_READ_BYTES_MAX of them. */
+struct block_piece {
+    uint32_t offset, bytes;
+    struct buf_pool *pool;
+    /* Set on success: the caller's buffer from `pool`, and where the bytes start in it. */
+    struct buf *buf;
+    size_t at;
+};
+
+/* Read from the drives that `entry` names; `ref` has the physical id in that volume. Does not count
+ * as client load. Errors as for block_read. */
+enum err block_read_from(struct io *io, struct storage *storage, struct volume_entry *entry,
+                         const struct block_ref *ref, struct block_piece *piece);

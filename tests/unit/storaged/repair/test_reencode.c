@@ -1,0 +1,497 @@
+/* Re-encoding on simulated drives, with the real state machine (I53, I54, I55). The tests start the
+ * jobs, and the hosts' own workers and collectors do the rest. */
+#include "block_reader.h"
+#include "meta/features.h"
+#include "meta/reencode.h"
+#include "meta/volumes.h"
+#include "peers_test.h"
+#include "placement.h"
+#include "reencode.h"
+#include "seeds.h"
+
+/* Far less than the ten minutes between two searches for orphans. */
+enum { COLLECT_MS = 40000, JOB_MS_MAX = 300000, POLL_MS = 20, ALL = 1 << 30 };
+
+static const uint32_t sizes[] = {1, 4096, 4097, 70001, 300000, (1 << 20) + 1, 2500003};
+enum { COUNT = sizeof sizes / sizeof sizes[0], LARGE = COUNT - 1 };
+
+static struct known_block blocks[COUNT];
+static uint64_t bucket_id;
+static struct extent pinned;
+static struct read_guard guard;
+static uint64_t spared_host = UINT64_MAX; /* jobs do not use its drives */
+
+static struct slice key_of(unsigned index)
+{
+    return slice_of(&"abcdefgh"[index], 1);
+}
+
+static void write_objects(struct io *io, struct node *node)
+{
+    struct bucket bucket;
+    assert_int_equal(meta_feature_level_raise(io, node->meta, FEATURE_LEVEL_7), OK);
+    assert_int_equal(meta_bucket_create(io, node->meta, SLICE_LITERAL("bucket"),
+                                        SLICE_LITERAL("owner"), SLICE_LITERAL(""), &bucket),
+                     OK);
+    bucket_id = bucket.id;
+    for (unsigned i = 0; i < COUNT; i++) {
+        struct lease lease;
+        struct object_written written;
+        blocks[i] = (struct known_block){.seed = 100 + i};
+        assert_int_equal(
+            write_block(io, node->client, 100 + i, sizes[i], 262144, true, &blocks[i].ref, &lease),
+            OK);
+        struct object_put put = {.bucket_id = bucket_id,
+                                 .key = key_of(i),
+                                 .bytes = sizes[i],
+                                 .blocks = &blocks[i].ref,
+                                 .leases = &lease,
+                                 .block_count = 1};
+        assert_int_equal(meta_object_put(io, node->meta, &put, &written), OK);
+    }
+}
+
+static void delete_object(struct io *io, struct node *node, unsigned index)
+{
+    assert_int_equal(meta_object_delete(io, node->meta, bucket_id, key_of(index),
+                                        &(struct write_conditions){0}, &blocks[index].deleted),
+                     OK);
+}
+
+static struct volume_entry *holder_of(struct io *io, struct node *node, unsigned index)
+{
+    struct block_id physical;
+    struct volume_entry *entry = NULL;
+    assert_int_equal(meta_block_locate(io, node->meta, blocks[index].ref.id, &physical), OK);
+    assert_int_equal(volumes_refresh(io, node->storage), OK);
+    assert_int_equal(volumes_find(io, node->storage, physical.volume, &entry), OK);
+    return entry;
+}
+
+/* --- jobs --- */
+
+/* Seal the volume of the block, and start a job for at most `bytes` of it. */
+static uint64_t start_job(struct io *io, struct node *node, unsigned index,
+                          struct redundancy profile, uint64_t bytes)
+{
+    struct storage *storage = node->storage;
+    AUTO(volume_entry) entry = holder_of(io, node, index);
+    struct volume volume;
+    struct reencode_request request = {.source = entry->volume.id,
+                                       .data_shards = profile.data_shards,
+                                       .parity_shards = profile.parity_shards};
+    assert_int_equal(meta_volume_seal(io, node->meta, request.source, &volume), OK);
+    assert_int_equal(meta_lease_close_volume(io, node->meta, request.source), OK);
+    assert_int_equal(reencode_choose_end(io, storage, &volume, bytes, &request.end, &bytes), OK);
+    for (uint32_t i = atomic_load(&storage->target_count), slot = 0; i-- > 0;) {
+        if (target_is_ok(storage->targets[i]) && storage->targets[i]->host != spared_host)
+            request.slots[slot++] = storage->targets[i]->id;
+    }
+    assert_int_equal(meta_reencode_start(io, node->meta, &request, &volume), OK);
+    return volume.id;
+}
+
+/* The state of the job's volume when the job has ended, or after `ms`. */
+static enum volume_state await_job(struct io *io, struct node *node, uint64_t job, uint64_t ms)
+{
+    for (uint64_t waited_ms = 0;; waited_ms += POLL_MS) {
+        AUTO(volume_entry) entry = NULL;
+        assert_int_equal(volumes_refresh(io, node->storage), OK);
+        assert_int_equal(volumes_find(io, node->storage, job, &entry), OK);
+        if (entry->volume.state != VOLUME_FILLING || waited_ms >= ms)
+            return entry->volume.state;
+        assert_int_equal(io_sleep_ms(io, POLL_MS), OK);
+    }
+}
+
+static bool has_profile(const struct volume_entry *entry, struct redundancy profile)
+{
+    return entry->volume.data_shards == profile.data_shards &&
+           entry->volume.parity_shards == profile.parity_shards;
+}
+
+static void reencode_block(struct io *io, struct node *node, unsigned index,
+                           struct redundancy profile, uint64_t bytes)
+{
+    for (;;) {
+        AUTO(volume_entry) entry = holder_of(io, node, index);
+        if (has_profile(entry, profile))
+            return;
+        uint64_t job = start_job(io, node, index, profile, bytes);
+        assert_int_equal(await_job(io, node, job, JOB_MS_MAX), VOLUME_SEALED);
+    }
+}
+
+/* --- checks --- */
+
+/* Without the first m slots, so that all parity is used. */
+static void require_tolerance(struct io *io, struct node *node, unsigned index)
+{
+    AUTO(volume_entry) entry = holder_of(io, node, index);
+    struct volume_entry *degraded = mem_copy(entry, sizeof *entry);
+    struct block_ref ref = blocks[index].ref;
+    ref.id.volume = entry->volume.id;
+    for (unsigned slot = 0; slot < entry->volume.parity_shards; slot++)
+        degraded->targets[slot] = NULL;
+    for (uint32_t at = 0; at < ref.bytes; at += BLOCK_READ_BYTES_MAX) {
+        uint32_t rest = ref.bytes - at;
+        struct block_piece piece = {.offset = at, .pool = node->pool};
+        piece.bytes = rest < BLOCK_READ_BYTES_MAX ? rest : BLOCK_READ_BYTES_MAX;
+        assert_int_equal(block_read_from(io, node->storage, degraded, &ref, &piece), OK);
+        assert_true(
+            content_matches(blocks[index].seed, at, piece.buf->data + piece.at, piece.bytes));
+        buf_unref(piece.buf);
+    }
+    assert_int_equal(io_sleep_ms(io, 500), OK); /* hedged reads still refer to the entry */
+    mem_free(degraded);
+}
+
+static void require_hints(struct io *io, struct node *node, unsigned index)
+{
+    AUTO(volume_entry) entry = holder_of(io, node, index);
+    struct block_ref ref = blocks[index].ref;
+    ref.id.volume = entry->volume.id;
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++) {
+        struct shard_wanted wanted = volume_wants(&entry->volume, &ref, slot);
+        struct shard_origin origin;
+        assert_int_equal(target_identify(io, entry->targets[slot], &wanted, &origin), OK);
+        assert_true(slice_equal_text(origin.hint.bucket_name, "bucket"));
+        assert_true(slice_equal_text(origin.hint.key, "some/key of an object"));
+        assert_int_equal(origin.hint.ordinal, 3);
+        assert_true(block_id_equal(origin.hint.write_id, blocks[index].ref.id));
+        mem_free(origin.memory);
+    }
+}
+
+/* Soon the drives hold the shards of the live blocks and `extra` records more. */
+static void require_records(struct io *io, struct node *node, uint64_t extra)
+{
+    uint64_t expected = extra;
+    for (unsigned i = 0; i < COUNT; i++) {
+        AUTO(volume_entry) entry = blocks[i].deleted ? NULL : holder_of(io, node, i);
+        expected += entry != NULL ? volume_slots(entry) : 0;
+    }
+    assert_int_equal(io_sleep_ms(io, COLLECT_MS), OK);
+    uint64_t found = 0;
+    for (uint32_t i = 0; i < atomic_load(&node->storage->drive_count); i++)
+        found += drive_contents_of(node->storage->drives[i]).record_count;
+    assert_int_equal(found, expected);
+}
+
+static void run_on_drives(uint32_t drives, struct redundancy profile,
+                          void (*fn)(struct io *io, struct node *node))
+{
+    struct many *many = many_new(1, drives);
+    many->node.data_shards = profile.data_shards;
+    many->node.parity_shards = profile.parity_shards;
+    node_run(&many->node, fn);
+    many_free(many);
+}
+
+static void start_and_write(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_objects(io, node);
+}
+
+/* --- tests --- */
+
+static void run_profiles(struct io *io, struct node *node)
+{
+    static const struct redundancy profiles[] = {{3, 2}, {1, 2}, {5, 3}, {2, 1}};
+    start_and_write(io, node);
+    for (unsigned round = 0; round < sizeof profiles / sizeof profiles[0]; round++) {
+        for (unsigned i = 0; i < COUNT; i++)
+            reencode_block(io, node, i, profiles[round], round == 0 ? 400000 : 5000);
+        require_records(io, node, 0);
+        for (unsigned i = 0; i < COUNT; i++) {
+            assert_int_equal(check_block(io, node->client, &blocks[i], node->pool), OK);
+            require_tolerance(io, node, i);
+            require_hints(io, node, i);
+        }
+    }
+    for (unsigned i = 0; i < COUNT; i++)
+        delete_object(io, node, i);
+    require_records(io, node, 0);
+    node_stop(io, node);
+}
+
+static void blocks_keep_their_bytes_through_any_profile_and_old_space_returns(void **state)
+{
+    (void)state;
+    run_on_drives(8, (struct redundancy){7, 1}, run_profiles);
+}
+
+static void pin_and_delete(struct io *io, struct node *node)
+{
+    read_guard_begin(io, node->client, &guard);
+    pinned = (struct extent){.ref = blocks[LARGE].ref};
+    read_guard_narrow(&guard, &pinned, 1);
+    delete_object(io, node, LARGE);
+}
+
+static void finish_download(struct io *io, struct node *node, uint64_t pinned_records)
+{
+    require_records(io, node, pinned_records);
+    assert_int_equal(io_sleep_ms(io, 1500000), OK); /* retired rows are removed meanwhile */
+    assert_int_equal(check_block(io, node->client, &blocks[LARGE], node->pool), OK);
+    read_guard_end(io, node->client, &guard);
+    require_records(io, node, 0);
+    assert_int_equal(node->storage->former.count, 0);
+    node_stop(io, node);
+}
+
+static void run_download_across_jobs(struct io *io, struct node *node)
+{
+    start_and_write(io, node);
+    reencode_block(io, node, LARGE, (struct redundancy){1, 1}, ALL);
+    assert_int_equal(io_sleep_ms(io, COLLECT_MS), OK);
+    pin_and_delete(io, node);
+    reencode_block(io, node, LARGE, (struct redundancy){2, 2}, ALL);
+    finish_download(io, node, 2);
+}
+
+static void run_download_across_move(struct io *io, struct node *node)
+{
+    start_and_write(io, node);
+    reencode_block(io, node, LARGE, (struct redundancy){1, 1}, ALL);
+    assert_int_equal(io_sleep_ms(io, COLLECT_MS), OK);
+    pin_and_delete(io, node);
+    AUTO(volume_entry) entry = holder_of(io, node, LARGE);
+    struct drive_id to[META_SHARDS_MAX] = {node->storage->targets[0]->id,
+                                           node->storage->targets[1]->id};
+    struct volume volume;
+    assert_int_equal(meta_repair_start(io, node->meta, entry->volume.id, 3, to, &volume), OK);
+    assert_int_equal(io_sleep_ms(io, COLLECT_MS), OK);
+    AUTO(volume_entry) moved = holder_of(io, node, LARGE);
+    assert_true(drive_id_equal(&moved->volume.slots[0], &to[0]));
+    finish_download(io, node, 2);
+}
+
+static void a_download_outlives_deletion_and_a_job(void **state)
+{
+    (void)state;
+    run_on_drives(4, (struct redundancy){3, 1}, run_download_across_jobs);
+    run_on_drives(4, (struct redundancy){3, 1}, run_download_across_move);
+}
+
+/* Of the first cell of the shard. */
+static void damage_shard(struct io *io, struct node *node, unsigned index, unsigned slot)
+{
+    AUTO(volume_entry) entry = holder_of(io, node, index);
+    struct drive *drive = entry->targets[slot]->drive;
+    struct shard_key key = {{entry->volume.id, blocks[index].ref.id.sequence}, (uint8_t)slot};
+    struct place place;
+    assert_int_equal(drive_index_find(io, drive, &key, &place), OK);
+    AUTO_STRING path =
+        mem_format("%s/segments/%016llx.seg", drive->directory, (unsigned long long)place.segment);
+    assert_int_equal(sim_flip_bit(node->machine, path, 8 * (place.offset + RECORD_HEADER_BYTES)),
+                     OK);
+}
+
+static void run_unreadable(struct io *io, struct node *node)
+{
+    enum { BAD = 4 }; /* its shards have several cells */
+    struct redundancy wide = {2, 2};
+    start_and_write(io, node);
+    AUTO(volume_entry) source = holder_of(io, node, BAD);
+    damage_shard(io, node, BAD, 0);
+    damage_shard(io, node, BAD, 1);
+    assert_int_equal(await_job(io, node, start_job(io, node, BAD, wide, ALL), JOB_MS_MAX),
+                     VOLUME_SEALED);
+    for (unsigned i = 0; i < COUNT; i++) {
+        if (i != BAD)
+            reencode_block(io, node, i, wide, ALL);
+    }
+    require_records(io, node, 0);
+    AUTO(volume_entry) holder = holder_of(io, node, BAD);
+    assert_int_equal(holder->volume.id, source->volume.id);
+    assert_int_equal(check_block(io, node->client, &blocks[BAD], node->pool), ERR_CORRUPT);
+    assert_int_equal(check_range(io, node->client, &blocks[BAD], 70000, 1000, node->pool), OK);
+    assert_int_equal(gauge_value(metrics_gauge(node->metrics, "shale_blocks_unreadable", NULL, "")),
+                     1);
+    struct volume volume;
+    assert_int_equal(meta_volume_retire(io, node->meta, source->volume.id, &volume), ERR_NOT_EMPTY);
+    delete_object(io, node, BAD);
+    require_records(io, node, 0);
+    assert_int_equal(meta_volume_retire(io, node->meta, source->volume.id, &volume), OK);
+    node_stop(io, node);
+}
+
+static void an_unreadable_block_stays_behind_and_holds_up_no_other(void **state)
+{
+    (void)state;
+    run_on_drives(4, (struct redundancy){3, 1}, run_unreadable);
+}
+
+static void restart_without(struct io *io, struct node *node, const char *directory, bool back)
+{
+    AUTO_STRING away = mem_format("%s-away", directory);
+    node_stop(io, node);
+    assert_int_equal(io_rename(io, back ? away : directory, back ? directory : away), OK);
+    assert_int_equal(node_start(io, node), OK);
+}
+
+static void run_degraded(struct io *io, struct node *node)
+{
+    node->out_s = node->out_no_spare_s = 100000;
+    start_and_write(io, node);
+    struct redundancy mirror = {1, 1};
+    AUTO(volume_entry) source = holder_of(io, node, LARGE);
+    AUTO_STRING first = mem_format("%s", source->targets[0]->name);
+    volume_unref(TAKE(source));
+    damage_shard(io, node, LARGE, 1);
+    restart_without(io, node, first, false);
+    uint64_t job = start_job(io, node, LARGE, mirror, ALL);
+    assert_int_equal(await_job(io, node, job, 20000), VOLUME_FILLING);
+    restart_without(io, node, first, true);
+    assert_int_equal(await_job(io, node, job, JOB_MS_MAX), VOLUME_SEALED);
+    require_tolerance(io, node, LARGE);
+
+    reencode_block(io, node, LARGE, (struct redundancy){4, 1}, ALL);
+    restart_without(io, node, "/d4", false);
+    reencode_block(io, node, LARGE, (struct redundancy){2, 2}, ALL);
+    require_tolerance(io, node, LARGE);
+    node_stop(io, node);
+}
+
+static void a_job_decodes_a_degraded_source_and_waits_for_offline_drives(void **state)
+{
+    (void)state;
+    run_on_drives(5, (struct redundancy){4, 1}, run_degraded);
+}
+
+/* --- power cuts --- */
+
+static uint64_t running_job;
+
+static void begin_job(struct io *io, struct node *node)
+{
+    start_and_write(io, node);
+    running_job = start_job(io, node, LARGE, (struct redundancy){2, 2}, ALL);
+}
+
+static bool has_new_records(void *context)
+{
+    struct node *node = context;
+    uint64_t found = 0;
+    for (uint32_t i = 0; i < atomic_load(&node->storage->drive_count); i++)
+        found += drive_contents_of(node->storage->drives[i]).record_count;
+    return found > 4 * COUNT || counter_value(node->storage->blocks_punched) > 0;
+}
+
+static bool has_run_enough(void *context)
+{
+    return sim_event_count(((struct node *)context)->sim) >= many_of(context)->count;
+}
+
+static void stop_node(struct io *io, struct node *node)
+{
+    node_stop(io, node);
+}
+
+static void resume_job(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(await_job(io, node, running_job, JOB_MS_MAX), VOLUME_SEALED);
+    require_records(io, node, 0);
+    for (unsigned i = 0; i < COUNT; i++)
+        require_tolerance(io, node, i);
+    node_stop(io, node);
+}
+
+static bool node_has_stopped(void *context)
+{
+    return ((struct node *)context)->client == NULL;
+}
+
+static void serve_until_cut(struct io *io, void *argument)
+{
+    while (io_sleep_ms(io, 1000) == OK)
+        ;
+    stop_node(io, argument);
+}
+
+static void a_job_resumes_after_a_power_cut_at_any_point(void **state)
+{
+    (void)state;
+    for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+        struct many *many = many_new(seed, 4);
+        struct node *node = &many->node;
+        node->data_shards = 3;
+        node->parity_shards = 1;
+        node_run(node, begin_job);
+        assert_int_equal(sim_spawn(node->machine, 0, serve_until_cut, node), OK);
+        uint64_t until_ns = sim_now_ns(node->sim) + JOB_MS_MAX * IO_NS_PER_MS;
+        assert_true(sim_run(node->sim, has_new_records, node, until_ns));
+        many->count = sim_event_count(node->sim) + sim_draw(node->sim, 800);
+        assert_true(sim_run(node->sim, has_run_enough, node, until_ns));
+        sim_power_cut(node->machine);
+        assert_true(node_has_stopped(node));
+        kv_memory_crash(node->world, node_draw, node);
+        sim_power_on(node->machine);
+        node_run(node, resume_job);
+        many_free(many);
+    }
+}
+
+/* --- another host's map --- */
+
+static unsigned outdated_reads;
+
+static void read_first_piece(struct io *io, struct node *node)
+{
+    assert_int_equal(check_range(io, node->client, &blocks[LARGE], 0, 1000, node->pool), OK);
+}
+
+static void reencode_large(struct io *io, struct node *node)
+{
+    running_job = start_job(io, node, LARGE, (struct redundancy){1, 2}, ALL);
+    assert_int_equal(await_job(io, node, running_job, JOB_MS_MAX), VOLUME_SEALED);
+}
+
+static void collect_now(struct io *io, struct node *node)
+{
+    assert_int_equal(storage_collect(io, node->storage), OK);
+}
+
+static void read_remaining_pieces(struct io *io, struct node *node)
+{
+    AUTO(volume_entry) entry = NULL;
+    assert_int_equal(volumes_find_block(io, node->storage, blocks[LARGE].ref.id, &entry), OK);
+    outdated_reads += entry->volume.id != running_job;
+    assert_int_equal(check_block(io, node->client, &blocks[LARGE], node->pool), OK);
+}
+
+static void a_reader_with_an_outdated_map_finds_the_new_volume(void **state)
+{
+    (void)state;
+    struct peers *peers = peers_new(1, 4, 1);
+    node_run(&peers->hosts[0].node, write_objects);
+    spared_host = peers->hosts[1].id; /* so it gets no news of the jobs */
+    for (unsigned round = 0; round < 12 && outdated_reads == 0; round++) {
+        struct node *reader = &peers->hosts[1].node;
+        node_run(reader, read_first_piece);
+        node_run(&peers->hosts[0].node, reencode_large);
+        for (unsigned host = 0; host < 4; host++) {
+            if (&peers->hosts[host].node != reader)
+                node_run(&peers->hosts[host].node, collect_now);
+        }
+        node_run(reader, read_remaining_pieces);
+    }
+    assert_true(outdated_reads > 0);
+    peers_free(peers);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(blocks_keep_their_bytes_through_any_profile_and_old_space_returns),
+        cmocka_unit_test(a_download_outlives_deletion_and_a_job),
+        cmocka_unit_test(an_unreadable_block_stays_behind_and_holds_up_no_other),
+        cmocka_unit_test(a_job_decodes_a_degraded_source_and_waits_for_offline_drives),
+        cmocka_unit_test(a_job_resumes_after_a_power_cut_at_any_point),
+        cmocka_unit_test(a_reader_with_an_outdated_map_finds_the_new_volume),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

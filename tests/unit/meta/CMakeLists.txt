@@ -7,6 +7,8 @@ foreach(test bucket_cache entry seal state_session state_bucket state_object sta
         state_usage)
     shale_unit_test(${test} USES kv base PRIVATE meta)
 endforeach()
+shale_unit_test(state_reencode USES kv base PRIVATE meta)
+shale_unit_test(reencode_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(incarnation USES kv base PRIVATE meta)
 shale_unit_test(plan_hosts USES meta raft kv runtime base PRIVATE meta)
 foreach(test meta_log log_crash server group)

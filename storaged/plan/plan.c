@@ -159,7 +159,7 @@ void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
     plan_balance(planner, proceeds || profile_waits);
 }
 
-bool plan_is_settled(const struct plan *plan)
+bool plan_is_finished(const struct plan *plan)
 {
     for (unsigned reason = 0; reason < WORK_REASONS; reason++) {
         if (plan->remaining[reason].volumes > 0)

@@ -136,7 +136,7 @@ struct plan {
 void plan_round(const struct plan_cluster *cluster, struct plan *out_plan);
 
 /* True if nothing is running, planned, waiting or blocked. */
-bool plan_is_settled(const struct plan *plan);
+bool plan_is_finished(const struct plan *plan);
 
 /* What depends on a drive that is offline. */
 struct plan_absence {

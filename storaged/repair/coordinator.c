@@ -1,265 +1,250 @@
-/* See coordinator.h. */
+/* See coordinator.h and storaged/backlog.h. */
 #include "coordinator.h"
 
+#include "base/hash.h"
 #include "base/log.h"
-#include "jobs.h"
-#include "look.h"
+#include "base/mem.h"
+#include "dispatch.h"
 #include "placement.h"
 #include "repair.h"
-#include "repair_targets.h"
 #include "timeouts.h"
-#include <inttypes.h>
+#include <string.h>
 
 enum {
     TICK_MS = 1000,
-    PAGE_BLOCKS = 1024,
-    BACKOFF_S_MAX = 60,
-    RECOUNT_S_MIN = 10,   /* objects are deleted while their volume waits */
-    RECOUNT_FACTOR = 100, /* counting a volume takes at most one part in so many of the time */
+    SETTLED_S = 10, /* between rounds; the volumes' sizes change without a change of the map */
+    REST_NS_PER_VOLUME = 20000, /* between rounds, which keeps their cost to a few percent */
+    REFRESH_POLL_MS = 10,
 };
 
-static enum err begin_repair(struct io *io, struct storage *storage, const struct volume *volume,
-                             uint32_t slots, const struct drive_id *drives, struct volume *out)
+struct coordinator {
+    struct size_cache sizes;
+    struct dispatch dispatch;
+    struct plan plan; /* of the last round */
+    struct storage_backlog backlog;
+    bool has_backlog;
+    bool was_deferred; /* the last tick came before the rest had ended */
+    bool is_quiet;     /* settled, and no drive is offline */
+
+    uint64_t drives_hash, drives_changed_ns; /* as this host sees them, coordinator or not */
+    uint64_t planned_hash, planned_version;  /* the inputs of the last round */
+    uint64_t planned_ns, rested_ns;
+
+    uint64_t requests, requests_served; /* of storage_backlog_refresh */
+};
+
+struct coordinator *coordinator_new(void)
 {
-    TRY(meta_repair_start(io, storage->meta, volume->id, slots, drives, out));
-    log_info("repair: moving placement group slots volume=%" PRIu64 " slots=%#x", volume->id,
-             slots);
-    jobs_announce(io, storage, out);
-    return volumes_take(storage, out);
+    return mem_new(struct coordinator);
 }
 
-/* The running jobs. */
-struct activity {
-    bool any, rebuilds;
-};
-
-static enum err watch_jobs(struct io *io, struct storage *storage, const struct look *look,
-                           struct activity *activity, bool *changed)
+void coordinator_free(struct coordinator *coordinator)
 {
-    for (uint32_t i = 0; i < look->volumes->count; i++) {
-        const struct volume *volume = &look->volumes->volumes[i];
-        if (volume->state != VOLUME_REPAIRING)
+    if (coordinator != NULL)
+        size_cache_deinit(&coordinator->sizes);
+    mem_free(coordinator);
+}
+
+/* --- noticing changes --- */
+
+static uint64_t hash_drive(const struct drive_id *id, uint64_t state)
+{
+    return hash64_of(slice_of(id->bytes, sizeof id->bytes)) * (2 * state + 1);
+}
+
+/* Every host keeps this clock, so that a change of coordinator does not restart it. A drive that
+ * was given up long after it went offline counts as a change as well. */
+static void watch_drives(struct io *io, const struct storage *storage,
+                         struct coordinator *coordinator)
+{
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct target *target = storage->targets[i];
+        hash += hash_drive(&target->id, 4u * target->lost + 2u * atomic_load(&target->draining) +
+                                            target_is_ok(target));
+    }
+    if (hash != coordinator->drives_hash)
+        coordinator->drives_changed_ns = io_now_ns(io);
+    coordinator->drives_hash = hash;
+}
+
+static uint64_t hash_records(const struct drive_page *records)
+{
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < records->count; i++)
+        hash += hash_drive(&records->drives[i].id, records->drives[i].standing);
+    return hash;
+}
+
+/* Rounded up; 0: the drives have been stable for long enough. */
+static uint32_t seconds_until_stable(struct io *io, const struct storage *storage)
+{
+    uint32_t delay_s = storage->options.rebalance_delay_s;
+    if (delay_s == STORAGE_REBALANCE_DELAY_NONE)
+        return 0;
+    uint64_t stable_ns = storage->repair->coordinator->drives_changed_ns +
+                         (delay_s > 0 ? delay_s : STORAGE_REBALANCE_DELAY_S) * IO_NS_PER_S;
+    uint64_t now_ns = io_now_ns(io);
+    return now_ns < stable_ns ? (uint32_t)((stable_ns - now_ns - 1) / IO_NS_PER_S + 1) : 0;
+}
+
+/* --- results --- */
+
+static void count_damage(struct storage *storage, const struct snapshot *snapshot)
+{
+    struct repair *repair = storage->repair;
+    repair->degraded_in_volumes = repair->unreadable_in_volumes = repair->volume_count = 0;
+    for (uint32_t i = 0; i < snapshot->cluster.volume_count; i++) {
+        const struct plan_volume *volume = &snapshot->volumes[i];
+        unsigned offline = 0;
+        for (unsigned slot = 0; slot < plan_width(volume->placement.profile); slot++)
+            offline += !snapshot->drives[volume->placement.drives[slot]].online;
+        repair->degraded_in_volumes += offline > 0 ? volume->blocks : 0;
+        if (offline <= volume->placement.profile.parity_shards || volume->blocks == 0)
             continue;
-        struct job_progress job = jobs_progress(io, storage, volume);
-        if (job.state == JOB_FAILED || job.state == JOB_SILENT) {
-            struct volume now;
-            log_warn("repair: cancelling a job, choosing new targets volume=%" PRIu64 " state=%s",
-                     volume->id, job_state_name(job.state));
-            TRY(meta_repair_cancel(io, storage->meta, volume->id, volume->repair.id, &now));
-            jobs_announce(io, storage, volume);
-            *changed = true;
-        } else if (job.failures == 0) {
-            activity->any = true;
-            activity->rebuilds = activity->rebuilds || judge_slots(storage, look, volume).lost != 0;
-        }
+        repair->unreadable_in_volumes += volume->blocks;
+        if (repair->volume_count < REPAIR_VOLUMES_MAX)
+            repair->volumes[repair->volume_count++] =
+                (struct repair_volume){.id = volume->id, .blocks = volume->blocks};
     }
-    return OK;
-}
-
-/* --- what to do next --- */
-
-static struct repair_volume *known_volume(struct repair *repair, uint64_t id)
-{
-    for (uint32_t i = 0; i < repair->volume_count; i++) {
-        if (repair->volumes[i].id == id)
-            return &repair->volumes[i];
-    }
-    if (repair->volume_count == REPAIR_VOLUMES_MAX)
-        return NULL;
-    struct repair_volume *known = &repair->volumes[repair->volume_count++];
-    *known = (struct repair_volume){.id = id, .blocks = UINT64_MAX};
-    return known;
-}
-
-/* Unless the last count is still fresh. */
-static enum err count_blocks(struct io *io, struct storage *storage, struct repair_volume *known,
-                             uint64_t epoch)
-{
-    uint64_t begun_ns = io_now_ns(io);
-    if (known->blocks != UINT64_MAX && known->epoch == epoch && begun_ns < known->recount_ns)
-        return OK;
-    uint64_t blocks = 0;
-    uint64_t bytes = 0;
-    uint64_t from = 0;
-    for (bool more = true; more;) {
-        AUTO(block_page) page = NULL;
-        TRY(meta_volume_blocks(io, storage->meta, known->id, from, 16 * PAGE_BLOCKS, &page));
-        blocks += page->count;
-        for (uint32_t i = 0; i < page->count; i++)
-            bytes += page->blocks[i].bytes;
-        more = page->truncated && page->count > 0;
-        if (more)
-            from = page->blocks[page->count - 1].id.sequence + 1;
-    }
-    known->blocks = blocks;
-    known->bytes = bytes;
-    known->recount_ns =
-        begun_ns + RECOUNT_S_MIN * IO_NS_PER_S + RECOUNT_FACTOR * (io_now_ns(io) - begun_ns);
-    known->epoch = epoch;
-    return OK;
-}
-
-/* One that may be worked on now. */
-struct choice {
-    const struct volume *volume; /* NULL: none */
-    struct repair_volume *known;
-    struct slots slots;
-    uint32_t moving; /* slots that have a target; 0 if a repair is running */
-    struct drive_id drives[META_SHARDS_MAX]; /* those targets */
-    bool relocates;                          /* no slot is lost or draining */
-};
-
-static bool is_better(const struct choice *a, const struct choice *b)
-{
-    if (b->volume == NULL)
-        return true;
-    if (a->relocates != b->relocates)
-        return b->relocates;
-    bool a_lost = a->slots.lost != 0 || a->volume->state == VOLUME_REPAIRING;
-    bool b_lost = b->slots.lost != 0 || b->volume->state == VOLUME_REPAIRING;
-    if (a_lost != b_lost)
-        return a_lost;
-    return a->slots.spare < b->slots.spare;
-}
-
-/* A healthy volume that is badly spread: choose where to move it, if that helps and fits. */
-static enum err plan_relocation(struct io *io, struct storage *storage, const struct look *look,
-                                struct choice *choice)
-{
-    const struct volume *volume = choice->volume;
-    if (repair_targets_relocate(io, storage, look->drives, volume, 0, choice->drives) == 0)
-        return OK;
-    struct repair_volume *known = known_volume(storage->repair, volume->id);
-    if (known == NULL)
-        return OK; /* when others are done */
-    known->seen = true;
-    known->degraded = known->unreadable = false;
-    TRY(count_blocks(io, storage, known, volume->epoch));
-    choice->known = known;
-    choice->moving = repair_targets_relocate(io, storage, look->drives, volume,
-                                             known->bytes / volume->data_shards, choice->drives);
-    return OK;
-}
-
-static enum err look_at_volume(struct io *io, struct storage *storage, const struct look *look,
-                               const struct volume *volume, struct choice *best,
-                               uint32_t *repairing)
-{
-    struct choice choice = {.volume = volume, .slots = judge_slots(storage, look, volume)};
-    uint32_t wanted = choice.slots.lost | choice.slots.drains;
-    bool running = volume->state == VOLUME_REPAIRING;
-    choice.relocates = wanted == 0;
-    *repairing += running || wanted != 0;
-    if (choice.slots.absent == 0 && wanted == 0 && !running) {
-        TRY(plan_relocation(io, storage, look, &choice));
-        *repairing += choice.moving != 0;
-        if (choice.moving != 0 && choice.known->again_ns <= io_now_ns(io) &&
-            is_better(&choice, best))
-            *best = choice;
-        return OK;
-    }
-    choice.known = known_volume(storage->repair, volume->id);
-    if (choice.known == NULL)
-        return OK; /* when others are whole again */
-    choice.known->seen = true;
-    choice.known->degraded = choice.slots.absent != 0;
-    choice.known->unreadable = choice.slots.spare < 0;
-    TRY(count_blocks(io, storage, choice.known, volume->epoch));
-    /* Too few shards, and not for good: drives that are away must come back first. */
-    bool hopeless = choice.slots.spare < 0 && (choice.slots.absent & ~choice.slots.lost) != 0;
-    if (wanted != 0 && !hopeless && !running)
-        choice.moving =
-            repair_targets_replace(io, storage, look->drives, volume, wanted, choice.drives);
-    if (choice.known->again_ns > io_now_ns(io) || choice.moving == 0)
-        return OK;
-    if (is_better(&choice, best))
-        *best = choice;
-    return OK;
-}
-
-/* Volumes that are whole again are of no interest. */
-static void forget_volumes(struct repair *repair)
-{
-    for (uint32_t i = 0; i < repair->volume_count;) {
-        bool seen = repair->volumes[i].seen;
-        repair->volumes[i].seen = false;
-        if (!seen)
-            repair->volumes[i] = repair->volumes[--repair->volume_count];
-        else
-            i++;
-    }
-}
-
-static enum err choose_volume(struct io *io, struct storage *storage, const struct look *look,
-                              struct choice *out)
-{
-    uint32_t repairing = 0;
-    enum err err = OK;
-    *out = (struct choice){.volume = NULL};
-    for (uint32_t i = 0; err == OK && i < look->volumes->count; i++) {
-        const struct volume *volume = &look->volumes->volumes[i];
-        if (volume->state != VOLUME_RETIRED)
-            err = look_at_volume(io, storage, look, volume, out, &repairing);
-    }
-    TRY(err);
-    uint64_t chosen = out->known != NULL ? out->known->id : 0;
-    forget_volumes(storage->repair);
-    out->known = chosen != 0 ? known_volume(storage->repair, chosen) : NULL; /* it may have moved */
-    gauge_set(storage->repair->volumes_gauge, repairing);
     repair_show(storage);
+}
+
+/* The volumes of shale_volumes_repairing. A placement that nothing can improve is not waiting. */
+static uint64_t count_repairing(const struct plan *plan)
+{
+    bool spreads = (plan->blocked_reasons >> WORK_SPREAD & 1) == 0;
+    return plan->remaining[WORK_REBUILD].volumes + plan->remaining[WORK_DRAIN].volumes +
+           (spreads ? plan->remaining[WORK_SPREAD].volumes : 0);
+}
+
+static void publish(struct io *io, struct storage *storage, const struct snapshot *snapshot,
+                    uint32_t started)
+{
+    struct coordinator *coordinator = storage->repair->coordinator;
+    const struct plan *plan = &coordinator->plan;
+    struct storage_backlog backlog = {
+        .settled = plan_is_finished(plan),
+        .jobs = snapshot->cluster.running_count - plan->cancel_count + started,
+        .wait_s = plan->awaits_stability ? seconds_until_stable(io, storage) : 0};
+    memcpy(backlog.remaining, plan->remaining, sizeof backlog.remaining);
+    plan_explain(&plan->obstacle, backlog.blocked);
+    if (backlog.blocked[0] == '\0' && !backlog.settled)
+        (void)dispatch_explain(&coordinator->dispatch, io_now_ns(io),
+                               backlog.blocked); /* or none */
+    if (backlog.blocked[0] != '\0' && coordinator->backlog.blocked[0] == '\0')
+        log_warn("repair: %s", backlog.blocked);
+    if (backlog.settled && coordinator->has_backlog && !coordinator->backlog.settled)
+        log_info("repair: all background data movement is done");
+    coordinator->backlog = backlog;
+    coordinator->has_backlog = true;
+    coordinator->is_quiet = backlog.settled;
+    for (uint32_t i = 0; i < snapshot->records->count; i++)
+        coordinator->is_quiet &= snapshot->drives[i].online;
+    gauge_set(storage->repair->volumes_gauge, (int64_t)count_repairing(plan));
+}
+
+/* --- a round --- */
+
+/* out_again: the snapshot is out of date, and another round should follow at once. */
+static enum err run_round(struct io *io, struct storage *storage, struct snapshot *snapshot,
+                          bool *out_again)
+{
+    struct coordinator *coordinator = storage->repair->coordinator;
+    count_damage(storage, snapshot);
+    TRY(time_out(io, storage, snapshot, out_again));
+    if (!*out_again)
+        TRY(dispatch_review(io, storage, &coordinator->dispatch, snapshot, out_again));
+    if (*out_again)
+        return OK;
+    snapshot->cluster.is_stable = seconds_until_stable(io, storage) == 0;
+    snapshot->cluster.stage = coordinator->plan.stage;
+    snapshot->cluster.seed = random_below(&storage_reactor(io, storage)->random, UINT64_MAX);
+    plan_round(&snapshot->cluster, &coordinator->plan);
+    uint32_t started =
+        dispatch_run(io, storage, &coordinator->dispatch, snapshot, &coordinator->plan, out_again);
+    publish(io, storage, snapshot, started);
     return OK;
 }
 
-static void back_off(struct io *io, struct repair_volume *known)
+static bool round_is_due(struct io *io, struct storage *storage, uint64_t hash)
 {
-    uint64_t seconds = UINT64_C(1) << (known->failures < 6 ? known->failures : 6);
-    known->failures++;
-    known->again_ns =
-        io_now_ns(io) + (seconds < BACKOFF_S_MAX ? seconds : BACKOFF_S_MAX) * IO_NS_PER_S;
+    struct coordinator *coordinator = storage->repair->coordinator;
+    uint64_t now_ns = io_now_ns(io);
+    coordinator->was_deferred = now_ns < coordinator->rested_ns;
+    if (!coordinator->has_backlog || hash != coordinator->planned_hash)
+        return true;
+    if (coordinator->was_deferred)
+        return false;
+    uint64_t rest_ns = coordinator->rested_ns - coordinator->planned_ns;
+    return !coordinator->is_quiet || coordinator->requests != coordinator->requests_served ||
+           volumes_version(storage) != coordinator->planned_version ||
+           now_ns >= coordinator->planned_ns + SETTLED_S * (IO_NS_PER_S + 2 * rest_ns);
+}
+
+static enum err tick(struct io *io, struct storage *storage, bool *out_again)
+{
+    struct coordinator *coordinator = storage->repair->coordinator;
+    uint64_t requests = coordinator->requests;
+    AUTO(drive_page) records = NULL;
+    TRY(meta_drive_list(io, storage->meta, &records));
+    TRY(volumes_refresh(io, storage));
+    uint64_t hash = hash_records(records) + coordinator->drives_hash;
+    if (!round_is_due(io, storage, hash))
+        return OK;
+    /* Otherwise this host learns of new drives, labels and profiles only every few seconds. */
+    bool is_requested = requests != coordinator->requests_served;
+    if (hash != coordinator->planned_hash || is_requested) {
+        enum err err = placement_reconcile(io, storage);
+        if (err != OK && is_requested)
+            return err; /* repair goes on with what is known, but no promise is based on it */
+        watch_drives(io, storage, coordinator);
+        drive_page_free(TAKE(records));
+        TRY(meta_drive_list(io, storage->meta, &records));
+    }
+    uint64_t version = volumes_version(storage);
+    coordinator->is_quiet = false;
+    AUTO(snapshot) snapshot = NULL;
+    TRY(snapshot_take(io, storage, TAKE(records), &coordinator->sizes, &snapshot));
+    if (snapshot->is_outdated)
+        return OK; /* the worker's report brings the next round */
+    TRY(run_round(io, storage, snapshot, out_again));
+    if (*out_again)
+        return OK;
+    coordinator->planned_hash = hash;
+    coordinator->planned_version = version;
+    coordinator->planned_ns = io_now_ns(io);
+    coordinator->rested_ns =
+        coordinator->planned_ns + (uint64_t)snapshot->cluster.volume_count * REST_NS_PER_VOLUME;
+    coordinator->requests_served = requests;
+    return OK;
 }
 
 /* --- the fiber --- */
 
-/* Another host looks after the volumes now, and tells of them. */
-static void forget(struct storage *storage)
+/* Another host looks after the volumes now, and reports on them. */
+static void resign(struct storage *storage)
 {
     struct repair *repair = storage->repair;
     repair->volume_count = repair->unreadable_count = repair->absence_count = 0;
-    repair->degraded_listed = 0;
+    repair->degraded_listed = repair->degraded_in_volumes = repair->unreadable_in_volumes = 0;
     gauge_set(repair->volumes_gauge, 0);
     repair_show(storage);
+    repair->coordinator->has_backlog = false;
+    repair->coordinator->dispatch.count = 0;
+    size_cache_deinit(&repair->coordinator->sizes);
 }
 
 /* True: there is more to do at once. */
 static bool step(struct io *io, struct storage *storage)
 {
-    struct look look = {.drives = NULL};
-    struct choice choice = {.volume = NULL};
-    bool changed = false;
-    uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
-    enum err err = look_now(io, storage, &look);
-    if (err == OK)
-        err = time_out(io, storage, &look, &changed);
-    struct activity activity = {0};
-    if (err == OK && !changed)
-        err = watch_jobs(io, storage, &look, &activity, &changed);
-    if (err == OK && !changed)
-        err = choose_volume(io, storage, &look, &choice);
-    (void)io_set_deadline(io, deadline_ns);
-    bool more = err == OK && changed;
-    if (err == OK && choice.volume != NULL &&
-        !(choice.slots.lost != 0 ? activity.rebuilds : activity.any)) {
-        struct volume started;
-        err = begin_repair(io, storage, choice.volume, choice.moving, choice.drives, &started);
-        if (err == OK)
-            choice.known->failures = 0;
-        else
-            back_off(io, choice.known);
-    }
+    bool again = false;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
+    enum err err = tick(io, storage, &again);
+    (void)io_set_deadline(io, former_ns);
     if (err != OK && err != ERR_CANCELED)
         log_debug("repair: ended early cause=%s", err_text(err));
-    look_deinit(&look);
-    return more && !atomic_load(&storage->stopping) && !io_canceled(io);
+    return err == OK && again;
 }
 
 void repair_fiber(struct io *io, void *argument)
@@ -267,12 +252,44 @@ void repair_fiber(struct io *io, void *argument)
     struct storage *storage = argument;
     struct repair *repair = storage->repair;
     while (!atomic_load(&storage->stopping) && !io_canceled(io)) {
+        uint64_t wakes = repair->wakes;
+        watch_drives(io, storage, repair->coordinator);
         if (!storage_is_steward(storage))
-            forget(storage);
-        else if (step(io, storage))
+            resign(storage);
+        else if (step(io, storage) || repair->wakes != wakes)
             continue;
-        enum err err = signal_wait(io, &repair->changed, io_now_ns(io) + TICK_MS * IO_NS_PER_MS);
+        uint64_t now_ns = io_now_ns(io);
+        uint64_t until_ns = now_ns + TICK_MS * IO_NS_PER_MS;
+        uint64_t rested_ns = repair->coordinator->rested_ns;
+        if (rested_ns > now_ns && rested_ns < until_ns && repair->coordinator->was_deferred)
+            until_ns = rested_ns;
+        enum err err = signal_wait(io, &repair->changed, until_ns);
         if (err != OK && err != ERR_TIMEOUT)
             return;
     }
+}
+
+/* --- storaged/backlog.h --- */
+
+bool storage_backlog(const struct storage *storage, struct storage_backlog *out_backlog)
+{
+    const struct coordinator *coordinator = storage->repair->coordinator;
+    if (!storage_is_steward(storage) || !coordinator->has_backlog)
+        return false;
+    *out_backlog = coordinator->backlog;
+    return true;
+}
+
+enum err storage_backlog_refresh(struct io *io, struct storage *storage,
+                                 struct storage_backlog *out_backlog)
+{
+    struct coordinator *coordinator = storage->repair->coordinator;
+    uint64_t request = ++coordinator->requests;
+    repair_wake(io, storage);
+    while (coordinator->requests_served < request || !storage_backlog(storage, out_backlog)) {
+        if (!storage_is_steward(storage) || atomic_load(&storage->stopping))
+            return FAIL(ERR_FENCED, "this host is not the coordinator");
+        TRY(io_sleep_ms(io, REFRESH_POLL_MS));
+    }
+    return OK;
 }

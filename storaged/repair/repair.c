@@ -33,6 +33,7 @@ struct repair *repair_new(struct metrics *metrics)
                       "Placement groups waiting to be rebuilt, drained or relocated.");
     repair->queue_gauge =
         metrics_gauge(metrics, "shale_repair_queue", NULL, "Damaged shards queued for repair.");
+    repair->coordinator = coordinator_new();
     repair->jobs = jobs_new();
     repair->worker = worker_new();
     job_reporter_init(&repair->reporter);
@@ -52,12 +53,14 @@ void repair_free(struct repair *repair)
         return;
     worker_free(repair->worker);
     jobs_free(repair->jobs);
+    coordinator_free(repair->coordinator);
     buf_pool_free(repair->pool);
     mem_free(repair);
 }
 
 void repair_wake(struct io *io, struct storage *storage)
 {
+    storage->repair->wakes++;
     signal_wake_all(io, &storage->repair->changed);
     if (atomic_load(&storage->stopping)) {
         worker_refresh(io, storage);
@@ -107,8 +110,6 @@ static uint64_t count_unreadable_singly(const struct repair *repair)
     uint64_t count = repair->unreadable_count;
     for (uint32_t i = 0; i < repair->volume_count; i++) {
         const struct repair_volume *volume = &repair->volumes[i];
-        if (!volume->unreadable || volume->blocks == UINT64_MAX)
-            continue;
         uint64_t listed = 0;
         for (uint32_t j = 0; j < repair->unreadable_count; j++)
             listed += repair->unreadable[j].volume == volume->id;
@@ -128,15 +129,9 @@ void repair_show(struct storage *storage)
     struct repair *repair = storage->repair;
     uint64_t recent = counter_value(storage->blocks_degraded) - repair->written_listed;
     uint64_t listed = recent > repair->degraded_listed ? recent : repair->degraded_listed;
-    uint64_t degraded = listed + storage_bad_count(storage) + repair->mends_reported;
-    uint64_t unreadable = count_unreadable_singly(repair);
-    for (uint32_t i = 0; i < repair->volume_count; i++) {
-        const struct repair_volume *volume = &repair->volumes[i];
-        if (volume->blocks == UINT64_MAX)
-            continue;
-        degraded += volume->degraded ? volume->blocks : 0;
-        unreadable += volume->unreadable ? volume->blocks : 0;
-    }
+    uint64_t degraded =
+        listed + storage_bad_count(storage) + repair->mends_reported + repair->degraded_in_volumes;
+    uint64_t unreadable = count_unreadable_singly(repair) + repair->unreadable_in_volumes;
     if (degraded == 0) {
         repair->degraded_since_ns = 0;
     } else if (repair->degraded_since_ns == 0) {

@@ -25,7 +25,7 @@ enum {
     REPAIR_WORKERS_BESIDE = 2, /* and else */
     REPAIR_BUFFER_BYTES = 64 << 20,
     REPAIR_UNREADABLE_MAX = 1024,
-    REPAIR_VOLUMES_MAX = 1024, /* whose blocks are counted */
+    REPAIR_VOLUMES_MAX = 1024, /* unreadable ones that are listed */
     REPAIR_META_TIMEOUT_S = 10,
 };
 
@@ -36,25 +36,18 @@ struct absence {
     bool seen;
 };
 
-/* What is known of a volume that is not whole; kept between looks. */
+/* A volume of which fewer than k drives are online. */
 struct repair_volume {
     uint64_t id;
-    uint64_t epoch;      /* when its blocks were counted */
-    uint64_t blocks;     /* live ones; UINT64_MAX: not counted yet */
-    uint64_t bytes;      /* of those blocks, when they were counted */
-    uint64_t recount_ns; /* when they are counted again */
-    uint64_t again_ns;   /* not before */
-    uint32_t failures;   /* in a row */
-    bool degraded;       /* some slot is not there */
-    bool unreadable;     /* fewer than k are */
-    bool seen;
+    uint64_t blocks; /* live ones */
 };
 
 struct repair {
     struct buf_pool *pool;
     struct absence absences[META_HOSTS_MAX * STORAGE_DRIVES_MAX];
     uint32_t absence_count;
-    bool awaits_timeout; /* one of them is going to be given up */
+    /* Live blocks of the volumes that have offline drives, and of those with too few others. */
+    uint64_t degraded_in_volumes, unreadable_in_volumes;
     struct repair_volume volumes[REPAIR_VOLUMES_MAX];
     uint32_t volume_count;
     struct block_id unreadable[REPAIR_UNREADABLE_MAX];
@@ -73,6 +66,8 @@ struct repair {
 
     bool has_workers; /* feature level 7: every host runs jobs, not only the coordinator */
     struct rebalance_settings settings; /* as last read */
+    struct coordinator *coordinator;
+    uint64_t wakes; /* calls of repair_wake */
     struct jobs *jobs;
     struct worker *worker;
     struct job_reporter reporter;

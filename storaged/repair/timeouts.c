@@ -5,7 +5,6 @@
 #include "drives.h"
 #include "hosts.h"
 #include "repair.h"
-#include "repair_targets.h"
 #include <inttypes.h>
 
 enum {
@@ -13,23 +12,6 @@ enum {
     OUT_NO_SPARE_S = 60, /* when the next loss would lose data */
     OUT_REPLACED_S = 5,  /* when another host has the place of its host, so that it never comes */
 };
-
-/* The slot on that drive, as a mask; 0: none. */
-static uint32_t slot_on(const struct volume *volume, const struct drive_id *id)
-{
-    for (unsigned slot = 0; slot < slots_of(volume); slot++) {
-        if (drive_id_equal(&volume->slots[slot], id))
-            return 1u << slot;
-    }
-    return 0;
-}
-
-static bool has_targets(struct io *io, struct storage *storage, const struct look *look,
-                        const struct volume *volume, uint32_t wanted)
-{
-    struct drive_id drives[META_SHARDS_MAX];
-    return repair_targets_replace(io, storage, look->drives, volume, wanted, drives) != 0;
-}
 
 static struct absence *note_absence(struct io *io, struct repair *repair, const struct drive_id *id)
 {
@@ -56,26 +38,6 @@ static void forget_absences(struct repair *repair)
     }
 }
 
-/* How its slots stand: whether some block has no shard to spare, and whether any can move. */
-static void judge_drive(struct io *io, struct storage *storage, const struct look *look,
-                        const struct drive_id *id, bool *out_no_spare, bool *out_can_move)
-{
-    bool named = false;
-    *out_no_spare = *out_can_move = false;
-    for (uint32_t i = 0; i < look->volumes->count; i++) {
-        const struct volume *volume = &look->volumes->volumes[i];
-        uint32_t slot = slot_on(volume, id);
-        if (slot == 0)
-            continue;
-        named = true;
-        struct slots slots = judge_slots(storage, look, volume);
-        *out_no_spare = *out_no_spare || slots.spare <= 0;
-        *out_can_move =
-            *out_can_move || (slots.spare >= 0 && has_targets(io, storage, look, volume, slot));
-    }
-    *out_can_move = *out_can_move || !named;
-}
-
 /* A host that comes back empty is another member in the place of the first one. */
 static bool is_replaced(struct io *io, const struct storage *storage, uint64_t host)
 {
@@ -83,8 +45,9 @@ static bool is_replaced(struct io *io, const struct storage *storage, uint64_t h
            storage->peers.find(io, storage->peers.context, host) == NULL;
 }
 
-static enum err time_out_drive(struct io *io, struct storage *storage, const struct look *look,
-                               const struct drive_record *record, bool *out_changed)
+static enum err time_out_drive(struct io *io, struct storage *storage,
+                               const struct drive_record *record, struct plan_absence effect,
+                               bool *out_changed)
 {
     const struct storage_options *options = &storage->options;
     struct absence *absence = note_absence(io, storage->repair, &record->id);
@@ -93,19 +56,15 @@ static enum err time_out_drive(struct io *io, struct storage *storage, const str
     absence->seen = true;
     if (record->standing == DRIVE_LOST)
         return OK;
-    bool no_spare, can_move;
-    judge_drive(io, storage, look, &record->id, &no_spare, &can_move);
     uint64_t out_s = options->out_s > 0 ? options->out_s : OUT_S;
-    if (no_spare)
+    if (effect.no_spare)
         out_s = options->out_no_spare_s > 0 ? options->out_no_spare_s : OUT_NO_SPARE_S;
     if (is_replaced(io, storage, record->node_id))
         out_s = OUT_REPLACED_S;
-    else if (!can_move)
+    else if (!effect.can_move)
         return OK;
-    if (io_now_ns(io) - absence->since_ns < out_s * IO_NS_PER_S) {
-        storage->repair->awaits_timeout = true;
+    if (io_now_ns(io) - absence->since_ns < out_s * IO_NS_PER_S)
         return OK;
-    }
     TRY(meta_drive_set_standing(io, storage->meta, &record->id, DRIVE_LOST));
     log_warn("repair: a drive has been offline for %" PRIu64
              " s, rebuilding its data on other drives drive=%02x%02x%02x%02x...",
@@ -113,20 +72,6 @@ static enum err time_out_drive(struct io *io, struct storage *storage, const str
              record->id.bytes[1], record->id.bytes[2], record->id.bytes[3]);
     *out_changed = true;
     return OK;
-}
-
-static bool is_named(const struct look *look, const struct drive_id *id)
-{
-    for (uint32_t i = 0; i < look->volumes->count; i++) {
-        const struct volume *volume = &look->volumes->volumes[i];
-        for (unsigned slot = 0; slot < slots_of(volume); slot++) {
-            if (drive_id_equal(&volume->slots[slot], id) ||
-                ((volume->repair.slots >> slot & 1) != 0 &&
-                 drive_id_equal(&volume->repair.drives[slot], id)))
-                return true;
-        }
-    }
-    return false;
 }
 
 /* No slot names it, so its loss costs nothing any more. An emptied one is forgotten; one that
@@ -152,20 +97,23 @@ static bool may_give_up_hosts(const struct storage *storage)
 }
 
 /* Lost in the metadata once away for long; out of the tables of the node when nothing names it. */
-enum err time_out(struct io *io, struct storage *storage, const struct look *look,
+enum err time_out(struct io *io, struct storage *storage, const struct snapshot *snapshot,
                   bool *out_changed)
 {
     *out_changed = false;
-    storage->repair->awaits_timeout = false;
-    for (uint32_t i = 0; i < look->drives->count; i++) {
-        const struct drive_record *record = &look->drives->drives[i];
-        struct target *target = targets_find(storage, &record->id);
+    struct plan_absence effects[PLAN_DRIVES_MAX];
+    bool knows_effects = false;
+    for (uint32_t i = 0; i < snapshot->records->count; i++) {
+        const struct drive_record *record = &snapshot->records->drives[i];
         bool own = record->node_id == storage->identity.node_id;
-        if (target_is_ok(target) ||
+        if (snapshot->drives[i].online || target_is_ok(targets_find(storage, &record->id)) ||
             (!own && !may_give_up_hosts(storage) && !is_replaced(io, storage, record->node_id)))
             continue;
-        TRY(time_out_drive(io, storage, look, record, out_changed));
-        if (record->standing == DRIVE_LOST && !is_named(look, &record->id))
+        if (!knows_effects)
+            plan_absences(&snapshot->cluster, effects);
+        knows_effects = true;
+        TRY(time_out_drive(io, storage, record, effects[i], out_changed));
+        if (record->standing == DRIVE_LOST && !effects[i].is_named)
             TRY(let_go(io, storage, &record->id, own));
     }
     forget_absences(storage->repair);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "meta/features.h"
 #include "meta/reencode.h"
+#include "meta/removal.h"
 #include "meta/settings.h"
 #include "meta/volumes.h"
 #include <assert.h>
@@ -304,6 +305,22 @@ enum err meta_volume_count(struct io *io, struct meta_client *client, struct vol
 {
     (void)io, (void)client, (void)range;
     return ERR_UNSUPPORTED;
+}
+
+/* No host ever leaves. */
+enum err meta_removals_find(struct io *io, struct meta_client *client,
+                            struct host_removals *out_removals)
+{
+    (void)io, (void)client;
+    *out_removals = (struct host_removals){.count = 0};
+    return OK;
+}
+
+const struct leaving_host *host_removals_find(const struct host_removals *removals, uint64_t host)
+{
+    (void)host;
+    assert(removals->count == 0);
+    return NULL;
 }
 
 enum err meta_lease_open(struct io *io, struct meta_client *client, uint64_t volume,

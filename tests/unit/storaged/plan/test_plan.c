@@ -36,14 +36,14 @@ static void assert_balanced(const struct model *model)
         else
             assert_int_equal(model_drive_bytes(model, i), 0);
     }
-    assert_true(plan_is_settled(&model->plan));
+    assert_true(plan_is_finished(&model->plan));
 }
 
 static void assert_blocked(const struct model *model, const char *part)
 {
     char text[BACKLOG_TEXT_BYTES];
     plan_explain(&model->plan.obstacle, text);
-    assert_false(plan_is_settled(&model->plan));
+    assert_false(plan_is_finished(&model->plan));
     if (strstr(text, part) == NULL)
         fail_msg("\"%s\" lacks \"%s\"", text, part);
 }
@@ -144,7 +144,7 @@ static void a_host_too_large_for_the_profile_holds_one_shard_of_everything(void 
     for (uint64_t host = 1; host <= 8; host++)
         assert_in_range(model_host_bytes(model, host), sixth * 5 / 8 * 9 / 10,
                         sixth * 5 / 8 * 11 / 10);
-    assert_true(plan_is_settled(&model->plan));
+    assert_true(plan_is_finished(&model->plan));
 }
 
 static void a_laptop_reaches_the_target_in_bounded_ranges_and_in_one_pass(void **state)
@@ -194,7 +194,7 @@ static void small_changes_do_not_restart_balancing(void **state)
     model_write(model, 3, GIB, false);
     model_run(model);
     assert_int_equal(model->jobs, 0);
-    assert_true(plan_is_settled(&model->plan));
+    assert_true(plan_is_finished(&model->plan));
 }
 
 /* --- failures --- */
@@ -392,7 +392,7 @@ static void random_histories_end_at_the_target_or_name_an_obstacle(void **state)
                 continue;
             }
             model_run(model);
-            if (plan_is_settled(&model->plan))
+            if (plan_is_finished(&model->plan))
                 assert_at_target(model);
             else
                 assert_blocked(model, "cannot ");

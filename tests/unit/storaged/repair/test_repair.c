@@ -849,7 +849,8 @@ static void show_overlapping_losses(struct io *io, struct node *node)
 {
     assert_int_equal(node_start(io, node), OK);
     struct repair *repair = node->storage->repair;
-    repair->volumes[0] = (struct repair_volume){.id = 7, .blocks = 8, .unreadable = true};
+    repair->volumes[0] = (struct repair_volume){.id = 7, .blocks = 8};
+    repair->unreadable_in_volumes = 8;
     repair->volume_count = 1;
     for (uint64_t sequence = 1; sequence <= 8; sequence++)
         repair_note_unreadable(node->storage, (struct block_id){7, sequence}, true);

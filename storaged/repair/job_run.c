@@ -9,7 +9,7 @@
 
 enum { PAGE_BLOCKS = 1024, BUSY_TRIES = 100, BUSY_WAIT_MS = 50 };
 
-enum job_kind job_run_kind(const struct job_run *run)
+enum rebalance_job_kind job_run_kind(const struct job_run *run)
 {
     if (run->volume.state == VOLUME_FILLING)
         return JOB_REENCODE;

@@ -23,7 +23,7 @@ static inline bool job_run_is_stopped(const struct job_run *run)
 }
 
 /* What the job does, as status and metrics name it. */
-enum job_kind job_run_kind(const struct job_run *run);
+enum rebalance_job_kind job_run_kind(const struct job_run *run);
 /* True if every destination drive is online and is not being drained. */
 bool job_run_targets_serve(const struct job_run *run);
 /* ERR_STALE: the metadata no longer holds this job, so what the run has seen may mean nothing. */

@@ -4,18 +4,18 @@
 #include "base/mem.h"
 #include "job_news.h"
 #include "repair.h"
+#include "volumes.h"
 #include <assert.h>
 
 enum {
     WATCHES_MAX = 1024,
     RATE_SAMPLES = 30,
     HOST_FORGET_S = 3,
-    WATCH_GRACE_S = 2, /* the rows given to jobs_prune may be older than a job */
 };
 
 struct watch {
     struct job_progress progress;
-    uint64_t added_ns, heard_ns;
+    uint64_t heard_ns;
 };
 
 struct host_load {
@@ -45,7 +45,7 @@ void jobs_free(struct jobs *jobs)
     mem_free(jobs);
 }
 
-const char *job_kind_name(enum job_kind kind)
+const char *job_kind_name(enum rebalance_job_kind kind)
 {
     static const char *const names[JOB_KINDS] = {"move", "rebuild", "reencode"};
     return names[kind];
@@ -121,7 +121,7 @@ static struct watch *watch_of(struct jobs *jobs, const struct job_progress *job,
     if (watch != NULL || jobs->watch_count == WATCHES_MAX)
         return watch;
     watch = &jobs->watches[jobs->watch_count++];
-    *watch = (struct watch){.progress = *job, .added_ns = now_ns, .heard_ns = now_ns};
+    *watch = (struct watch){.progress = *job, .heard_ns = now_ns};
     return watch;
 }
 
@@ -207,13 +207,10 @@ enum err jobs_take_report(struct io *io, struct storage *storage, uint64_t host,
 
 /* --- upkeep --- */
 
-static bool is_among(const struct job_progress *job, const struct volume *rows, uint32_t count)
+static bool is_in_map(const struct storage *storage, const struct job_progress *job)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (rows[i].id == job->volume)
-            return job_id(&rows[i]) == job->id;
-    }
-    return false;
+    AUTO(volume_entry) entry = volumes_peek(storage, job->volume);
+    return entry != NULL && job_id(&entry->volume) == job->id;
 }
 
 static void sample_rate(struct jobs *jobs, uint64_t now_ns)
@@ -228,7 +225,7 @@ static void sample_rate(struct jobs *jobs, uint64_t now_ns)
     jobs->samples[jobs->sample_count++] = (struct sample){now_ns, jobs->bytes};
 }
 
-void jobs_prune(struct io *io, struct storage *storage, const struct volume *rows, uint32_t count)
+void jobs_prune(struct io *io, struct storage *storage)
 {
     struct jobs *jobs = storage->repair->jobs;
     uint64_t now_ns = io_now_ns(io);
@@ -238,10 +235,8 @@ void jobs_prune(struct io *io, struct storage *storage, const struct volume *row
     }
     uint32_t kept = 0;
     for (uint32_t i = 0; i < jobs->watch_count; i++) {
-        const struct watch *watch = &jobs->watches[i];
-        if (is_among(&watch->progress, rows, count) ||
-            now_ns - watch->added_ns < WATCH_GRACE_S * IO_NS_PER_S)
-            jobs->watches[kept++] = *watch;
+        if (is_in_map(storage, &jobs->watches[i].progress))
+            jobs->watches[kept++] = jobs->watches[i];
     }
     jobs->watch_count = kept;
     sample_rate(jobs, now_ns);

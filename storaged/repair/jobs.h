@@ -45,8 +45,8 @@ bool jobs_are_paused(const struct storage *storage);
  * ERR_NOT_LEADER: this host is not the coordinator. */
 enum err jobs_take_report(struct io *io, struct storage *storage, uint64_t host,
                           const struct job_report *report, struct job_reply *out_reply);
-/* Forget jobs that are not among the `count` rows, and everything if this host is no longer the
+/* Forget jobs that the map no longer holds, and everything if this host is no longer the
  * coordinator. Call it every second, which also samples the rate. */
-void jobs_prune(struct io *io, struct storage *storage, const struct volume *rows, uint32_t count);
+void jobs_prune(struct io *io, struct storage *storage);
 /* Bytes that all workers wrote per second, over the last half minute of activity. */
 uint64_t jobs_rate(const struct storage *storage);

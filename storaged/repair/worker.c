@@ -20,8 +20,9 @@ struct task {
     struct job_run run;
     struct volume source; /* the row that is read; for a move, the job's own */
     enum task_state { TASK_WAITING, TASK_RUNNING, TASK_FAILED, TASK_DONE } state;
-    bool listed; /* the map holds the job, and it is this host's */
-    uint32_t failures;
+    bool listed;           /* the map holds the job, and it is this host's */
+    uint32_t failures;     /* see failures_of */
+    uint64_t failed_bytes; /* run.bytes at the last of them */
     enum err err;
     uint64_t again_ns;
 };
@@ -31,7 +32,8 @@ struct worker {
     uint32_t task_count;
     struct fiber_group running;
     struct signal wake;
-    bool due; /* look again without waiting */
+    bool due;   /* look again without waiting */
+    bool stale; /* the map is known to have changed */
 };
 
 struct worker *worker_new(void)
@@ -52,7 +54,7 @@ void worker_free(struct worker *worker)
 void worker_refresh(struct io *io, struct storage *storage)
 {
     struct worker *worker = storage->repair->worker;
-    worker->due = true;
+    worker->due = worker->stale = true;
     signal_wake_all(io, &worker->wake);
 }
 
@@ -81,8 +83,16 @@ static enum err attempt(struct io *io, struct task *task)
     return run->volume.state == VOLUME_FILLING ? reencode_run(io, run) : move_run(io, run);
 }
 
+/* Attempts that failed since the job last wrote anything. */
+static uint32_t failures_of(const struct task *task)
+{
+    return task->run.bytes == task->failed_bytes ? task->failures : 0;
+}
+
 static void back_off(struct io *io, struct task *task, enum err err)
 {
+    task->failures = failures_of(task);
+    task->failed_bytes = task->run.bytes;
     uint64_t seconds = UINT64_C(1) << (task->failures < 6 ? task->failures : 6);
     task->failures++;
     task->err = err;
@@ -150,14 +160,14 @@ static void release(struct io *io, struct task *task)
     mem_free(task);
 }
 
-static void take_jobs(struct io *io, struct storage *storage, const struct volume_page *jobs)
+static void take_jobs(struct io *io, struct storage *storage, const struct volume_list *jobs)
 {
     struct worker *worker = storage->repair->worker;
     for (uint32_t i = 0; i < worker->task_count; i++)
         worker->tasks[i]->listed = false;
     for (uint32_t i = 0; i < jobs->count; i++) {
-        if (job_worker(storage, &jobs->volumes[i]) == storage->identity.node_id)
-            take_job(storage, &jobs->volumes[i]);
+        if (job_worker(storage, &jobs->entries[i]->volume) == storage->identity.node_id)
+            take_job(storage, &jobs->entries[i]->volume);
     }
     uint32_t kept = 0;
     for (uint32_t i = 0; i < worker->task_count; i++) {
@@ -262,21 +272,6 @@ static enum err start_tasks(struct io *io, struct storage *storage)
 
 /* --- a round --- */
 
-/* The rows that hold a job. */
-static enum err read_jobs(struct io *io, struct storage *storage, struct volume_page **out_jobs)
-{
-    TRY(meta_volume_list(io, storage->meta, out_jobs));
-    struct volume_page *page = *out_jobs;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < page->count; i++) {
-        TRY(volumes_take(storage, &page->volumes[i]));
-        if (job_id(&page->volumes[i]) != 0)
-            page->volumes[count++] = page->volumes[i];
-    }
-    page->count = count;
-    return OK;
-}
-
 static enum err run_round(struct io *io, struct storage *storage)
 {
     struct repair *repair = storage->repair;
@@ -284,9 +279,13 @@ static enum err run_round(struct io *io, struct storage *storage)
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
     repair->has_workers = level >= FEATURE_LEVEL_7;
-    AUTO(volume_page) jobs = NULL;
-    TRY(read_jobs(io, storage, &jobs));
-    jobs_prune(io, storage, jobs->volumes, jobs->count);
+    /* An idle worker relies on news, and on the periodic refresh if news is lost. */
+    bool refreshes = worker->stale || worker->task_count > 0;
+    worker->stale = false;
+    if (refreshes)
+        TRY(volumes_refresh(io, storage));
+    jobs_prune(io, storage);
+    AUTO(volume_list) jobs = volumes_list(storage, VOLUMES_JOBS);
     take_jobs(io, storage, jobs);
     if (repair->has_workers && (worker->task_count > 0 || storage_is_steward(storage)))
         TRY(rebalance_settings_load(io, storage));
@@ -325,7 +324,7 @@ static enum job_state state_of(const struct task *task)
         return JOB_PAUSED;
     if (task->state != TASK_WAITING)
         return JOB_RUNNING;
-    return task->failures > 0 ? JOB_RETRYING : JOB_QUEUED;
+    return failures_of(task) > 0 ? JOB_RETRYING : JOB_QUEUED;
 }
 
 void worker_describe(const struct storage *storage, struct job_report *report)
@@ -341,7 +340,7 @@ void worker_describe(const struct storage *storage, struct job_report *report)
                                                                   .kind = job_run_kind(&task->run),
                                                                   .state = state_of(task),
                                                                   .bytes = task->run.bytes,
-                                                                  .failures = task->failures,
+                                                                  .failures = failures_of(task),
                                                                   .err = task->err};
     }
 }

@@ -5,6 +5,7 @@
 #include "group_hosts.h"
 #include "group_remote.h"
 #include "hello.h"
+#include "job_wire.h"
 #include "wire.h"
 #include <assert.h>
 
@@ -42,12 +43,16 @@ DEFINE_TRY(wire_keys, wire_keys)
 DEFINE_TRY(wire_report, wire_report)
 DEFINE_TRY(wire_pins, wire_pins)
 DEFINE_TRY(wire_pinned, wire_pinned)
+DEFINE_TRY(job_report, job_report)
+DEFINE_TRY(job_reply, job_reply)
+DEFINE_TRY(rebalance_status, rebalance_status)
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
-    try_hello,          try_members,    try_founding_word, try_host_word,   try_remote_proposals,
-    try_remote_results, try_wire_shard, try_wire_state,    try_wire_origin, try_wire_write,
-    try_wire_drives,    try_wire_keys,  try_wire_report,   try_wire_pins,   try_wire_pinned,
+    try_hello,          try_members,    try_founding_word,    try_host_word,   try_remote_proposals,
+    try_remote_results, try_wire_shard, try_wire_state,       try_wire_origin, try_wire_write,
+    try_wire_drives,    try_wire_keys,  try_wire_report,      try_wire_pins,   try_wire_pinned,
+    try_job_report,     try_job_reply,  try_rebalance_status,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

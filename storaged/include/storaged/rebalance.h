@@ -7,7 +7,7 @@
 
 enum { REBALANCE_JOBS_MAX = 256 }; /* listed in a status */
 
-enum job_kind { JOB_MOVE, JOB_REBUILD, JOB_REENCODE, JOB_KINDS };
+enum rebalance_job_kind { JOB_MOVE, JOB_REBUILD, JOB_REENCODE, JOB_KINDS };
 
 enum job_state {
     JOB_QUEUED,   /* its worker has not begun yet */
@@ -22,10 +22,10 @@ struct job_progress {
     uint64_t volume; /* the row that holds the job */
     uint64_t id;
     uint64_t worker; /* host; 0: unknown */
-    enum job_kind kind;
+    enum rebalance_job_kind kind;
     enum job_state state;
     uint64_t bytes;    /* of shards written so far */
-    uint32_t failures; /* attempts that failed in a row */
+    uint32_t failures; /* attempts that failed since it last wrote anything */
     enum err err;      /* of the last of those */
 };
 
@@ -56,7 +56,7 @@ struct rebalance_status {
 /* Stable lower-case names, for JSON and metric labels. */
 const char *rebalance_state_name(enum rebalance_state state);
 /* Likewise. */
-const char *job_kind_name(enum job_kind kind);
+const char *job_kind_name(enum rebalance_job_kind kind);
 /* Likewise. */
 const char *job_state_name(enum job_state state);
 

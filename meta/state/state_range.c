@@ -180,12 +180,18 @@ static enum err next_in_range(struct range_view *view, struct kv_iterator *refer
         TRY(live_from(referrers, logical, out_ref));
         if (out_ref->id.volume != range.origin || out_ref->id.sequence >= range.to)
             return ERR_NOT_FOUND;
-        struct block_id physical;
-        TRY(range_locate(view, out_ref->id, &physical));
-        if (physical.volume == volume->id)
+        if (volume->state == 0) { /* no row: it was removed, if another volume has the block */
+            struct block_id physical;
+            TRY(range_locate(view, out_ref->id, &physical));
+            return physical.volume == volume->id ? OK : ERR_NOT_FOUND;
+        }
+        if (volume->id == range.origin)
             return OK;
-        if (volume->state == 0) /* an origin whose row was removed */
-            return ERR_NOT_FOUND;
+        struct range_row stranded;
+        uint64_t sequence = out_ref->id.sequence;
+        enum err err = range_row_from(view, RANGE_ROW_STRANDED, range.origin, sequence, &stranded);
+        if (err != OK || stranded.number != sequence)
+            return err == ERR_NOT_FOUND ? OK : err;
     }
 }
 

@@ -73,33 +73,37 @@ static bool is_stranded(const struct job *job, uint64_t sequence)
 }
 
 /* True if the block's shards, read from the drives now, are too few even with those on drives that
- * may come back. */
-static enum err is_beyond_repair(struct io *io, const struct recode *recode, bool *out_beyond)
+ * may come back, or if every drive responds and the block still fails its hash check. `cause` is
+ * the error of the last read. */
+static enum err is_beyond_repair(struct io *io, const struct recode *recode, enum err cause,
+                                 bool *out_beyond)
 {
     const struct volume_entry *source = recode->source;
     uint32_t gone = 0;
     TRY(gone_slots(io, recode->storage, &source->volume, &gone));
-    unsigned possible = 0;
+    unsigned good = 0;
+    unsigned unknown = 0;
     for (unsigned slot = 0; slot < volume_slots(source); slot++) {
         struct shard_wanted wanted = volume_wants(&source->volume, recode->ref, slot);
         struct shard_state state;
         enum err err = target_check(io, source->targets[slot], &wanted, &state);
-        if (!target_is_ok(source->targets[slot]))
-            possible += (gone >> slot & 1) == 0;
+        if (err == OK)
+            good++;
+        else if (!target_is_ok(source->targets[slot]))
+            unknown += (gone >> slot & 1) == 0;
         else
-            possible += err != ERR_NOT_FOUND && err != ERR_CORRUPT && err != ERR_IO;
+            unknown += err != ERR_NOT_FOUND && err != ERR_CORRUPT && err != ERR_IO;
     }
-    *out_beyond = possible < source->volume.data_shards;
+    *out_beyond =
+        good + unknown < source->volume.data_shards || (unknown == 0 && cause == ERR_CORRUPT);
     return OK;
 }
 
-/* `cause` is the error of the last read. */
 static enum err leave_block(struct io *io, struct job *job, const struct recode *recode,
                             enum err cause)
 {
-    bool beyond_repair = cause == ERR_CORRUPT;
-    if (!beyond_repair)
-        TRY(is_beyond_repair(io, recode, &beyond_repair));
+    bool beyond_repair = false;
+    TRY(is_beyond_repair(io, recode, cause, &beyond_repair));
     if (!beyond_repair) {
         job->waiting++;
         return OK;

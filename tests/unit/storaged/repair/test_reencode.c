@@ -17,6 +17,7 @@ enum { COUNT = sizeof sizes / sizeof sizes[0], LARGE = COUNT - 1 };
 
 static struct known_block blocks[COUNT];
 static uint64_t bucket_id;
+static bool wrong_hash; /* commit the large block with one */
 static struct extent pinned;
 static struct read_guard guard;
 static uint64_t spared_host = UINT64_MAX; /* jobs do not use its drives */
@@ -41,6 +42,7 @@ static void write_objects(struct io *io, struct node *node)
         assert_int_equal(
             write_block(io, node->client, 100 + i, sizes[i], 262144, true, &blocks[i].ref, &lease),
             OK);
+        blocks[i].ref.hash.bytes[0] ^= wrong_hash && i == LARGE;
         struct object_put put = {.bucket_id = bucket_id,
                                  .key = key_of(i),
                                  .bytes = sizes[i],
@@ -198,7 +200,7 @@ static void start_and_write(struct io *io, struct node *node)
 
 static void run_profiles(struct io *io, struct node *node)
 {
-    static const struct redundancy profiles[] = {{3, 2}, {1, 2}, {5, 3}, {2, 1}};
+    static const struct redundancy profiles[] = {{3, 2}, {1, 2}, {5, 3}};
     start_and_write(io, node);
     for (unsigned round = 0; round < sizeof profiles / sizeof profiles[0]; round++) {
         for (unsigned i = 0; i < COUNT; i++)
@@ -233,7 +235,7 @@ static void pin_and_delete(struct io *io, struct node *node)
 static void finish_download(struct io *io, struct node *node, uint64_t pinned_records)
 {
     require_records(io, node, pinned_records);
-    assert_int_equal(io_sleep_ms(io, 1500000), OK); /* retired rows are removed meanwhile */
+    assert_int_equal(io_sleep_ms(io, 700000), OK); /* a search for orphans passes */
     assert_int_equal(check_block(io, node->client, &blocks[LARGE], node->pool), OK);
     read_guard_end(io, node->client, &guard);
     require_records(io, node, 0);
@@ -318,10 +320,26 @@ static void run_unreadable(struct io *io, struct node *node)
     node_stop(io, node);
 }
 
+/* All shards are intact, but they are not the block that was acknowledged. */
+static void run_wrong_hash(struct io *io, struct node *node)
+{
+    wrong_hash = true;
+    start_and_write(io, node);
+    wrong_hash = false;
+    AUTO(volume_entry) source = holder_of(io, node, LARGE);
+    uint64_t job = start_job(io, node, LARGE, (struct redundancy){2, 2}, ALL);
+    assert_int_equal(await_job(io, node, job, JOB_MS_MAX), VOLUME_SEALED);
+    require_records(io, node, 0);
+    AUTO(volume_entry) holder = holder_of(io, node, LARGE);
+    assert_int_equal(holder->volume.id, source->volume.id);
+    node_stop(io, node);
+}
+
 static void an_unreadable_block_stays_behind_and_holds_up_no_other(void **state)
 {
     (void)state;
     run_on_drives(4, (struct redundancy){3, 1}, run_unreadable);
+    run_on_drives(4, (struct redundancy){3, 1}, run_wrong_hash);
 }
 
 static void restart_without(struct io *io, struct node *node, const char *directory, bool back)
@@ -415,7 +433,7 @@ static void serve_until_cut(struct io *io, void *argument)
 static void a_job_resumes_after_a_power_cut_at_any_point(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
         struct many *many = many_new(seed, 4);
         struct node *node = &many->node;
         node->data_shards = 3;

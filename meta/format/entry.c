@@ -538,6 +538,10 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_FREE_DONE:
         walk_free_done(codec, command);
         return;
+    case COMMAND_HOLDS:
+        CODEC_NUMBER(codec, command->holds.action, HOLDS_DISABLE);
+        codec_number(codec, &command->holds.through, UINT64_MAX);
+        return;
     case COMMAND_QUOTA_PUT:
         walk_quota(codec, &command->quota);
         return;

@@ -107,6 +107,7 @@ enum command_type {
     /* 87, 88 and 89 with a storage class; feature level 7 */
     COMMAND_OBJECT_PUT_CLASS = 94,
     COMMAND_OBJECT_COPY_CLASS = 95,
+    COMMAND_HOLDS = 96, /* feature level 7 */
     COMMAND_UPLOAD_CREATE_CLASS = 100,
     COMMAND_RELOCATE = 101,     /* feature level 7 */
     COMMAND_VOLUME_COUNT = 102, /* a bounded step; feature level 7 */
@@ -255,6 +256,11 @@ struct command_stage {
     uint64_t bucket_id, intent;
     struct block_use use;
 };
+enum holds_action { HOLDS_RELEASE = 0, HOLDS_ENABLE = 1, HOLDS_DISABLE = 2 };
+struct command_holds {
+    enum holds_action action;
+    uint64_t through; /* HOLDS_RELEASE */
+};
 struct command_free_done {
     uint64_t *positions; /* owned after decoding */
     uint32_t count;
@@ -295,6 +301,7 @@ struct command {
         struct command_stage stage;
         uint64_t intent;
         struct command_free_done free_done;
+        struct command_holds holds;
     };
     void *memory; /* arrays of a decoded command */
 };

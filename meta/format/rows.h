@@ -52,6 +52,8 @@ enum row_table {
     TABLE_JOB = 0x4f,
     TABLE_REPAIR = 0x50,      /* blocks with missing shards */
     TABLE_NULL = 0x51,        /* which row of the history is the "null" version */
+    TABLE_HOLDS = 0x52,       /* backup_rows.h */
+    TABLE_HELD = 0x53,        /* blocks that are live only for the sake of a backup */
     TABLE_VOLUME_SIZE = 0x54, /* state_volume_size.c */
 };
 
@@ -110,10 +112,15 @@ struct row_key row_key_history(uint64_t bucket_id, struct slice key, uint64_t st
 struct row_key row_key_upload(uint64_t bucket_id, struct slice key, uint64_t upload_id);
 struct row_key row_key_part(uint64_t upload_id, uint32_t number);
 
-enum referrer_kind { REFERRER_VERSION = 1, REFERRER_PART = 2, REFERRER_INTENT = 3 };
+enum referrer_kind {
+    REFERRER_VERSION = 1,
+    REFERRER_PART = 2,
+    REFERRER_INTENT = 3,
+    REFERRER_BACKUP = 4,
+};
 struct referrer {
     enum referrer_kind kind;
-    uint64_t id; /* stamp, part id or intent id */
+    uint64_t id; /* stamp, part id, intent id, or the index of the entry that freed the block */
 };
 struct row_key row_key_referrer(struct block_id block, struct referrer referrer);
 

@@ -424,6 +424,7 @@ static bool frees_space(struct slice command)
     case COMMAND_UPLOAD_ABORT:
     case COMMAND_INTENT_DROP:
     case COMMAND_FREE_DONE:
+    case COMMAND_HOLDS:
     case COMMAND_EXPAND:
     case COMMAND_BUCKET_MARK:
     case COMMAND_BUCKET_CLOSE:

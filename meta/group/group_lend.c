@@ -170,26 +170,38 @@ enum err group_serve_lend_end(struct io *io, struct meta_group *group, struct sl
 
 /* --- the borrower --- */
 
+static void serve_locally(struct io *io, struct meta_group *group, enum remote_kind kind,
+                          struct slice fields, struct remote_answer *answer)
+{
+    remote_serve_fn *serve = kind == REMOTE_LEND        ? group_serve_lend
+                             : kind == REMOTE_LEND_NEXT ? group_serve_lend_next
+                                                        : group_serve_lend_end;
+    answer->fields.max = META_REQUEST_BYTES_MAX;
+    answer->verdict = serve(io, group, fields, &answer->fields);
+}
+
 static enum err borrow(struct io *io, struct group_copy *copy, enum remote_kind kind,
                        struct slice fields, struct remote_answer *answer)
 {
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + BORROW_NS);
-    enum err err = group_ask(io, copy->group, copy->host, kind, fields, answer);
+    enum err err = OK;
+    if (copy->host == 0)
+        serve_locally(io, copy->group, kind, fields, answer);
+    else
+        err = group_ask(io, copy->group, copy->host, kind, fields, answer);
     (void)io_set_deadline(io, former_ns);
     copy->source_err = err == OK ? answer->verdict : err;
     return copy->source_err;
 }
 
-enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group)
+/* `host` 0: this one. */
+static enum err begin_at(struct io *io, struct group_copy *copy, struct meta_group *group,
+                         uint64_t host)
 {
-    const struct group_host *host = group_leading_host(group);
-    copy->source_err = ERR_NOT_LEADER;
-    if (host == NULL)
-        return FAIL(ERR_NOT_LEADER, "no leader to copy the state from");
     struct lent_seed seed = {0};
     AUTO_VALUE(remote_answer) answer = {0};
     copy->group = group;
-    copy->host = host->id;
+    copy->host = host;
     TRY(borrow(io, copy, REMOTE_LEND, slice_of(NULL, 0), &answer));
     struct codec codec = codec_reader(bytes_slice(&answer.fields));
     walk_seed(&codec, &seed);
@@ -200,6 +212,22 @@ enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_
     copy->seed.term = seed.term;
     copy->seed.state_hash = seed.state_hash;
     return raft_membership_decode(seed.membership, &copy->seed.membership);
+}
+
+enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group)
+{
+    const struct group_host *host = group_leading_host(group);
+    copy->source_err = ERR_NOT_LEADER;
+    if (host == NULL)
+        return FAIL(ERR_NOT_LEADER, "no leader to copy the state from");
+    return begin_at(io, copy, group, host->id);
+}
+
+enum err group_borrow_begin_anywhere(struct io *io, struct group_copy *copy,
+                                     struct meta_group *group)
+{
+    return group_leads(group) || group->hosts == NULL ? begin_at(io, copy, group, 0)
+                                                      : group_borrow_begin(io, copy, group);
 }
 
 enum err group_borrow_next(struct io *io, struct group_copy *copy, struct bytes *out_rows,

@@ -6,6 +6,7 @@
 #include "bucket_cache.h"
 #include "read.h"
 #include "session.h"
+#include "state_backup.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
 #include "state_removal.h"
@@ -25,6 +26,7 @@ struct state {
     struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
     struct volume_feed volume_feed;
     struct bytes membership;
+    _Atomic uint64_t catalog_index;
     enum err stopped; /* after a trouble of the store: its contents are not known any more */
 };
 
@@ -74,6 +76,7 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
         .kv = kv, .batch = kv_batch_new(kv), .membership = {.max = MEMBERSHIP_BYTES_MAX}};
     bucket_cache_init(&state->buckets);
     TRY(load_applied(lane, state));
+    atomic_store(&state->catalog_index, state->applied.index);
     volume_feed_init(&state->volume_feed, state->applied.index);
     TRY(load_membership(lane, state));
     TRY(load_config_kinds(lane, state));
@@ -108,6 +111,11 @@ bool state_any_bucket_has(struct state *state, enum bucket_config_kind kind)
 bool state_any_quota(struct state *state)
 {
     return atomic_load(&state->open_buckets.any_quota);
+}
+
+uint64_t state_catalog_index(struct state *state)
+{
+    return atomic_load(&state->catalog_index);
 }
 
 struct bucket_cache *state_bucket_cache(struct state *state)
@@ -170,6 +178,8 @@ static enum err change_commit(struct state *state, struct change *change)
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     applied_row_encode(&value, &change->applied);
     kv_batch_put(state->batch, row_key_slice(&key), bytes_slice(&value));
+    if (change_affects_catalog(change)) /* first, so that no reader of the rows misses it */
+        atomic_store(&state->catalog_index, change->index);
     bool has_buckets = change_has_table(change, TABLE_BUCKET_NAME);
     if (has_buckets)
         bucket_cache_write_begin(&state->buckets);
@@ -302,6 +312,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_expand(change);
     case COMMAND_USAGE_COUNT:
         return apply_usage_count(change);
+    case COMMAND_HOLDS:
+        return apply_holds(change, &command->holds, result);
     case COMMAND_QUOTA_PUT:
         return apply_quota_put(change, &command->quota);
     }

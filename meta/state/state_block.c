@@ -8,6 +8,7 @@
  * once the object role refuses the lease it never will (I23). */
 #include "apply.h"
 #include "base/hash.h"
+#include "state_backup.h"
 #include "state_recovery.h"
 #include "state_volume.h"
 #include <inttypes.h>
@@ -172,6 +173,11 @@ static enum err reference_drop(struct change *change, const struct block_ref *re
     struct row_key all = row_key_2(TABLE_REFERRER, id.volume, id.sequence);
     bool last = change_empty(change, &all);
     TRY(change->broken);
+    bool backed_up = false;
+    if (last)
+        TRY(backup_hold_block(change, ref, owner, &backed_up));
+    if (backed_up)
+        return OK;
     if (last)
         volume_size_remove(change, ref);
     bool held = false; /* then the search for orphans finds it once the hold is lifted */

@@ -1,0 +1,33 @@
+/* Encodings that backups add to the state (meta/backup.h). Layouts: docs/formats.md#backups. */
+#pragma once
+#include "meta/backup.h"
+#include "rows.h"
+
+/* The only row of TABLE_HOLDS. */
+void holds_row_encode(struct bytes *out, const struct meta_holds *holds);
+/* ERR_CORRUPT, ERR_UNSUPPORTED. */
+enum err holds_row_decode(struct slice value, struct meta_holds *out_holds);
+
+/* The value of SETTING_RESTORED. */
+void restored_encode(struct bytes *out, const struct meta_restored *restored);
+/* ERR_CORRUPT, ERR_UNSUPPORTED. */
+enum err restored_decode(struct slice value, struct meta_restored *out_restored);
+
+/* Append a row to a batch (meta_rows_next). */
+void rows_append(struct bytes *rows, struct slice key, struct slice value);
+
+/* The catalog consists of the rows with these key prefixes, which are in key order. */
+struct catalog_prefix {
+    enum row_table table;
+    uint8_t first_kind, last_kind; /* of TABLE_SETTING */
+};
+extern const struct catalog_prefix catalog_prefixes[];
+extern const unsigned catalog_prefix_count;
+/* Whether a row belongs to the catalog. */
+bool catalog_has_key(struct slice key);
+
+/* Fold a row into meta_catalog.map_hash, which starts at 0, if it is a volume's. ERR_CORRUPT. */
+enum err catalog_hash_volume(uint64_t *hash, struct slice key, struct slice value);
+/* Set both hashes of a catalog from its other fields. ERR_CORRUPT: a row is malformed or does not
+ * belong to a catalog. */
+enum err catalog_set_hashes(struct meta_catalog *catalog);

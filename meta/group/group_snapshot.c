@@ -1,0 +1,51 @@
+/* Snapshots for backups (meta/backup.h): the copy that a new replica would borrow. */
+#include "meta/backup.h"
+
+#include "base/mem.h"
+#include "group_lend.h"
+#include "group_reconcile.h"
+#include "rows.h"
+
+#include <assert.h>
+
+static_assert(COPY_BATCH_BYTES + COPY_LENGTHS_BYTES + ROW_KEY_BYTES_MAX + ROW_VALUE_BYTES_MAX <=
+              META_ROWS_BYTES_MAX);
+
+struct meta_snapshot {
+    struct group_copy copy;
+};
+
+enum err meta_snapshot_open(struct io *io, struct meta_group *group,
+                            struct meta_snapshot_info *out_info,
+                            struct meta_snapshot **out_snapshot)
+{
+    assert(io == group->home);
+    struct meta_snapshot *snapshot = mem_new(struct meta_snapshot);
+    enum err err = group_borrow_begin_anywhere(io, &snapshot->copy, group);
+    if (err != OK) {
+        meta_snapshot_close(io, snapshot);
+        return err;
+    }
+    const struct server_seed *seed = &snapshot->copy.seed;
+    *out_info = (struct meta_snapshot_info){.position = {.term = seed->term, .index = seed->index},
+                                            .state_hash = seed->state_hash,
+                                            .incarnation = group->reconciler->incarnation};
+    memcpy(out_info->cluster_id, group->reconciler->options.cluster_id,
+           sizeof out_info->cluster_id);
+    *out_snapshot = snapshot;
+    return OK;
+}
+
+enum err meta_snapshot_next(struct io *io, struct meta_snapshot *snapshot, struct bytes *out_rows,
+                            bool *out_ended)
+{
+    TRY(group_borrow_next(io, &snapshot->copy, out_rows, out_ended));
+    return out_rows->overflow ? FAIL(ERR_LIMIT, "a batch of the snapshot is too large") : OK;
+}
+
+void meta_snapshot_close(struct io *io, struct meta_snapshot *snapshot)
+{
+    if (snapshot != NULL)
+        group_copy_end(io, &snapshot->copy);
+    mem_free(snapshot);
+}

@@ -1,0 +1,147 @@
+/* What the metadata service provides for backups: snapshots, holds, the catalog and the restore.
+ *
+ * A backup is a snapshot of all rows. It stays restorable because of two rules:
+ * - While holds are enabled, a block that loses its last referrer stays live until a later backup
+ *   is complete (I62). Repair, moves and re-encoding therefore carry it along.
+ * - Drives keep a catalog, which is a copy of the volume map and of the cluster's layout. It is
+ *   written before records that the map has superseded are collected (I63), and a restore uses it
+ *   in place of the backup's older map.
+ *
+ * Errors beside those named: meta/client.h. */
+#pragma once
+#include "kv/kv.h"
+#include "meta/client.h"
+#include "meta/incarnation.h"
+#include "meta/settings.h"
+
+#define SETTING_BACKUP_CONFIG ((enum setting_kind)21)
+#define SETTING_BACKUP_STATUS ((enum setting_kind)22)
+#define SETTING_RESTORED ((enum setting_kind)23)
+#define SETTING_NEWER_CATALOG ((enum setting_kind)24)
+
+struct meta_group;
+
+/* A point in the history of the metadata. Terms rise across incarnations; indexes do not. */
+struct meta_position {
+    uint64_t term, index;
+};
+
+static inline bool meta_position_before(struct meta_position a, struct meta_position b)
+{
+    return a.term != b.term ? a.term < b.term : a.index < b.index;
+}
+
+/* --- holds --- */
+
+struct meta_holds {
+    bool enabled;
+    /* Blocks freed by entries up to this index are no longer held. A snapshot is protected if holds
+     * are enabled and its index is at least this one. */
+    uint64_t released_through;
+    uint64_t blocks, bytes; /* held; bytes before erasure coding */
+};
+
+/* A linearizable read; zeros if holds were never enabled. *out_releasing: some blocks up to
+ * `released_through` still wait for a step of meta_holds_release. */
+enum err meta_holds_find(struct io *io, struct meta_client *client, struct meta_holds *out_holds,
+                         bool *out_releasing);
+/* Hold freed blocks from now on, if that is not so already. *out_index is the index of the entry.
+ * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7; likewise for the next two. */
+enum err meta_holds_enable(struct io *io, struct meta_client *client, uint64_t *out_index);
+/* Stop holding blocks, and begin to release all of them. */
+enum err meta_holds_disable(struct io *io, struct meta_client *client);
+/* Raise `released_through` to `through`, or to the present if that is earlier, and release a
+ * bounded number of blocks. With 0, only continue an earlier release. */
+enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t through);
+
+/* --- snapshots --- */
+
+enum { META_ROWS_BYTES_MAX = 2 << 20 }; /* of one batch */
+
+/* Take the first row off a batch: key bytes u32, value bytes u32, key, value. The results are
+ * borrowed. Safe on any bytes. ERR_CORRUPT. */
+enum err meta_rows_next(struct slice *rows, struct slice *out_key, struct slice *out_value);
+
+struct meta_snapshot_info {
+    uint8_t cluster_id[16];
+    struct meta_position position;
+    uint64_t state_hash;
+    struct meta_incarnation incarnation;
+};
+
+struct meta_snapshot;
+/* Take a snapshot of the leader's state, on this host or another. A deposed leader can supply an
+ * old one, so the caller checks its position. From the home reactor, as are the next two. */
+enum err meta_snapshot_open(struct io *io, struct meta_group *group,
+                            struct meta_snapshot_info *out_info,
+                            struct meta_snapshot **out_snapshot);
+/* Append the next batch of about 1 MiB, in key order. ERR_STALE: the source has dropped the
+ * snapshot, because its replica stopped or it was not read for 30 s. */
+enum err meta_snapshot_next(struct io *io, struct meta_snapshot *snapshot, struct bytes *out_rows,
+                            bool *out_ended);
+/* Accepts NULL. */
+void meta_snapshot_close(struct io *io, struct meta_snapshot *snapshot);
+
+struct meta_census {
+    uint64_t buckets, objects, uploads; /* objects: current versions */
+};
+/* Add the rows of a batch to `census`. ERR_CORRUPT. */
+enum err meta_census_add(struct meta_census *census, struct slice rows);
+
+/* --- the catalog --- */
+
+#define META_CATALOG_BYTES_MAX ((size_t)1 << 30)
+
+struct meta_catalog {
+    uint8_t cluster_id[16];
+    struct meta_position position;
+    uint64_t map_hash;         /* of the volumes alone */
+    uint64_t content_hash;     /* of everything but the position and the leases granted */
+    uint64_t released_through; /* as in struct meta_holds */
+    struct bytes rows;
+};
+/* Frees the rows. */
+void meta_catalog_deinit(struct meta_catalog *catalog);
+
+/* Read the catalog at a linearizable point; the caller sets its cluster id. ERR_NOT_FOUND: backups
+ * were never enabled. ERR_EXISTS: nothing has changed since the entry `known_index`. */
+enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
+                           struct meta_catalog *catalog);
+/* Append the contents of a catalog file. */
+void meta_catalog_encode(const struct meta_catalog *catalog, struct bytes *out);
+/* Safe on any bytes. ERR_CORRUPT, ERR_UNSUPPORTED. */
+enum err meta_catalog_decode(struct slice file, struct meta_catalog *out_catalog);
+
+/* --- restoring --- */
+
+struct meta_restored {
+    uint64_t recovery_id; /* meta_recovery.id of the restore */
+    uint64_t backup_ms;   /* when the backup was taken */
+    struct meta_position map_position;
+    uint64_t map_hash;
+    uint64_t first_term; /* of the restored incarnation; not stored */
+};
+/* The restore whose loss the operator has yet to accept. ERR_NOT_FOUND: there is none. */
+enum err meta_restored_find(struct io *io, struct meta_client *client,
+                            struct meta_restored *out_restored);
+
+struct meta_restore_options {
+    const char *const *directories; /* DIR/meta of each drive of a stopped host */
+    uint32_t count;
+    struct kv_provider *kv;
+    uint64_t log_segment_bytes; /* 0: the default */
+    bool dry_run;               /* only make the checks */
+    struct meta_snapshot_info snapshot;
+    uint64_t backup_ms;
+    /* Supplies the snapshot's rows, like meta_snapshot_next. */
+    enum err (*next)(struct io *io, void *context, struct bytes *out_rows, bool *out_ended);
+    const struct meta_catalog *catalog; /* newer than the snapshot, or NULL */
+    /* As in struct meta_recover_options. */
+    enum err (*store_moved)(struct io *io, void *context, const char *from, const char *to);
+    void *context;
+};
+/* Create a replica from a snapshot, as the only voter of a new incarnation with the recovery hold
+ * on. May be repeated after a crash. Refuses, and changes nothing: ERR_EXISTS: a drive has a
+ * replica; ERR_MISMATCH: the drives went through a recovery that is unrelated to the snapshot. */
+enum err meta_restore(struct io *io, const struct meta_restore_options *options,
+                      uint64_t *out_incarnation);

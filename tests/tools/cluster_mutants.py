@@ -137,6 +137,18 @@ MUTANTS = (
            "(int32_t)spare, (int32_t)spare,", promise("status")),
     Mutant("status-counts-dead-voters", "meta/group/group_voters.c", ".runs = group_host_is_here(group, host)",
            ".runs = true", promise("status")),
+    Mutant("reencode-switches-early", "storaged/repair/reencode.c", "if (job->waiting > 0)", "if (false)",
+           ("test_reencode",)),
+    Mutant("reencode-ignores-the-hash", "storaged/repair/recode.c", "if (!hash128_equal(&hash, &ref->hash))",
+           "if (false && !hash128_equal(&hash, &ref->hash))", ("test_reencode",)),
+    Mutant("reencode-completes-a-stale-job", "meta/state/state_reencode.c",
+           "(err == OK && out_row->volume.state != VOLUME_FILLING)", "false", ("test_reencode_model",)),
+    Mutant("collector-takes-a-filling-volume", "meta/state/state_list.c", "if (record.state == VOLUME_FILLING)",
+           "if (false)", ("test_reencode_model",)),
+    Mutant("pins-ignore-reencoding", "storaged/repair/readers.c", "asked->origin == logical.volume",
+           "asked->id.volume == logical.volume", ("test_reencode",)),
+    Mutant("reader-forgets-former-layouts", "storaged/block/block_lookup.c",
+           "lacks_shards(err) ? read_former(", "false ? read_former(", ("test_reencode",)),
 )  # fmt: skip
 
 

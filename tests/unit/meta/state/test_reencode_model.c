@@ -484,7 +484,9 @@ static void worker_commit(struct model *model, struct worker *worker)
         if (model->bug == BUG_SOURCE_UNCHECKED && other->state == VOLUME_SEALED)
             outcome.source = other->id;
     }
+    bool is_running = volume_now(model, outcome.job).state == VOLUME_FILLING;
     if (meta_reencode_done(NULL, model->world.client, &outcome, &worker->job) == OK) {
+        demand(model, is_running, "a job that had ended was committed");
         model->jobs_done++;
         model->stranded += worker->stranded_count;
     }

@@ -309,6 +309,12 @@ static void run_unreadable(struct io *io, struct node *node)
     AUTO(volume_entry) holder = holder_of(io, node, BAD);
     assert_int_equal(holder->volume.id, source->volume.id);
     assert_int_equal(check_block(io, node->client, &blocks[BAD], node->pool), ERR_CORRUPT);
+    /* What remains of it still follows a drain. */
+    const struct drive_id *drained = &source->volume.slots[2];
+    assert_int_equal(meta_drive_set_standing(io, node->meta, drained, DRIVE_DRAINING), OK);
+    assert_int_equal(io_sleep_ms(io, COLLECT_MS), OK);
+    require_records(io, node, 0);
+    assert_int_equal(drive_contents_of(source->targets[2]->drive).record_count, 0);
     assert_int_equal(check_range(io, node->client, &blocks[BAD], 70000, 1000, node->pool), OK);
     assert_int_equal(gauge_value(metrics_gauge(node->metrics, "shale_blocks_unreadable", NULL, "")),
                      1);
@@ -338,7 +344,7 @@ static void run_wrong_hash(struct io *io, struct node *node)
 static void an_unreadable_block_stays_behind_and_holds_up_no_other(void **state)
 {
     (void)state;
-    run_on_drives(4, (struct redundancy){3, 1}, run_unreadable);
+    run_on_drives(5, (struct redundancy){3, 1}, run_unreadable);
     run_on_drives(4, (struct redundancy){3, 1}, run_wrong_hash);
 }
 

@@ -9,6 +9,7 @@
 #include "jobs.h"
 #include "peer_inventory.h"
 #include "placement.h"
+#include "progress.h"
 #include "readers.h"
 #include "wire.h"
 #include <assert.h>
@@ -491,6 +492,19 @@ static enum err serve_drive_gone(const struct request *request)
     return at_home(request, tell_gone);
 }
 
+static enum err tell_progress(struct io *io, const struct request *request)
+{
+    struct decoder decoder = decoder_of(request->arrival->head);
+    bool fresh = decode_u8(&decoder) != 0;
+    TRY(decode_finish(&decoder, "rebalance status request"));
+    return progress_encode(io, request->storage, fresh, &request->answer->head);
+}
+
+static enum err serve_progress(const struct request *request)
+{
+    return at_home(request, tell_progress);
+}
+
 /* --- the service --- */
 
 #define HANDLER(name)                                                                              \
@@ -516,6 +530,7 @@ HANDLER(place)
 HANDLER(job_report)
 HANDLER(job_news)
 HANDLER(drive_gone)
+HANDLER(progress)
 
 struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
 {
@@ -546,6 +561,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_JOB_REPORT, handle_job_report, service);
     rpc_handle(rpc, WIRE_JOB_NEWS, handle_job_news, service);
     rpc_handle(rpc, WIRE_DRIVE_GONE, handle_drive_gone, service);
+    rpc_handle(rpc, WIRE_REBALANCE_STATUS, handle_progress, service);
     return service;
 }
 

@@ -101,6 +101,15 @@ int admin_ask(struct admin_run *run, const char *method, const char *target, jso
     return 0;
 }
 
+json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_http_status)
+{
+    AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
+    struct http_result result;
+    *out_http_status = ask(run, "GET", target, &text, &result) == OK ? result.status : 0;
+    return *out_http_status == 200 ? json_loadb((const char *)text.data, text.bytes, 0, NULL)
+                                   : NULL;
+}
+
 int admin_show(struct admin_run *run, json_t *answer, admin_show_fn *fn)
 {
     if (run->watch && !run->json && isatty(STDOUT_FILENO) == 1)

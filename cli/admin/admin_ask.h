@@ -14,7 +14,8 @@ struct admin_run {
     const char *words[ADMIN_WORDS_MAX];
     unsigned word_count;
     bool json, watch;
-    FILE *nowhere; /* for tables that nobody wants */
+    uint32_t timeout_s; /* of commands that wait; 0: none */
+    FILE *nowhere;      /* for tables that nobody wants */
     struct http_client *client;
     struct io *io;
     struct slice body; /* of the next question */
@@ -23,6 +24,8 @@ struct admin_run {
 
 /* 0, or the exit status after a line on standard error. */
 int admin_ask(struct admin_run *run, const char *method, const char *target, json_t **out_answer);
+/* A GET that prints nothing. NULL unless it succeeds; *out_http_status is 0 without a response. */
+json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_http_status);
 /* Prints the answer as it was asked for, and takes it; the exit status. */
 int admin_show(struct admin_run *run, json_t *answer, admin_show_fn *fn);
 /* Both, of a GET. */

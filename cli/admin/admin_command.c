@@ -4,6 +4,7 @@
 #include "admin_ask.h"
 #include "admin_connect.h"
 #include "admin_people.h"
+#include "admin_rebalance_command.h"
 #include "admin_recovery_command.h"
 #include "admin_show_health.h"
 #include "admin_usage_command.h"
@@ -34,8 +35,13 @@ static int run_status(struct admin_run *run)
         json_decref(cluster);
         return status;
     }
-    return admin_show(run, json_pack("{s:o, s:o}", "cluster", cluster, "drives", drives),
-                      admin_show_status);
+    /* Left out if the coordinator is unreachable, which the other lines say. */
+    unsigned http_status = 0;
+    json_t *rebalance = admin_try_get(run, "/rebalance?cached=true", &http_status);
+    return admin_show(
+        run,
+        json_pack("{s:o, s:o, s:o*}", "cluster", cluster, "drives", drives, "rebalance", rebalance),
+        admin_show_status);
 }
 
 static int run_live(struct admin_run *run)
@@ -178,6 +184,7 @@ struct handler {
     int (*run)(struct admin_run *run);
     bool ends;      /* --watch stops once the command succeeds */
     bool once;      /* it makes a change, which --watch must not repeat */
+    bool waits;     /* it takes --timeout */
     bool text_only; /* the response has no JSON form */
 };
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
@@ -219,6 +226,27 @@ static const struct action actions[] = {
      RUN(run_drives),
      .help = "Move a drive's data to other drives. DRIVE is its directory or ID."},
     {.name = "drives undrain", .operands = "DRIVE", RUN(run_drives), .help = "Cancel a drain."},
+    {.name = "rebalance",
+     RUN(admin_rebalance_status, .ends = true),
+     .help = "Show how much data remains to be moved, the running jobs, and what blocks them."},
+    {.name = "rebalance status",
+     RUN(admin_rebalance_status, .ends = true),
+     .help = "The same as `rebalance`."},
+    {.name = "rebalance wait",
+     RUN(admin_rebalance_wait, .once = true, .waits = true),
+     .help = "Wait until no data remains to be moved."},
+    {.name = "rebalance pause",
+     RUN(admin_rebalance_pause, .once = true),
+     .help = "Stop moving data, except to rebuild lost shards."},
+    {.name = "rebalance resume",
+     RUN(admin_rebalance_pause, .once = true),
+     .help = "Continue moving data."},
+    {.name = "rebalance limit",
+     .operands = "RATE",
+     RUN(admin_rebalance_limit, .once = true),
+     .choices = "off",
+     .help = "Limit the bytes moved per second in the whole cluster, such as `50MiB`; `off` "
+             "removes the limit. Rebuilds are not limited."},
     {.name = "scrub",
      RUN(run_scrub, .ends = true),
      .help = "Show the progress of the scrub, which reads and verifies all drives of this host."},
@@ -356,6 +384,13 @@ static const struct flag flags[] = {
      FIELD(run.watch),
      .help = "Repeat the command every second. `repair` and `scrub` stop when they are complete, "
              "`ready` and `live` when they succeed."},
+    {.name = "timeout",
+     .value = "SECONDS",
+     FIELD(run.timeout_s),
+     .min = 1,
+     .max = UINT32_MAX,
+     .default_text = "no limit",
+     .help = "Make `rebalance wait` give up after this time, with exit status 1."},
     {.heading = "Environment"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(connect.user),
@@ -403,6 +438,8 @@ static enum err take_words(struct admin_settings *settings, const struct command
         command_warn("--watch has no effect on '%s', which runs once", line->action->name);
         run->watch = false;
     }
+    if (run->timeout_s != 0 && !settings->handler->waits)
+        command_warn("--timeout has no effect on '%s'", line->action->name);
     if (run->json && settings->handler->text_only)
         command_warn("--json has no effect on '%s', which prints text", line->action->name);
     return OK;

@@ -1,6 +1,7 @@
 /* See admin_show.h. */
 #include "admin_show.h"
 
+#include "admin_rebalance_command.h"
 #include "admin_show_health.h"
 #include "table.h"
 
@@ -241,6 +242,7 @@ int admin_show_status(const json_t *answer, FILE *out)
     /* Moving an empty or intact volume needs no attention; a block that lacks shards does. */
     if (!assessed || number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0)
         status |= repair;
+    admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
     fprintf(out, "writes  ");
     admin_print_text(out, text_of(cluster, "writes"));
     fputc('\n', out);

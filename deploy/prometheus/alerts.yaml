@@ -137,6 +137,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the scrub found damage"
           description: Damaged shards are rebuilt from other drives. Replace the drive if the damage recurs.
+      - alert: ShaleRebalanceBlocked
+        expr: shale_rebalance_blocked > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: some data cannot be moved"
+          description: Run `shale admin rebalance` for the cause and the remedy; see docs/rebalancing.md.
       - alert: ShaleClockOffset
         expr: abs(shale_clock_offset_seconds) > 30
         for: 5m

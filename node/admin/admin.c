@@ -5,6 +5,7 @@
 #include "admin_json.h"
 #include "admin_keys.h"
 #include "admin_login.h"
+#include "admin_rebalance.h"
 #include "admin_recovery.h"
 #include "admin_rights.h"
 #include "admin_usage.h"
@@ -109,6 +110,10 @@ static const struct route {
     {"/drives/drain", NULL, admin_drain, false, true, false},
     {"/drives/undrain", NULL, admin_undrain, false, true, false},
     {"/scrub", admin_show_scrub, admin_begin_scrub, false, true, false},
+    {"/rebalance", admin_show_rebalance, NULL, false, true, false},
+    {"/rebalance/pause", NULL, admin_pause_rebalance, false, true, false},
+    {"/rebalance/resume", NULL, admin_resume_rebalance, false, true, false},
+    {"/rebalance/limit", NULL, admin_limit_rebalance, false, true, false},
     {"/recovery", admin_show_recovery, NULL, false, true, false},
     {"/recovery/accept", NULL, admin_accept_recovery, false, true, false},
     {"/where", admin_show_places, NULL, false, true, true},

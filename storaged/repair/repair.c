@@ -38,6 +38,7 @@ struct repair *repair_new(struct metrics *metrics)
     repair->worker = worker_new();
     job_reporter_init(&repair->reporter);
     throttle_init(&repair->throttle);
+    progress_gauges_init(&repair->gauges, metrics);
     for (unsigned kind = 0; kind < JOB_KINDS; kind++) {
         AUTO_STRING labels = mem_format("kind=\"%s\"", job_kind_name(kind));
         repair->written[kind] =

@@ -17,6 +17,7 @@
  * Beside clients both work only a share of the time (pace.h). */
 #pragma once
 #include "job_reporter.h"
+#include "progress.h"
 #include "storage.h"
 #include "throttle.h"
 
@@ -75,6 +76,7 @@ struct repair {
     uint64_t job_bytes;        /* written by this host's jobs */
     uint64_t blocks_elsewhere; /* repaired by other hosts, while this one was the coordinator */
     struct counter *written[JOB_KINDS];
+    struct progress_gauges gauges;
 };
 
 struct repair *repair_new(struct metrics *metrics);

@@ -306,6 +306,7 @@ void worker_fiber(struct io *io, void *argument)
         (void)io_set_deadline(io, 0);
         if (err != OK && err != ERR_CANCELED)
             log_debug("repair: worker round ended early cause=%s", err_text(err));
+        progress_show(io, storage);
         if (!worker->due)
             (void)signal_wait(io, &worker->wake, io_now_ns(io) + TICK_NS); /* the loop checks */
     }

@@ -60,10 +60,11 @@ const char *job_kind_name(enum rebalance_job_kind kind);
 /* Likewise. */
 const char *job_state_name(enum job_state state);
 
-/* Ask the coordinator. REBALANCE_IDLE always comes from a planning round that began after this
- * call, so it reflects every change committed before.
+/* Ask the coordinator. With `fresh`, REBALANCE_IDLE comes from a planning round that began after
+ * this call, so it reflects every change committed before.
  * ERR_UNSUPPORTED: the coordinator runs an earlier release. Other errors: it is unreachable. */
-enum err rebalance_status(struct io *io, struct storage *storage, struct rebalance_status *out);
+enum err rebalance_status(struct io *io, struct storage *storage, bool fresh,
+                          struct rebalance_status *out);
 
 /* Read the stored settings. Unlike the other functions, from any reactor. Errors as in
  * meta/client.h, and ERR_CORRUPT. */

@@ -12,6 +12,7 @@
     X(ADMIN_PROMETHEUS, "admin:Prometheus")                                                        \
     X(ADMIN_INSPECT_DATA, "admin:InspectData")                                                     \
     X(ADMIN_DECOMMISSION, "admin:Decommission")                                                    \
+    X(ADMIN_REBALANCE, "admin:Rebalance")                                                          \
     X(ADMIN_HEAL, "admin:Heal")                                                                    \
     X(ADMIN_CONFIG_UPDATE, "admin:ConfigUpdate")                                                   \
     X(ADMIN_ACCEPT_RECOVERY, "admin:AcceptRecovery")                                               \

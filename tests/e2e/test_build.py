@@ -55,3 +55,20 @@ def test_without_a_network_the_build_says_how_to_omit_the_console(tmp_path):
     assert done.returncode == 1
     assert "check the connection to the npm registry" in done.stderr
     assert "-DSHALE_CONSOLE=OFF" in done.stderr
+
+
+@pytest.mark.full
+def test_a_call_to_a_higher_layer_does_not_build(tmp_path):
+    source, build = tmp_path / "source", tmp_path / "build"
+    shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".git", "build", "node_modules"))
+    options = ["-DSHALE_WERROR=ON", "-DSHALE_CONSOLE=OFF", "-DCMAKE_BUILD_TYPE=None"]
+    subprocess.run(["cmake", "-S", source, "-B", build, *options], check=True, capture_output=True)
+    command = ["cmake", "--build", build, "--target", "layer_meta_format"]
+    subprocess.run(command, check=True, capture_output=True)
+
+    # The header is public, so the call compiles; only the client, a higher layer, defines the function.
+    with (source / "meta/format/types.c").open("a") as file:
+        file.write('#include "meta/client.h"\nvoid up(void);\nvoid up(void) { meta_client_free(NULL); }\n')
+    refused = subprocess.run(command, capture_output=True, text=True)
+    assert refused.returncode != 0
+    assert "undefined reference to `meta_client_free'" in refused.stdout + refused.stderr

@@ -76,7 +76,7 @@ def delete_many(server, numbers):
         assert not answer.get("Errors"), answer["Errors"][0]
 
 
-@pytest.mark.parametrize("kind", ["ext4", "btrfs"])
+@pytest.mark.parametrize("kind", ["ext4", pytest.param("btrfs", marks=pytest.mark.full)])
 def test_a_disk_that_somebody_else_fills(loop_disk, tmp_path, kind):
     disk = loop_disk(2048, kind)
     drive = disk.mount_point / "drive"

@@ -27,10 +27,14 @@ from usage import check_usage
 from cluster import Cluster
 
 ARCHIVES = [f"version-{version}-{drives}" for version in (1, 2, 3, 4, 5, 6) for drives in ("one-drive", "three-drives")]
+QUICK_ARCHIVES = [ARCHIVES[2 * number + number % 2] for number in range(len(ARCHIVES) // 2)]
 EXTRACTED = ["plain/inline", "plain/block", "copy/parts"]
 
 
-@pytest.fixture(params=ARCHIVES)
+# The default suite opens one archive of each format version.
+@pytest.fixture(
+    params=[pytest.param(name, marks=[] if name in QUICK_ARCHIVES else pytest.mark.full) for name in ARCHIVES]
+)
 def old(request, tmp_path):
     """The drives, and what the build that wrote them answered."""
     return unpack(request.param, tmp_path)

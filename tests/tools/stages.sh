@@ -74,10 +74,19 @@ e2e_folder() {
     fi
 }
 
+# Put ext4 over a folder in memory, where permitted. tmpfs allocates every page that a server
+# preallocates, which costs five times as much as the rest of a short test.
+e2e_mount() { # FOLDER
+    [[ $1 == /dev/shm/* ]] && truncate -s 64G "$1/image" &&
+        mkfs.ext4 -q -m 0 -O ^has_journal -E lazy_itable_init=1,nodiscard "$1/image" &&
+        mount -o loop,discard,noinit_itable "$1/image" "$1"
+}
+
 # The tests mostly wait for processes and timers, so more files run at a time than there are cores.
 e2e_parallel() ( # MARKERS
     folder=$(e2e_folder)
-    trap 'rm -rf "$folder"' EXIT
+    trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
+    e2e_mount "$folder" 2>/dev/null || true
     "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -n 6 --dist loadfile \
         --no-loadscope-reorder --basetemp "$folder/tests" -m "$1 and not alone" tests/e2e
 )

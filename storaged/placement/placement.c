@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
+#include "fitness.h"
 #include "hosts.h"
 #include "room.h"
 #include "topology_state.h"
@@ -30,87 +31,6 @@ enum err placement_volume(struct io *io, struct storage *storage, uint64_t volum
 }
 
 /* --- choosing --- */
-
-/* From best to worst; the last two are no choice of their own. */
-enum fitness {
-    FITS_BEST,     /* the best rung, every drive well */
-    FITS_SLOW,     /* the same, a drive is slow */
-    FITS_OTHER,    /* another profile with the promised parity */
-    FITS_UNSURE,   /* a drive is to be emptied, hangs, or is nearly full */
-    FITS_WEAKER,   /* less parity than the best rung, or badly spread during an upgrade */
-    FITS_DEGRADED, /* k + 1 slots, no more */
-    FULL,
-    BROKEN,
-};
-
-static uint32_t pack_rung(struct redundancy rung)
-{
-    return (uint32_t)rung.data_shards << 8 | rung.parity_shards;
-}
-
-/* With storage->mutex held. */
-static uint8_t parity_floor_of(const struct storage *storage)
-{
-    return storage->peers.find != NULL ? storage->topology->policy.parity_floor
-                                       : atomic_load(&storage->parity_floor);
-}
-
-/* Whether a new block can begin on a volume of which `absent` drives are known to be offline. In a
- * cluster the shards that are stored must include the promised parity. With storage->mutex held. */
-static bool admits_degraded_block(const struct storage *storage, const struct volume *volume,
-                                  unsigned absent)
-{
-    if (absent >= volume->parity_shards)
-        return false;
-    if (storage->peers.find == NULL)
-        return true;
-    /* A coordinator of the previous release may not create a volume with the default parity. */
-    if (!atomic_load(&storage->topology->is_shared) && storage->options.redundancy.data_shards == 0)
-        return true;
-    return volume->parity_shards - absent >= parity_floor_of(storage);
-}
-
-static enum fitness judge(struct storage *storage, const struct volume_entry *entry, uint32_t bytes,
-                          uint32_t *out_load)
-{
-    unsigned absent = 0, full = 0, slow = 0, unsure = 0;
-    unsigned slots = volume_slots(entry);
-    *out_load = 0;
-    if (entry->volume.state != VOLUME_OPEN || atomic_load(&entry->drained) ||
-        entry->volume.parity_shards < parity_floor_of(storage))
-        return BROKEN;
-    /* A coordinator of the previous release may not create any better volume. */
-    if (entry->misplaced && atomic_load(&storage->topology->is_shared))
-        return BROKEN;
-    uint64_t tight_bytes = atomic_load(&storage->tight_bytes);
-    for (unsigned slot = 0; slot < slots; slot++) {
-        struct target *target = entry->targets[slot];
-        if (!target_is_ok(target)) {
-            absent++;
-            continue;
-        }
-        full += !target_has_space(target, bytes / entry->volume.data_shards);
-        slow += atomic_load(&target->slow);
-        unsure += atomic_load(&target->draining) || atomic_load(&target->late) > 0 ||
-                  room_is_tight(target, tight_bytes);
-        *out_load += atomic_load(&target->load);
-    }
-    if (absent > 0)
-        return full == 0 && admits_degraded_block(storage, &entry->volume, absent) ? FITS_DEGRADED
-                                                                                   : BROKEN;
-    if (full > 0)
-        return FULL;
-    uint32_t rung = atomic_load(&storage->rung);
-    if (storage->peers.find != NULL &&
-        (entry->misplaced || entry->volume.parity_shards < (rung & 0xff)))
-        return FITS_WEAKER;
-    if (unsure > 0)
-        return FITS_UNSURE;
-    struct redundancy profile = {entry->volume.data_shards, entry->volume.parity_shards};
-    if (pack_rung(profile) != rung)
-        return FITS_OTHER;
-    return slow > 0 ? FITS_SLOW : FITS_BEST;
-}
 
 struct candidate {
     struct volume_entry *entry;
@@ -164,7 +84,7 @@ static struct volume_entry *pick(struct storage *storage, struct reactor_store *
     const struct volume_index *open = volumes_open_locked(storage);
     for (uint32_t i = 0; i < open->count; i++) {
         struct candidate candidate = {.entry = open->entries[i]};
-        enum fitness fitness = judge(storage, candidate.entry, bytes, &candidate.load);
+        enum fitness fitness = fitness_judge(storage, candidate.entry, bytes, &candidate.load);
         if (fitness == FULL)
             choice.full_bytes = bytes / candidate.entry->volume.data_shards;
         consider(&choice, candidate, fitness, &reactor->random);
@@ -311,7 +231,7 @@ static uint32_t count_volumes(struct storage *storage, struct redundancy rung, s
     for (uint32_t i = 0; i < open->count; i++) {
         const struct volume_entry *entry = open->entries[i];
         uint32_t load;
-        enum fitness fitness = judge(storage, entry, 0, &load);
+        enum fitness fitness = fitness_judge(storage, entry, 0, &load);
         if (fitness > FITS_SLOW || entry->volume.data_shards != rung.data_shards)
             continue;
         whole++;
@@ -356,7 +276,7 @@ static enum err make_some(struct io *io, struct storage *storage, struct room *r
         /* Looked at again each time: a drive may have left meanwhile. */
         room_look(storage, room);
         struct redundancy rung = room->choice.rung;
-        atomic_store(&storage->rung, pack_rung(rung));
+        atomic_store(&storage->rung, fitness_pack_rung(rung));
         atomic_store(&storage->lacks_space, room->choice.lacks_space);
         atomic_store(&storage->tight_bytes, room->tight_bytes);
         if (rung.data_shards == 0)
@@ -387,7 +307,7 @@ static uint32_t count_without(struct storage *storage, uint64_t host, uint8_t pa
     for (uint32_t i = 0; i < open->count; i++) {
         const struct volume_entry *entry = open->entries[i];
         uint32_t load;
-        enum fitness fitness = judge(storage, entry, 0, &load);
+        enum fitness fitness = fitness_judge(storage, entry, 0, &load);
         bool touches = (fitness > FITS_OTHER && fitness != FITS_WEAKER) || entry->misplaced ||
                        entry->volume.parity_shards < parity_shards;
         for (unsigned slot = 0; slot < volume_slots(entry); slot++)

@@ -7,8 +7,6 @@
 
 enum { NAMES_VERSION = 1, CUSTOM_MAX = STORAGE_CLASS_COUNT - STORAGE_CLASS_CUSTOM_MIN };
 
-#define SETTING_CLASS_NAMES ((enum setting_kind)13)
-
 static void walk(struct codec *codec, struct class_names *names)
 {
     codec_version(codec, NAMES_VERSION);

@@ -365,6 +365,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .checks_mounts = options->checks_mounts,
         .redundancy = options->redundancy,
         .location = options->location,
+        .seal_bytes_min = options->seal_bytes_min,
         .out_s = options->out_s,
         .rebalance_delay_s = options->rebalance_delay_s,
         .out_no_spare_s = options->out_no_spare_s,

@@ -1,8 +1,8 @@
 shale_headers(storaged_headers
-    HEADERS storaged/audit.h storaged/backlog.h storaged/estimate.h
-            storaged/client.h storaged/drive_file.h storaged/format.h
-            storaged/locate.h storaged/peers.h storaged/rebalance.h storaged/server.h
-            storaged/survey.h storaged/tolerance.h storaged/topology.h
+    HEADERS storaged/audit.h storaged/backlog.h storaged/client.h storaged/drive_file.h
+            storaged/estimate.h storaged/format.h storaged/locate.h storaged/peers.h
+            storaged/profiles.h storaged/rebalance.h storaged/server.h storaged/survey.h
+            storaged/tolerance.h storaged/topology.h
     EXPORTS kv meta rpc runtime)
 
 # From the lowest layer to the highest.

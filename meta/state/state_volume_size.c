@@ -1,6 +1,6 @@
 /* Counters of live blocks; see state_volume.h.
  *
- * A row counts the blocks (origin, s) with from <= s < to, and is exact at all times. The
+ * A row counts the blocks (origin, s) with from <= s < to, and is exact at all times (I52). The
  * rows of an origin are disjoint, and need not cover it. COMMAND_VOLUME_COUNT grows a row into
  * a gap, or moves the boundary between two rows, a bounded number of blocks at a time. The
  * rows do not depend on the volume map, so a re-encoding need not touch them. */

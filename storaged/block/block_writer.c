@@ -519,7 +519,8 @@ static void end_try(struct block_writer *writer)
 
 static enum err begin_try(struct io *io, struct block_writer *writer)
 {
-    TRY(placement_choose(io, writer->storage, writer->bytes_expected, &writer->placed));
+    TRY(placement_choose(io, writer->storage, writer->hint.storage_class, writer->bytes_expected,
+                         &writer->placed));
     const struct volume *volume = &writer->placed.entry->volume;
     struct geometry geometry;
     enum err err = geometry_make(volume->data_shards, volume->parity_shards, writer->bytes_expected,

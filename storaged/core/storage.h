@@ -2,6 +2,7 @@
 #pragma once
 #include "base/buf.h"
 #include "erasure/codec.h"
+#include "meta/storage_class.h"
 #include "pace.h"
 #include "repair_queue.h"
 #include "roster.h"
@@ -25,6 +26,9 @@ struct volume_entry {
     bool misplaced; /* it does not survive the failures that the cluster's policy promises */
     _Atomic uint32_t references;
     _Atomic bool drained; /* no block is begun on it */
+    /* The coordinator's notes (upkeep.h, provision.h); home reactor. */
+    bool is_full, has_blocks, seal_is_due;
+    uint64_t unused_since_ns, next_try_ns;
 };
 
 /* A reactor's right to write to one volume. */
@@ -79,6 +83,25 @@ enum metadata_space {
     METADATA_SPACE_LACKING,
 };
 
+/* What writers know about the new blocks of one storage class. */
+struct class_placement {
+    _Atomic bool is_wanted;        /* a writer of this host has asked for it */
+    _Atomic bool is_known;         /* the next three have been set */
+    _Atomic uint32_t rung;         /* of new volumes: data shards << 8 | parity shards */
+    _Atomic bool lacks_space;      /* no rung, but with the full drives there would be one */
+    _Atomic uint64_t tight_bytes;  /* for room_is_tight */
+    _Atomic uint64_t vain_ns;      /* when a request looked for better volumes in vain; 0: never */
+    _Atomic uint32_t vain_fitness; /* of what it found */
+};
+
+/* The progress of upkeep_sweep; home reactor. */
+struct volume_sweep {
+    uint64_t after;                    /* the last volume examined */
+    uint64_t pass_bytes, pass_volumes; /* so far in this pass */
+    uint64_t stored_bytes;             /* of all shards, as of the last pass */
+    bool has_passed, is_busy;
+};
+
 struct storage {
     struct io *home;
     struct storage_options options;
@@ -124,13 +147,11 @@ struct storage {
     struct scrub *scrub;       /* likewise */
     struct topology *topology; /* topology_state.h */
 
-    _Atomic uint32_t rung; /* of new volumes: data shards << 8 | parity shards */
+    struct class_placement classes[STORAGE_CLASS_COUNT];
     struct fiber_mutex placing;
-    _Atomic bool lacks_space;     /* no rung, but with the full drives there would be one */
-    _Atomic uint64_t tight_bytes; /* for room_is_tight */
+    uint64_t provisioned_id; /* the newest open volume after the last reconcile; home reactor */
+    struct volume_sweep sweep;
     _Atomic enum metadata_space metadata_space;
-    _Atomic uint64_t vain_ns;      /* when a request looked for better volumes in vain; 0: never */
-    _Atomic uint32_t vain_fitness; /* of what it found */
     _Atomic uint32_t member_count; /* drives of the node, absent ones too */
     enum storage_writes writes;    /* as told last; home reactor */
     struct gauge *writes_gauge;

@@ -177,6 +177,13 @@ enum err drives_raise_floor(struct io *io, struct storage *storage, uint8_t pari
 {
     if (parity_shards <= storage->parity_floor || storage->options.accepts_loss)
         return OK;
+    return drives_set_floor(io, storage, parity_shards);
+}
+
+enum err drives_set_floor(struct io *io, struct storage *storage, uint8_t parity_shards)
+{
+    if (parity_shards == storage->parity_floor)
+        return OK;
     TRY(fiber_mutex_lock(io, &storage->membership));
     uint8_t before = storage->parity_floor;
     storage->parity_floor = parity_shards;

@@ -13,6 +13,8 @@ bool drives_watch(struct io *io, struct storage *storage);
 enum err drives_write_tables(struct io *io, struct storage *storage);
 /* The promise of at least so many parity shards, durable before anything relies on it. */
 enum err drives_raise_floor(struct io *io, struct storage *storage, uint8_t parity_shards);
+/* The same, but it may lower the parity too: an operator has chosen it. */
+enum err drives_set_floor(struct io *io, struct storage *storage, uint8_t parity_shards);
 /* A lost drive is of no interest any more: everything it held is elsewhere. */
 enum err drives_forget(struct io *io, struct storage *storage, const struct drive_id *id);
 /* A drive that is away is named by no slot any more: its loss costs nothing. One whose directory is

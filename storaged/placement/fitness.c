@@ -5,10 +5,13 @@
 #include "topology_state.h"
 
 /* With storage->mutex held. */
-static uint8_t parity_floor_of(const struct storage *storage)
+static uint8_t parity_floor_of(const struct storage *storage, const struct volume *volume)
 {
-    return storage->peers.find != NULL ? storage->topology->policy.parity_floor
-                                       : atomic_load(&storage->parity_floor);
+    const struct topology *topology = storage->topology;
+    if (storage->peers.find != NULL)
+        return topology->class_policies[volume->storage_class].parity_floor;
+    struct redundancy stored = layout_profile(&topology->layout, volume->storage_class);
+    return stored.data_shards > 0 ? stored.parity_shards : atomic_load(&storage->parity_floor);
 }
 
 /* Whether a new block can begin on a volume of which `absent` drives are known to be offline. In a
@@ -23,7 +26,7 @@ static bool admits_degraded_block(const struct storage *storage, const struct vo
     /* A coordinator of the previous release may not create a volume with the default parity. */
     if (!atomic_load(&storage->topology->is_shared) && storage->options.redundancy.data_shards == 0)
         return true;
-    return volume->parity_shards - absent >= parity_floor_of(storage);
+    return volume->parity_shards - absent >= parity_floor_of(storage, volume);
 }
 
 enum fitness fitness_judge(struct storage *storage, const struct volume_entry *entry,
@@ -33,12 +36,13 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
     unsigned slots = volume_slots(entry);
     *out_load = 0;
     if (entry->volume.state != VOLUME_OPEN || atomic_load(&entry->drained) ||
-        entry->volume.parity_shards < parity_floor_of(storage))
+        entry->volume.parity_shards < parity_floor_of(storage, &entry->volume))
         return BROKEN;
     /* A coordinator of the previous release may not create any better volume. */
     if (entry->misplaced && atomic_load(&storage->topology->is_shared))
         return BROKEN;
-    uint64_t tight_bytes = atomic_load(&storage->tight_bytes);
+    const struct class_placement *placement = &storage->classes[entry->volume.storage_class];
+    uint64_t tight_bytes = atomic_load(&placement->tight_bytes);
     for (unsigned slot = 0; slot < slots; slot++) {
         struct target *target = entry->targets[slot];
         if (!target_is_ok(target)) {
@@ -56,7 +60,7 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
                                                                                    : BROKEN;
     if (full > 0)
         return FULL;
-    uint32_t rung = atomic_load(&storage->rung);
+    uint32_t rung = atomic_load(&placement->rung);
     if (storage->peers.find != NULL &&
         (entry->misplaced || entry->volume.parity_shards < (rung & 0xff)))
         return FITS_WEAKER;

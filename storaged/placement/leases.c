@@ -125,7 +125,7 @@ static bool is_idle(struct io *io, const struct held_lease *lease)
            io_now_ns(io) - lease->used_at_ns > LEASE_IDLE_S * IO_NS_PER_S;
 }
 
-/* Its volume was sealed or repaired. Blocks that were begun under it still complete. */
+/* Its volume was sealed or repaired. Blocks that were begun under it still complete (I50). */
 static bool is_outdated(const struct storage *storage, const struct held_lease *lease)
 {
     AUTO(volume_entry) entry = volumes_peek(storage, lease->lease.volume);

@@ -6,19 +6,21 @@
 #include "drives.h"
 #include "fitness.h"
 #include "hosts.h"
+#include "meta/features.h"
+#include "provision.h"
 #include "room.h"
 #include "topology_state.h"
+#include "upkeep.h"
 #include <assert.h>
 #include <inttypes.h>
 
 enum {
-    PLACE_TRIES = 4,
+    PLACE_TRIES = 8,
     REFRESH_TICKS = 5,
     FORGET_TICKS = 30,
     META_TIMEOUT_S = 10,
     DRAIN_POLL_MS = 20,
     HOST_LOOK_MS = 100,
-    SPARES_MIN = 2, /* volumes without a host */
 };
 #define LOOK_AGAIN_NS IO_NS_PER_S
 /* When a host was just lost: others may have to agree on who makes volumes. */
@@ -38,8 +40,9 @@ struct candidate {
 };
 
 struct choice {
-    enum fitness fitness; /* of the candidates */
-    uint32_t seen;        /* as fit as they are */
+    struct class_placement *placement; /* of the block's class */
+    enum fitness fitness;              /* of the candidates */
+    uint32_t seen;                     /* as fit as they are */
     struct candidate first, second;
     bool full;           /* some volume only lacks space */
     uint32_t full_bytes; /* for a shard of so many bytes */
@@ -77,13 +80,15 @@ static void consider(struct choice *choice, struct candidate candidate, enum fit
 
 /* The entry has a reference of the caller's; NULL: no volume fits. */
 static struct volume_entry *pick(struct storage *storage, struct reactor_store *reactor,
-                                 uint32_t bytes, struct choice *out_choice)
+                                 uint8_t storage_class, uint32_t bytes, struct choice *out_choice)
 {
-    struct choice choice = {.fitness = FULL};
+    struct choice choice = {.placement = &storage->classes[storage_class], .fitness = FULL};
     pthread_mutex_lock(storage->mutex);
     const struct volume_index *open = volumes_open_locked(storage);
     for (uint32_t i = 0; i < open->count; i++) {
         struct candidate candidate = {.entry = open->entries[i]};
+        if (candidate.entry->volume.storage_class != storage_class)
+            continue;
         enum fitness fitness = fitness_judge(storage, candidate.entry, bytes, &candidate.load);
         if (fitness == FULL)
             choice.full_bytes = bytes / candidate.entry->volume.data_shards;
@@ -128,7 +133,7 @@ static void note_refused(struct storage *storage, uint32_t bytes)
 
 static enum err refuse(struct storage *storage, const struct choice *choice)
 {
-    if (!choice->full && !atomic_load(&storage->lacks_space))
+    if (!choice->full && !atomic_load(&choice->placement->lacks_space))
         return FAIL(ERR_FENCED, "no writable placement group");
     note_refused(storage, choice->full_bytes);
     return FAIL(ERR_NO_SPACE, "too few drives have space above their reserve");
@@ -136,11 +141,13 @@ static enum err refuse(struct storage *storage, const struct choice *choice)
 
 /* Perhaps drives for a better volume are there and only the volume is not. Not looked for again so
  * soon after it was in vain, unless things got worse; who joins is seen at once. */
-static bool may_look(struct io *io, const struct storage *storage, const struct choice *choice)
+static bool may_look(struct io *io, const struct choice *choice)
 {
-    uint64_t vain_ns = atomic_load(&storage->vain_ns);
+    if (!atomic_load(&choice->placement->is_known))
+        return true;
+    uint64_t vain_ns = atomic_load(&choice->placement->vain_ns);
     return !is_best(choice) && (vain_ns == 0 || io_now_ns(io) - vain_ns >= LOOK_AGAIN_NS ||
-                                choice->fitness > atomic_load(&storage->vain_fitness));
+                                choice->fitness > atomic_load(&choice->placement->vain_fitness));
 }
 
 /* Gives the entry up on an error. */
@@ -160,20 +167,21 @@ static enum err take(struct io *io, struct storage *storage, struct volume_entry
  * sees the same outage as this host. */
 static bool better_is_coming(const struct storage *storage, const struct choice *choice)
 {
-    return choice->fitness >= FITS_WEAKER && !choice->full && atomic_load(&storage->rung) != 0 &&
-           atomic_load(&storage->topology->is_shared);
+    return choice->fitness >= FITS_WEAKER && !choice->full &&
+           atomic_load(&choice->placement->rung) != 0 && atomic_load(&storage->topology->is_shared);
 }
 
 /* `waits`: the caller tries again after ERR_FENCED. */
-static enum err choose(struct io *io, struct storage *storage, uint32_t bytes, bool waits,
-                       struct placed *out)
+static enum err choose(struct io *io, struct storage *storage, uint8_t storage_class,
+                       uint32_t bytes, bool waits, struct placed *out)
 {
     struct reactor_store *reactor = storage_reactor(io, storage);
     bool looked = false;
     for (unsigned i = 0; i < PLACE_TRIES; i++) {
         struct choice choice;
-        AUTO(volume_entry) entry = pick(storage, reactor, bytes, &choice);
-        if (!looked && may_look(io, storage, &choice)) {
+        AUTO(volume_entry) entry = pick(storage, reactor, storage_class, bytes, &choice);
+        if (!looked && may_look(io, &choice)) {
+            atomic_store(&choice.placement->is_wanted, true);
             struct reconcile_call call = {.storage = storage};
             io_call(io, storage->home, reconcile_at_home, &call);
             if (entry == NULL)
@@ -182,11 +190,12 @@ static enum err choose(struct io *io, struct storage *storage, uint32_t bytes, b
             continue;
         }
         if (looked && !is_best(&choice)) {
-            atomic_store(&storage->vain_fitness, choice.fitness);
-            atomic_store(&storage->vain_ns, io_now_ns(io));
+            atomic_store(&choice.placement->vain_fitness, choice.fitness);
+            atomic_store(&choice.placement->vain_ns, io_now_ns(io));
         }
         bool degraded = choice.fitness == FITS_DEGRADED;
-        if (entry == NULL || (degraded && (choice.full || atomic_load(&storage->lacks_space))))
+        if (entry == NULL ||
+            (degraded && (choice.full || atomic_load(&choice.placement->lacks_space))))
             return refuse(storage, &choice);
         if (waits && better_is_coming(storage, &choice))
             return FAIL(ERR_FENCED, "no placement group with full parity yet");
@@ -198,15 +207,16 @@ static enum err choose(struct io *io, struct storage *storage, uint32_t bytes, b
     return FAIL(ERR_BUSY, "placement groups keep changing");
 }
 
-enum err placement_choose(struct io *io, struct storage *storage, uint32_t bytes,
-                          struct placed *out)
+enum err placement_choose(struct io *io, struct storage *storage, uint8_t storage_class,
+                          uint32_t bytes, struct placed *out)
 {
+    assert(storage_class < STORAGE_CLASS_COUNT);
     uint64_t until_ns = io_now_ns(io) + HOST_WAIT_NS;
     bool waits = storage->peers.find != NULL;
-    enum err err = choose(io, storage, bytes, waits, out);
+    enum err err = choose(io, storage, storage_class, bytes, waits, out);
     while (err == ERR_FENCED && waits && io_sleep_ms(io, HOST_LOOK_MS) == OK) {
         waits = io_now_ns(io) < until_ns;
-        err = choose(io, storage, bytes, waits, out);
+        err = choose(io, storage, storage_class, bytes, waits, out);
     }
     return err;
 }
@@ -216,159 +226,6 @@ void placement_release(struct placed *placed)
     if (placed->lease != NULL)
         leases_return(TAKE(placed->lease));
     volume_unref(TAKE(placed->entry));
-}
-
-/* --- making volumes --- */
-
-/* Volumes of the rung that are whole; drives that are in none of them become preferred. */
-static uint32_t count_volumes(struct storage *storage, struct redundancy rung, struct room *pool)
-{
-    uint32_t whole = 0;
-    for (uint32_t i = 0; i < pool->count; i++)
-        pool->drives[i].preferred = true;
-    pthread_mutex_lock(storage->mutex);
-    const struct volume_index *open = volumes_open_locked(storage);
-    for (uint32_t i = 0; i < open->count; i++) {
-        const struct volume_entry *entry = open->entries[i];
-        uint32_t load;
-        enum fitness fitness = fitness_judge(storage, entry, 0, &load);
-        if (fitness > FITS_SLOW || entry->volume.data_shards != rung.data_shards)
-            continue;
-        whole++;
-        for (uint32_t j = 0; j < pool->count; j++) {
-            for (unsigned slot = 0; slot < volume_slots(entry); slot++)
-                pool->drives[j].preferred &= entry->targets[slot] != pool->targets[j];
-        }
-    }
-    pthread_mutex_unlock(storage->mutex);
-    return whole;
-}
-
-static bool leaves_one_out(const struct room *pool)
-{
-    bool left_out = false;
-    for (uint32_t i = 0; i < pool->count; i++)
-        left_out = left_out || pool->drives[i].preferred;
-    return left_out;
-}
-
-static enum err create_volume(struct io *io, struct storage *storage, struct redundancy rung,
-                              const struct room *pool)
-{
-    uint32_t order[META_SHARDS_MAX];
-    struct drive_id ids[META_SHARDS_MAX];
-    uint32_t slots = (uint32_t)rung.data_shards + rung.parity_shards;
-    if (!spread_draw(topology_rule(storage), rung, (struct spread_pool){pool->drives, pool->count},
-                     &storage_reactor(io, storage)->random, order))
-        return FAIL(ERR_FENCED, "too few drives for a placement group of %u slots", slots);
-    for (uint32_t i = 0; i < slots; i++)
-        ids[i] = pool->targets[order[i]]->id;
-    struct volume volume;
-    TRY(meta_volume_create(io, storage->meta, rung.data_shards, rung.parity_shards, ids, &volume));
-    return volumes_take(storage, &volume);
-}
-
-/* As many as there should be. Others than the steward only learn what is to be expected. */
-static enum err make_some(struct io *io, struct storage *storage, struct room *room)
-{
-    uint32_t whole_before = 0;
-    for (uint32_t made = 0; made < 2 * LADDER_VOLUMES_MAX; made++) {
-        /* Looked at again each time: a drive may have left meanwhile. */
-        room_look(storage, room);
-        struct redundancy rung = room->choice.rung;
-        atomic_store(&storage->rung, fitness_pack_rung(rung));
-        atomic_store(&storage->lacks_space, room->choice.lacks_space);
-        atomic_store(&storage->tight_bytes, room->tight_bytes);
-        if (rung.data_shards == 0)
-            return OK;
-        uint32_t whole = count_volumes(storage, rung, room);
-        if (whole >= ladder_volumes(room->count, rung) && !leaves_one_out(room))
-            return OK;
-        /* The last one is not whole already: drives change faster than volumes are made. */
-        if (made > 0 && whole <= whole_before)
-            return OK;
-        whole_before = whole;
-        if (storage->peers.find == NULL)
-            TRY(drives_raise_floor(io, storage, rung.parity_shards));
-        if (!storage_is_steward(storage))
-            return OK;
-        TRY(create_volume(io, storage, rung, room));
-    }
-    return OK;
-}
-
-/* --- volumes that the loss of a host does not touch --- */
-
-static uint32_t count_without(struct storage *storage, uint64_t host, uint8_t parity_shards)
-{
-    uint32_t count = 0;
-    pthread_mutex_lock(storage->mutex);
-    const struct volume_index *open = volumes_open_locked(storage);
-    for (uint32_t i = 0; i < open->count; i++) {
-        const struct volume_entry *entry = open->entries[i];
-        uint32_t load;
-        enum fitness fitness = fitness_judge(storage, entry, 0, &load);
-        bool touches = (fitness > FITS_OTHER && fitness != FITS_WEAKER) || entry->misplaced ||
-                       entry->volume.parity_shards < parity_shards;
-        for (unsigned slot = 0; slot < volume_slots(entry); slot++)
-            touches = touches || entry->targets[slot]->host == host;
-        count += !touches;
-    }
-    pthread_mutex_unlock(storage->mutex);
-    return count;
-}
-
-/* The pool without the drives of a host, and the rung that is left. */
-static void leave_host_out(const struct storage *storage, const struct room *room, uint64_t host,
-                           struct room *out)
-{
-    *out = (struct room){.count = 0};
-    for (uint32_t i = 0; i < room->count; i++) {
-        if (room->targets[i]->host == host)
-            continue;
-        out->drives[out->count] = room->drives[i];
-        out->targets[out->count++] = room->targets[i];
-    }
-    out->choice.rung = room_profile(storage, (struct spread_pool){out->drives, out->count});
-}
-
-static enum err make_spares(struct io *io, struct storage *storage, const struct room *room,
-                            uint64_t host)
-{
-    struct room *rest = mem_new(struct room);
-    enum err err = OK;
-    leave_host_out(storage, room, host, rest);
-    for (uint32_t i = count_without(storage, host, rest->choice.rung.parity_shards);
-         err == OK && i < SPARES_MIN && rest->choice.rung.data_shards > 0; i++)
-        err = create_volume(io, storage, rest->choice.rung, rest);
-    mem_free(rest);
-    return err;
-}
-
-/* So that writes go on at once when one is lost. */
-static enum err make_all_spares(struct io *io, struct storage *storage, const struct room *room)
-{
-    if (!storage_is_steward(storage) || room->choice.rung.data_shards == 0 ||
-        hosts_count(storage).here < 3)
-        return OK;
-    for (uint32_t i = 0; i < room->count; i++) {
-        uint32_t first = 0;
-        while (room->targets[first]->host != room->targets[i]->host)
-            first++;
-        if (first == i)
-            TRY(make_spares(io, storage, room, room->targets[i]->host));
-    }
-    return OK;
-}
-
-static enum err make_volumes(struct io *io, struct storage *storage)
-{
-    struct room *room = mem_new(struct room);
-    enum err err = make_some(io, storage, room);
-    if (err == OK)
-        err = make_all_spares(io, storage, room);
-    mem_free(room);
-    return err;
 }
 
 /* --- what the metadata knows of the drives --- */
@@ -470,13 +327,24 @@ static enum err learn_drives(struct io *io, struct storage *storage)
     return topology_refresh(io, storage, page);
 }
 
+static uint64_t newest_open_id(const struct storage *storage)
+{
+    pthread_mutex_lock(storage->mutex);
+    const struct volume_index *open = volumes_open_locked(storage);
+    uint64_t id = open->count > 0 ? open->entries[open->count - 1]->volume.id : 0;
+    pthread_mutex_unlock(storage->mutex);
+    return id;
+}
+
 static enum err reconcile(struct io *io, struct storage *storage)
 {
     TRY(tell_drives(io, storage));
     TRY(learn_drives(io, storage));
     TRY(volumes_refresh(io, storage));
     room_check_metadata_space(storage);
-    return make_volumes(io, storage);
+    TRY(provision_volumes(io, storage));
+    storage->provisioned_id = newest_open_id(storage);
+    return OK;
 }
 
 enum err placement_reconcile(struct io *io, struct storage *storage)
@@ -493,16 +361,31 @@ static void tend_reactor(struct io *io, void *argument)
     leases_tend(io, argument);
 }
 
+/* *out_changed: a volume has become full. */
+static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, bool *out_changed)
+{
+    uint32_t level = 0;
+    if (storage_is_steward(storage))
+        TRY(meta_feature_level(io, storage->meta, &level));
+    if (level < FEATURE_LEVEL_7)
+        return OK;
+    TRY(upkeep_sweep(io, storage, tick));
+    return upkeep_measure(io, storage, out_changed);
+}
+
 void placement_tick(struct io *io, struct storage *storage, uint64_t tick)
 {
     for (unsigned i = 0; i < storage->reactor_count; i++)
         io_call(io, storage->reactors[i].io, tend_reactor, storage);
     uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + META_TIMEOUT_S * IO_NS_PER_S);
-    enum err err = OK;
-    if (tick % REFRESH_TICKS == 0 || topology_expects_hosts(storage))
+    bool changed = false;
+    enum err err = volumes_refresh(io, storage);
+    if (err == OK)
+        err = keep_up(io, storage, tick, &changed);
+    /* The coordinator may have created a volume for a drive or a profile that is new here. */
+    changed = changed || newest_open_id(storage) > storage->provisioned_id;
+    if (changed || tick % REFRESH_TICKS == 0 || topology_expects_hosts(storage))
         err = placement_reconcile(io, storage);
-    else
-        err = volumes_refresh(io, storage);
     if (err == OK && tick % FORGET_TICKS == 0)
         err = forget_drives(io, storage);
     (void)io_set_deadline(io, deadline_ns);

@@ -11,11 +11,11 @@ struct placed {
     struct block_id block;      /* never given out again */
     bool degraded;              /* some slots cannot be written; at least k + 1 can */
 };
-/* Of two random volumes that can take `bytes`, the one whose drives have less to write. The best
+/* Of two random volumes of the class that can take `bytes`, the one with less to write. The best
  * rung first; new volumes are made when none fits but drives for one are there; degraded only when
  * no rung fits. ERR_NO_SPACE, ERR_FENCED. */
-enum err placement_choose(struct io *io, struct storage *storage, uint32_t bytes,
-                          struct placed *out);
+enum err placement_choose(struct io *io, struct storage *storage, uint8_t storage_class,
+                          uint32_t bytes, struct placed *out);
 /* Gives back what choose gave. Never waits. */
 void placement_release(struct placed *placed);
 /* The volume of a block; ERR_NOT_FOUND. */

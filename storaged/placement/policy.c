@@ -256,11 +256,34 @@ static const char *redundancy_obstacle(const struct layout *layout, struct redun
     return "this many shards cannot be spread safely; add hosts or drives, or change the flag";
 }
 
+void policy_explain_setting(struct redundancy setting, struct redundancy flag,
+                            struct redundancy profile, char out_text[STORAGE_POLICY_WARNING_BYTES])
+{
+    if (!is_same_profile(setting, profile))
+        (void)snprintf(out_text, STORAGE_POLICY_WARNING_BYTES, /* it fits */
+                       "cannot apply the redundancy setting %u+%u, new objects get %u+%u: too few "
+                       "drives or hosts; add some, or run `shale admin redundancy set`",
+                       setting.data_shards, setting.parity_shards, profile.data_shards,
+                       profile.parity_shards);
+    else if (flag.data_shards > 0 && !is_same_profile(flag, setting))
+        (void)snprintf(out_text, STORAGE_POLICY_WARNING_BYTES, /* it fits */
+                       "cannot apply --redundancy %u+%u, new objects get %u+%u: the redundancy "
+                       "setting overrides the flag; remove the flag, or run `shale admin "
+                       "redundancy set auto`",
+                       flag.data_shards, flag.parity_shards, profile.data_shards,
+                       profile.parity_shards);
+}
+
 static void explain_redundancy(const struct layout *layout, struct storage_policy policy,
                                char *out_text)
 {
     for (uint32_t i = 0; i < layout->host_count; i++) {
         struct redundancy flag = layout->hosts[i].flags.redundancy;
+        if (layout->profiles[STORAGE_CLASS_STANDARD].data_shards > 0) {
+            policy_explain_setting(layout->profiles[STORAGE_CLASS_STANDARD], flag, policy.profile,
+                                   out_text);
+            continue;
+        }
         if (flag.data_shards == 0 || layout->hosts[i].drives == 0 ||
             is_same_profile(flag, policy.profile))
             continue;

@@ -58,3 +58,8 @@ static inline struct spread_rule policy_rule(struct storage_policy policy)
 /* Describe the flags that `policy` does not honor; an empty string if there are none. */
 void policy_explain(const struct layout *layout, struct storage_policy policy,
                     char out_text[STORAGE_POLICY_WARNING_BYTES]);
+
+/* The part of that which concerns a stored profile of class 0: `profile` is in effect instead of
+ * it, or it overrides a host's `flag`. Otherwise the text is left as it is. */
+void policy_explain_setting(struct redundancy setting, struct redundancy flag,
+                            struct redundancy profile, char out_text[STORAGE_POLICY_WARNING_BYTES]);

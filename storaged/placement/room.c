@@ -87,18 +87,24 @@ static uint64_t most_spare_bytes(const struct member_drives *members)
     return most;
 }
 
-struct redundancy room_profile(const struct storage *storage, struct spread_pool pool)
+struct redundancy room_profile(const struct storage *storage, uint8_t storage_class,
+                               struct spread_pool pool)
 {
+    struct storage_policy policy = storage_class_policy(storage, storage_class);
     if (storage->peers.find == NULL)
-        return ladder_rung(pool.count, storage->options.redundancy,
-                           atomic_load(&storage->parity_floor));
-    struct storage_policy policy = storage_policy(storage);
+        return ladder_rung(pool.count, topology_wanted_profile(storage, storage_class),
+                           policy.parity_floor);
     if (policy.profile.data_shards == 0 || topology_is_incomplete(storage))
         return (struct redundancy){0};
     return spread_profile(policy_rule(policy), policy.profile, policy.parity_floor, pool);
 }
 
 void room_look(const struct storage *storage, struct room *out)
+{
+    room_look_class(storage, STORAGE_CLASS_STANDARD, out);
+}
+
+void room_look_class(const struct storage *storage, uint8_t storage_class, struct room *out)
 {
     struct member_drives members;
     list_members(storage, &members);
@@ -118,7 +124,8 @@ void room_look(const struct storage *storage, struct room *out)
             out->targets[out->count++] = members.targets[i];
         }
         ends[standing] = out->count;
-        rungs[standing] = room_profile(storage, (struct spread_pool){out->drives, out->count});
+        rungs[standing] =
+            room_profile(storage, storage_class, (struct spread_pool){out->drives, out->count});
     }
     out->choice = ladder_choose(rungs);
     out->count = ends[out->choice.worst];
@@ -239,10 +246,12 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
     struct room *room = mem_new(struct room);
     room_look(storage, room);
     struct redundancy rung = room->choice.rung;
-    struct redundancy usual = storage->peers.find != NULL
-                                  ? storage_policy(storage).profile
-                                  : ladder_rung(count_members(room), storage->options.redundancy,
-                                                atomic_load(&storage->parity_floor));
+    struct redundancy usual =
+        storage->peers.find != NULL
+            ? storage_policy(storage).profile
+            : ladder_rung(count_members(room),
+                          topology_wanted_profile(storage, STORAGE_CLASS_STANDARD),
+                          storage_policy(storage).parity_floor);
     enum storage_writes writes = judge(storage, room, usual);
     const struct drive *fullest = fullest_of(storage);
     int bytes = snprintf(out_text, STORAGE_WRITES_TEXT_BYTES,

@@ -13,10 +13,14 @@ struct room {
     uint32_t count;
     uint64_t tight_bytes; /* for room_is_tight; 0 while tight drives are needed */
 };
+/* For storage class 0. */
 void room_look(const struct storage *storage, struct room *out);
+/* The same for any class. */
+void room_look_class(const struct storage *storage, uint8_t storage_class, struct room *out);
 
-/* The widest profile that a pool can hold under the cluster's policy. {0, 0}: none. */
-struct redundancy room_profile(const struct storage *storage, struct spread_pool pool);
+/* The widest profile that a pool can hold under the class's policy. {0, 0}: none. */
+struct redundancy room_profile(const struct storage *storage, uint8_t storage_class,
+                               struct spread_pool pool);
 
 /* True if the drive is within one more reserve of its reserve, and has less than `tight_bytes` to
  * spare. From any reactor. */

@@ -117,9 +117,10 @@ static uint64_t weight_of(const struct spread_drive *drive)
 }
 
 /* Lower is better. */
-static uint32_t rank_of(struct neighbors neighbors, bool preferred)
+static uint32_t rank_of(struct neighbors neighbors, const struct spread_drive *drive)
 {
-    return neighbors.host << 24 | neighbors.zone << 16 | neighbors.rack << 8 | !preferred;
+    return neighbors.host << 24 | neighbors.zone << 16 | neighbors.rack << 8 |
+           (uint32_t)!drive->preferred << 7 | drive->order;
 }
 
 /* With one more shard on `host`, do all sets of `failures` hosts that include it stay tolerable? */
@@ -143,7 +144,7 @@ static uint32_t assign(struct draw *draw, struct spread_rule rule, const uint64_
     for (uint32_t i = 0; i < draw->pool.count; i++) {
         const struct spread_drive *drive = &draw->pool.drives[i];
         struct neighbors neighbors = neighbors_of(&draw->tally, drive->site);
-        uint32_t rank = rank_of(neighbors, drive->preferred);
+        uint32_t rank = rank_of(neighbors, drive);
         bool domain_is_full =
             rule.domain != DOMAIN_NONE && in_domain(neighbors, rule.domain) >= draw->parity_shards;
         if (draw->taken[i] || domain_is_full || rank > best_rank ||

@@ -11,6 +11,7 @@
 #include "storaged/topology.h"
 
 enum { SPREAD_NO_DRIVE = UINT32_MAX };
+enum { SPREAD_ORDER_MAX = 127 };
 
 /* Where a drive is. Zones and racks are numbered from 1; 0 is unknown and shared with nothing. */
 struct spread_site {
@@ -23,6 +24,7 @@ struct spread_drive {
     uint64_t free_bytes;
     uint32_t load;  /* shards being written */
     bool preferred; /* taken before the drives that spread equally well */
+    uint8_t order;  /* after that, the lowest is taken; at most SPREAD_ORDER_MAX */
 };
 
 /* The drives to choose from: at most LADDER_DRIVES_MAX. */

@@ -8,6 +8,7 @@
 #include "meta/features.h"
 #include "meta/removal.h"
 #include "meta/settings.h"
+#include "profile_settings.h"
 #include "topology_state.h"
 #include "volumes.h"
 #include <assert.h>
@@ -99,6 +100,7 @@ static enum err load_layout(struct io *io, const struct storage *storage,
     struct layout_host *own = member_entry(io, storage, out, storage->identity.node_id);
     assert(own != NULL);
     TRY(load_flags(io, storage, out));
+    TRY(profile_settings_load(io, storage, out));
     own->flags = own_flags(storage);
     for (uint32_t i = 0; i < drives->count; i++) {
         struct layout_host *host = member_entry(io, storage, out, drives->drives[i].node_id);
@@ -221,14 +223,37 @@ static enum err record_parity(struct io *io, struct storage *storage, uint8_t pa
     struct redundancy flag = storage->options.redundancy;
     if (flag.data_shards > 0 && flag.parity_shards < parity)
         parity = flag.parity_shards;
+    if (topology_stored_profile(storage, STORAGE_CLASS_STANDARD).data_shards > 0)
+        return drives_set_floor(io, storage, parity);
     return drives_raise_floor(io, storage, parity);
+}
+
+/* The layout of a single host has only the profiles. */
+static enum err refresh_single_host(struct io *io, struct storage *storage)
+{
+    struct topology *topology = storage->topology;
+    struct layout layout = {.host_count = 0};
+    TRY(profile_settings_load(io, storage, &layout));
+    struct redundancy stored = layout.profiles[STORAGE_CLASS_STANDARD];
+    struct redundancy profile =
+        ladder_rung(atomic_load(&storage->member_count), stored, stored.parity_shards);
+    char warning[STORAGE_POLICY_WARNING_BYTES] = "";
+    if (stored.data_shards > 0 && atomic_load(&storage->member_count) > 0)
+        policy_explain_setting(stored, storage->options.redundancy, profile, warning);
+    if (warning[0] != '\0' && strcmp(warning, topology->warning) != 0)
+        log_warn("storage: %s", warning);
+    pthread_mutex_lock(storage->mutex);
+    topology->layout = layout;
+    memcpy(topology->warning, warning, sizeof warning);
+    pthread_mutex_unlock(storage->mutex);
+    return stored.data_shards > 0 ? record_parity(io, storage, stored.parity_shards) : OK;
 }
 
 enum err topology_refresh(struct io *io, struct storage *storage, const struct drive_page *drives)
 {
     assert(io == storage->home);
     if (storage->peers.find == NULL)
-        return OK;
+        return refresh_single_host(io, storage);
     struct topology *topology = storage->topology;
     struct layout layout;
     TRY(load_layout(io, storage, drives, &layout));
@@ -259,21 +284,36 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
 
 /* --- queries --- */
 
+struct redundancy topology_stored_profile(const struct storage *storage, uint8_t storage_class)
+{
+    pthread_mutex_lock(storage->mutex);
+    struct redundancy stored = layout_profile(&storage->topology->layout, storage_class);
+    pthread_mutex_unlock(storage->mutex);
+    return stored;
+}
+
+struct redundancy topology_wanted_profile(const struct storage *storage, uint8_t storage_class)
+{
+    struct redundancy stored = topology_stored_profile(storage, storage_class);
+    return stored.data_shards > 0 ? stored : storage->options.redundancy;
+}
+
 struct storage_policy storage_class_policy(const struct storage *storage, uint8_t storage_class)
 {
     assert(storage_class < STORAGE_CLASS_COUNT);
+    if (storage->peers.find == NULL) {
+        struct redundancy stored = topology_stored_profile(storage, storage_class);
+        bool is_stored = stored.data_shards > 0;
+        uint8_t floor = is_stored ? stored.parity_shards : atomic_load(&storage->parity_floor);
+        struct redundancy wanted = is_stored ? stored : storage->options.redundancy;
+        return (struct storage_policy){
+            .profile = ladder_rung(atomic_load(&storage->member_count), wanted, floor),
+            .parity_floor = floor};
+    }
     pthread_mutex_lock(storage->mutex);
     struct storage_policy policy = storage->topology->class_policies[storage_class];
-    struct redundancy stored = layout_profile(&storage->topology->layout, storage_class);
     pthread_mutex_unlock(storage->mutex);
-    if (storage->peers.find != NULL)
-        return policy;
-    bool is_stored = stored.data_shards > 0;
-    uint8_t floor = is_stored ? stored.parity_shards : atomic_load(&storage->parity_floor);
-    struct redundancy wanted = is_stored ? stored : storage->options.redundancy;
-    return (struct storage_policy){
-        .profile = ladder_rung(atomic_load(&storage->member_count), wanted, floor),
-        .parity_floor = floor};
+    return policy;
 }
 
 struct storage_policy storage_policy(const struct storage *storage)

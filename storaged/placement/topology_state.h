@@ -30,6 +30,12 @@ bool topology_is_incomplete(const struct storage *storage);
  * the home reactor. */
 bool topology_expects_hosts(const struct storage *storage);
 
+/* layout_profile of the current layout. From any reactor. */
+struct redundancy topology_stored_profile(const struct storage *storage, uint8_t storage_class);
+
+/* The same, or else this host's --redundancy. */
+struct redundancy topology_wanted_profile(const struct storage *storage, uint8_t storage_class);
+
 /* Changes whenever a drive becomes known, a host changes its site, or a class its rule. On the home
  * reactor. */
 uint64_t topology_signature(const struct storage *storage);

@@ -10,6 +10,8 @@ enum setting_kind {
     SETTING_REVOKED_ROOTS = 4,  /* id 0; node/root_sync.h */
     SETTING_HOST = 10,          /* id: node id; storaged/placement/policy.h */
     SETTING_PARITY = 11,        /* id 0; storaged/placement/topology.c */
+    SETTING_PROFILE = 12,       /* id: storage class; storaged/profiles.h */
+    SETTING_CLASS_NAMES = 13,   /* id 0; meta/class_names.h */
     SETTING_REBALANCE = 15, /* id 0: paused, 1: rate limit; storaged/repair/rebalance_settings.c */
     SETTING_HOST_REMOVALS = 14,  /* id 0; meta/removal.h */
     SETTING_HOST_TOMBSTONE = 17, /* id: node id; meta/removal.h */

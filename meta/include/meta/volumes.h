@@ -15,12 +15,12 @@ enum err meta_volume_create_in_class(struct io *io, struct meta_client *client,
                                      uint8_t parity_shards, const struct drive_id *drives,
                                      struct volume *out_volume);
 
-/* Grant no more leases, ever. Open leases stay valid, so writes in progress complete. A
+/* Grant no more leases, ever (I50). Open leases stay valid, so writes in progress complete. A
  * volume in repair becomes VOLUME_SEALED when the repair ends. Idempotent. ERR_NOT_FOUND. */
 enum err meta_volume_seal(struct io *io, struct meta_client *client, uint64_t volume,
                           struct volume *out_volume);
 
-/* Retire a sealed volume that nothing needs. Idempotent. ERR_PRECONDITION: it is not
+/* Retire a sealed volume that nothing needs (I51). Idempotent. ERR_PRECONDITION: it is not
  * VOLUME_SEALED. ERR_NOT_EMPTY: it has a lease, a job, a live block or a block on the free list,
  * or a recovery holds blocks. ERR_NOT_FOUND. */
 enum err meta_volume_retire(struct io *io, struct meta_client *client, uint64_t volume,
@@ -79,5 +79,5 @@ enum err meta_volume_sizes(struct io *io, struct meta_client *client,
                            struct volume_size *out_sizes);
 
 /* One bounded step towards counters for exactly this range. Repeat it until the size is `counted`;
- * from then on every commit keeps the counters exact. */
+ * from then on every commit keeps the counters exact (I52). */
 enum err meta_volume_count(struct io *io, struct meta_client *client, struct volume_range range);

@@ -61,6 +61,7 @@ struct storage_options {
     struct storage_identity identity; /* of a new node; zeros: random */
     struct redundancy redundancy;
     struct host_location location;
+    uint64_t seal_bytes_min; /* no volume is sealed for a smaller slot size; 0 = 4 MiB */
     uint32_t out_s;          /* a drive that is away so long counts as lost: rebuilt; 0 = 600 */
     uint32_t scrub_pass_s;   /* all records are read once in so long; 0 = 14 days */
     uint32_t out_no_spare_s; /* the same when the next loss would lose data; 0 = 60 */

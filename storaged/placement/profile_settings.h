@@ -1,0 +1,7 @@
+/* The rows of SETTING_PROFILE; see storaged/profiles.h. */
+#pragma once
+#include "policy.h"
+#include "storage.h"
+
+/* Read them into layout->profiles. */
+enum err profile_settings_load(struct io *io, const struct storage *storage, struct layout *layout);

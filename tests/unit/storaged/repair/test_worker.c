@@ -1,0 +1,410 @@
+/* Jobs on four simulated hosts with the real state machine: who runs them, what happens when the
+ * worker or the coordinator fails, and the operator's controls (I56). */
+#include "gone.h"
+#include "jobs.h"
+#include "meta/features.h"
+#include "peers_test.h"
+#include "repair.h"
+#include "volumes.h"
+#include "worker.h"
+
+enum { HOSTS = 4, COUNT = 24, BYTES = 60000, SETTLE_S_MAX = 400, SLOW_BYTES_PER_S = 1000 };
+
+static struct peers *peers;
+static struct known_block blocks[COUNT];
+static struct rebalance_status status;
+static struct drive_id drive;
+static uint64_t number; /* argument of the next action */
+
+/* --- actions, which run on a host --- */
+
+static void raise_level(struct io *io, struct node *node)
+{
+    assert_int_equal(meta_feature_level_raise(io, node->meta, FEATURE_LEVEL_7), OK);
+}
+
+static void write_objects(struct io *io, struct node *node)
+{
+    struct bucket bucket;
+    assert_int_equal(meta_bucket_create(io, node->meta, SLICE_LITERAL("bucket"),
+                                        SLICE_LITERAL("owner"), SLICE_LITERAL(""), &bucket),
+                     OK);
+    for (unsigned i = 0; i < COUNT; i++) {
+        struct lease lease;
+        struct object_written written;
+        char key = (char)('a' + i);
+        blocks[i] = (struct known_block){.seed = i};
+        assert_int_equal(
+            write_block(io, node->client, i, BYTES, BYTES, true, &blocks[i].ref, &lease), OK);
+        struct object_put put = {.bucket_id = bucket.id,
+                                 .key = slice_of(&key, 1),
+                                 .bytes = BYTES,
+                                 .blocks = &blocks[i].ref,
+                                 .leases = &lease,
+                                 .block_count = 1};
+        assert_int_equal(meta_object_put(io, node->meta, &put, &written), OK);
+    }
+}
+
+/* Sets `number` to the blocks that cannot be read. */
+static void read_objects(struct io *io, struct node *node)
+{
+    number = 0;
+    for (unsigned i = 0; i < COUNT; i++) {
+        enum err err = check_block(io, node->client, &blocks[i], node->pool);
+        assert_int_not_equal(err, ERR_MISMATCH);
+        number += err != OK;
+    }
+}
+
+static void read_status(struct io *io, struct node *node)
+{
+    assert_int_equal(rebalance_status(io, node->storage, true, &status), OK);
+}
+
+static void set_paused(struct io *io, struct node *node)
+{
+    assert_int_equal(rebalance_set_paused(io, node->storage, number != 0), OK);
+}
+
+static void set_limit(struct io *io, struct node *node)
+{
+    assert_int_equal(rebalance_set_limit(io, node->storage, number), OK);
+}
+
+static void set_draining(struct io *io, struct node *node)
+{
+    assert_int_equal(storage_drain(io, node->storage, &drive, number != 0), OK);
+}
+
+static void empty_drives(struct io *io, struct node *node)
+{
+    for (unsigned i = 0; i < number; i++)
+        empty_directory(io, node->directories[i]);
+}
+
+static void act(uint32_t host, void (*fn)(struct io *io, struct node *node), uint64_t argument)
+{
+    number = argument;
+    node_run(&peers->hosts[host].node, fn);
+}
+
+/* --- observations --- */
+
+static struct storage *storage_of(uint32_t host)
+{
+    return peers->hosts[host].node.storage;
+}
+
+static uint64_t written_by(uint32_t host)
+{
+    uint64_t bytes = 0;
+    for (unsigned kind = 0; kind < JOB_KINDS; kind++)
+        bytes += counter_value(storage_of(host)->repair->written[kind]);
+    return bytes;
+}
+
+static uint64_t written(void)
+{
+    uint64_t bytes = 0;
+    for (uint32_t host = 0; host < HOSTS; host++)
+        bytes += written_by(host);
+    return bytes;
+}
+
+/* The id of a job in the host's map, or 0, and the index of its worker. */
+static uint64_t first_job(uint32_t host, uint32_t *out_worker)
+{
+    AUTO(volume_list) rows = volumes_list(storage_of(host), VOLUMES_JOBS);
+    if (rows->count == 0)
+        return 0;
+    uint64_t worker = job_worker(storage_of(host), &rows->entries[0]->volume);
+    for (*out_worker = 0; peers->hosts[*out_worker].id != worker; ++*out_worker)
+        assert_true(*out_worker + 1 < HOSTS);
+    return job_id(&rows->entries[0]->volume);
+}
+
+static bool has_job(void *unused)
+{
+    (void)unused;
+    return volumes_count(storage_of(0), VOLUMES_JOBS) > 0;
+}
+
+static bool is_running(uint64_t id)
+{
+    act(1, read_status, 0);
+    for (uint32_t i = 0; i < status.job_count; i++) {
+        if (status.jobs[i].id == id)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the seconds that it took. */
+static unsigned settle(void)
+{
+    unsigned seconds = 0;
+    for (act(3, read_status, 0); status.state != REBALANCE_IDLE; act(3, read_status, 0)) {
+        assert_true(++seconds < SETTLE_S_MAX);
+        peers_pass(peers, 1000);
+    }
+    return seconds;
+}
+
+static void require_readable(uint32_t host)
+{
+    act(host, read_objects, 0);
+    assert_int_equal(number, 0);
+}
+
+/* Drain the drive with the first shard of the first block, and return its host. */
+static uint32_t begin_drain(void)
+{
+    struct storage *storage = storage_of(0);
+    AUTO(volume_entry) entry = volumes_peek_block(storage, blocks[0].ref.id);
+    drive = entry->volume.slots[0];
+    uint32_t host = 0;
+    while (targets_find(storage_of(host), &drive)->drive == NULL)
+        host++;
+    act(0, set_draining, true);
+    return host;
+}
+
+static void await_job(void)
+{
+    assert_true(sim_run(peers->sim, has_job, NULL, sim_now_ns(peers->sim) + 30 * IO_NS_PER_S));
+}
+
+static void replace_drives(uint32_t host, unsigned count)
+{
+    peer_stop(&peers->hosts[host]);
+    act(host, empty_drives, count);
+    peer_start(&peers->hosts[host]);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    peers = peers_new(1, HOSTS, 2);
+    act(0, raise_level, 0);
+    peers_pass(peers, 12000);
+    act(1, write_objects, 0);
+    (void)settle();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    peers_free(peers);
+    return 0;
+}
+
+/* --- tests --- */
+
+static void a_drain_ends_promptly_and_frees_the_drive(void **state)
+{
+    (void)state;
+    uint32_t host = begin_drain();
+    assert_in_range(settle(), 1, 3);
+    assert_int_equal(volumes_slots_on(storage_of(0), &drive), 0);
+    assert_true(written() > written_by(0));
+    peers_pass(peers, 40000); /* far less than the time between two searches for orphans */
+    assert_int_equal(drive_contents_of(targets_find(storage_of(host), &drive)->drive).live_bytes,
+                     0);
+    require_readable(host);
+}
+
+static void a_job_survives_its_worker_or_coordinator_failing_at_any_time(void **state)
+{
+    (void)state;
+    /* From the start of the job, through its passes and its commit, to after its end. */
+    static const uint64_t delays_us[] = {0, 500, 2000, 5000, 10000, 20000, 50000, 200000};
+    for (unsigned i = 0; i < 2 * sizeof delays_us / sizeof delays_us[0]; i++) {
+        uint32_t victim = 0;
+        (void)begin_drain();
+        await_job();
+        if (i % 2 == 1)
+            (void)first_job(0, &victim);
+        (void)sim_run(peers->sim, peers_never, NULL,
+                      sim_now_ns(peers->sim) + delays_us[i / 2] * 1000);
+        peer_crash(&peers->hosts[victim], i % 4 < 2);
+        peers->hosts[victim].running = peers->hosts[victim].ready = false;
+        peers_pass(peers, i % 3 == 0 ? 2000 * JOB_SILENT_S : 500);
+        peer_start(&peers->hosts[victim]);
+        peers_pass(peers, 3000);
+        (void)settle();
+        assert_int_equal(volumes_slots_on(storage_of(0), &drive), 0);
+        require_readable(victim);
+        act(0, set_draining, false);
+        peers_pass(peers, 6000);
+    }
+}
+
+static void lock_reports(struct io *io, struct node *node)
+{
+    struct fiber_mutex *sending = &node->storage->repair->reporter.sending;
+    if (number != 0)
+        assert_int_equal(fiber_mutex_lock(io, sending), OK);
+    else
+        fiber_mutex_unlock(io, sending);
+}
+
+static void a_silent_worker_is_replaced_and_stops(void **state)
+{
+    (void)state;
+    uint32_t worker = 0;
+    act(2, set_limit, SLOW_BYTES_PER_S);
+    (void)begin_drain();
+    await_job();
+    uint64_t id = first_job(0, &worker);
+    peers_pass(peers, 2000 * JOB_SILENT_S);
+    assert_true(is_running(id)); /* slow is not silent */
+
+    act(worker, lock_reports, true);
+    peers_pass(peers, 1000 * (JOB_SILENT_S + 3));
+    assert_false(is_running(id));
+    struct job_report *report = mem_new(struct job_report);
+    worker_describe(storage_of(worker), report);
+    for (uint32_t i = 0; i < report->job_count; i++)
+        assert_int_not_equal(report->jobs[i].id, id);
+    mem_free(report);
+
+    act(worker, lock_reports, false);
+    act(2, set_limit, 0);
+    (void)settle();
+    assert_int_equal(volumes_slots_on(storage_of(0), &drive), 0);
+    require_readable(worker);
+}
+
+static void the_limit_holds_for_the_whole_cluster(void **state)
+{
+    (void)state;
+    enum { LIMIT = 4 * SLOW_BYTES_PER_S };
+    uint64_t before = written();
+    act(1, set_limit, LIMIT);
+    (void)begin_drain();
+    peers_pass(peers, 20000);
+    act(2, read_status, 0);
+    assert_int_equal(status.state, REBALANCE_RUNNING);
+    uint64_t estimate = 20 + status.seconds_left;
+    uint64_t seconds = 20 + settle();
+    uint64_t bytes = written() - before;
+    uint64_t ahead = HOSTS * BYTES / 4; /* a shard on each host */
+    assert_in_range(seconds, (bytes - ahead) / LIMIT, bytes / LIMIT * 3 / 2);
+    assert_in_range(estimate, seconds / 2, seconds * 2);
+}
+
+static void a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds(void **state)
+{
+    (void)state;
+    act(1, set_limit, SLOW_BYTES_PER_S);
+    uint32_t draining = begin_drain();
+    await_job();
+    peers_pass(peers, 2000);
+    act(3, set_paused, true);
+    act(3, set_limit, 0);
+    peer_stop(&peers->hosts[0]);
+    peers_pass(peers, 1000);
+    peer_start(&peers->hosts[0]);
+    uint64_t before = written();
+    peers_pass(peers, 60000);
+    assert_int_equal(written(), before);
+    for (uint32_t host = 0; host < HOSTS; host++) {
+        act(host, read_status, 0);
+        assert_int_equal(status.state, REBALANCE_PAUSED);
+    }
+
+    act(3, set_limit, 1);
+    replace_drives(1 + (draining == 1), 1);
+    peers_pass(peers, 60000);
+    act(3, read_status, 0);
+    assert_true(written() > before);
+    assert_int_equal(status.backlog.remaining[WORK_REBUILD].volumes, 0);
+    assert_int_equal(gauge_value(storage_of(0)->repair->degraded_gauge), 0);
+
+    act(2, set_limit, 0);
+    act(2, set_paused, false);
+    (void)settle();
+    assert_int_equal(volumes_slots_on(storage_of(0), &drive), 0);
+    require_readable(2);
+}
+
+static void blocks_lost_for_good_reach_the_coordinator(void **state)
+{
+    (void)state;
+    for (uint32_t host = 1; host < HOSTS; host++)
+        peer_stop(&peers->hosts[host]);
+    for (uint32_t host = 1; host < HOSTS; host++) {
+        act(host, empty_drives, 1);
+        peer_start(&peers->hosts[host]);
+    }
+    peers_pass(peers, 30000);
+    (void)settle();
+    act(0, read_objects, 0);
+    assert_true(number > 0);
+    assert_int_equal(storage_of(0)->repair->unreadable_count, number);
+    assert_int_equal(gauge_value(storage_of(0)->repair->unreadable_gauge), number);
+}
+
+static void give_up_drive(struct io *io, struct node *node)
+{
+    assert_int_equal(meta_drive_set_standing(io, node->meta, &drive, DRIVE_LOST), OK);
+}
+
+static void ask_if_gone(struct io *io, struct node *node)
+{
+    uint32_t slots = 0;
+    struct volume volume = {.data_shards = 1, .slots = {drive}};
+    assert_int_equal(gone_slots(io, node->storage, &volume, &slots), OK);
+    number = slots;
+}
+
+/* The worker starts after the drive was given up, and so has never heard of it. */
+static void a_drive_that_can_return_is_not_gone(void **state)
+{
+    (void)state;
+    drive = storage_of(3)->known[0].entry.id;
+    peer_stop(&peers->hosts[3]);
+    peer_stop(&peers->hosts[2]);
+    peer_stop(&peers->hosts[1]);
+    act(0, give_up_drive, 0);
+    peer_start(&peers->hosts[2]);
+    peers_pass(peers, 2000);
+    assert_null(targets_find(storage_of(2), &drive));
+    act(2, ask_if_gone, 0);
+    assert_int_equal(number, 0);
+    peer_start(&peers->hosts[1]);
+    peer_start(&peers->hosts[3]);
+}
+
+static void clients_of_any_host_slow_every_worker(void **state)
+{
+    (void)state;
+    const struct pace *pace = &storage_of(1)->repair->throttle.pace;
+    peers_pass(peers, 30000);
+    assert_true(pace_is_alone(pace));
+    pace_meter_begin(&storage_of(3)->clients, sim_now_ns(peers->sim));
+    peers_pass(peers, 4000);
+    assert_true(pace_share(pace, PACE_NOT_URGENT) < 0.3);
+    pace_meter_end(&storage_of(3)->clients, sim_now_ns(peers->sim));
+    peers_pass(peers, 30000);
+    assert_true(pace_is_alone(pace));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_drain_ends_promptly_and_frees_the_drive),
+        TEST(a_job_survives_its_worker_or_coordinator_failing_at_any_time),
+        TEST(a_silent_worker_is_replaced_and_stops),
+        TEST(the_limit_holds_for_the_whole_cluster),
+        TEST(a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds),
+        TEST(blocks_lost_for_good_reach_the_coordinator),
+        TEST(a_drive_that_can_return_is_not_gone),
+        TEST(clients_of_any_host_slow_every_worker),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

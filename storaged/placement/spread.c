@@ -134,8 +134,8 @@ static bool host_has_room(const struct draw *draw, uint64_t host, uint32_t failu
     return on_host + worst_loss(others, failures - 1) <= draw->parity_shards;
 }
 
-/* Assign the next shard to a drive of the best rank; with `only_host`, to a drive of that host. */
-static uint32_t assign(struct draw *draw, struct spread_rule rule, const uint64_t *only_host)
+/* Assign the next shard to a drive of the best rank. */
+static uint32_t assign(struct draw *draw, struct spread_rule rule)
 {
     assert(draw->pool.count <= LADDER_DRIVES_MAX);
     uint32_t best = SPREAD_NO_DRIVE;
@@ -147,8 +147,7 @@ static uint32_t assign(struct draw *draw, struct spread_rule rule, const uint64_
         uint32_t rank = rank_of(neighbors, drive);
         bool domain_is_full =
             rule.domain != DOMAIN_NONE && in_domain(neighbors, rule.domain) >= draw->parity_shards;
-        if (draw->taken[i] || domain_is_full || rank > best_rank ||
-            (only_host != NULL && drive->site.host != *only_host))
+        if (draw->taken[i] || domain_is_full || rank > best_rank)
             continue;
         /* Weighted reservoir sampling among the drives of one rank. */
         weights = weight_of(drive) + (rank == best_rank ? weights : 0);
@@ -174,7 +173,7 @@ static uint32_t assign_all(struct spread_rule rule, struct redundancy profile,
     struct draw draw = {.pool = pool, .parity_shards = profile.parity_shards};
     draw.random = random;
     for (uint32_t slot = 0; slot < width_of(profile); slot++) {
-        out_drives[slot] = assign(&draw, rule, NULL);
+        out_drives[slot] = assign(&draw, rule);
         if (out_drives[slot] == SPREAD_NO_DRIVE)
             break;
     }
@@ -211,34 +210,6 @@ bool spread_draw(struct spread_rule rule, struct redundancy profile, struct spre
 }
 
 /* --- existing volumes --- */
-
-uint32_t spread_replace(struct spread_rule rule, struct redundancy profile,
-                        const struct spread_site *sites, uint32_t slots, struct spread_pool pool,
-                        uint64_t *random, uint32_t out_drives[META_SHARDS_MAX])
-{
-    struct draw draw = {.pool = pool, .parity_shards = profile.parity_shards};
-    draw.random = random;
-    for (uint32_t slot = 0; slot < width_of(profile); slot++) {
-        if ((slots >> slot & 1) == 0)
-            tally_add(&draw.tally, sites[slot]);
-    }
-    /* Without parity no placement survives anything, so every drive is as good as another. */
-    struct spread_rule one_host = {.host_failures =
-                                       rule.host_failures > 0 && profile.parity_shards > 0};
-    uint32_t replaced = 0;
-    for (uint32_t slot = 0; slot < width_of(profile); slot++) {
-        if ((slots >> slot & 1) == 0)
-            continue;
-        uint32_t drive = assign(&draw, rule, NULL);
-        if (drive == SPREAD_NO_DRIVE)
-            drive = assign(&draw, one_host, NULL);
-        if (drive == SPREAD_NO_DRIVE)
-            drive = assign(&draw, (struct spread_rule){0}, &sites[slot].host);
-        out_drives[slot] = drive;
-        replaced |= (uint32_t)(drive != SPREAD_NO_DRIVE) << slot;
-    }
-    return replaced;
-}
 
 /* Drives that stay keep their slots; the new ones take the remaining slots. */
 static uint32_t moves_to(const uint32_t *chosen, uint32_t width, uint32_t *out_drives)

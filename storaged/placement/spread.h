@@ -58,13 +58,6 @@ struct redundancy spread_profile(struct spread_rule rule, struct redundancy want
 bool spread_draw(struct spread_rule rule, struct redundancy profile, struct spread_pool pool,
                  uint64_t *random, uint32_t out_drives[META_SHARDS_MAX]);
 
-/* Choose new drives for the slots in the bit mask `slots`, from a pool without the volume's own
- * drives. A missing shard is worse than a badly placed one, so where `rule` cannot be kept it is
- * enough to survive one host, or to stay on the same host. Returns the slots that got a drive. */
-uint32_t spread_replace(struct spread_rule rule, struct redundancy profile,
-                        const struct spread_site *sites, uint32_t slots, struct spread_pool pool,
-                        uint64_t *random, uint32_t out_drives[META_SHARDS_MAX]);
-
 /* Plan the relocation of a volume that violates `rule`. The pool starts with the volume's own
  * drives in slot order, and only those are `preferred`. Returns the slots to move, all at once.
  *

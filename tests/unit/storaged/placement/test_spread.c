@@ -471,44 +471,6 @@ static void relocation_moves_no_shard_that_can_stay(void **state)
     assert_int_equal(__builtin_popcount(moving), 3);
 }
 
-/* Slot 0 is replaced; hosts are given by their ids. */
-static void a_lost_slot_goes_to_the_safest_drive_there_is(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *zones, *slots, *free_drives;
-        uint8_t parity;
-        char expected; /* 0: none */
-    } cases[] = {
-        {NULL, "123456", "2347", 2, '7'},     /* a host without a shard */
-        {"aabbccb", "123456", "7", 2, '7'},   /* also if its zone is full */
-        {"aabbccba", "123456", "78", 2, '8'}, /* but not if another zone has room */
-        {NULL, "123456", "2", 2, '2'},        /* a host whose loss the block survives */
-        {NULL, "112233", "23", 2, 0},         /* no other */
-        {NULL, "111111", "1", 2, '1'},        /* except the one that it was on */
-        {NULL, "1", "2", 0, '2'},
-    };
-    for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const char *zones = cases[i].zones;
-        struct layout layout =
-            layout_of(zones != NULL && zones[7] == 0 ? "2222222" : "22222222", zones, NULL);
-        struct spread_site sites[META_SHARDS_MAX];
-        struct drives drives = {.count = (uint32_t)strlen(cases[i].free_drives)};
-        uint32_t width = (uint32_t)strlen(cases[i].slots);
-        for (uint32_t slot = 0; slot < width; slot++)
-            sites[slot] = layout_site(&layout, (uint64_t)(cases[i].slots[slot] - '0'));
-        for (uint32_t j = 0; j < drives.count; j++)
-            drives.of[j].site = layout_site(&layout, (uint64_t)(cases[i].free_drives[j] - '0'));
-        struct redundancy profile = {(uint8_t)(width - cases[i].parity), cases[i].parity};
-        uint64_t random = 17;
-        uint32_t chosen[META_SHARDS_MAX];
-        uint32_t replaced =
-            spread_replace(policy_rule(policy_derive(&layout)), profile, sites, 1,
-                           (struct spread_pool){drives.of, drives.count}, &random, chosen);
-        assert_int_equal(replaced == 0 ? 0 : cases[i].free_drives[chosen[0]], cases[i].expected);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -522,7 +484,6 @@ int main(void)
         cmocka_unit_test(a_preferred_drive_is_in_the_next_volume),
         cmocka_unit_test(relocation_only_raises_tolerance_and_ends),
         cmocka_unit_test(relocation_moves_no_shard_that_can_stay),
-        cmocka_unit_test(a_lost_slot_goes_to_the_safest_drive_there_is),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -240,6 +240,51 @@ static void a_rebuild_takes_precedence_and_begins_with_the_least_redundancy(void
     assert_balanced(model);
 }
 
+static void a_lost_slot_goes_to_the_safest_drive_there_is(void **state)
+{
+    (void)state;
+    enum { HOSTS = 8, DRIVES = 7 };
+    /* Digits are hosts. The first slot is lost. */
+    static const struct {
+        const char *zones, *slots, *free_drives;
+        uint8_t parity;
+        char expected; /* 0: none */
+    } cases[] = {
+        {NULL, "123456", "2347", 2, '7'},     /* a host without a shard */
+        {"aabbccba", "123456", "7", 2, '7'},  /* also if its zone is full */
+        {"aabbccba", "123456", "78", 2, '8'}, /* but not if another zone has room */
+        {NULL, "123456", "2", 2, '2'},        /* a host whose loss the block survives */
+        {NULL, "112233", "23", 2, 0},         /* no other */
+        {NULL, "111111", "1", 2, '1'},        /* except the one that it was on */
+        {NULL, "1", "2", 0, '2'},
+    };
+    for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        AUTO(model) model = model_new(i + 1);
+        for (unsigned host = 0; host < HOSTS; host++)
+            model_add_hosts(model, 1, DRIVES, TIB,
+                            cases[i].zones != NULL ? cases[i].zones[host] : 0);
+        model_write(model, 1, GIB, false);
+        model->cluster.scope = PLAN_MOVES;
+        for (uint32_t drive = 0; drive < HOSTS * DRIVES; drive++)
+            model->drives[drive].online =
+                drive % DRIVES == DRIVES - 1 &&
+                strchr(cases[i].free_drives, (int)('1' + drive / DRIVES)) != NULL;
+        struct plan_placement *placement = &model->volumes[0].placement;
+        unsigned width = (unsigned)strlen(cases[i].slots);
+        placement->profile =
+            (struct redundancy){(uint8_t)(width - cases[i].parity), cases[i].parity};
+        for (unsigned slot = 0; slot < width; slot++) {
+            placement->drives[slot] =
+                (uint16_t)((unsigned)(cases[i].slots[slot] - '1') * DRIVES + slot);
+            model->drives[placement->drives[slot]].online = slot > 0;
+        }
+        model->drives[placement->drives[0]].standing = DRIVE_LOST;
+        model_round(model);
+        uint16_t chosen = model->plan.jobs[0].placement.drives[0];
+        assert_int_equal(model->plan.job_count == 0 ? 0 : '1' + chosen / DRIVES, cases[i].expected);
+    }
+}
+
 static void an_outage_alone_neither_narrows_nor_balances(void **state)
 {
     (void)state;
@@ -518,6 +563,7 @@ int main(void)
         cmocka_unit_test(small_changes_do_not_restart_balancing),
         cmocka_unit_test(no_host_of_twelve_performs_a_quarter_of_a_rebuild),
         cmocka_unit_test(a_rebuild_takes_precedence_and_begins_with_the_least_redundancy),
+        cmocka_unit_test(a_lost_slot_goes_to_the_safest_drive_there_is),
         cmocka_unit_test(an_outage_alone_neither_narrows_nor_balances),
         cmocka_unit_test(a_job_whose_destination_fails_is_replaced),
         cmocka_unit_test(shrinking_narrows_with_equal_parity),

@@ -213,13 +213,13 @@ const char *assessment_data_advice(const struct assessment *data)
     }
     if ((data->shortfalls & SHORTFALL_OFFLINE) != 0)
         return "bring back or replace the offline drives or hosts (shale admin drives); shale "
-               "admin repair shows the rebuild; without replacements, upload the objects that "
-               "shale admin affected lists again";
+               "admin repair shows the rebuild; without replacements, remove the hosts (shale "
+               "admin hosts remove) or set a narrower profile";
     if ((data->shortfalls & SHORTFALL_MISSING) != 0)
         return "wait for missing shards to be repaired (shale admin repair); free space if their "
                "drives are full";
     if ((data->shortfalls & SHORTFALL_PROFILE) != 0)
-        return "upload the objects that shale admin affected lists again: they were written with "
+        return "wait for objects to be re-encoded (shale admin rebalance): they were written with "
                "less redundancy than the cluster now provides";
     return "wait for shards to be spread over more hosts or zones (shale admin repair); free space "
            "or add drives if they do not move";

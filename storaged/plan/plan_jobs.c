@@ -1,15 +1,13 @@
 /* Finds the next job for a volume that has a reason to move. See planner.h. */
 #include "planner.h"
 
+#include "open_set.h"
 #include <assert.h>
 
 enum {
     RECORD_OVERHEAD_BYTES = 4096, /* the header and the padding of a shard */
-    SLOTS_PER_DRIVE = 32,         /* a slot of that share lets balancing get within a few percent */
-    SLOTS_PER_CAPACITY = 200,
-    GROWTH_MARGIN_PERCENT = 2, /* left to clients by jobs that take more space than they free */
+    GROWTH_MARGIN_PERCENT = 2,    /* left to clients by jobs that take more space than they free */
 };
-#define SLOT_BYTES_MAX (UINT64_C(64) << 30)
 
 /* One volume, and what stands in its way. */
 struct task {
@@ -38,10 +36,8 @@ uint64_t jobs_slot_bytes(const struct planner *planner)
     }
     if (total == 0)
         return cluster->slot_bytes_min;
-    uint64_t bytes = (uint64_t)(planner->final_bytes / total * (double)smallest) / SLOTS_PER_DRIVE;
-    bytes = bytes < smallest / SLOTS_PER_CAPACITY ? bytes : smallest / SLOTS_PER_CAPACITY;
-    bytes = bytes < SLOT_BYTES_MAX ? bytes : SLOT_BYTES_MAX;
-    return bytes > cluster->slot_bytes_min ? bytes : cluster->slot_bytes_min;
+    uint64_t stored = (uint64_t)(planner->final_bytes / total * (double)smallest);
+    return open_set_seal_bytes(stored, smallest, cluster->slot_bytes_min);
 }
 
 uint64_t jobs_room_needed(const struct plan_volume *volume, uint64_t bytes,

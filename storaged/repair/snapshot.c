@@ -4,9 +4,10 @@
 #include "base/mem.h"
 #include "jobs.h"
 #include "meta/features.h"
+#include "open_set.h"
 #include <assert.h>
 
-enum { YIELD_VOLUMES = 2048, SLOT_BYTES_MIN = 4 << 20 };
+enum { YIELD_VOLUMES = 2048 };
 
 void snapshot_free(struct snapshot *snapshot)
 {
@@ -204,7 +205,8 @@ enum err snapshot_take(struct io *io, struct storage *storage, struct drive_page
     snapshot->cluster.scope = !knows_labels             ? PLAN_REPLACEMENTS
                               : level < FEATURE_LEVEL_7 ? PLAN_MOVES
                                                         : PLAN_EVERYTHING;
-    snapshot->cluster.slot_bytes_min = SLOT_BYTES_MIN;
+    snapshot->cluster.slot_bytes_min =
+        storage->options.seal_bytes_min > 0 ? storage->options.seal_bytes_min : SEAL_SLOT_BYTES_MIN;
     snapshot->layout = storage->topology->layout;
     if (storage->peers.find == NULL) {
         snapshot->layout.hosts[0] = (struct layout_host){.id = storage->identity.node_id};

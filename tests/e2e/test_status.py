@@ -69,6 +69,7 @@ def grown(tmp_path_factory):
         s3.delete_object(Bucket="old", Key="original")
         s3.put_object(Bucket="old", Key="inline", Body=b"small")
         assert "data    tolerates the loss of 0 drives or 0 hosts" in admin(first, "status")
+        admin(first, "rebalance", "pause")  # otherwise the data would get its parity at once
         first.stop()
         first.flags, first.environment = flags, environment
         cluster.start().wait_until_whole()
@@ -87,7 +88,7 @@ def test_data_from_before_the_cluster_is_below_target(grown):
             "data    BELOW TARGET: tolerates the loss of 0 drives or 0 hosts; the target is 1 drive or 1 host" in says
         )
         assert "meta    tolerates the loss of 1 drive or 1 host" in says
-        assert "next    upload the objects that shale admin affected lists again" in says
+        assert "next    wait for objects to be re-encoded (shale admin rebalance)" in says
         assert "all blocks are fully redundant" not in says + admin(host, "repair", status=1)
         assert "BELOW TARGET" in admin(host, "where", "old/copy of ü &=?", status=1)
         assert "tolerates the loss of 1 more drive or 1 more host" in admin(host, "where", "old/new")

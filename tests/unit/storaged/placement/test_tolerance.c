@@ -161,7 +161,7 @@ static void a_shortfall_names_its_cause_and_the_next_step(void **state)
         {"abcdeF", 4, REDUNDANCY_BELOW_TARGET, OFFLINE, "bring back or replace"},
         {"abcdef!", 4, REDUNDANCY_BELOW_TARGET, MISSING, "to be repaired"},
         {"aabbcc", 4, REDUNDANCY_BELOW_TARGET, SHORTFALL_PLACEMENT, "spread over more hosts"},
-        {"a", 1, REDUNDANCY_BELOW_TARGET, SHORTFALL_PROFILE, "upload the objects"},
+        {"a", 1, REDUNDANCY_BELOW_TARGET, SHORTFALL_PROFILE, "re-encoded"},
         {"abC", 2, REDUNDANCY_BELOW_TARGET, OFFLINE | SHORTFALL_PROFILE, "bring back or replace"},
         {"abcd!EF", 4, REDUNDANCY_UNAVAILABLE, OFFLINE | MISSING, "shale admin unreadable"},
     };

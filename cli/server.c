@@ -30,6 +30,7 @@
 enum {
     DRAIN_SECONDS_MAX = 20,
     FENCED_DRAIN_SECONDS_MAX = 1,
+    REMOVED_DRAIN_SECONDS_MAX = 120, /* the cluster waits for 180 s */
     FENCE_POLL_MS = 200,
     DESCRIPTORS_KEPT_MAX = 8192,
     CACHE_MIB = 128,
@@ -56,6 +57,7 @@ struct server {
     char *unfit[OPTIONS_DIRECTORIES_MAX]; /* see places.h */
     _Atomic bool complained;              /* the log holds an error */
     uint32_t descriptors_kept;            /* clients leave them to drives */
+    bool was_removed;                     /* from the cluster, while it ran */
 };
 
 static void serve_client(struct io *io, void *node, struct exchange *exchange)
@@ -139,13 +141,14 @@ static void end_by_signal(const struct server *server, int how)
     pthread_sigmask(how, &ends, NULL);
 }
 
-/* Until SIGTERM or SIGINT, or until the node must restart. */
+/* Until SIGTERM or SIGINT, or until the node must restart or was removed. */
 static void wait_for_signal(struct io *io, struct server *server, struct http_server *s3)
 {
     struct poller *poller = NULL;
     if (poller_new(io, server->signal_fd, &poller) != OK)
         return;
-    while (!server->restarts && handle_signals(io, server, s3)) {
+    while (!server->restarts && !node_was_removed(server->admin.node) &&
+           handle_signals(io, server, s3)) {
         uint64_t until_ns = io_now_ns(io) + FENCE_POLL_MS * IO_NS_PER_MS;
         (void)poller_wait(io, poller, until_ns); /* the descriptor is read either way */
         server->restarts = node_must_restart(server->admin.node);
@@ -213,6 +216,9 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
     wait_for_signal(io, server, s3);
     server->admin.s3 = NULL;
     uint64_t drain_s = server->restarts ? FENCED_DRAIN_SECONDS_MAX : DRAIN_SECONDS_MAX;
+    server->was_removed = node_was_removed(node);
+    if (server->was_removed)
+        drain_s = REMOVED_DRAIN_SECONDS_MAX;
     http_server_stop(io, s3, io_now_ns(io) + drain_s * IO_NS_PER_S);
     return OK;
 }
@@ -398,6 +404,10 @@ int server_main(const struct server_options *options)
     run(&server);
     kv_provider_rocks_free(server.kv);
     close(server.signal_fd);
+    if (server.was_removed || server.admin.readiness.was_removed) {
+        fprintf(stderr, "shale: this host was removed from its cluster\n");
+        return SERVER_EXIT_REMOVED;
+    }
     if (server.result == OK)
         return 0;
     fprintf(stderr, "shale: cannot start: %s\n",

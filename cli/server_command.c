@@ -33,6 +33,7 @@ static const struct exit_status server_statuses[] = {
     {0, "The server shut down cleanly."},
     {1, "The server could not start."},
     {2, "Usage error."},
+    {SERVER_EXIT_REMOVED, "The host was removed from its cluster."},
     {0},
 };
 

@@ -4,13 +4,16 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "decommission.h"
 #include "gateway/expiry.h"
 #include "node/credentials.h"
 #include "node/health.h"
+#include "node/removal.h"
 #include "node/traffic.h"
 #include "node_metadata.h"
 #include "node_recovery.h"
 #include "readiness.h"
+#include "removal_files.h"
 #include "root_sync.h"
 #include "seal_key.h"
 #include "upgrade.h"
@@ -37,6 +40,7 @@ struct node {
     struct storage_client *storage_client;
     struct gateway *gateway;
     struct upgrade *upgrade;
+    struct decommission *decommission; /* in a cluster */
     struct readiness *readiness;
     bool reads_only; /* the metadata has no quorum */
     struct node_secrets *secrets;
@@ -92,6 +96,16 @@ bool node_ready(const struct node *node)
 bool node_must_restart(const struct node *node)
 {
     return atomic_load(&node->fence.superseded);
+}
+
+bool node_was_removed(const struct node *node)
+{
+    return atomic_load(&node->cluster.was_removed);
+}
+
+const struct host_removals *node_removals(const struct node *node)
+{
+    return decommission_removals(node->decommission);
 }
 
 bool node_has_recovery_conflict(struct io *io, const struct node *node)
@@ -315,6 +329,7 @@ static enum err services_start(struct io *io, const struct node_options *options
                                 &node->recovery));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
+        decommission_follow(io, node->decommission);
         if (node->cluster.cluster == NULL)
             TRY(node_metadata_settle(io, metadata));
     }
@@ -374,6 +389,10 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .context = node,
     };
     TRY(credentials_check(options->root_user, options->root_password));
+    if (removal_marker_exists(io, options)) {
+        atomic_store(&node->cluster.was_removed, true);
+        return ERR_FENCED;
+    }
     struct storage_peers peers;
     if (options->cluster != NULL) {
         readiness_begin_step(node->readiness, "waiting for the other hosts of --cluster");
@@ -392,6 +411,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         readiness_begin_step(node->readiness, "waiting for a member of the cluster to join");
         TRY(node_cluster_join(io, &node->cluster, node->storage));
         node->metadata.cluster = &node->cluster;
+        TRY(decommission_start(io, node, &node->cluster, &node->decommission));
     }
     node->upgrade =
         upgrade_new(io, node->storage, node->cluster.cluster,
@@ -454,6 +474,15 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     return node;
 }
 
+static enum err refuse_removed(const struct node_options *options)
+{
+    log_error("node: cannot start: this host was removed from its cluster, and its drives hold no "
+              "current data; to add the machine as a new host, empty all its drives first");
+    if (options->readiness_report != NULL)
+        options->readiness_report->was_removed = true;
+    return ERR_FENCED;
+}
+
 /* Each repetition has a higher incarnation than the one before, so the loop ends. */
 enum err node_start(struct io *io, const struct node_options *options, struct node **out_node)
 {
@@ -468,7 +497,10 @@ enum err node_start(struct io *io, const struct node_options *options, struct no
             return OK;
         }
         known = node->fence.newest;
+        bool was_removed = node_was_removed(node);
         node_stop(io, node);
+        if (was_removed)
+            return refuse_removed(options);
         if (!superseded)
             return err;
         if (io_canceled(io))
@@ -483,6 +515,7 @@ void node_stop(struct io *io, struct node *node)
         return;
     if (node->metadata.group != NULL)
         meta_group_begin_stop(node->metadata.group);
+    decommission_stop(io, TAKE(node->decommission));
     if (node->auditor != NULL)
         io_cancel(io, node->auditor);
     fiber_group_wait(io, &node->auditing);

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "removal_files.h"
 #include "storaged/drive_file.h"
 
 #include <openssl/crypto.h>
@@ -213,6 +214,8 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
     meta_incarnation_encode(&cluster->fence->own, &incarnation);
     find_kept(io, options, &kept);
     cluster->had_metadata = has_marker(io, options);
+    struct tombstones *tombstones = mem_new(struct tombstones);
+    removal_tombstones_load(io, options, tombstones);
     struct cluster_options with = {
         .list = options->cluster->hosts,
         .secret = options->cluster->secret,
@@ -226,12 +229,14 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .starts_min = cluster->fence->own.number << 32,
         .admit = node_fence_admit,
         .admit_context = cluster->fence,
+        .tombstones = tombstones,
         .keep = keep,
         .context = cluster,
     };
     memcpy(with.cluster_id, identity->cluster_id, sizeof with.cluster_id);
     enum err err = cluster_open(io, &with, &cluster->cluster);
     OPENSSL_cleanse(kept.data, kept.bytes);
+    mem_free(tombstones);
     return err;
 }
 
@@ -249,7 +254,12 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
                                        cluster_connections(cluster->cluster), options->metrics);
     cluster->service = storage_service_new(io, cluster_rpc(cluster->cluster));
-    TRY(cluster_meet(io, cluster->cluster));
+    err = cluster_meet(io, cluster->cluster);
+    if (cluster_was_removed(cluster->cluster)) {
+        atomic_store(&cluster->was_removed, true);
+        removal_marker_write(io, options);
+    }
+    TRY(err);
     memcpy(out_identity->cluster_id, cluster_id_of(cluster->cluster),
            sizeof out_identity->cluster_id);
     return OK;

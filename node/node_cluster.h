@@ -16,7 +16,9 @@ struct node_cluster {
     struct storage *storage; /* once it is open */
     struct cluster *cluster;
     struct cluster_clock *clock;
-    bool had_metadata; /* at its start */
+    bool had_metadata;        /* at its start */
+    bool departs;             /* it was removed from the cluster, and is not ready any more */
+    _Atomic bool was_removed; /* and is to be stopped now */
     struct endpoints *endpoints;
     struct metadata_peers *metadata;
     struct storage_service *service;

@@ -122,6 +122,10 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
     const struct cluster_clock *clock = readiness->cluster->clock;
     uint64_t unread_ns = now_ns - readiness->probed_ns;
     atomic_store(&readiness->admits_requests, unread_ns < REFUSE_NS);
+    if (readiness->cluster->departs) {
+        bytes_append_text(out, "stopping: this host has been removed from the cluster");
+        return false;
+    }
     if (unread_ns >= NOT_READY_NS) {
         bytes_append_text(out, obstacle_text(meta_group_obstacle(readiness->group)));
         return false;

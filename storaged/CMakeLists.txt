@@ -3,6 +3,7 @@ shale_headers(storaged_headers
             storaged/estimate.h storaged/format.h storaged/locate.h storaged/peers.h
             storaged/profiles.h storaged/rebalance.h storaged/server.h storaged/survey.h
             storaged/tolerance.h storaged/topology.h
+            storaged/removal.h
     EXPORTS kv meta rpc runtime)
 
 # From the lowest layer to the highest.
@@ -17,6 +18,6 @@ add_subdirectory(survey)
 
 # The life cycle of the storage service, and its RPC handlers.
 shale_library(storaged
-    SOURCES serve.c server.c
+    SOURCES removal.c serve.c server.c
     USES storaged_repair storaged_survey Threads::Threads
     EXPORTS storaged_headers)

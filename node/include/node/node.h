@@ -71,6 +71,9 @@ bool node_ready(const struct node *node);
 /* The node has learned that its metadata was recovered elsewhere, and refuses every request. Stop
  * it and start it again: it then rejoins. From any reactor. */
 bool node_must_restart(const struct node *node);
+/* This host was removed from the cluster. Finish its requests and stop it; node_start fails with
+ * ERR_FENCED on these drives from now on. From any reactor. */
+bool node_was_removed(const struct node *node);
 /* A host of an independent recovery was refused a moment ago. From reactor 0. */
 bool node_has_recovery_conflict(struct io *io, const struct node *node);
 /* A recovery awaits the operator's consent (meta/recovery.h). From reactor 0. */

@@ -1,0 +1,286 @@
+/* See decommission.h. */
+#include "decommission.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/removal.h"
+#include "meta/voters.h"
+#include "node/health.h"
+#include "removal_files.h"
+#include "runtime/sync.h"
+#include "storaged/removal.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+static_assert((int)META_HOST_ADDRESS_BYTES == (int)HOST_ADDRESS_BYTES_MAX);
+
+enum {
+    IDLE_MS = 2000,
+    ACTIVE_MS = 500,
+    EXITED_MS = 1500,   /* a stopping host that is offline for this long has exited */
+    GIVE_UP_MS = 10000, /* a draining host that is offline for this long is not restarting */
+};
+#define ROUND_NS (30 * IO_NS_PER_S)
+/* Load balancers get this long to notice that a stopping host is not ready. */
+#define NOT_READY_NS (5 * IO_NS_PER_S)
+/* A stopping host gets this long to finish its requests and exit. */
+#define STOPPING_NS (180 * IO_NS_PER_S)
+
+struct decommission {
+    struct node *node;
+    struct node_cluster *cluster;
+    struct fiber_group fibers;
+    struct fiber *worker;
+    struct signal wake;
+    bool follows, stopping;
+
+    struct host_removals removals; /* as last read */
+    uint64_t applied_generation;   /* that the storage has been told of */
+    uint32_t applied_hosts_min;
+    uint64_t saved_count;   /* of the tombstones on the drives */
+    uint64_t departs_ns;    /* since when this host is not ready; 0: it is not stopping */
+    uint64_t changed_ns;    /* when the generation last changed */
+    uint64_t volume_cursor; /* lower ids were found free of leaving hosts */
+};
+
+static uint64_t own_id(const struct decommission *d)
+{
+    return storage_identity_of(d->cluster->storage)->node_id;
+}
+
+/* --- this host's own removal --- */
+
+static void depart(struct io *io, struct decommission *d, uint64_t delay_ns)
+{
+    if (d->departs_ns == 0) {
+        d->departs_ns = io_now_ns(io);
+        d->cluster->departs = true;
+        log_info("node: this host has been removed from the cluster; stopping");
+        removal_marker_write(io, d->cluster->options);
+    }
+    if (d->cluster->fence->starter == NULL && io_now_ns(io) - d->departs_ns < delay_ns)
+        return;
+    atomic_store(&d->cluster->was_removed, true);
+    if (d->cluster->fence->starter != NULL)
+        io_cancel(io, d->cluster->fence->starter);
+}
+
+/* --- following --- */
+
+static void take_tombstone(void *context, const struct host_tombstone *tombstone)
+{
+    const struct departing_host *host = &tombstone->host;
+    struct member member = {.node_id = host->id, .seat = host->seat, .number = host->number};
+    memcpy(member.address, host->address, sizeof member.address);
+    tombstones_put(context, tombstone->sequence, &member);
+}
+
+/* The count falls only when the metadata is recovered or restored, and then the metadata rules. */
+static enum err follow_tombstones(struct io *io, struct decommission *d)
+{
+    struct cluster *cluster = d->cluster->cluster;
+    struct tombstones *tombstones = mem_new(struct tombstones);
+    tombstones->count = d->removals.removed_count;
+    enum err err = OK;
+    if (tombstones->count != cluster_tombstones(cluster)->count) {
+        err = meta_tombstones_visit(io, node_meta_client(d->node), take_tombstone, tombstones);
+        if (err == OK)
+            cluster_set_tombstones(cluster, tombstones);
+    }
+    mem_free(tombstones);
+    TRY(err);
+    if (d->saved_count != d->removals.removed_count &&
+        removal_tombstones_save(io, d->cluster->options, cluster_tombstones(cluster)))
+        d->saved_count = d->removals.removed_count;
+    return OK;
+}
+
+/* A removed host counts as leaving until its connection is gone too. */
+static void tell_group(struct io *io, const struct decommission *d)
+{
+    const struct cluster *cluster = d->cluster->cluster;
+    uint64_t ids[1 + CLUSTER_HOSTS_MAX] = {own_id(d)};
+    uint32_t count = 1 + connections_list(io, cluster_connections(cluster), ids + 1);
+    uint32_t leaving = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (host_removals_find(&d->removals, ids[i]) != NULL ||
+            tombstones_have_id(cluster_tombstones(cluster), ids[i]))
+            ids[leaving++] = ids[i];
+    }
+    meta_group_set_leaving(node_meta(d->node), ids, leaving, cluster_hosts_listed(cluster));
+}
+
+static enum err follow(struct io *io, struct decommission *d)
+{
+    struct host_removals removals;
+    TRY(meta_removals_find(io, node_meta_client(d->node), &removals));
+    if (removals.generation != d->removals.generation) {
+        d->changed_ns = io_now_ns(io);
+        d->volume_cursor = 0;
+    }
+    d->removals = removals;
+    TRY(follow_tombstones(io, d));
+    tell_group(io, d);
+    uint32_t hosts_min = cluster_hosts_listed(d->cluster->cluster);
+    if (d->applied_generation != removals.generation || d->applied_hosts_min != hosts_min) {
+        TRY(storage_reload_hosts(io, d->cluster->storage, hosts_min));
+        d->applied_generation = removals.generation;
+        d->applied_hosts_min = hosts_min;
+    }
+    return OK;
+}
+
+/* --- advancing, on the leader's host --- */
+
+/* True also for a host that another one has replaced. */
+static bool is_offline_for(struct io *io, const struct decommission *d, uint64_t host, uint64_t ms)
+{
+    struct host_state hosts[CLUSTER_HOSTS_MAX];
+    uint32_t count = connections_show(cluster_connections(d->cluster->cluster), hosts);
+    for (uint32_t i = 0; i < count; i++) {
+        if (hosts[i].node_id == host)
+            return !hosts[i].here && io_wall_ms(io) >= hosts[i].since_ms + ms;
+    }
+    return host != own_id(d);
+}
+
+/* A repair does not wait for lost drives, so they are kept while any block depends on them. */
+static enum err give_up_if_dead(struct io *io, const struct decommission *d, uint64_t host)
+{
+    if (!is_offline_for(io, d, host, GIVE_UP_MS) ||
+        !storage_host_has_offline_drive(d->cluster->storage, host))
+        return OK;
+    struct node_health health = node_health(io, d->node);
+    enum redundancy_state state = assessment_state(&health.data);
+    if (state == REDUNDANCY_UNAVAILABLE || state == REDUNDANCY_UNKNOWN)
+        return OK;
+    return storage_give_up_offline_drives(io, d->cluster->storage, host);
+}
+
+/* The cursor keeps the cost of a round independent of the number of volumes. It can miss a slot
+ * that was assigned behind it, which the commit then finds. */
+static enum err stop_drained_hosts(struct io *io, struct decommission *d, uint64_t term)
+{
+    struct meta_client *meta = node_meta_client(d->node);
+    enum err err = meta_removals_next_volume(io, meta, d->volume_cursor, &d->volume_cursor);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    d->volume_cursor = 0;
+    for (uint32_t i = 0; i < d->removals.count; i++) {
+        const struct leaving_host *leaving = &d->removals.of[i];
+        if (leaving->stopping)
+            continue;
+        TRY(meta_host_stop(io, meta, leaving->host.id, term));
+        log_info("node: a leaving host is drained host=%s", leaving->host.address);
+    }
+    return OK;
+}
+
+static enum err remove_if_exited(struct io *io, const struct decommission *d,
+                                 const struct departing_host *host, uint64_t term)
+{
+    struct meta_client *meta = node_meta_client(d->node);
+    if (!is_offline_for(io, d, host->id, EXITED_MS) && io_now_ns(io) - d->changed_ns < STOPPING_NS)
+        return OK;
+    TRY(meta_lease_close_stale(io, meta, host->id, 0)); /* no start has the nonce 0 */
+    TRY(meta_host_remove(io, meta, host->id, term));
+    log_info("node: removed a host from the cluster host=%s id=%016" PRIx64, host->address,
+             host->id);
+    return OK;
+}
+
+/* Hosts stop together, once all are drained: until then any of them can still be kept. */
+static enum err advance(struct io *io, struct decommission *d)
+{
+    uint64_t term = 0;
+    bool is_draining = false;
+    if (meta_group_leading_host(node_meta(d->node)) != own_id(d))
+        return OK;
+    for (uint32_t i = 0; i < d->removals.count; i++) {
+        is_draining |= !d->removals.of[i].stopping;
+        if (!d->removals.of[i].stopping)
+            TRY(give_up_if_dead(io, d, d->removals.of[i].host.id));
+    }
+    if (!meta_group_has_moved_votes(node_meta(d->node), &term))
+        return OK;
+    for (uint32_t i = 0; i < d->removals.count; i++) {
+        if (d->removals.of[i].stopping)
+            TRY(remove_if_exited(io, d, &d->removals.of[i].host, term));
+    }
+    return is_draining ? stop_drained_hosts(io, d, term) : OK;
+}
+
+/* --- the fiber --- */
+
+static void run_round(struct io *io, struct decommission *d)
+{
+    const struct cluster *cluster = d->cluster->cluster;
+    if (d->follows && d->departs_ns == 0 && !cluster_was_removed(cluster)) {
+        (void)io_set_deadline(io, io_now_ns(io) + ROUND_NS);
+        enum err err = follow(io, d);
+        if (err == OK && d->removals.count > 0)
+            err = advance(io, d);
+        (void)io_set_deadline(io, 0);
+        if (err != OK && err != ERR_CANCELED)
+            log_debug("node: a round of host removal ended early cause=%s", err_text(err));
+    }
+    const struct leaving_host *own = host_removals_find(&d->removals, own_id(d));
+    if (cluster_was_removed(cluster) || tombstones_have_id(cluster_tombstones(cluster), own_id(d)))
+        depart(io, d, 0);
+    else if (own != NULL && own->stopping)
+        depart(io, d, NOT_READY_NS);
+}
+
+static void work(struct io *io, void *argument)
+{
+    struct decommission *d = argument;
+    d->worker = io_self(io);
+    (void)io_set_deadline(io, 0);
+    while (!d->stopping && !atomic_load(&d->cluster->was_removed)) {
+        run_round(io, d);
+        uint64_t wait_ms = d->removals.count > 0 ? ACTIVE_MS : IDLE_MS;
+        if (!d->stopping &&
+            signal_wait(io, &d->wake, io_now_ns(io) + wait_ms * IO_NS_PER_MS) == ERR_CANCELED)
+            break;
+    }
+    d->worker = NULL;
+}
+
+enum err decommission_start(struct io *io, struct node *node, struct node_cluster *cluster,
+                            struct decommission **out_decommission)
+{
+    struct decommission *d = mem_new(struct decommission);
+    d->node = node;
+    d->cluster = cluster;
+    d->applied_hosts_min = cluster_hosts_listed(cluster->cluster);
+    signal_init(&d->wake);
+    fiber_group_init(&d->fibers);
+    *out_decommission = d;
+    return fiber_group_spawn(io, &d->fibers, work, d);
+}
+
+void decommission_follow(struct io *io, struct decommission *decommission)
+{
+    if (decommission == NULL)
+        return;
+    decommission->follows = true;
+    signal_wake_all(io, &decommission->wake);
+}
+
+const struct host_removals *decommission_removals(const struct decommission *decommission)
+{
+    static const struct host_removals none;
+    return decommission != NULL ? &decommission->removals : &none;
+}
+
+void decommission_stop(struct io *io, struct decommission *decommission)
+{
+    if (decommission == NULL)
+        return;
+    decommission->stopping = true;
+    if (decommission->worker != NULL)
+        io_cancel(io, decommission->worker);
+    fiber_group_wait(io, &decommission->fibers);
+    mem_free(decommission);
+}

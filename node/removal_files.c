@@ -1,0 +1,72 @@
+/* See removal_files.h. */
+#include "removal_files.h"
+
+#include "base/mem.h"
+#include "storaged/drive_file.h"
+
+#include <assert.h>
+
+#define MARKER_NAME "removed"
+#define TOMBSTONES_NAME "removed-hosts"
+static_assert((int)TOMBSTONES_BYTES_MAX <= (int)DRIVE_FILE_BYTES_MAX);
+
+static bool exists(struct io *io, const char *directory, const char *name)
+{
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
+    struct file_info info;
+    return io_stat(io, path, &info) == OK;
+}
+
+/* A directory without the host file may be a bare mount point, which must stay empty. */
+static bool write_to_drives(struct io *io, const struct node_options *options, const char *name,
+                            struct slice text)
+{
+    bool written = false;
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        if (exists(io, options->directories[i], "host"))
+            written |= drive_file_write(io, options->directories[i], name, text) == OK;
+    }
+    return written;
+}
+
+void removal_marker_write(struct io *io, const struct node_options *options)
+{
+    /* Without it, the other hosts say so again at the next start. */
+    (void)write_to_drives(io, options, MARKER_NAME,
+                          SLICE_LITERAL("This drive's host was removed from its cluster.\n"));
+}
+
+bool removal_marker_exists(struct io *io, const struct node_options *options)
+{
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        if (exists(io, options->directories[i], MARKER_NAME))
+            return true;
+    }
+    return false;
+}
+
+bool removal_tombstones_save(struct io *io, const struct node_options *options,
+                             const struct tombstones *tombstones)
+{
+    AUTO_VALUE(bytes) text = {.max = TOMBSTONES_BYTES_MAX};
+    tombstones_encode(tombstones, &text);
+    return write_to_drives(io, options, TOMBSTONES_NAME, bytes_slice(&text));
+}
+
+void removal_tombstones_load(struct io *io, const struct node_options *options,
+                             struct tombstones *out_tombstones)
+{
+    uint8_t *text = mem_alloc(TOMBSTONES_BYTES_MAX);
+    struct tombstones *found = mem_new(struct tombstones);
+    memset(out_tombstones, 0, sizeof *out_tombstones);
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        size_t bytes = 0;
+        if (drive_file_read(io, options->directories[i], TOMBSTONES_NAME, text,
+                            TOMBSTONES_BYTES_MAX, &bytes) == OK &&
+            tombstones_decode(slice_of(text, bytes), found) == OK &&
+            found->count > out_tombstones->count)
+            *out_tombstones = *found;
+    }
+    mem_free(found);
+    mem_free(text);
+}

@@ -5,13 +5,13 @@
 #include "collector.h"
 #include "damage.h"
 #include "health.h"
-#include "job_news.h"
 #include "jobs.h"
 #include "peer_inventory.h"
 #include "placement.h"
 #include "progress.h"
 #include "readers.h"
 #include "wire.h"
+#include "worker.h"
 #include <assert.h>
 
 enum { WRITERS_MAX = 4096, WRITER_IDLE_S = 30, DRAIN_S = 2, LEAVE_POLL_MS = 50 };
@@ -464,10 +464,7 @@ static enum err serve_job_report(const struct request *request)
 
 static enum err take_job_news(struct io *io, const struct request *request)
 {
-    struct decoder decoder = decoder_of(request->arrival->head);
-    uint64_t volume = decode_u64(&decoder);
-    TRY(decode_finish(&decoder, "job news"));
-    job_news_take(io, request->storage, volume);
+    worker_refresh(io, request->storage);
     return OK;
 }
 

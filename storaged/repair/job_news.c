@@ -1,39 +1,34 @@
 /* See job_news.h. */
 #include "job_news.h"
 
-#include "base/log.h"
 #include "job_wire.h"
 #include "peer.h"
 #include "repair.h"
 #include "worker.h"
-#include <inttypes.h>
 
 #define SEND_NS (2 * IO_NS_PER_S)
 
 struct news {
     struct storage *storage;
-    uint64_t host, volume;
+    uint64_t host;
 };
 
 static void send_fiber(struct io *io, void *argument)
 {
     struct news news = *(const struct news *)argument; /* the spawner's */
-    AUTO_VALUE(bytes) head = {.max = sizeof news.volume};
     AUTO_VALUE(rpc_answer) answer = {0};
-    encode_u64(&head, news.volume);
-    struct rpc_request request = {
-        .kind = WIRE_JOB_NEWS, .class = RPC_CONSENSUS, .head = bytes_slice(&head)};
+    struct rpc_request request = {.kind = WIRE_JOB_NEWS, .class = RPC_CONSENSUS};
     (void)io_set_deadline(io, io_now_ns(io) + SEND_NS);
     (void)peer_ask(io, news.storage, news.host, &request, &answer); /* only a hint */
 }
 
-void job_news_send(struct io *io, struct storage *storage, uint64_t host, uint64_t volume)
+void job_news_send(struct io *io, struct storage *storage, uint64_t host)
 {
-    struct news news = {storage, host, volume};
+    struct news news = {storage, host};
     if (host == 0 || atomic_load(&storage->stopping))
         return;
     if (host == storage->identity.node_id)
-        job_news_take(io, storage, volume);
+        worker_refresh(io, storage);
     else if (storage->repair->has_workers)
         (void)fiber_group_spawn(io, &storage->background, send_fiber, &news); /* only a hint */
 }
@@ -66,12 +61,5 @@ void job_news_send_all(struct io *io, struct storage *storage, const struct volu
             add_host_of(storage, &row->repair.drives[slot], &recipients);
     }
     for (uint32_t i = 0; i < recipients.count; i++)
-        job_news_send(io, storage, recipients.hosts[i], row->id);
-}
-
-void job_news_take(struct io *io, struct storage *storage, uint64_t volume)
-{
-    if (volume != 0)
-        log_debug("repair: a job has ended volume=%" PRIu64, volume);
-    worker_refresh(io, storage);
+        job_news_send(io, storage, recipients.hosts[i]);
 }

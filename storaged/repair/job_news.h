@@ -4,9 +4,7 @@
 #pragma once
 #include "storage.h"
 
-/* Tell one host, which may be this one (0: none). `volume`: of a job that has ended, or 0. */
-void job_news_send(struct io *io, struct storage *storage, uint64_t host, uint64_t volume);
-/* Send news of `row`'s volume to the host of every drive that the row names. */
+/* Tell one host, which may be this one (0: none). */
+void job_news_send(struct io *io, struct storage *storage, uint64_t host);
+/* Tell the host of every drive that the row names. */
 void job_news_send_all(struct io *io, struct storage *storage, const struct volume *row);
-/* Act on news. */
-void job_news_take(struct io *io, struct storage *storage, uint64_t volume);

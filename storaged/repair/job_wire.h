@@ -6,7 +6,7 @@
 
 enum {
     WIRE_JOB_REPORT = 0x222,       /* job_report -> job_reply */
-    WIRE_JOB_NEWS = 0x223,         /* volume u64, whose old records can go (0: none) -> nothing */
+    WIRE_JOB_NEWS = 0x223,         /* nothing -> nothing; see job_news.h */
     WIRE_DRIVE_GONE = 0x224,       /* drive id -> u8: the drive was emptied or left the host */
     WIRE_REBALANCE_STATUS = 0x225, /* u8 fresh -> rebalance_status */
 };

@@ -101,7 +101,7 @@ uint64_t job_worker(const struct storage *storage, const struct volume *volume)
 
 void jobs_announce(struct io *io, struct storage *storage, const struct volume *volume)
 {
-    job_news_send(io, storage, job_worker(storage, volume), 0);
+    job_news_send(io, storage, job_worker(storage, volume));
 }
 
 static struct watch *find_watch(struct jobs *jobs, uint64_t volume, uint64_t id)

@@ -56,8 +56,8 @@ static enum err store(struct io *io, struct storage *storage, uint64_t row, uint
     TRY(meta_setting_put(io, storage->meta, SETTING_REBALANCE, row, NULL, bytes_slice(&encoded)));
     uint64_t others[META_HOSTS_MAX];
     for (uint32_t i = hosts_list_others(storage, others); i > 0; i--)
-        job_news_send(io, storage, others[i - 1], 0);
-    job_news_take(io, storage, 0);
+        job_news_send(io, storage, others[i - 1]);
+    job_news_send(io, storage, storage->identity.node_id);
     return OK;
 }
 

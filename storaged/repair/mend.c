@@ -45,11 +45,18 @@ static enum err check_slot(struct io *io, const struct mending *mending, unsigne
     return err == ERR_IO && target_is_ok(target) ? ERR_CORRUPT : err;
 }
 
+/* A job writes the slots that it moves, unless the operator holds it back. Then the shard is also
+ * repaired in its old place, which the job leaves alone. */
 static bool must_wait(const struct mending *mending, unsigned slot)
 {
-    const struct volume_repair *repair = &mending->entry->volume.repair;
-    return !target_is_ok(mending->entry->targets[slot]) ||
-           (repair->id != 0 && (repair->slots >> slot & 1) != 0);
+    const struct volume *volume = &mending->entry->volume;
+    const struct rebalance_settings *settings = &mending->storage->repair->settings;
+    if (!target_is_ok(mending->entry->targets[slot]))
+        return true;
+    if (volume->repair.id == 0 || (volume->repair.slots >> slot & 1) == 0)
+        return false;
+    bool is_held_back = settings->paused || settings->limit_bytes_per_s != 0;
+    return !is_held_back || drive_id_equal(&volume->repair.drives[slot], &volume->slots[slot]);
 }
 
 static enum err gather(struct io *io, struct mending *mending, uint32_t slots, struct rebuild *out)

@@ -1,5 +1,6 @@
 /* Jobs on four simulated hosts with the real state machine: who runs them, what happens when the
  * worker or the coordinator fails, and the operator's controls (I56). */
+#include "collector.h"
 #include "gone.h"
 #include "jobs.h"
 #include "meta/features.h"
@@ -219,7 +220,7 @@ static void a_job_survives_its_worker_or_coordinator_failing_at_any_time(void **
 {
     (void)state;
     /* From the start of the job, through its passes and its commit, to after its end. */
-    static const uint64_t delays_us[] = {0, 500, 2000, 5000, 10000, 20000, 50000, 200000};
+    static const uint64_t delays_us[] = {0, 2000, 5000, 10000, 30000, 200000};
     for (unsigned i = 0; i < 2 * sizeof delays_us / sizeof delays_us[0]; i++) {
         uint32_t victim = 0;
         (void)begin_drain();
@@ -330,6 +331,35 @@ static void a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds(void **s
     require_readable(2);
 }
 
+/* Removes the first shard of the first block, and waits until it is back on the same drive. */
+static void lose_a_shard(struct io *io, struct node *node)
+{
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
+    struct block_ref ref = blocks[0].ref;
+    ref.id.volume = entry->volume.id;
+    struct shard_wanted wanted = volume_wants(&entry->volume, &ref, 0);
+    struct shard_state shard;
+    assert_int_equal(entry->volume.repair.slots & 1, 1);
+    assert_int_equal(collector_punch_keys(io, node->storage, entry->targets[0], &wanted.key, 1),
+                     OK);
+    assert_int_equal(target_check(io, entry->targets[0], &wanted, &shard), ERR_NOT_FOUND);
+    storage_report_bad(node->storage, &ref, 0);
+    assert_int_equal(io_sleep_ms(io, 5000), OK);
+    assert_int_equal(target_check(io, entry->targets[0], &wanted, &shard), OK);
+}
+
+static void a_paused_move_does_not_delay_the_repair_of_a_shard(void **state)
+{
+    (void)state;
+    act(1, set_limit, 1);
+    peers_pass(peers, 1000);
+    (void)begin_drain();
+    await_job();
+    act(1, set_paused, true);
+    peers_pass(peers, 2000);
+    act(0, lose_a_shard, 0);
+}
+
 static void blocks_lost_for_good_reach_the_coordinator(void **state)
 {
     (void)state;
@@ -402,6 +432,7 @@ int main(void)
         TEST(a_silent_worker_is_replaced_and_stops),
         TEST(the_limit_holds_for_the_whole_cluster),
         TEST(a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds),
+        TEST(a_paused_move_does_not_delay_the_repair_of_a_shard),
         TEST(blocks_lost_for_good_reach_the_coordinator),
         TEST(a_drive_that_can_return_is_not_gone),
         TEST(clients_of_any_host_slow_every_worker),

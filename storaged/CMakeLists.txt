@@ -1,9 +1,8 @@
 shale_headers(storaged_headers
-    HEADERS storaged/audit.h storaged/backlog.h storaged/client.h storaged/drive_file.h
-            storaged/estimate.h storaged/format.h storaged/locate.h storaged/peers.h
-            storaged/profiles.h storaged/rebalance.h storaged/server.h storaged/survey.h
-            storaged/tolerance.h storaged/topology.h
-            storaged/removal.h
+    HEADERS storaged/audit.h storaged/backlog.h storaged/catalog.h storaged/client.h
+            storaged/drive_file.h storaged/estimate.h storaged/format.h storaged/locate.h
+            storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h
+            storaged/server.h storaged/survey.h storaged/tolerance.h storaged/topology.h
     EXPORTS kv meta rpc runtime)
 
 # From the lowest layer to the highest.

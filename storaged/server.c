@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "catalog_writer.h"
 #include "collector.h"
 #include "compaction.h"
 #include "drives.h"
@@ -73,6 +74,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     signal_init(&storage->stop);
     fiber_group_init(&storage->background);
     fiber_mutex_init(&storage->collecting);
+    fiber_mutex_init(&storage->catalog.mutex);
     fiber_mutex_init(&storage->placing);
     fiber_mutex_init(&storage->membership);
     atomic_store(&storage->guard_epoch, 1);
@@ -252,6 +254,7 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     }
     TRY(fiber_group_spawn(io, &storage->background, watch_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, place_fiber, storage));
+    TRY(fiber_group_spawn(io, &storage->background, catalog_fiber, storage));
     TRY(repair_start(io, storage));
     return fiber_group_spawn(io, &storage->background, collect_fiber, storage);
 }

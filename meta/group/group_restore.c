@@ -231,12 +231,11 @@ static enum err install(struct io *io, const struct meta_restore_options *option
     struct file_info info;
     if (io_stat(io, place->directory, &info) == OK) /* the remains of a replica */
         TRY(group_put_aside(io, place));
-    TRY(io_rename(io, built, place->directory));
-    if (options->store_moved == NULL)
-        return OK;
     AUTO_STRING from = mem_format("%s/state/%016" PRIx64, built, id);
     AUTO_STRING to = mem_format("%s/state/%016" PRIx64, place->directory, id);
-    return options->store_moved(io, options->context, from, to);
+    if (options->copy_store != NULL)
+        TRY(options->copy_store(io, options->context, from, to));
+    return io_rename(io, built, place->directory);
 }
 
 /* Also removes what an interrupted restore has left. */

@@ -102,6 +102,14 @@ struct volume_sweep {
     bool has_passed, is_busy;
 };
 
+/* How far the drives' catalogs are (catalog_writer.h); home reactor only. */
+struct catalog_progress {
+    struct fiber_mutex mutex;
+    uint64_t index, hash;                      /* of the catalog that was read last */
+    uint64_t written[STORAGE_DRIVES_LIFE_MAX]; /* the hash on each of `drives`; 0: not known */
+    bool compared;                             /* with the map of a restore */
+};
+
 struct storage {
     struct io *home;
     struct storage_options options;
@@ -165,6 +173,7 @@ struct storage {
     struct signal stop;            /* home reactor */
     struct fiber_group background; /* home reactor: ticks, watch, placement, collector */
     struct fiber_mutex collecting;
+    struct catalog_progress catalog;
     bool collects_orphans; /* soon, not only when it is time; home reactor */
 
     struct counter *written_bytes, *read_bytes, *corrupt_cells, *blocks_punched;

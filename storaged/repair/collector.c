@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "catalog_writer.h"
 #include "former_layouts.h"
 #include "index_rows.h"
 #include "peer.h"
@@ -229,6 +230,8 @@ enum err collector_sweep(struct io *io, struct storage *storage, struct drive *d
         bool goes = claim == CLAIM_STALE;
         if (claim == CLAIM_NONE)
             TRY(is_never(io, storage, &records[i], &goes));
+        if (claim == CLAIM_NONE && goes)
+            goes = catalog_secure(io, storage, drive) == OK;
         if (goes)
             records[unwanted++] = records[i];
     }
@@ -454,6 +457,12 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
         bool punch = false;
         err = judge_key(io, storage, drive, &keys[i], status[i], &records[found], &punch);
         found += punch;
+    }
+    if (err == OK && found > 0)
+        err = catalog_secure(io, storage, drive); /* I63 */
+    if (err == ERR_PRECONDITION) {                /* accepting the restore starts another pass */
+        found = 0;
+        err = OK;
     }
     if (err == OK && found > 0) {
         log_info("collector: found unreferenced shards directory=%s count=%u", drive->directory,

@@ -14,11 +14,6 @@
 #include "meta/incarnation.h"
 #include "meta/settings.h"
 
-#define SETTING_BACKUP_CONFIG ((enum setting_kind)21)
-#define SETTING_BACKUP_STATUS ((enum setting_kind)22)
-#define SETTING_RESTORED ((enum setting_kind)23)
-#define SETTING_NEWER_CATALOG ((enum setting_kind)24)
-
 struct meta_group;
 
 /* A point in the history of the metadata. Terms rise across incarnations; indexes do not. */
@@ -136,8 +131,8 @@ struct meta_restore_options {
     /* Supplies the snapshot's rows, like meta_snapshot_next. */
     enum err (*next)(struct io *io, void *context, struct bytes *out_rows, bool *out_ended);
     const struct meta_catalog *catalog; /* newer than the snapshot, or NULL */
-    /* As in struct meta_recover_options. */
-    enum err (*store_moved)(struct io *io, void *context, const char *from, const char *to);
+    /* For the simulator, whose stores do not move with their directory; otherwise NULL. */
+    enum err (*copy_store)(struct io *io, void *context, const char *from, const char *to);
     void *context;
 };
 /* Create a replica from a snapshot, as the only voter of a new incarnation with the recovery hold

@@ -16,6 +16,10 @@ enum setting_kind {
     SETTING_HOST_REMOVALS = 14,  /* id 0; meta/removal.h */
     SETTING_HOST_TOMBSTONE = 17, /* id: node id; meta/removal.h */
     SETTING_RECOVERY = 20,       /* id 0; meta/recovery.h */
+    SETTING_BACKUP_CONFIG = 21,  /* id 0; node/backup/backup_config.h */
+    SETTING_BACKUP_STATUS = 22,  /* id 0; node/backup/backup_config.h */
+    SETTING_RESTORED = 23,       /* id 0; meta/backup.h */
+    SETTING_NEWER_CATALOG = 24,  /* id: node id; storaged/catalog.h */
     SETTING_UNREADABLE = 30,     /* id: row number; storaged/repair/losses.h */
 };
 

@@ -2,6 +2,7 @@
 #include "fake_meta.h"
 
 #include "base/mem.h"
+#include "meta/backup.h"
 #include "meta/features.h"
 #include "meta/reencode.h"
 #include "meta/removal.h"
@@ -713,6 +714,21 @@ enum err meta_setting_put(struct io *io, struct meta_client *client, enum settin
 {
     (void)io, (void)client, (void)kind, (void)id, (void)expected, (void)value;
     return ERR_UNSUPPORTED;
+}
+
+/* Backups were never enabled. */
+enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
+                           struct meta_catalog *catalog)
+{
+    (void)io, (void)client, (void)known_index, (void)catalog;
+    return ERR_NOT_FOUND;
+}
+
+enum err meta_restored_find(struct io *io, struct meta_client *client,
+                            struct meta_restored *out_restored)
+{
+    (void)io, (void)client, (void)out_restored;
+    return ERR_NOT_FOUND;
 }
 
 enum err meta_setting_find(struct io *io, struct meta_client *client, enum setting_kind kind,

@@ -14,6 +14,7 @@ struct admin_run {
     const char *words[ADMIN_WORDS_MAX];
     unsigned word_count;
     bool json, watch;
+    bool dry_run, allow_lower_parity;
     uint32_t timeout_s; /* of commands that wait; 0: none */
     FILE *nowhere;      /* for tables that nobody wants */
     struct http_client *client;

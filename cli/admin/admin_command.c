@@ -4,6 +4,7 @@
 #include "admin_ask.h"
 #include "admin_connect.h"
 #include "admin_people.h"
+#include "admin_profile_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_recovery_command.h"
 #include "admin_show_health.h"
@@ -186,6 +187,7 @@ struct handler {
     bool once;      /* it makes a change, which --watch must not repeat */
     bool waits;     /* it takes --timeout */
     bool text_only; /* the response has no JSON form */
+    bool estimates; /* it takes --dry-run and --allow-lower-parity */
 };
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
 
@@ -226,6 +228,26 @@ static const struct action actions[] = {
      RUN(run_drives),
      .help = "Move a drive's data to other drives. DRIVE is its directory or ID."},
     {.name = "drives undrain", .operands = "DRIVE", RUN(run_drives), .help = "Cancel a drain."},
+    {.name = "redundancy", RUN(admin_redundancy_show), .help = "Show the default erasure profile."},
+    {.name = "redundancy show", RUN(admin_redundancy_show), .help = "The same as `redundancy`."},
+    {.name = "redundancy set",
+     .operands = "K+M",
+     RUN(admin_redundancy_set, .once = true, .estimates = true),
+     .help = "Change the default profile and re-encode the stored data. `auto` returns to "
+             "`--redundancy`, or to the automatic choice."},
+    {.name = "classes",
+     RUN(admin_classes_list),
+     .help = "List the storage classes and their profiles."},
+    {.name = "classes list", RUN(admin_classes_list), .help = "The same as `classes`."},
+    {.name = "classes set",
+     .operands = "NAME K+M",
+     RUN(admin_classes_set, .once = true, .estimates = true),
+     .help = "Give a storage class its own profile and re-encode its data. A new NAME creates a "
+             "class."},
+    {.name = "classes reset",
+     .operands = "NAME",
+     RUN(admin_classes_set, .once = true, .estimates = true),
+     .help = "Make a storage class follow the default profile again."},
     {.name = "rebalance",
      RUN(admin_rebalance_status, .ends = true),
      .help = "Show how much data remains to be moved, the running jobs, and what blocks them."},
@@ -391,6 +413,12 @@ static const struct flag flags[] = {
      .max = UINT32_MAX,
      .default_text = "no limit",
      .help = "Make `rebalance wait` give up after this time, with exit status 1."},
+    {.name = "dry-run",
+     FIELD(run.dry_run),
+     .help = "Change nothing; show the bytes to move and the resulting capacity and tolerance."},
+    {.name = "allow-lower-parity",
+     FIELD(run.allow_lower_parity),
+     .help = "Allow a change after which the data tolerates fewer failures."},
     {.heading = "Environment"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(connect.user),
@@ -438,6 +466,10 @@ static enum err take_words(struct admin_settings *settings, const struct command
         command_warn("--watch has no effect on '%s', which runs once", line->action->name);
         run->watch = false;
     }
+    /* Ignoring --dry-run would make the very change that the operator wanted to avoid. */
+    if ((run->dry_run || run->allow_lower_parity) && !settings->handler->estimates)
+        return command_refuse(&admin_command, "'%s' does not take %s", line->action->name,
+                              run->dry_run ? "--dry-run" : "--allow-lower-parity");
     if (run->timeout_s != 0 && !settings->handler->waits)
         command_warn("--timeout has no effect on '%s'", line->action->name);
     if (run->json && settings->handler->text_only)

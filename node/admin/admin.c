@@ -5,6 +5,7 @@
 #include "admin_json.h"
 #include "admin_keys.h"
 #include "admin_login.h"
+#include "admin_profiles.h"
 #include "admin_rebalance.h"
 #include "admin_recovery.h"
 #include "admin_rights.h"
@@ -110,6 +111,8 @@ static const struct route {
     {"/drives/drain", NULL, admin_drain, false, true, false},
     {"/drives/undrain", NULL, admin_undrain, false, true, false},
     {"/scrub", admin_show_scrub, admin_begin_scrub, false, true, false},
+    {"/redundancy", admin_show_redundancy, admin_set_redundancy, false, true, false},
+    {"/classes", admin_list_classes, admin_set_class, false, true, false},
     {"/rebalance", admin_show_rebalance, NULL, false, true, false},
     {"/rebalance/pause", NULL, admin_pause_rebalance, false, true, false},
     {"/rebalance/resume", NULL, admin_resume_rebalance, false, true, false},

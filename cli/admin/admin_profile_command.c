@@ -1,0 +1,112 @@
+/* See admin_profile_command.h. */
+#include "admin_profile_command.h"
+
+#include "admin_show_estimate.h"
+#include "base/mem.h"
+#include "s3/uri.h"
+#include "table.h"
+
+#include <string.h>
+
+static const char *text_of(const json_t *object, const char *name, const char *if_null)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : if_null;
+}
+
+/* The drives cannot hold any profile, or not the one that is set. */
+static bool falls_short(const json_t *class)
+{
+    const char *profile = text_of(class, "profile", NULL);
+    return profile == NULL || strcmp(profile, text_of(class, "setting", profile)) != 0;
+}
+
+static int show_classes(const json_t *classes, FILE *out)
+{
+    AUTO_VALUE(table) table = {.columns = 4};
+    bool needs_care = false;
+    table_add(&table, "CLASS");
+    table_add(&table, "PROFILE");
+    table_add(&table, "SETTING");
+    table_add(&table, "HOST FAILURES");
+    for (size_t i = 0; i < json_array_size(classes); i++) {
+        const json_t *class = json_array_get(classes, i);
+        bool is_standard = strcmp(text_of(class, "class", ""), "STANDARD") == 0;
+        table_add(&table, "%s", text_of(class, "class", ""));
+        table_add(&table, "%s", text_of(class, "profile", "none"));
+        table_add(&table, "%s", text_of(class, "setting", is_standard ? "auto" : "as STANDARD"));
+        table_add(&table, "%d", (int)json_integer_value(json_object_get(class, "host_failures")));
+        needs_care |= falls_short(class);
+    }
+    table_print(&table, out);
+    if (needs_care)
+        fputs("\nthe drives cannot hold a profile that is set; add drives or hosts, or change it\n",
+              out);
+    return needs_care ? ADMIN_CARE : 0;
+}
+
+static int show_list(const json_t *answer, FILE *out)
+{
+    return show_classes(json_object_get(answer, "classes"), out);
+}
+
+static int show_one(const json_t *answer, FILE *out)
+{
+    json_t *classes = json_pack("[o]", json_deep_copy(answer));
+    int status = show_classes(classes, out);
+    json_decref(classes);
+    return status;
+}
+
+static int show_change(const json_t *answer, FILE *out)
+{
+    int status = admin_show_estimate(json_object_get(answer, "estimate"), out);
+    if (json_is_true(json_object_get(answer, "dry_run")))
+        return status;
+    fputs("\nnew objects of class ", out);
+    admin_print_text(out, text_of(answer, "class", ""));
+    fputs(" get ", out);
+    admin_print_text(out, text_of(answer, "profile", "no profile"));
+    fputs("; stored ones follow in the background, see `shale admin rebalance`\n", out);
+    return 0;
+}
+
+int admin_redundancy_show(struct admin_run *run)
+{
+    return admin_get(run, "/redundancy", show_one);
+}
+
+int admin_classes_list(struct admin_run *run)
+{
+    return admin_get(run, "/classes", show_list);
+}
+
+/* `class` NULL: the default profile. */
+static int change(struct admin_run *run, const char *class, const char *profile)
+{
+    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    bytes_append_text(&target, class != NULL ? "/classes?profile=" : "/redundancy?profile=");
+    s3_uri_encode(&target, slice_of_text(profile), false);
+    if (class != NULL) {
+        bytes_append_text(&target, "&class=");
+        s3_uri_encode(&target, slice_of_text(class), false);
+    }
+    bytes_append_text(&target, run->dry_run ? "&dry-run=true" : "");
+    bytes_append_text(&target, run->allow_lower_parity ? "&allow-lower-parity=true" : "");
+    bytes_append_byte(&target, 0);
+    if (target.overflow || profile[0] == '\0' || (class != NULL && class[0] == '\0'))
+        return ADMIN_USAGE;
+    json_t *answer = NULL;
+    int status = admin_ask(run, "POST", (const char *)target.data, &answer);
+    return status != 0 ? status : admin_show(run, answer, show_change);
+}
+
+int admin_redundancy_set(struct admin_run *run)
+{
+    return change(run, NULL, run->words[2]);
+}
+
+int admin_classes_set(struct admin_run *run)
+{
+    return change(run, run->words[2], run->word_count > 3 ? run->words[3] : "auto");
+}

@@ -60,6 +60,7 @@ static const struct operation table[S3_OP_END] = {
     [S3_OP_PUT_OBJECT_RETENTION] = {.run = op_put_object_retention},
     [S3_OP_GET_OBJECT_LEGAL_HOLD] = {.run = op_get_object_legal_hold},
     [S3_OP_PUT_OBJECT_LEGAL_HOLD] = {.run = op_put_object_legal_hold},
+    [S3_OP_RESTORE_OBJECT] = {.run = op_restore_object},
     [S3_OP_GET_BUCKET_WEBSITE] = {.run = op_not_configured},
     [S3_OP_GET_BUCKET_REPLICATION] = {.run = op_not_configured},
     [S3_OP_GET_PUBLIC_ACCESS_BLOCK] = {.run = op_get_public_access_block},

@@ -4,7 +4,9 @@
 
 #include "base/log.h"
 #include "meta/expire.h"
+#include "runtime/sync.h"
 #include "s3/lifecycle.h"
+#include "transition.h"
 
 #include <inttypes.h>
 
@@ -23,11 +25,14 @@ struct key_state {
 struct scan {
     const struct expiry_options *options;
     const struct bucket *bucket;
-    struct expiry_preview *preview; /* NULL: the pass deletes */
+    struct expiry_preview *preview;    /* NULL: the pass acts */
+    struct transitioner *transitioner; /* not NULL: it moves versions instead of deleting */
     struct lifecycle *rules;
     struct hash128 rules_hash;
     uint64_t now_ms;
-    uint64_t expired;
+    uint64_t expired, moved;
+    uint64_t unmoved; /* transitions that failed */
+    enum err unmoved_cause;
     struct bytes key;
     struct key_state state; /* of `key` */
 };
@@ -49,7 +54,7 @@ static enum err load_rules(struct io *io, struct scan *scan)
     if (scan->rules != NULL && hash128_equal(&hash, &scan->rules_hash))
         return OK;
     lifecycle_free(TAKE(scan->rules));
-    if (lifecycle_parse(bytes_slice(&text), NULL, &scan->rules) != S3_OK)
+    if (lifecycle_load(bytes_slice(&text), &scan->rules) != S3_OK)
         return FAIL(ERR_CORRUPT, "cannot parse the stored lifecycle configuration bucket=%s",
                     scan->bucket->name);
     scan->rules_hash = hash;
@@ -67,6 +72,8 @@ static enum err begin_page(struct io *io, struct scan *scan)
     if (!scan->options->is_ours(scan->options->context))
         return ERR_NOT_LEADER;
     TRY(load_rules(io, scan));
+    if (scan->transitioner != NULL && !lifecycle_has_transitions(scan->rules))
+        return ERR_NOT_FOUND;
     scan->now_ms = io_wall_ms(io);
     return OK;
 }
@@ -78,6 +85,10 @@ static enum err expire(struct io *io, struct scan *scan, struct expire_request *
     if (scan->preview != NULL) {
         scan->preview->found(scan->preview->context, request->kind, object);
         *out_gone = true;
+        return OK;
+    }
+    if (scan->transitioner != NULL) {
+        *out_gone = true; /* the other pass deletes it, so it is not worth moving */
         return OK;
     }
     request->bucket_id = scan->bucket->id;
@@ -105,6 +116,49 @@ static const struct list_entry *end_of_page(struct scan *scan, const struct list
 }
 
 /* --- versions --- */
+
+/* Perform the transition that is due for a version, if any. One that fails does not hold up the
+ * others, unless they would fail for the same reason. */
+static enum err transition(struct io *io, struct scan *scan, const struct list_entry *entry,
+                           const struct lifecycle_object *object, struct expire_request *request)
+{
+    struct meta_client *meta = scan->options->meta;
+    if (scan->transitioner == NULL || entry->is_marker)
+        return OK;
+    struct class_names *names = &scan->transitioner->names;
+    if (class_name(names, entry->storage_class) == NULL)
+        TRY(meta_class_names(io, meta, names));
+    const char *present = class_name(names, entry->storage_class);
+    struct lifecycle_age age = {
+        .storage_class = slice_of_text(present != NULL ? present : ""),
+        .is_noncurrent = !entry->is_latest,
+        .since_ms = scan->state.successor_ms, /* of the latest version, its own time */
+        .newer = scan->state.newer,
+    };
+    const struct lifecycle_transition *due =
+        lifecycle_due_transition(scan->rules, object, &age, scan->options->day_ms, scan->now_ms);
+    if (due == NULL)
+        return OK;
+    request->kind = entry->is_latest ? EXPIRE_CURRENT : EXPIRE_NONCURRENT;
+    request->bucket_id = scan->bucket->id;
+    request->rules_hash = scan->rules_hash;
+    request->successor_stamp = scan->state.successor_stamp;
+    request->newer_min = due->newer_noncurrent;
+    uint8_t target = 0;
+    TRY(meta_class_find(io, meta, due->storage_class, &target));
+    enum err err =
+        transition_run(io, scan->transitioner, scan->bucket, request, entry->storage_class, target);
+    scan->moved += err == OK;
+    if (err == ERR_STALE)
+        return load_rules(io, scan);
+    if (err == OK || err == ERR_NOT_FOUND || err == ERR_PRECONDITION)
+        return OK;
+    if (err == ERR_CANCELED || err == ERR_NO_SPACE || meta_err_passes(err))
+        return err;
+    scan->unmoved++;
+    scan->unmoved_cause = err;
+    return OK;
+}
 
 /* All versions of the key have been listed. */
 static enum err finish_key(struct io *io, struct scan *scan)
@@ -138,7 +192,7 @@ static enum err visit_latest(struct io *io, struct scan *scan, const struct list
     const struct lifecycle_rule *rule = NULL;
     uint64_t due_ms = lifecycle_expires_ms(scan->rules, object, scan->options->day_ms, &rule);
     if (due_ms == 0 || due_ms > scan->now_ms)
-        return OK;
+        return transition(io, scan, entry, object, request);
     request->kind = EXPIRE_CURRENT;
     bool gone = false;
     return expire(io, scan, request, object, &gone);
@@ -160,6 +214,7 @@ static enum err visit_noncurrent(struct io *io, struct scan *scan, const struct 
     }
     if (gone)
         return OK;
+    TRY(transition(io, scan, entry, object, request));
     state->successor_stamp = entry->stamp;
     state->successor_ms = entry->modified_ms;
     state->newer++;
@@ -242,13 +297,23 @@ static enum err scan_uploads(struct io *io, struct scan *scan)
 /* --- buckets --- */
 
 static enum err scan_bucket(struct io *io, const struct expiry_options *options,
-                            const struct bucket *bucket)
+                            struct transitioner *transitioner, const struct bucket *bucket)
 {
     AUTO_VALUE(scan)
-    scan = {.options = options, .bucket = bucket, .key = {.max = META_KEY_BYTES_MAX}};
+    scan = {.options = options,
+            .transitioner = transitioner,
+            .bucket = bucket,
+            .key = {.max = META_KEY_BYTES_MAX}};
     enum err err = scan_versions(io, &scan);
-    if (err == OK)
+    if (err == OK && transitioner == NULL)
         err = scan_uploads(io, &scan);
+    if (scan.moved > 0)
+        log_info("lifecycle: applied transition rules bucket=%s count=%" PRIu64, bucket->name,
+                 scan.moved);
+    if (scan.unmoved > 0)
+        log_warn("lifecycle: cannot move some versions to their storage class; the next pass "
+                 "retries bucket=%s count=%" PRIu64 " cause=%s",
+                 bucket->name, scan.unmoved, err_text(scan.unmoved_cause));
     if (scan.expired > 0)
         log_info("lifecycle: applied expiration rules bucket=%s count=%" PRIu64, bucket->name,
                  scan.expired);
@@ -275,7 +340,8 @@ enum err expiry_preview(struct io *io, struct meta_client *meta, const struct bu
     return err == ERR_LIMIT ? OK : err;
 }
 
-static enum err pass(struct io *io, const struct expiry_options *options)
+static enum err pass(struct io *io, const struct expiry_options *options,
+                     struct transitioner *transitioner)
 {
     AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
     for (bool more = true; more;) {
@@ -283,7 +349,7 @@ static enum err pass(struct io *io, const struct expiry_options *options)
         TRY(meta_bucket_list(io, options->meta, slice_of(NULL, 0), bytes_slice(&after),
                              BUCKETS_PAGE, &page));
         for (uint32_t i = 0; i < page->count; i++) {
-            enum err err = scan_bucket(io, options, &page->buckets[i]);
+            enum err err = scan_bucket(io, options, transitioner, &page->buckets[i]);
             if (err == ERR_CANCELED || err == ERR_UNSUPPORTED ||
                 !options->is_ours(options->context))
                 return err;
@@ -300,13 +366,14 @@ static enum err pass(struct io *io, const struct expiry_options *options)
     return OK;
 }
 
-void expiry_run(struct io *io, const struct expiry_options *options)
+static void run_passes(struct io *io, const struct expiry_options *options,
+                       struct transitioner *transitioner)
 {
     uint64_t pause_ms = options->day_ms / PASSES_A_DAY;
     if (pause_ms < PASS_MS_MIN)
         pause_ms = PASS_MS_MIN;
     while (io_sleep_ms(io, pause_ms) == OK) {
-        enum err err = options->is_ours(options->context) ? pass(io, options) : OK;
+        enum err err = options->is_ours(options->context) ? pass(io, options, transitioner) : OK;
         if (err == ERR_CANCELED)
             return;
         if (err == ERR_UNSUPPORTED)
@@ -314,4 +381,34 @@ void expiry_run(struct io *io, const struct expiry_options *options)
         else if (err != OK)
             log_debug("lifecycle: pass ended early cause=%s", err_text(err));
     }
+}
+
+struct transition_fiber {
+    struct transitioner transitioner;
+    struct fiber *fiber; /* while it runs */
+    bool is_stopped;
+};
+
+static void run_transitions(struct io *io, void *argument)
+{
+    struct transition_fiber *self = argument;
+    self->fiber = io_self(io);
+    if (!self->is_stopped)
+        run_passes(io, self->transitioner.options, &self->transitioner);
+    self->fiber = NULL;
+}
+
+void expiry_run(struct io *io, const struct expiry_options *options)
+{
+    struct transition_fiber transitions = {.transitioner = {.options = options}};
+    struct fiber_group group;
+    fiber_group_init(&group);
+    enum err err = fiber_group_spawn(io, &group, run_transitions, &transitions);
+    if (err != OK)
+        log_error("lifecycle: cannot start transitions; restart this host cause=%s", err_text(err));
+    run_passes(io, options, NULL);
+    transitions.is_stopped = true;
+    if (transitions.fiber != NULL)
+        io_cancel(io, transitions.fiber);
+    fiber_group_wait(io, &group);
 }

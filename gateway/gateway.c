@@ -173,6 +173,7 @@ static enum s3_error handle(struct io *io, struct context *context)
 static void context_deinit(struct context *context)
 {
     buf_pool_discharge(context->gateway->pool, context->charged_bytes);
+    mem_free(context->class_names);
     permissions_unref(context->permissions);
     s3_policy_unref(context->session_policy);
     s3_request_free(context->request);

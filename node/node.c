@@ -299,6 +299,7 @@ static void expire(struct io *io, void *argument)
     struct expiry_options options = {
         .meta = node->meta_client,
         .day_ms = node->day_ms == 0 ? EXPIRY_DAY_MS : node->day_ms,
+        .gateway = node->gateway,
         .is_ours = runs_expiry,
         .context = node,
     };

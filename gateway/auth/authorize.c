@@ -2,6 +2,7 @@
 #include "authorize.h"
 
 #include "caller.h"
+#include "context_class.h"
 #include "decision.h"
 #include "grants.h"
 #include "lock_headers.h"
@@ -80,6 +81,20 @@ static unsigned canned_acls_of_upload(struct policy_values *values,
     return count;
 }
 
+/* The values of x-amz-storage-class that give an upload its class; NULL is no header. */
+static enum s3_error classes_of_upload(struct policy_values *values, const char *out_names[2],
+                                       unsigned *out_count)
+{
+    const struct upload *upload = policy_values_upload(values);
+    uint8_t by_default = values->bucket->default_class;
+    uint8_t storage_class = upload != NULL ? upload->storage_class : by_default;
+    TRY(context_class_load(values->io, values->context, storage_class));
+    out_names[0] = context_class_name(values->context, storage_class);
+    out_names[1] = NULL;
+    *out_count = storage_class == by_default ? 2 : 1;
+    return S3_OK;
+}
+
 /* Clients send x-amz-acl and x-amz-storage-class only when they create an upload. Its parts are
  * allowed if some request that creates this very upload would be. */
 static enum s3_error authorize_upload(struct policy_values *values, const char *action)
@@ -92,11 +107,14 @@ static enum s3_error authorize_upload(struct policy_values *values, const char *
     if ((values->keys_used & (S3_KEYS_ACL | S3_KEYS_STORAGE)) == 0)
         return decision_refuse(&question, &first);
     const char *acls[1 + UPLOAD_ACLS_MAX] = {NULL};
-    unsigned count = 1 + canned_acls_of_upload(values, acls + 1);
-    for (unsigned i = 1; i < 2 * count; i++) {
+    const char *classes[2];
+    unsigned acl_count = 1 + canned_acls_of_upload(values, acls + 1);
+    unsigned class_count = 0;
+    TRY(classes_of_upload(values, classes, &class_count));
+    for (unsigned i = 0; i < acl_count * class_count; i++) {
         struct decision decision;
-        values->assumed_acl = acls[i / 2];
-        values->assumed_storage_class = i % 2 == 1 ? "STANDARD" : NULL;
+        values->assumed_acl = acls[i / class_count];
+        values->assumed_storage_class = classes[i % class_count];
         TRY(decision_make(&question, &decision));
         if (decision.allowed)
             return S3_OK;

@@ -74,6 +74,22 @@ bool exchange_next_header(const struct exchange *exchange, size_t *offset, struc
     return true;
 }
 
+void exchange_remove_header(struct exchange *exchange, const char *name)
+{
+    struct bytes *headers = &exchange->headers;
+    struct slice found;
+    struct slice value;
+    for (size_t at = 0, next = 0; exchange_next_header(exchange, &next, &found, &value);
+         at = next) {
+        if (!slice_equal_text(found, name))
+            continue;
+        memmove(headers->data + at, headers->data + next, headers->bytes - next);
+        headers->bytes -= next - at;
+        exchange->header_count--;
+        return;
+    }
+}
+
 bool exchange_endpoints(struct exchange *exchange, struct exchange_endpoints *out_endpoints)
 {
     return exchange->transport->endpoints != NULL &&

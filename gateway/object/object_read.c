@@ -10,6 +10,7 @@ enum {
     /* For how many extents to ask: parts but the last have 5 MiB or more. */
     EXTENT_BYTES_USUAL = 5 << 20,
     BUSY_WAIT_MS = 5,
+    RELOADS_MAX = 3,
     /* Of what needs several pieces: two of them stay in the processor's cache from the file to the
      * socket, which is worth 10 to 15 % of a long answer. */
     STREAMED_PIECE_BYTES = 512 << 10,
@@ -20,7 +21,8 @@ static_assert((int)CONTEXT_PIECE_BYTES_MAX <= (int)BLOCK_READ_BYTES_MAX);
 struct object_reader {
     struct context *context;
     const struct object *object;
-    uint64_t offset; /* of the next byte to read */
+    struct object *reloaded; /* NULL, or `object`: the same version, looked up again */
+    uint64_t offset;         /* of the next byte to read */
     uint64_t end;
     struct read_guard *guard; /* NULL until it is open */
     struct extent *extents;
@@ -52,6 +54,7 @@ void object_reader_free(struct object_reader *reader)
         return;
     if (reader->guard != NULL)
         read_guard_narrow(reader->guard, NULL, 0);
+    object_free(reader->reloaded);
     drop_extents(reader);
     mem_free(reader);
 }
@@ -99,13 +102,32 @@ static enum err load_extents(struct io *io, struct object_reader *reader)
     return OK;
 }
 
+/* A lifecycle transition may have given the version other blocks, with the same bytes. */
+static enum err reload_extents(struct io *io, struct object_reader *reader)
+{
+    struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = reader->object->stamp};
+    enum err err = ERR_STALE;
+    for (unsigned i = 0; i < RELOADS_MAX && err == ERR_STALE; i++) {
+        struct object *object = NULL;
+        drop_extents(reader);
+        err =
+            meta_version_find(io, reader->context->gateway->options.meta, reader->object->bucket_id,
+                              reader->object->key, &ref, false, &object);
+        if (err != OK)
+            return err == ERR_NOT_FOUND ? FAIL(ERR_STALE, "version was deleted") : err;
+        object_free(reader->reloaded);
+        reader->object = reader->reloaded = object;
+        err = load_extents(io, reader);
+    }
+    return err;
+}
+
 static enum err load_more_extents(struct io *io, struct object_reader *reader)
 {
     struct storage_client *storage = reader->context->gateway->options.storage;
     read_guard_end(io, storage, reader->guard);
     read_guard_begin(io, storage, reader->guard);
-    drop_extents(reader);
-    enum err err = load_extents(io, reader);
+    enum err err = reload_extents(io, reader);
     if (err != OK)
         drop_extents(reader);
     read_guard_narrow(reader->guard, reader->extents, reader->extent_count);

@@ -16,6 +16,7 @@ struct object_writer {
     struct slice key;
     uint64_t upload_id;
     uint32_t part_number;
+    uint8_t storage_class;
     uint64_t expected_bytes; /* UINT64_MAX: unknown */
     uint64_t bytes;
     struct bytes inline_bytes;
@@ -33,8 +34,8 @@ struct object_writer {
 };
 
 enum s3_error object_writer_new(struct io *io, struct context *context, struct slice key,
-                                uint64_t upload_id, uint32_t part_number, uint64_t bytes_expected,
-                                struct object_writer **out_writer)
+                                uint64_t upload_id, uint32_t part_number, uint8_t storage_class,
+                                uint64_t bytes_expected, struct object_writer **out_writer)
 {
     (void)io;
     struct object_writer *writer = mem_new(struct object_writer);
@@ -42,6 +43,7 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
     writer->key = key;
     writer->upload_id = upload_id;
     writer->part_number = part_number;
+    writer->storage_class = storage_class;
     writer->expected_bytes = bytes_expected;
     writer->inline_bytes.max = META_INLINE_BYTES_MAX;
     *out_writer = writer;
@@ -126,6 +128,7 @@ static enum s3_error block_open(struct io *io, struct object_writer *writer)
         .ordinal = writer->block_count,
         .upload_id = writer->upload_id,
         .part_number = writer->part_number,
+        .storage_class = writer->storage_class,
     };
     uint32_t expected = (uint32_t)(rest < BLOCK_BYTES_MAX ? rest : BLOCK_BYTES_MAX);
     return s3_error_from(block_writer_open(io, writer->context->gateway->options.storage, &hint,
@@ -197,6 +200,7 @@ enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
     put->leases = writer->leases;
     put->block_count = writer->block_count;
     put->intent = writer->intent;
+    put->storage_class = writer->storage_class;
     return S3_OK;
 }
 

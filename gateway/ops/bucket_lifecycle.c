@@ -3,12 +3,15 @@
 
 #include "base/mem.h"
 #include "bucket_config.h"
+#include "meta/class_names.h"
+#include "meta/features.h"
 #include "operations.h"
 #include "s3/date.h"
 #include "s3/uri.h"
 #include "text_body.h"
 
 enum { CACHE_SLOTS = 64 };
+#define MINIMUM_HEADER "x-amz-transition-default-minimum-object-size"
 
 /* Rules of buckets, parsed, with the text that they are made of. */
 struct lifecycle_cache {
@@ -49,7 +52,7 @@ static const struct lifecycle *find_rules(struct io *io, struct context *context
     lifecycle_free(cache->slots[at].rules);
     bytes_deinit(&cache->slots[at].text);
     cache->slots[at].rules = NULL;
-    if (lifecycle_parse(bytes_slice(&text), NULL, &cache->slots[at].rules) != S3_OK)
+    if (lifecycle_load(bytes_slice(&text), &cache->slots[at].rules) != S3_OK)
         return NULL;
     cache->slots[at].text = text;
     text = (struct bytes){0};
@@ -74,6 +77,56 @@ void lifecycle_header(struct io *io, struct context *context, const struct lifec
                            SLICE_PRINT(bytes_slice(&id)));
 }
 
+static const char *minimum_name(bool varies)
+{
+    return varies ? "varies_by_storage_class" : "all_storage_classes_128K";
+}
+
+static enum s3_error check_targets(struct io *io, struct context *context,
+                                   const struct lifecycle_transitions *list, uint32_t level)
+{
+    if (list->count > 0 && level < FEATURE_LEVEL_7)
+        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
+                           "Transition and NoncurrentVersionTransition need format version 7; "
+                           "finish upgrading all hosts first.");
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct slice name = list->items[i].storage_class;
+        uint8_t id = 0;
+        if (lifecycle_class_rank(name) != 0)
+            continue;
+        enum err err = meta_class_find(io, context->gateway->options.meta, name, &id);
+        if (err == ERR_NOT_FOUND || (err == OK && id < STORAGE_CLASS_CUSTOM_MIN))
+            return S3_FAIL_SAY(&context->failure, S3_MALFORMED_XML,
+                               "The StorageClass of a transition must be STANDARD_IA, "
+                               "INTELLIGENT_TIERING, ONEZONE_IA, GLACIER_IR, GLACIER, DEEP_ARCHIVE "
+                               "or a class that an administrator has added.");
+        TRY(s3_error_from(err, "storage class lookup"));
+    }
+    return S3_OK;
+}
+
+/* Check the classes that the rules name, and set their minimum object size from the request. */
+static enum s3_error prepare_transitions(struct io *io, struct context *context,
+                                         struct lifecycle *lifecycle)
+{
+    struct slice minimum = s3_request_header(context->request, MINIMUM_HEADER);
+    bool varies = slice_equal_text(minimum, minimum_name(true));
+    if (minimum.bytes > 0 && !varies && !slice_equal_text(minimum, minimum_name(false)))
+        return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
+                           "The " MINIMUM_HEADER " header must be %s or %s.", minimum_name(false),
+                           minimum_name(true));
+    uint32_t level = 0;
+    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
+                      "feature level"));
+    for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
+        TRY(check_targets(io, context, &lifecycle->rules[i].transitions, level));
+        TRY(check_targets(io, context, &lifecycle->rules[i].noncurrent_transitions, level));
+    }
+    /* Older hosts cannot read it, and there is no transition that it could affect. */
+    lifecycle->minimum_varies = varies && level >= FEATURE_LEVEL_7;
+    return S3_OK;
+}
+
 enum s3_error op_put_bucket_lifecycle(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
@@ -82,11 +135,14 @@ enum s3_error op_put_bucket_lifecycle(struct io *io, struct context *context)
     struct slice text;
     TRY(text_body_read(io, context, LIFECYCLE_BYTES_MAX, S3_MALFORMED_XML, &body, &text));
     TRY(lifecycle_parse(text, &context->failure, &lifecycle));
-    AUTO_VALUE(bytes) rules = {.max = LIFECYCLE_BYTES_MAX};
-    lifecycle_write(lifecycle, &rules);
+    TRY(prepare_transitions(io, context, lifecycle));
+    AUTO_VALUE(bytes) rules = {.max = LIFECYCLE_BYTES_MAX + lifecycle->minimum_varies};
+    lifecycle_store(lifecycle, &rules);
     if (rules.overflow)
         return S3_FAIL(S3_MALFORMED_XML, "lifecycle rules are too long");
     TRY(bucket_config_put(io, context, BUCKET_CONFIG_LIFECYCLE, bytes_slice(&rules)));
+    exchange_header_text(context->exchange, MINIMUM_HEADER,
+                         minimum_name(lifecycle->minimum_varies));
     return context_respond_empty(io, context, 200);
 }
 
@@ -96,5 +152,9 @@ enum s3_error op_get_bucket_lifecycle(struct io *io, struct context *context)
     AUTO_VALUE(bytes) rules = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     TRY(bucket_config_get(io, context, BUCKET_CONFIG_LIFECYCLE, S3_NO_SUCH_LIFECYCLE_CONFIGURATION,
                           &rules));
-    return context_respond_xml(io, context, 200, &rules);
+    bool varies = false;
+    AUTO_VALUE(bytes) document = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    bytes_append(&document, lifecycle_stored_document(bytes_slice(&rules), &varies));
+    exchange_header_text(context->exchange, MINIMUM_HEADER, minimum_name(varies));
+    return context_respond_xml(io, context, 200, &document);
 }

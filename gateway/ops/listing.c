@@ -1,6 +1,7 @@
 /* See listing.h. */
 #include "listing.h"
 
+#include "context_class.h"
 #include "elements.h"
 #include "owner.h"
 #include "s3/name.h"
@@ -53,7 +54,8 @@ void listing_parameters(struct xml_writer *xml, const struct listing *listing,
     xml_element_bool(xml, "IsTruncated", page->truncated);
 }
 
-void listing_object(struct xml_writer *xml, const struct list_entry *entry, const char *owner)
+void listing_object(struct xml_writer *xml, const struct context *context,
+                    const struct list_entry *entry, const char *owner)
 {
     xml_element_key(xml, "Key", entry->key);
     element_time(xml, "LastModified", entry->modified_ms);
@@ -62,7 +64,7 @@ void listing_object(struct xml_writer *xml, const struct list_entry *entry, cons
     xml_element_u64(xml, "Size", entry->bytes);
     if (owner != NULL)
         owner_element(xml, "Owner", owner);
-    xml_element_text(xml, "StorageClass", "STANDARD");
+    xml_element_text(xml, "StorageClass", context_class_name(context, entry->storage_class));
 }
 
 void listing_common_prefixes(struct xml_writer *xml, const struct list_page *page)

@@ -1,12 +1,15 @@
 /* CopyObject: the copy refers to its source's blocks, no bytes move. Only a checksum that the
- * source has not makes it read them. */
+ * source has not makes it read them, and another storage class makes it write them again. */
 #include "attributes.h"
 #include "authorize.h"
+#include "body.h"
+#include "context_class.h"
 #include "copy_source.h"
 #include "elements.h"
 #include "object_read.h"
 #include "operations.h"
 #include "protection.h"
+#include "quota_check.h"
 #include "tag_set.h"
 #include "version_id.h"
 
@@ -24,6 +27,7 @@ struct copy {
     struct write_conditions conditions;
     struct object_protection protection;
     struct bytes acl;
+    uint8_t storage_class;
 };
 
 /* COPY (the default) or REPLACE. */
@@ -208,6 +212,87 @@ static enum s3_error answer(struct io *io, struct context *context, const struct
     return context_respond_xml(io, context, 200, &document);
 }
 
+/* --- into another storage class --- */
+
+struct rewriting {
+    struct object_writer *writer;
+    struct digest *digest;
+};
+
+static enum s3_error rewrite_piece(struct io *io, void *argument, struct buf *buf, size_t offset,
+                                   size_t bytes)
+{
+    struct rewriting *rewriting = argument;
+    digest_update(rewriting->digest, buf_slice(buf, offset, bytes));
+    return object_writer_append(io, rewriting->writer, buf, offset, bytes);
+}
+
+/* As in S3, the copy is an object of one part, with the MD5 and the checksum of all its bytes. */
+static enum s3_error rewrite_bytes(struct io *io, struct context *context,
+                                   enum checksum_algorithm algorithm, struct object_reader *reader,
+                                   struct object_writer *writer, struct object_put *put)
+{
+    AUTO(digest) digest = digest_new(context->gateway->methods, DIGEST_MD5 | digest_bit(algorithm));
+    TRY(object_reader_run(io, reader, rewrite_piece,
+                          &(struct rewriting){.writer = writer, .digest = digest}));
+    TRY(object_writer_finish(io, writer, put));
+    struct digest_values values;
+    digest_finish(digest, &values);
+    struct checksum checksum = digest_checksum(&values, algorithm);
+    memcpy(put->etag.md5, values.md5, sizeof put->etag.md5);
+    put->checksum = checksum_to_object(&checksum);
+    return S3_OK;
+}
+
+static enum checksum_algorithm algorithm_of_copy(const struct copy *copy,
+                                                 const struct object *source)
+{
+    if (copy->checksum != CHECKSUM_NONE)
+        return copy->checksum;
+    enum checksum_algorithm inherited = (enum checksum_algorithm)source->checksum.algorithm;
+    return inherited != CHECKSUM_NONE ? inherited : CHECKSUM_CRC64NVME;
+}
+
+static enum s3_error rewrite(struct io *io, struct context *context, const struct copy *copy,
+                             const struct object *source, struct slice attributes,
+                             struct read_guard *guard, bool *out_stale)
+{
+    struct slice key = s3_request_key(context->request);
+    struct object_put put = {
+        .conditions = copy->conditions,
+        .attributes = attributes,
+        .tags = copy->replace_tags ? bytes_slice(&copy->tags) : source->tags,
+        .protection = copy->protection,
+    };
+    /* Changing the class in place must not undo a write that happens meanwhile. */
+    bool in_place = is_onto_itself(context, copy) && (put.conditions.kind == CONDITION_NONE ||
+                                                      put.conditions.kind == CONDITION_PRESENT);
+    if (in_place)
+        put.conditions = (struct write_conditions){.kind = CONDITION_STAMP, .stamp = source->stamp};
+    AUTO(object_reader) reader = NULL;
+    AUTO(object_writer) writer = NULL;
+    TRY(quota_check(io, context, key, 0, 0, source->bytes));
+    enum err err = object_reader_open(io, context, source, (struct range){.bytes = source->bytes},
+                                      guard, &reader);
+    *out_stale = err == ERR_STALE;
+    TRY(s3_error_from(err, "copy source extents"));
+    TRY(object_writer_new(io, context, key, 0, 0, copy->storage_class, source->bytes, &writer));
+    TRY(rewrite_bytes(io, context, algorithm_of_copy(copy, source), reader, writer, &put));
+
+    struct object_written written;
+    err = meta_object_put(io, context->gateway->options.meta, &put, &written);
+    *out_stale = in_place && (err == ERR_PRECONDITION || err == ERR_NOT_FOUND);
+    if (*out_stale)
+        return S3_SLOW_DOWN;
+    TRY(context_written(context, &copy->conditions, err, "object copy"));
+    object_writer_committed(writer);
+    version_id_written(context, &written);
+    return answer(io, context, &(struct sums){.etag = put.etag, .checksum = put.checksum},
+                  &written);
+}
+
+/* --- attempts --- */
+
 /* One attempt. *out_stale: the source was replaced since it was looked up, nothing was done. */
 static enum s3_error attempt(struct io *io, struct context *context, const struct copy *copy,
                              struct read_guard *guard, bool *out_stale)
@@ -223,6 +308,8 @@ static enum s3_error attempt(struct io *io, struct context *context, const struc
         TRY(attributes_from_request(context, &attributes));
     else
         TRY(attributes_for_copy(context, source->attributes, &attributes));
+    if (source->storage_class != copy->storage_class && source->layout != LAYOUT_INLINE)
+        return rewrite(io, context, copy, source, bytes_slice(&attributes), guard, out_stale);
     struct sums sums;
     TRY(sums_of_copy(io, context, copy, source, guard, out_stale, &sums));
     read_guard_narrow(guard, NULL, 0); /* the copy itself reads no block */
@@ -240,6 +327,7 @@ static enum s3_error attempt(struct io *io, struct context *context, const struc
         .replace_tags = copy->replace_tags,
         .tags = bytes_slice(&copy->tags),
         .protection = copy->protection,
+        .storage_class = copy->storage_class,
     };
     struct object_written written;
     enum err err = meta_object_copy(io, context->gateway->options.meta, &order, &written);
@@ -276,6 +364,7 @@ enum s3_error op_copy_object(struct io *io, struct context *context)
     TRY(context_bucket(io, context));
     TRY(copy_source_open(io, context, &copy.source));
     TRY(parse(context, &copy));
+    TRY(context_class_requested(io, context, &copy.storage_class));
     TRY(protection_read(io, context, &copy.acl, &copy.protection));
     TRY(refuse_no_change(context, &copy));
     return copy_guarded(io, context, &copy);

@@ -2,6 +2,7 @@
 #include "authorize.h"
 #include "base/mem.h"
 #include "bucket_config.h"
+#include "context_class.h"
 #include "grants.h"
 #include "object_lock.h"
 #include "operations.h"
@@ -29,6 +30,7 @@ static enum s3_error check_headers(struct io *io, struct context *context,
         return s3_fail_argument(&context->failure, header, slice_of(NULL, 0), message);
     }
     TRY(grants_of_new_bucket(io, context, slice_of_text(owner.id), *out_ownership, acl));
+    TRY(context_class_expect(io, context, 0));
     return context_refuse_unsupported(context);
 }
 

@@ -1,5 +1,6 @@
 /* CreateMultipartUpload. */
 #include "attributes.h"
+#include "context_class.h"
 #include "multipart.h"
 #include "operations.h"
 #include "protection.h"
@@ -69,6 +70,8 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
     TRY(context_refuse_unsupported(context));
+    uint8_t storage_class = 0;
+    TRY(context_class_requested(io, context, &storage_class));
     AUTO_VALUE(bytes) acl = {0};
     struct object_protection protection;
     TRY(protection_read(io, context, &acl, &protection));
@@ -90,6 +93,7 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
         .checksum_algorithm = (uint8_t)kind.algorithm,
         .checksum_type = (uint8_t)kind.type,
         .protection = protection,
+        .storage_class = storage_class,
     };
     enum err err = meta_upload_create(io, context->gateway->options.meta, &create, &id);
     TRY(context_written(context, &(struct write_conditions){0}, err, "upload create"));

@@ -2,6 +2,7 @@
 #include "attributes.h"
 #include "authorize.h"
 #include "bucket_lifecycle.h"
+#include "context_class.h"
 #include "multipart.h"
 #include "object_find.h"
 #include "object_lock.h"
@@ -17,6 +18,8 @@ enum {
     LOOKUPS_MAX = 5, /* of an object that is replaced between the look-up and the first byte */
     CONTENT_RANGE_BYTES_MAX = 80,
 };
+
+#define RESTORED "ongoing-request=\"false\", expiry-date=\"Thu, 31 Dec 2099 00:00:00 GMT\""
 
 /* What of the object is answered. */
 struct selection {
@@ -200,6 +203,10 @@ static enum s3_error answer_headers(struct io *io, struct context *context,
     if (shows_tags)
         TRY(tag_set_count_header(context, object->tags));
     TRY(object_lock_headers(io, context, object));
+    TRY(context_class_header(io, context, object->storage_class));
+    /* Clients refuse to read an archived object unless this header says that it is restored. */
+    if (context_class_is_archive(object->storage_class))
+        exchange_header_text(context->exchange, "x-amz-restore", RESTORED);
     exchange_header_text(context->exchange, "Accept-Ranges", "bytes");
     if (selection->status == 206) {
         AUTO_VALUE(bytes) text = {.max = CONTENT_RANGE_BYTES_MAX};

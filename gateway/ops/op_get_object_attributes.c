@@ -1,4 +1,5 @@
 /* GetObjectAttributes. */
+#include "context_class.h"
 #include "elements.h"
 #include "object_find.h"
 #include "operations.h"
@@ -95,13 +96,15 @@ static void write_parts(struct xml_writer *xml, const struct query *query,
 }
 
 static enum s3_error find_parts(struct io *io, struct context *context, const struct query *query,
-                                const struct object *object, struct part_page **out_page)
+                                const struct object *object, bool *out_stale,
+                                struct part_page **out_page)
 {
     uint32_t after =
         query->part_marker > META_PARTS_MAX ? META_PARTS_MAX : (uint32_t)query->part_marker;
-    return s3_error_from(meta_object_parts(io, context->gateway->options.meta, object, after,
-                                           (uint32_t)query->parts_max, out_page),
-                         "object parts");
+    enum err err = meta_object_parts(io, context->gateway->options.meta, object, after,
+                                     (uint32_t)query->parts_max, out_page);
+    *out_stale = err == ERR_STALE;
+    return s3_error_from(err, "object parts");
 }
 
 static enum s3_error answer(struct io *io, struct context *context, const struct query *query,
@@ -117,7 +120,7 @@ static enum s3_error answer(struct io *io, struct context *context, const struct
     if (parts != NULL)
         write_parts(&xml, query, object, parts);
     if (query->wanted & WANTED_STORAGE_CLASS)
-        xml_element_text(&xml, "StorageClass", "STANDARD");
+        xml_element_text(&xml, "StorageClass", context_class_name(context, object->storage_class));
     if (query->wanted & WANTED_SIZE)
         xml_element_u64(&xml, "ObjectSize", object->bytes);
     xml_finish(&xml);
@@ -127,15 +130,29 @@ static enum s3_error answer(struct io *io, struct context *context, const struct
     return context_respond_xml(io, context, 200, &document);
 }
 
+/* *out_stale: the version was deleted or changed its class since the lookup. */
+static enum s3_error attempt(struct io *io, struct context *context, const struct query *query,
+                             bool *out_stale)
+{
+    AUTO(object) object = NULL;
+    TRY(context_find_object(io, context, false, &object));
+    TRY(context_class_load(io, context, object->storage_class));
+    AUTO(part_page) parts = NULL;
+    if ((query->wanted & WANTED_PARTS) && object->etag.part_count > 0)
+        TRY(find_parts(io, context, query, object, out_stale, &parts));
+    return answer(io, context, query, object, parts);
+}
+
 enum s3_error op_get_object_attributes(struct io *io, struct context *context)
 {
+    enum { LOOKUPS_MAX = 5 };
     struct query query;
     TRY(context_bucket(io, context));
     TRY(parse_query(context, &query));
-    AUTO(object) object = NULL;
-    TRY(context_find_object(io, context, false, &object));
-    AUTO(part_page) parts = NULL;
-    if ((query.wanted & WANTED_PARTS) && object->etag.part_count > 0)
-        TRY(find_parts(io, context, &query, object, &parts));
-    return answer(io, context, &query, object, parts);
+    for (int i = 1;; i++) {
+        bool stale = false;
+        enum s3_error error = attempt(io, context, &query, &stale);
+        if (!stale || i == LOOKUPS_MAX)
+            return error;
+    }
 }

@@ -1,4 +1,5 @@
 /* ListMultipartUploads: by key, uploads of one key in the order of their beginning. */
+#include "context_class.h"
 #include "elements.h"
 #include "listing.h"
 #include "operations.h"
@@ -28,7 +29,7 @@ static void write_upload(struct xml_writer *xml, const struct context *context,
     xml_element_text(xml, "UploadId", upload_text_of(entry->upload_id).text);
     owner_element(xml, "Initiator", context->bucket.owner);
     owner_element(xml, "Owner", context->bucket.owner);
-    xml_element_text(xml, "StorageClass", "STANDARD");
+    xml_element_text(xml, "StorageClass", context_class_name(context, entry->storage_class));
     element_time(xml, "Initiated", entry->modified_ms);
     element_checksum_kind(xml, entry->checksum_algorithm, entry->checksum_type);
     xml_close(xml);
@@ -72,6 +73,7 @@ enum s3_error op_list_multipart_uploads(struct io *io, struct context *context)
                       "upload list"));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
+    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, upload_marker, page, &document);
     return context_respond_xml(io, context, 200, &document);
 }

@@ -1,4 +1,5 @@
 /* ListObjectVersions: every version and delete marker, the newest of a key first. */
+#include "context_class.h"
 #include "elements.h"
 #include "listing.h"
 #include "operations.h"
@@ -47,8 +48,10 @@ static void write_marker(struct xml_writer *xml, const struct list_entry *entry,
     owner_element(xml, "Owner", owner);
 }
 
-static void write_version(struct xml_writer *xml, const struct list_entry *entry, const char *owner)
+static void write_version(struct xml_writer *xml, const struct context *context,
+                          const struct list_entry *entry)
 {
+    const char *owner = context->bucket.owner;
     xml_open(xml, entry->is_marker ? "DeleteMarker" : "Version");
     struct version_id id = version_id_of(entry->has_id, entry->stamp);
     xml_element_text(xml, "VersionId", id.text);
@@ -56,7 +59,7 @@ static void write_version(struct xml_writer *xml, const struct list_entry *entry
     if (entry->is_marker)
         write_marker(xml, entry, owner);
     else
-        listing_object(xml, entry, owner);
+        listing_object(xml, context, entry, owner);
     xml_close(xml);
 }
 
@@ -77,7 +80,7 @@ static void write_answer(struct context *context, const struct listing *listing,
     listing_parameters(&xml, listing, page);
     for (uint32_t i = 0; i < page->count; i++) {
         if (!page->entries[i].is_prefix)
-            write_version(&xml, &page->entries[i], context->bucket.owner);
+            write_version(&xml, context, &page->entries[i]);
     }
     listing_common_prefixes(&xml, page);
     xml_finish(&xml);
@@ -96,6 +99,7 @@ enum s3_error op_list_object_versions(struct io *io, struct context *context)
                       "version list"));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
+    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, page, &document);
     return context_respond_xml(io, context, 200, &document);
 }

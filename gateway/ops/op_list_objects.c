@@ -1,4 +1,5 @@
 /* ListObjects, the first version. */
+#include "context_class.h"
 #include "listing.h"
 #include "operations.h"
 
@@ -16,7 +17,7 @@ static void write_answer(struct context *context, const struct listing *listing,
         if (page->entries[i].is_prefix)
             continue;
         xml_open(&xml, "Contents");
-        listing_object(&xml, &page->entries[i], context->bucket.owner);
+        listing_object(&xml, context, &page->entries[i], context->bucket.owner);
         xml_close(&xml);
     }
     listing_common_prefixes(&xml, page);
@@ -35,6 +36,7 @@ enum s3_error op_list_objects(struct io *io, struct context *context)
                       "object list"));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
+    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, page, &document);
     return context_respond_xml(io, context, 200, &document);
 }

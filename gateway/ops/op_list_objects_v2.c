@@ -1,4 +1,5 @@
 /* ListObjectsV2. */
+#include "context_class.h"
 #include "listing.h"
 #include "listing_token.h"
 #include "operations.h"
@@ -64,7 +65,7 @@ static void write_answer(struct context *context, const struct listing *listing,
         if (page->entries[i].is_prefix)
             continue;
         xml_open(&xml, "Contents");
-        listing_object(&xml, &page->entries[i], owner);
+        listing_object(&xml, context, &page->entries[i], owner);
         xml_close(&xml);
     }
     listing_common_prefixes(&xml, page);
@@ -85,6 +86,7 @@ static enum s3_error list(struct io *io, struct context *context, struct positio
                       "object list"));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
+    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, position, owner, page, &document);
     return context_respond_xml(io, context, 200, &document);
 }

@@ -1,5 +1,6 @@
 /* ListParts. */
 #include "base/mem.h"
+#include "context_class.h"
 #include "elements.h"
 #include "multipart.h"
 #include "operations.h"
@@ -48,7 +49,7 @@ static void write_answer(struct context *context, const struct upload *upload,
     xml_element_text(&xml, "UploadId", upload_text_of(upload->id).text);
     owner_element(&xml, "Initiator", context->bucket.owner);
     owner_element(&xml, "Owner", context->bucket.owner);
-    xml_element_text(&xml, "StorageClass", "STANDARD");
+    xml_element_text(&xml, "StorageClass", context_class_name(context, upload->storage_class));
     element_checksum_kind(&xml, upload->checksum_algorithm, upload->checksum_type);
     xml_element_u64(&xml, "PartNumberMarker", query->after);
     xml_element_u64(&xml, "NextPartNumberMarker",
@@ -67,6 +68,7 @@ enum s3_error op_list_parts(struct io *io, struct context *context)
     TRY(query_read(context, &query));
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
+    TRY(context_class_load(io, context, upload->storage_class));
 
     AUTO(part_page) page = NULL;
     if (query.max == 0 || query.after >= META_PARTS_MAX)

@@ -4,6 +4,7 @@
 #include "attributes.h"
 #include "authorize.h"
 #include "body.h"
+#include "context_class.h"
 #include "elements.h"
 #include "form_body.h"
 #include "operations.h"
@@ -197,6 +198,7 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     TRY(context_refuse_unsupported(context));
     TRY(check_checksum_names(context));
     struct object_put put = {0};
+    TRY(context_class_requested(io, context, &put.storage_class));
     AUTO_VALUE(bytes) acl = {0};
     TRY(protection_read(io, context, &acl, &put.protection));
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
@@ -212,7 +214,7 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     TRY(quota_check_form(io, context, s3_request_key(context->request),
                          body_reader_expected_bytes(reader)));
     AUTO(object_writer) writer = NULL;
-    TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0,
+    TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0, put.storage_class,
                           body_reader_expected_bytes(reader), &writer));
     TRY(body_store(io, context, reader, writer, &put));
 

@@ -2,6 +2,7 @@
 #include "attributes.h"
 #include "body.h"
 #include "bucket_lifecycle.h"
+#include "context_class.h"
 #include "operations.h"
 #include "protection.h"
 #include "quota_check.h"
@@ -12,6 +13,7 @@ static enum s3_error refuse_early(struct io *io, struct context *context, struct
 {
     TRY(context_bucket(io, context));
     TRY(context_refuse_unsupported(context));
+    TRY(context_class_requested(io, context, &put->storage_class));
     return context_write_conditions(context, &put->conditions);
 }
 
@@ -32,7 +34,7 @@ enum s3_error op_put_object(struct io *io, struct context *context)
     TRY(quota_check(io, context, s3_request_key(context->request), 0, 0,
                     body_reader_expected_bytes(reader)));
     AUTO(object_writer) writer = NULL;
-    TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0,
+    TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0, put.storage_class,
                           body_reader_expected_bytes(reader), &writer));
     TRY(body_store(io, context, reader, writer, &put));
 

@@ -1,5 +1,6 @@
 /* UploadPart: as PutObject, but what is committed is a part. */
 #include "body.h"
+#include "context_class.h"
 #include "multipart.h"
 #include "operations.h"
 #include "quota_check.h"
@@ -57,6 +58,7 @@ enum s3_error op_upload_part(struct io *io, struct context *context)
     TRY(multipart_part_number(context, &number));
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
+    TRY(context_class_expect(io, context, upload->storage_class));
 
     AUTO(body_reader) reader = NULL;
     struct body_expectation expectation = {.md5 = true, .checksum = multipart_algorithm(upload)};
@@ -68,7 +70,7 @@ enum s3_error op_upload_part(struct io *io, struct context *context)
                     body_reader_expected_bytes(reader)));
     AUTO(object_writer) writer = NULL;
     TRY(object_writer_new(io, context, s3_request_key(context->request), upload->id, number,
-                          body_reader_expected_bytes(reader), &writer));
+                          upload->storage_class, body_reader_expected_bytes(reader), &writer));
     struct object_put put = {0};
     struct checksum shown;
     TRY(store_body(io, context, upload, reader, writer, &put, &shown));

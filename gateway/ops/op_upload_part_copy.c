@@ -1,5 +1,6 @@
 /* UploadPartCopy: a part made of another object's bytes, which are read and written again. */
 #include "body.h"
+#include "context_class.h"
 #include "copy_source.h"
 #include "elements.h"
 #include "multipart.h"
@@ -98,7 +99,7 @@ static enum s3_error copy_range(struct io *io, struct context *context, struct p
                     copy->part_number, range.bytes));
     AUTO(object_writer) writer = NULL;
     TRY(object_writer_new(io, context, s3_request_key(context->request), copy->upload->id,
-                          copy->part_number, range.bytes, &writer));
+                          copy->part_number, copy->upload->storage_class, range.bytes, &writer));
     TRY(store_range(io, context, copy, writer, reader));
     enum err err = meta_part_put(io, context->gateway->options.meta, copy->upload->id,
                                  copy->part_number, &copy->put, &copy->written);
@@ -128,6 +129,7 @@ static enum s3_error copy_part(struct io *io, struct context *context, struct pa
     TRY(copy_source_open(io, context, &copy->source));
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
+    TRY(context_class_expect(io, context, upload->storage_class));
     copy->upload = upload;
     struct read_guard guard;
     read_guard_begin(io, context->gateway->options.storage, &guard);

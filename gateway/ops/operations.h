@@ -54,6 +54,7 @@ operation_fn op_get_object_retention;
 operation_fn op_put_object_retention;
 operation_fn op_get_object_legal_hold;
 operation_fn op_put_object_legal_hold;
+operation_fn op_restore_object;
 operation_fn op_get_public_access_block;
 operation_fn op_put_public_access_block;
 operation_fn op_delete_public_access_block;

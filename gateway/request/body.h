@@ -41,16 +41,16 @@ enum s3_error body_transport_error(enum err err);
  * as they finish. */
 struct object_writer;
 enum s3_error object_writer_new(struct io *io, struct context *context, struct slice key,
-                                uint64_t upload_id, uint32_t part_number, uint64_t bytes_expected,
-                                struct object_writer **out_writer);
+                                uint64_t upload_id, uint32_t part_number, uint8_t storage_class,
+                                uint64_t bytes_expected, struct object_writer **out_writer);
 /* Staged blocks of one that was not committed are given up after the answer; never waits. */
 void object_writer_free(struct object_writer *writer);
 DEFINE_AUTO(object_writer, object_writer_free)
 /* Takes a reference to buf; the caller does not change those bytes afterwards. */
 enum s3_error object_writer_append(struct io *io, struct object_writer *writer, struct buf *buf,
                                    size_t offset, size_t bytes);
-/* All bytes durable; fills bytes, inline_bytes or blocks, leases, intent of `put` (owned by the
- * writer). */
+/* All bytes durable; fills bytes, inline_bytes or blocks, leases, intent and storage class of
+ * `put` (owned by the writer). */
 enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
                                    struct object_put *put);
 /* The put was committed: staged blocks belong to the object now. */

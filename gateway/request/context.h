@@ -15,6 +15,7 @@
 #include "s3/xml.h"
 
 struct access;
+struct class_names;
 struct lifecycle_cache;
 struct hash_pool;
 struct permissions;
@@ -72,6 +73,7 @@ struct context {
     struct s3_policy *session_policy; /* of temporary credentials: what they may at most; or NULL */
     bool authorized_by_tags; /* a policy looked at the tags of an object; see authorize_found */
     struct bucket bucket;    /* filled by context_bucket */
+    struct class_names *class_names; /* see context_class.h; NULL until they are needed */
     /* For the error's head: the version that was found is a delete marker. */
     bool found_marker, marker_has_id;
     uint64_t marker_stamp, marker_modified_ms;
@@ -113,7 +115,7 @@ enum s3_error context_header_number(struct context *context, const char *name, u
                                     uint64_t max, uint64_t *out_value);
 
 /* Headers that ask for what Shale does not do, refused before anything is written: server-side
- * encryption, storage classes other than STANDARD. */
+ * encryption, appending. */
 enum s3_error context_refuse_unsupported(struct context *context);
 
 /* A buffer for body bytes, charged to the gateway's budget; waits while that is used up.

@@ -85,6 +85,8 @@ void version_id_written(struct context *context, const struct object_written *wr
 
 void version_id_read(struct context *context, const struct object *object)
 {
+    /* A lookup is repeated if the version loses its blocks before they are found. */
+    exchange_remove_header(context->exchange, "x-amz-version-id");
     if (object->shows_id)
         add_header(context, object->has_id, object->stamp);
 }

@@ -3,10 +3,11 @@ shale_library(s3
             date.c document_access_control_policy.c document_complete_multipart.c document_cors.c
             document_create_bucket.c document_delete.c document_lifecycle.c document_object_lock.c
             document_ownership_controls.c document_public_access_block.c document_tagging.c
+            document_restore.c
             document_versioning.c encoded_word.c error.c form.c head.c hmac.c json_text.c
             lifecycle.c lifecycle_document.c lock.c name.c payload.c policy.c policy_action.c
             policy_admin.c policy_condition.c policy_key.c policy_match.c policy_operation.c
-            policy_parse.c policy_prefixes.c
+            lifecycle_transition.c policy_parse.c policy_prefixes.c
             policy_principal.c policy_resource.c post_policy.c post_request.c range.c request.c
             route.c session.c signer.c sigv4.c tagging.c uri.c web_token.c xml.c
     HEADERS s3/acl.h s3/body.h s3/checksum.h s3/chunked.h s3/condition.h s3/cors.h s3/date.h

@@ -34,6 +34,7 @@ static const struct document *const documents[BODY_KIND_COUNT] = {
     [BODY_OBJECT_LOCK] = &document_object_lock,
     [BODY_RETENTION] = &document_retention,
     [BODY_LEGAL_HOLD] = &document_legal_hold,
+    [BODY_RESTORE] = &document_restore,
 };
 
 /* Texts live in chunks that never move, so slices into them stay good. */

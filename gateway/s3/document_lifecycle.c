@@ -39,6 +39,16 @@ enum {
     NEWER,
     UPLOADS,
     UPLOAD_DAYS,
+    /* From here on, transitions. */
+    MOVE,
+    MOVE_DAYS,
+    MOVE_DATE,
+    MOVE_CLASS,
+    /* From here on, those of noncurrent versions. */
+    OLD_MOVE,
+    OLD_MOVE_DAYS,
+    OLD_MOVE_NEWER,
+    OLD_MOVE_CLASS,
 };
 static const struct element elements[] = {
     {0, "LifecycleConfiguration", LIFECYCLE, false, false},
@@ -69,9 +79,14 @@ static const struct element elements[] = {
     {NONCURRENT, "NewerNoncurrentVersions", NEWER, true, false},
     {RULE, "AbortIncompleteMultipartUpload", UPLOADS, false, false},
     {UPLOADS, "DaysAfterInitiation", UPLOAD_DAYS, true, false},
-    /* There is one storage class. */
-    UNIMPLEMENTED_ELEMENT(RULE, "Transition"),
-    UNIMPLEMENTED_ELEMENT(RULE, "NoncurrentVersionTransition"),
+    {RULE, "Transition", MOVE, false, true},
+    {MOVE, "Days", MOVE_DAYS, true, false},
+    {MOVE, "Date", MOVE_DATE, true, false},
+    {MOVE, "StorageClass", MOVE_CLASS, true, false},
+    {RULE, "NoncurrentVersionTransition", OLD_MOVE, false, true},
+    {OLD_MOVE, "NoncurrentDays", OLD_MOVE_DAYS, true, false},
+    {OLD_MOVE, "NewerNoncurrentVersions", OLD_MOVE_NEWER, true, false},
+    {OLD_MOVE, "StorageClass", OLD_MOVE_CLASS, true, false},
     /* Extensions of MinIO. */
     {EXPIRATION, "ExpiredObjectAllVersions", ALL_VERSIONS, true, false},
     UNIMPLEMENTED_ELEMENT(RULE, "DelMarkerExpiration"),
@@ -82,6 +97,12 @@ static struct lifecycle_rule *last_rule(struct body_parser *parser)
 {
     assert(parser->item_count > 0);
     return (struct lifecycle_rule *)parser->items + parser->item_count - 1;
+}
+
+static struct lifecycle_transitions *transitions_of(struct body_parser *parser, unsigned node)
+{
+    struct lifecycle_rule *rule = last_rule(parser);
+    return node >= OLD_MOVE ? &rule->noncurrent_transitions : &rule->transitions;
 }
 
 /* --- values --- */
@@ -120,6 +141,27 @@ static void set_date(struct body_parser *parser, struct slice text, uint64_t *ou
                                       "'Date' must be at midnight GMT"));
 }
 
+static void set_newer(struct body_parser *parser, struct slice text, uint32_t *out)
+{
+    *out = (uint32_t)number_of(parser, text, NEWER_MAX);
+    if (*out == 0)
+        body_malformed(parser, "NewerNoncurrentVersions must be at least 1");
+}
+
+static void take_transition_text(struct body_parser *parser, unsigned node, struct slice text)
+{
+    struct lifecycle_transitions *list = transitions_of(parser, node);
+    struct lifecycle_transition *transition = &list->items[list->count - 1];
+    if (node == MOVE_DAYS || node == OLD_MOVE_DAYS)
+        transition->days = (uint32_t)number_of(parser, text, DAYS_MAX);
+    else if (node == MOVE_DATE)
+        set_date(parser, text, &transition->date_ms);
+    else if (node == OLD_MOVE_NEWER)
+        set_newer(parser, text, &transition->newer_noncurrent);
+    else
+        set_text(parser, text, &transition->storage_class);
+}
+
 static void take_action_text(struct body_parser *parser, unsigned node, struct slice text)
 {
     struct lifecycle_rule *rule = last_rule(parser);
@@ -136,10 +178,7 @@ static void take_action_text(struct body_parser *parser, unsigned node, struct s
     case NONCURRENT_DAYS:
         return set_days(parser, text, "NoncurrentVersionExpiration", &rule->noncurrent_days);
     case NEWER:
-        rule->newer_noncurrent = (uint32_t)number_of(parser, text, NEWER_MAX);
-        if (rule->newer_noncurrent == 0)
-            body_malformed(parser, "NewerNoncurrentVersions must be at least 1");
-        return;
+        return set_newer(parser, text, &rule->newer_noncurrent);
     default: /* the table has no other texts */
         assert(node == UPLOAD_DAYS);
         return set_days(parser, text, "AbortIncompleteMultipartUpload", &rule->upload_days);
@@ -176,6 +215,8 @@ static void take_text(struct body_parser *parser, unsigned node, struct slice te
         rule->less = number_of(parser, trimmed, UINT64_MAX);
         return;
     default: /* the other texts belong to actions */
+        if (node >= MOVE)
+            return take_transition_text(parser, node, trimmed);
         return take_action_text(parser, node, trimmed);
     }
 }
@@ -186,6 +227,13 @@ static void begin(struct body_parser *parser, unsigned node, int attribute_count
                   const xmlChar **attributes)
 {
     (void)attribute_count, (void)attributes;
+    if (node == MOVE || node == OLD_MOVE) {
+        struct lifecycle_transitions *list = transitions_of(parser, node);
+        if (list->count == LIFECYCLE_TRANSITIONS_MAX)
+            return body_malformed(parser, "more than %d transitions of one kind in Rule",
+                                  LIFECYCLE_TRANSITIONS_MAX);
+        list->count++;
+    }
     if (node != TAG && node != AND_TAG)
         return;
     if (last_rule(parser)->tag_count == TAG_OBJECT_COUNT_MAX)
@@ -233,7 +281,8 @@ static enum s3_error check_rule(const struct body_parser *parser, const struct l
         return S3_FAIL_SAY(parser->failure, S3_INVALID_ARGUMENT,
                            "ID length should not exceed allowed limit of 255");
     if (!body_has_seen(parser, EXPIRATION) && !body_has_seen(parser, NONCURRENT) &&
-        !body_has_seen(parser, UPLOADS))
+        !body_has_seen(parser, UPLOADS) && !body_has_seen(parser, MOVE) &&
+        !body_has_seen(parser, OLD_MOVE))
         return S3_FAIL_SAY(parser->failure, S3_INVALID_REQUEST,
                            "At least one action needs to be specified in a rule.");
     bool needs_object = rule->tag_count > 0 || rule->has_greater || rule->has_less;
@@ -241,7 +290,7 @@ static enum s3_error check_rule(const struct body_parser *parser, const struct l
         return S3_FAIL_SAY(parser->failure, S3_INVALID_REQUEST,
                            "AbortIncompleteMultipartUpload and ExpiredObjectDeleteMarker cannot be "
                            "combined with a tag or size filter.");
-    return S3_OK;
+    return lifecycle_check_transitions(rule, parser->failure);
 }
 
 static void end_rule(struct body_parser *parser, struct lifecycle_rule *rule)
@@ -273,6 +322,14 @@ static void end(struct body_parser *parser, unsigned node)
     case UPLOADS:
         return body_require(parser, UPLOAD_DAYS,
                             "AbortIncompleteMultipartUpload without DaysAfterInitiation");
+    case MOVE:
+        if (body_has_seen(parser, MOVE_DAYS) == body_has_seen(parser, MOVE_DATE))
+            return body_malformed(parser, "Transition needs exactly one of Days and Date");
+        return body_require(parser, MOVE_CLASS, "Transition without StorageClass");
+    case OLD_MOVE:
+        body_require(parser, OLD_MOVE_DAYS, "NoncurrentVersionTransition without NoncurrentDays");
+        return body_require(parser, OLD_MOVE_CLASS,
+                            "NoncurrentVersionTransition without StorageClass");
     default: /* the table has no other containers */
         assert(node == TAG || node == AND_TAG);
         body_require(parser, KEY, "Tag without Key");

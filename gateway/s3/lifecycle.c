@@ -1,6 +1,8 @@
 /* Evaluates lifecycle rules. See s3/lifecycle.h. */
 #include "s3/lifecycle.h"
 
+#include "lifecycle_rule.h"
+
 static bool has_tag(struct slice encoded, const struct tag *wanted)
 {
     struct tag tags[TAG_BUCKET_COUNT_MAX];
@@ -13,7 +15,8 @@ static bool has_tag(struct slice encoded, const struct tag *wanted)
     return false;
 }
 
-static bool fits(const struct lifecycle_rule *rule, const struct lifecycle_object *object)
+bool lifecycle_rule_matches(const struct lifecycle_rule *rule,
+                            const struct lifecycle_object *object)
 {
     if (!rule->enabled || !slice_starts_with(object->key, rule->prefix) ||
         (rule->has_greater && object->bytes <= rule->greater) ||
@@ -25,8 +28,7 @@ static bool fits(const struct lifecycle_rule *rule, const struct lifecycle_objec
     return true;
 }
 
-/* The midnight that ends the day `days` after it, or that moment itself. */
-static uint64_t end_of(uint64_t since_ms, uint32_t days, uint64_t day_ms)
+uint64_t lifecycle_due_ms(uint64_t since_ms, uint32_t days, uint64_t day_ms)
 {
     uint64_t ms = since_ms + days * day_ms;
     return ms % day_ms == 0 ? ms : ms + day_ms - ms % day_ms;
@@ -47,9 +49,10 @@ uint64_t lifecycle_expires_ms(const struct lifecycle *lifecycle,
     uint64_t soonest_ms = 0;
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        uint64_t ms =
-            rule->days != 0 ? end_of(object->modified_ms, rule->days, day_ms) : rule->date_ms;
-        if (ms == 0 || !fits(rule, object) || (soonest_ms != 0 && ms >= soonest_ms))
+        uint64_t ms = rule->days != 0 ? lifecycle_due_ms(object->modified_ms, rule->days, day_ms)
+                                      : rule->date_ms;
+        if (ms == 0 || !lifecycle_rule_matches(rule, object) ||
+            (soonest_ms != 0 && ms >= soonest_ms))
             continue;
         soonest_ms = ms;
         *out_rule = rule;
@@ -63,8 +66,9 @@ bool lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
 {
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        if (rule->noncurrent_days != 0 && newer >= rule->newer_noncurrent && fits(rule, object) &&
-            end_of(since_ms, rule->noncurrent_days, day_ms) <= now_ms)
+        if (rule->noncurrent_days != 0 && newer >= rule->newer_noncurrent &&
+            lifecycle_rule_matches(rule, object) &&
+            lifecycle_due_ms(since_ms, rule->noncurrent_days, day_ms) <= now_ms)
             return true;
     }
     return false;
@@ -75,10 +79,10 @@ bool lifecycle_ends_marker(const struct lifecycle *lifecycle, const struct lifec
 {
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        bool is_due =
-            rule->lone_markers ||
-            (rule->days != 0 && end_of(marker->modified_ms, rule->days, day_ms) <= now_ms);
-        if (is_due && fits(rule, marker))
+        bool is_due = rule->lone_markers ||
+                      (rule->days != 0 &&
+                       lifecycle_due_ms(marker->modified_ms, rule->days, day_ms) <= now_ms);
+        if (is_due && lifecycle_rule_matches(rule, marker))
             return true;
     }
     return false;
@@ -90,8 +94,8 @@ bool lifecycle_ends_upload(const struct lifecycle *lifecycle, struct slice key, 
     struct lifecycle_object object = {.key = key};
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        if (rule->upload_days != 0 && fits(rule, &object) &&
-            end_of(created_ms, rule->upload_days, day_ms) <= now_ms)
+        if (rule->upload_days != 0 && lifecycle_rule_matches(rule, &object) &&
+            lifecycle_due_ms(created_ms, rule->upload_days, day_ms) <= now_ms)
             return true;
     }
     return false;

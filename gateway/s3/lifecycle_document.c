@@ -9,7 +9,10 @@
 #include <assert.h>
 #include <stdio.h>
 
-enum { GENERATED_ID_BYTES_MAX = 16 };
+enum {
+    GENERATED_ID_BYTES_MAX = 16,
+    MINIMUM_VARIES_MARKER = 1, /* no XML document starts with this byte */
+};
 
 void lifecycle_free(struct lifecycle *lifecycle)
 {
@@ -30,6 +33,9 @@ static size_t count_text_bytes(const struct body_lifecycle *parsed)
         bytes += GENERATED_ID_BYTES_MAX + rule->id.bytes + rule->prefix.bytes;
         for (uint32_t k = 0; k < rule->tag_count; k++)
             bytes += rule->tags[k].key.bytes + rule->tags[k].value.bytes;
+        for (uint32_t k = 0; k < LIFECYCLE_TRANSITIONS_MAX; k++)
+            bytes += rule->transitions.items[k].storage_class.bytes +
+                     rule->noncurrent_transitions.items[k].storage_class.bytes;
     }
     return bytes;
 }
@@ -56,6 +62,10 @@ static void copy_rules(struct lifecycle *lifecycle, const struct body_lifecycle 
             own_text(&lifecycle->texts, &rule->tags[k].key);
             own_text(&lifecycle->texts, &rule->tags[k].value);
         }
+        for (uint32_t k = 0; k < rule->transitions.count; k++)
+            own_text(&lifecycle->texts, &rule->transitions.items[k].storage_class);
+        for (uint32_t k = 0; k < rule->noncurrent_transitions.count; k++)
+            own_text(&lifecycle->texts, &rule->noncurrent_transitions.items[k].storage_class);
     }
 }
 
@@ -107,6 +117,20 @@ enum s3_error lifecycle_parse(struct slice document, struct s3_failure *failure,
     return S3_OK;
 }
 
+struct slice lifecycle_stored_document(struct slice stored, bool *out_minimum_varies)
+{
+    *out_minimum_varies = stored.bytes > 0 && stored.data[0] == MINIMUM_VARIES_MARKER;
+    return slice_skip(stored, *out_minimum_varies ? 1 : 0);
+}
+
+enum s3_error lifecycle_load(struct slice stored, struct lifecycle **out_lifecycle)
+{
+    bool minimum_varies = false;
+    TRY(lifecycle_parse(lifecycle_stored_document(stored, &minimum_varies), NULL, out_lifecycle));
+    (*out_lifecycle)->minimum_varies = minimum_varies;
+    return S3_OK;
+}
+
 /* --- writing --- */
 
 static void write_filter(struct xml_writer *xml, const struct lifecycle_rule *rule)
@@ -133,8 +157,30 @@ static void write_filter(struct xml_writer *xml, const struct lifecycle_rule *ru
     xml_close(xml);
 }
 
+static void write_transitions(struct xml_writer *xml, const struct lifecycle_transitions *list,
+                              const char *element, const char *days_element)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct lifecycle_transition *transition = &list->items[i];
+        char date[S3_DATE_EXTENDED_CHARS + 1];
+        xml_open(xml, element);
+        s3_date_format_extended(transition->date_ms, date);
+        if (transition->date_ms != 0)
+            xml_element_text(xml, "Date", date);
+        else
+            xml_element_u64(xml, days_element, transition->days);
+        if (transition->newer_noncurrent != 0)
+            xml_element_u64(xml, "NewerNoncurrentVersions", transition->newer_noncurrent);
+        xml_element(xml, "StorageClass", transition->storage_class);
+        xml_close(xml);
+    }
+}
+
 static void write_actions(struct xml_writer *xml, const struct lifecycle_rule *rule)
 {
+    write_transitions(xml, &rule->transitions, "Transition", "Days");
+    write_transitions(xml, &rule->noncurrent_transitions, "NoncurrentVersionTransition",
+                      "NoncurrentDays");
     if (rule->days != 0 || rule->date_ms != 0 || rule->has_marker) {
         char date[S3_DATE_EXTENDED_CHARS + 1];
         xml_open(xml, "Expiration");
@@ -177,4 +223,11 @@ void lifecycle_write(const struct lifecycle *lifecycle, struct bytes *out)
         xml_close(&xml);
     }
     xml_finish(&xml);
+}
+
+void lifecycle_store(const struct lifecycle *lifecycle, struct bytes *out)
+{
+    if (lifecycle->minimum_varies)
+        bytes_append_byte(out, MINIMUM_VARIES_MARKER);
+    lifecycle_write(lifecycle, out);
 }

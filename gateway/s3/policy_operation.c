@@ -118,6 +118,7 @@ static const struct s3_operation_policy table[S3_OP_END] = {
     [S3_OP_PUT_OBJECT_LEGAL_HOLD] = {.action = "s3:PutObjectLegalHold",
                                      .keys = VERSION | S3_KEYS_LEGAL_HOLD,
                                      .reads_body = true},
+    [S3_OP_RESTORE_OBJECT] = {.action = "s3:RestoreObject", .keys = VERSION},
     [S3_OP_GET_BUCKET_WEBSITE] = {.action = "s3:GetBucketWebsite"},
     [S3_OP_GET_BUCKET_REPLICATION] = {.action = "s3:GetReplicationConfiguration"},
     [S3_OP_GET_PUBLIC_ACCESS_BLOCK] = {.action = "s3:GetBucketPublicAccessBlock"},

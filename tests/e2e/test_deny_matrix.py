@@ -319,6 +319,7 @@ OPERATIONS = {
         [*VERSION, *BYPASS, *retentions(), *retentions(headers={"x-amz-object-lock-mode": "GOVERNANCE"})],
         retention("COMPLIANCE"),
     ),
+    "RestoreObject": Operation("POST object restore", "RestoreObject", VERSION, status=403),
     "GetObjectLegalHold": Operation("GET object legal-hold", "GetObjectLegalHold", VERSION),
     "PutObjectLegalHold": Operation(
         "PUT object legal-hold",

@@ -73,6 +73,7 @@ def test_an_acl_that_grants_nothing_needs_no_permission(site, bucket, acl):
     [
         ("s3:x-amz-acl", "bucket-owner-full-control", "x-amz-acl", "bucket-owner-full-control"),
         ("s3:x-amz-storage-class", "STANDARD", "x-amz-storage-class", "STANDARD"),
+        ("s3:x-amz-storage-class", "GLACIER", "x-amz-storage-class", "GLACIER"),
         ("s3:RequestObjectTag/team", "red", "x-amz-tagging", "team=red"),
     ],
 )
@@ -90,6 +91,12 @@ def test_a_user_limited_to_private_uploads_cannot_write_into_a_public_one(site):
     upload = site.root.must("POST", bucket, "k", {"uploads": ""}, {"x-amz-acl": "public-read"}).text("UploadId")
     user = site.user(allow("PutObject", **when("StringEquals", "s3:x-amz-acl", "private")))
     assert user.status("PUT", bucket, "k", {"uploadId": upload, "partNumber": "1"}, {"x-amz-acl": "private"}) == 403
+
+
+def test_a_user_limited_to_one_class_cannot_write_into_an_upload_of_another(site, bucket):
+    upload = site.root.must("POST", bucket, "k", {"uploads": ""}, {"x-amz-storage-class": "GLACIER"}).text("UploadId")
+    user = site.user(allow("PutObject", **when("StringEquals", "s3:x-amz-storage-class", "STANDARD")))
+    assert user.status("PUT", bucket, "k", {"uploadId": upload, "partNumber": "1"}) == 403
 
 
 def test_a_value_that_the_operation_ignores_satisfies_no_condition(site, bucket):

@@ -141,7 +141,8 @@ def test_rules_that_cannot_be(s3, bucket):
     for rule, code in (
         ({"Expiration": {"Days": 0}}, "InvalidArgument"),
         ({}, "InvalidRequest"),
-        ({"Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]}, "NotImplemented"),
+        ({"Transitions": [{"Days": 1, "StorageClass": "STANDARD"}]}, "MalformedXML"),
+        ({"Transitions": [{"Days": 1, "StorageClass": "TAPE"}]}, "MalformedXML"),
     ):
         named = {"Bucket": bucket, "LifecycleConfiguration": rules(rule)}
         assert error_of(s3.put_bucket_lifecycle_configuration, **named)[1] == code, rule

@@ -64,9 +64,7 @@ def test_own_bucket_again(s3, bucket):
 
 
 def test_any_location_constraint_is_accepted(s3):
-    s3.create_bucket(
-        Bucket="somewhere-in-europe", CreateBucketConfiguration={"LocationConstraint": "eu-central-1"}
-    )
+    s3.create_bucket(Bucket="somewhere-in-europe", CreateBucketConfiguration={"LocationConstraint": "eu-central-1"})
     assert s3.get_bucket_location(Bucket="somewhere-in-europe")["LocationConstraint"] in (None, "eu-central-1")
     s3.delete_bucket(Bucket="somewhere-in-europe")
 
@@ -124,7 +122,8 @@ NO_SUCH_BUCKET = {
     "DeleteBucketTagging": lambda s3, b: s3.delete_bucket_tagging(Bucket=b),
     "GetBucketCors": lambda s3, b: s3.get_bucket_cors(Bucket=b),
     "PutBucketCors": lambda s3, b: s3.put_bucket_cors(
-        Bucket=b, CORSConfiguration={"CORSRules": [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}]}),
+        Bucket=b, CORSConfiguration={"CORSRules": [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}]}
+    ),
     "DeleteBucketCors": lambda s3, b: s3.delete_bucket_cors(Bucket=b),
     "GetObjectAcl": lambda s3, b: s3.get_object_acl(Bucket=b, Key="k"),
 }
@@ -302,7 +301,7 @@ def test_a_body_without_length_is_refused(server, bucket):
 REFUSED_ON_PUT = {
     "x-amz-acl: public-read": ({"x-amz-acl": "public-read"}, 400, "AccessControlListNotSupported"),
     "x-amz-grant-read": ({"x-amz-grant-read": "id=1"}, 400, "AccessControlListNotSupported"),
-    "x-amz-storage-class: GLACIER": ({"x-amz-storage-class": "GLACIER"}, 400, "InvalidStorageClass"),
+    "x-amz-storage-class: TAPE": ({"x-amz-storage-class": "TAPE"}, 400, "InvalidStorageClass"),
     "SSE-S3": ({"x-amz-server-side-encryption": "AES256"}, 501, "NotImplemented"),
     "SSE-KMS": ({"x-amz-server-side-encryption": "aws:kms"}, 501, "NotImplemented"),
     "half a lock": ({"x-amz-object-lock-mode": "GOVERNANCE"}, 400, "InvalidArgument"),
@@ -440,9 +439,7 @@ def test_javascript_sdk_form(server, bucket, noise):
         "x-amz-decoded-content-length": str(len(body)),
     }  # fmt: skip
     with Connection(server) as connection:
-        answer = connection.request(
-            "PUT", encode_path(bucket, "k"), (), headers, outer, wire.CHUNKS_UNSIGNED_TRAILER
-        )
+        answer = connection.request("PUT", encode_path(bucket, "k"), (), headers, outer, wire.CHUNKS_UNSIGNED_TRAILER)
     assert answer.status == 200, answer
     assert request(server, "GET", bucket, "k").body == body
 
@@ -1053,9 +1050,10 @@ def test_upload_part_copy(s3, bucket, noise):
     assert one["CopyPartResult"]["ETag"] == f'"{hashlib.md5(noise[100 : PART + 100]).hexdigest()}"'
     parts = [{"PartNumber": n, "ETag": p["CopyPartResult"]["ETag"]} for n, p in ((1, one), (2, two))]
     for text in ("bytes=0-", "bytes=-5", "0-5", f"bytes=0-{6 * MIB}", "bytes=9-8"):
-        assert error_of(
-            s3.upload_part_copy, PartNumber=3, CopySource=source, CopySourceRange=text, **upload
-        ) == (400, "InvalidArgument"), text
+        assert error_of(s3.upload_part_copy, PartNumber=3, CopySource=source, CopySourceRange=text, **upload) == (
+            400,
+            "InvalidArgument",
+        ), text
     s3.delete_object(Bucket=bucket, Key="src")
     s3.complete_multipart_upload(MultipartUpload={"Parts": parts}, **upload)
     assert body_of(s3, bucket, "m") == noise[100 : PART + 100] + noise[: 6 * MIB]
@@ -1189,8 +1187,7 @@ def test_the_rest_is_501_on_buckets(server, bucket, method, setting):
 
 @pytest.mark.parametrize(
     "method,setting",
-    [("POST", "restore"),
-     ("POST", "select"), ("GET", "torrent"), ("PUT", "renameObject"), ("PUT", "unheard-of"), ("DELETE", "unheard-of")],
+    [("POST", "select"), ("GET", "torrent"), ("PUT", "renameObject"), ("PUT", "unheard-of"), ("DELETE", "unheard-of")],
 )  # fmt: skip
 def test_the_rest_is_501_on_objects(server, bucket, method, setting):
     request(server, "PUT", bucket, "k", body=b"stays")
@@ -1210,7 +1207,9 @@ def test_a_presigned_url_may_hold_the_checksum_of_no_body(server, bucket):
     signed = [("x-amz-checksum-crc32", "AAAAAA=="), ("x-amz-sdk-checksum-algorithm", "CRC32")]
     target = server.signer.presign("PUT", f"127.0.0.1:{server.port}", f"/{bucket}/k", signed)
     with Connection(server) as connection:
-        connection.send(f"PUT {target} HTTP/1.1\r\nHost: 127.0.0.1:{server.port}\r\nContent-Length: 5\r\n\r\nhello".encode())
+        connection.send(
+            f"PUT {target} HTTP/1.1\r\nHost: 127.0.0.1:{server.port}\r\nContent-Length: 5\r\n\r\nhello".encode()
+        )
         answer = connection.read_answer("PUT")
     assert answer.status == 200, answer
     assert request(server, "GET", bucket, "k").body == b"hello"

@@ -260,8 +260,11 @@ CONDITIONS = [
     ([["eq", "$x-amz-meta-a", "1"]], {"x-amz-meta-a": "2"}, 'Policy Condition failed: ["eq","$x-amz-meta-a","1"]'),
     ([["eq", "$x-amz-meta-a", "1"]], {}, 'Policy Condition failed: ["eq","$x-amz-meta-a","1"]'),
     ([["starts-with", "$key", "z"]], {}, 'Policy Condition failed: ["starts-with","$key","z"]'),
-    ([["starts-with", "$Content-Type", "image/"]], {"Content-Type": "image/png,text/html"},
-     'Policy Condition failed: ["starts-with","$Content-Type","image/"]'),
+    (
+        [["starts-with", "$Content-Type", "image/"]],
+        {"Content-Type": "image/png,text/html"},
+        'Policy Condition failed: ["starts-with","$Content-Type","image/"]',
+    ),
     ([{"bucket": "another"}], {}, 'Policy Condition failed: ["eq", "$bucket", "another"]'),
     ([], {"x-amz-meta-a": "1"}, "Extra input fields: x-amz-meta-a"),
     ([], {"success_action_status": "201"}, "Extra input fields: success_action_status"),
@@ -287,13 +290,16 @@ def test_the_bucket_must_be_named_by_a_condition(server, s3, bucket):
     assert not exists(s3, bucket, "k")
 
 
-@pytest.mark.parametrize("sent,range_,code,size", [
-    (10, [0, 5], "EntityTooLarge", ("MaxSizeAllowed", "5")),
-    (3 * MIB, [0, MIB], "EntityTooLarge", ("MaxSizeAllowed", str(MIB))),
-    (2, [100, 1024], "EntityTooSmall", ("MinSizeAllowed", "100")),
-    (0, [1, 1024], "EntityTooSmall", ("MinSizeAllowed", "1")),
-    (5, [5, 5], None, None),
-])
+@pytest.mark.parametrize(
+    "sent,range_,code,size",
+    [
+        (10, [0, 5], "EntityTooLarge", ("MaxSizeAllowed", "5")),
+        (3 * MIB, [0, MIB], "EntityTooLarge", ("MaxSizeAllowed", str(MIB))),
+        (2, [100, 1024], "EntityTooSmall", ("MinSizeAllowed", "100")),
+        (0, [1, 1024], "EntityTooSmall", ("MinSizeAllowed", "1")),
+        (5, [5, 5], None, None),
+    ],
+)
 def test_content_length_range(server, s3, bucket, sent, range_, code, size):
     answer = post(server, bucket, [["content-length-range", *range_]], content=b"x" * sent)
     assert exists(s3, bucket, "k") == (code is None)
@@ -315,16 +321,21 @@ def test_a_policy_expires(server, s3, bucket):
     assert post(server, bucket, when=hours).status == 204
 
 
-@pytest.mark.parametrize("document,message", [
-    ("", "Expecting '{' but found End-of-Input"),
-    ("[]", "Invalid JSON."),
-    ('{"conditions": []}', "Policy missing expiration."),
-    ('{"expiration": "2099-01-01T00:00:00Z"}', "Policy missing conditions."),
-    ('{"expiration": "soon", "conditions": []}', "Invalid 'expiration' value: 'soon'"),
-    ('{"expiration": "2099-01-01T00:00:00Z", "conditions": [["content-length-range", 1]]}',
-     "Invalid content-length-range: wrong number of arguments."),
-    ("[" * 10000, "Invalid JSON."),
-])
+@pytest.mark.parametrize(
+    "document,message",
+    [
+        ("", "Expecting '{' but found End-of-Input"),
+        ("[]", "Invalid JSON."),
+        ('{"conditions": []}', "Policy missing expiration."),
+        ('{"expiration": "2099-01-01T00:00:00Z"}', "Policy missing conditions."),
+        ('{"expiration": "soon", "conditions": []}', "Invalid 'expiration' value: 'soon'"),
+        (
+            '{"expiration": "2099-01-01T00:00:00Z", "conditions": [["content-length-range", 1]]}',
+            "Invalid content-length-range: wrong number of arguments.",
+        ),
+        ("[" * 10000, "Invalid JSON."),
+    ],
+)
 def test_a_policy_that_is_none(server, bucket, document, message):
     fields = {"key": "k"} | sign_v2(base64.b64encode(document.encode()).decode())
     answer = send(server, bucket, form(fields))
@@ -372,8 +383,11 @@ def test_forms_that_are_none(server, s3, bucket):
         (parts + close, {}, (400, "IncorrectNumberOfFilesInPostRequest")),
         (parts + file_part(b"1") + file_part(b"2") + close, {}, (400, "IncorrectNumberOfFilesInPostRequest")),
         (part("x-ignore", big) + form(fields), {}, (400, "MaxPostPreDataLengthExceededError")),
-        (b"".join(part(f"x-ignore-{i}", "") for i in range(64)) + form(fields), {},
-         (400, "MaxPostPreDataLengthExceededError")),
+        (
+            b"".join(part(f"x-ignore-{i}", "") for i in range(64)) + form(fields),
+            {},
+            (400, "MaxPostPreDataLengthExceededError"),
+        ),
         (part("key", "k") + form(fields), {}, (400, "InvalidArgument")),
         (file_part(b"first") + parts + close, {}, (400, "InvalidArgument")),
     ]:
@@ -404,7 +418,7 @@ def test_tags(server, s3, bucket):
 def test_refusals_of_put_object_hold_for_forms(server, s3, bucket):
     for name, value, expected in [
         ("acl", "public-read", (400, "AccessControlListNotSupported")),
-        ("x-amz-storage-class", "GLACIER", (400, "InvalidStorageClass")),
+        ("x-amz-storage-class", "TAPE", (400, "InvalidStorageClass")),
         ("x-amz-website-redirect-location", "ftp://x", (400, "InvalidRedirectLocation")),
         ("Content-MD5", md5_text(b"other"), (400, "BadDigest")),
         ("Content-MD5", "short", (400, "InvalidDigest")),

@@ -27,8 +27,6 @@ UNIMPLEMENTED = {
     "DefaultEventHold",
     "EventHoldDuration",
     "Location",
-    "NoncurrentVersionTransition",
-    "Transition",
 }
 
 

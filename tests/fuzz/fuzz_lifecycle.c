@@ -14,6 +14,18 @@ static void ask(const struct lifecycle *rules, struct slice key)
     uint64_t expires_ms = lifecycle_expires_ms(rules, &object, DAY_MS, &rule);
     assert((expires_ms == 0) == (rule == NULL));
     assert(rule == NULL || rule->enabled);
+    /* A version that has made its transition makes no other at the same time. */
+    for (unsigned noncurrent = 0; noncurrent < 2; noncurrent++) {
+        struct lifecycle_age age = {.is_noncurrent = noncurrent, .since_ms = DAY_MS, .newer = 1};
+        struct lifecycle_object large = {.key = key, .bytes = 1 << 20};
+        const struct lifecycle_transition *due =
+            lifecycle_due_transition(rules, &large, &age, DAY_MS, UINT64_MAX);
+        if (due == NULL)
+            continue;
+        assert(lifecycle_has_transitions(rules));
+        age.storage_class = due->storage_class;
+        assert(lifecycle_due_transition(rules, &large, &age, DAY_MS, UINT64_MAX) == NULL);
+    }
     /* What ends now has ended later too. */
     for (uint64_t days = 0; days < 3; days++) {
         uint64_t now_ms = object.modified_ms + days * DAY_MS;

@@ -164,6 +164,8 @@ static void print_body(struct bytes *out, const struct body *body)
     case BODY_LEGAL_HOLD:
         bytes_append_format(out, "%d", body->legal_hold);
         return;
+    case BODY_RESTORE:
+        return;
     }
 }
 

@@ -1,6 +1,9 @@
 /* Ends what the lifecycle rules of buckets say: objects, old versions, lone delete markers, uploads
  * that nobody completes. One host does it, the one that leads the metadata; whoever takes over
- * begins anew, which finds what is left. */
+ * begins anew, which finds what is left.
+ *
+ * The same host performs transitions to other storage classes, in passes of their own, so that
+ * copying data never delays an expiration. */
 #pragma once
 #include "meta/client.h"
 #include "meta/expire.h"
@@ -9,8 +12,11 @@
 
 #define EXPIRY_DAY_MS UINT64_C(86400000)
 
+struct gateway;
+
 struct expiry_options {
     struct meta_client *meta;
+    struct gateway *gateway; /* transitions use its storage client and its memory for bodies */
     uint64_t day_ms; /* the length of a day, for tests; rules are looked at 24 times in one */
     bool (*is_ours)(void *context); /* this host does it */
     void *context;

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/class_names.h"
 #include "meta/features.h"
 #include "meta/quota.h"
 #include "meta/settings.h"
@@ -904,4 +905,26 @@ const char *cluster_code(struct memory_exchange *memory, char out[64])
     memcpy(out, begin + 6, bytes);
     out[bytes] = '\0';
     return out;
+}
+
+/* --- storage classes: there are no custom ones --- */
+
+enum err meta_class_names(struct io *io, struct meta_client *client, struct class_names *out_names)
+{
+    (void)io, (void)client;
+    *out_names = (struct class_names){0};
+    return OK;
+}
+
+const char *class_name(const struct class_names *names, uint8_t id)
+{
+    (void)names;
+    return storage_class_builtin_name(id);
+}
+
+enum err meta_class_find(struct io *io, struct meta_client *client, struct slice name,
+                         uint8_t *out_id)
+{
+    (void)io, (void)client;
+    return storage_class_builtin_find(name, out_id) ? OK : ERR_NOT_FOUND;
 }

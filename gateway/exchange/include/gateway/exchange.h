@@ -71,6 +71,8 @@ void exchange_header(struct exchange *exchange, const char *name, struct slice v
 void exchange_header_text(struct exchange *exchange, const char *name, const char *value);
 void exchange_header_format(struct exchange *exchange, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Remove a response header with exactly this name, if one was added. */
+void exchange_remove_header(struct exchange *exchange, const char *name);
 /* Walk the answer's headers: *offset starts at 0; false at the end. */
 bool exchange_next_header(const struct exchange *exchange, size_t *offset, struct slice *out_name,
                           struct slice *out_value);

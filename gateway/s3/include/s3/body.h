@@ -32,10 +32,11 @@ enum body_kind {
     BODY_OBJECT_LOCK,           /* PutObjectLockConfiguration */
     BODY_RETENTION,             /* PutObjectRetention */
     BODY_LEGAL_HOLD,            /* PutObjectLegalHold */
+    BODY_RESTORE,               /* RestoreObject; yields no values */
 };
 
 enum {
-    BODY_KIND_COUNT = 13,
+    BODY_KIND_COUNT = 14,
     BODY_DEPTH_MAX = 16,
     BODY_DELETE_COUNT_MAX = 1000,
     BODY_PART_COUNT_MAX = 10000,

@@ -1,5 +1,6 @@
-/* Rules by which objects end by themselves (Amazon S3 User Guide, "Managing the lifecycle of
- * objects"). Pure: it says what is due when; who runs it is gateway/expiry.h.
+/* Rules by which objects expire or change their storage class (Amazon S3 User Guide, "Managing the
+ * lifecycle of objects").
+ * Pure: it says what is due when; who runs it is gateway/expiry.h.
  *
  * The rules of a bucket are stored as the document that GetBucketLifecycleConfiguration answers,
  * which lifecycle_write makes of what a client sent. */
@@ -14,6 +15,18 @@ enum {
     LIFECYCLE_BYTES_MAX = 60 << 10,
     LIFECYCLE_RULES_MAX = 1000,
     LIFECYCLE_ID_BYTES_MAX = 255,
+    LIFECYCLE_TRANSITIONS_MAX = 8, /* of each kind in a rule; Amazon S3 has six target classes */
+};
+
+struct lifecycle_transition {
+    struct slice storage_class;
+    uint64_t date_ms; /* 0: `days` counts, which can be 0 */
+    uint32_t days;
+    uint32_t newer_noncurrent;
+};
+struct lifecycle_transitions {
+    uint32_t count;
+    struct lifecycle_transition items[LIFECYCLE_TRANSITIONS_MAX];
 };
 
 struct lifecycle_rule {
@@ -32,20 +45,31 @@ struct lifecycle_rule {
     bool has_marker, lone_markers; /* ExpiredObjectDeleteMarker is there; it is true */
     uint32_t noncurrent_days, newer_noncurrent;
     uint32_t upload_days;
+    struct lifecycle_transitions transitions, noncurrent_transitions;
 };
 
 struct lifecycle {
     uint32_t rule_count;
     struct lifecycle_rule *rules;
     struct bytes texts; /* what the rules point into */
+    /* x-amz-transition-default-minimum-object-size is varies_by_storage_class. */
+    bool minimum_varies;
 };
 void lifecycle_free(struct lifecycle *lifecycle);
 DEFINE_AUTO(lifecycle, lifecycle_free)
 
-/* S3_MALFORMED_XML, S3_INVALID_ARGUMENT, S3_INVALID_REQUEST, S3_NOT_IMPLEMENTED: transitions. */
+/* S3_MALFORMED_XML, S3_INVALID_ARGUMENT, S3_INVALID_REQUEST, S3_NOT_IMPLEMENTED. Whether the
+ * storage classes of transitions exist is for the caller to check. */
 enum s3_error lifecycle_parse(struct slice document, struct s3_failure *failure,
                               struct lifecycle **out_lifecycle);
 void lifecycle_write(const struct lifecycle *lifecycle, struct bytes *out);
+
+/* The stored form: the document, behind a marker byte if `minimum_varies` is set. */
+void lifecycle_store(const struct lifecycle *lifecycle, struct bytes *out);
+/* The document within the stored form, borrowed, and the value of `minimum_varies`. */
+struct slice lifecycle_stored_document(struct slice stored, bool *out_minimum_varies);
+/* Parse the stored form. Errors as for lifecycle_parse. */
+enum s3_error lifecycle_load(struct slice stored, struct lifecycle **out_lifecycle);
 
 /* What a rule looks at. `tags` as stored (s3/tagging.h). */
 struct lifecycle_object {
@@ -72,3 +96,30 @@ bool lifecycle_ends_marker(const struct lifecycle *lifecycle, const struct lifec
                            uint64_t day_ms, uint64_t now_ms);
 bool lifecycle_ends_upload(const struct lifecycle *lifecycle, struct slice key, uint64_t created_ms,
                            uint64_t day_ms, uint64_t now_ms);
+
+/* --- transitions (lifecycle_transition.c) --- */
+
+/* The position of a class among the targets of Amazon's transitions, from 1 for the warmest. 0 for
+ * any other name. */
+unsigned lifecycle_class_rank(struct slice storage_class);
+/* Check the transitions of a rule against each other and against its expirations.
+ * S3_INVALID_REQUEST, S3_INVALID_ARGUMENT. */
+enum s3_error lifecycle_check_transitions(const struct lifecycle_rule *rule,
+                                          struct s3_failure *failure);
+/* Whether any enabled rule has a transition. */
+bool lifecycle_has_transitions(const struct lifecycle *lifecycle);
+
+/* What a transition looks at besides the object. */
+struct lifecycle_age {
+    struct slice storage_class; /* the version's present one */
+    bool is_noncurrent;
+    uint64_t since_ms; /* when it was written, or when it became noncurrent */
+    uint32_t newer;    /* noncurrent versions after it */
+};
+/* The transition to perform now, borrowed from the rules; NULL: none. Of those that are due, the
+ * coldest class wins; a custom class has no rank, and wins if it became due last. Nothing moves to
+ * a warmer class. */
+const struct lifecycle_transition *lifecycle_due_transition(const struct lifecycle *lifecycle,
+                                                            const struct lifecycle_object *object,
+                                                            const struct lifecycle_age *age,
+                                                            uint64_t day_ms, uint64_t now_ms);

@@ -80,7 +80,7 @@ static const struct {
     {"x-amz-website-redirect-location", "elsewhere", 400, "InvalidRedirectLocation"},
     {"x-amz-acl", "public-read", 400, "AccessControlListNotSupported"},
     {"x-amz-grant-read", "id=1", 400, "AccessControlListNotSupported"},
-    {"x-amz-storage-class", "GLACIER", 400, "InvalidStorageClass"},
+    {"x-amz-storage-class", "TAPE", 400, "InvalidStorageClass"},
     {"x-amz-server-side-encryption", "AES256", 501, "NotImplemented"},
     {"x-amz-server-side-encryption", "aws:kms", 501, "NotImplemented"},
     {"x-amz-server-side-encryption-customer-algorithm", "AES256", 501, "NotImplemented"},

@@ -647,7 +647,8 @@ static void write_pieces(struct io *io, void *argument)
     struct context context = {.gateway = cluster_gateway(writing->cluster), .bucket = {.id = 1}};
     AUTO(object_writer) writer = NULL;
     assert_int_equal(
-        object_writer_new(io, &context, SLICE_LITERAL("pieces"), 0, 0, UINT64_MAX, &writer), S3_OK);
+        object_writer_new(io, &context, SLICE_LITERAL("pieces"), 0, 0, 0, UINT64_MAX, &writer),
+        S3_OK);
     size_t offset = 0;
     for (int i = 0; i < 4; i++) {
         AUTO(buf) buf = buf_new(sizes[i]);
@@ -795,8 +796,8 @@ static void what_shale_has_not_is_never_a_plain_put(void **state)
          NULL},
         {"restore",
          {.method = "POST", .target = "/bucket/fox?restore"},
-         501,
-         "NotImplemented",
+         404,
+         "NoSuchKey",
          NULL,
          NULL},
         {"torrent",

@@ -164,7 +164,7 @@ static struct form_case {
      NULL},
     {"storage class",
      BUCKET ANY("key") "," ANY("x-amz-storage-class"),
-     {"x-amz-storage-class", "GLACIER"},
+     {"x-amz-storage-class", "TAPE"},
      400,
      "InvalidStorageClass",
      NULL,

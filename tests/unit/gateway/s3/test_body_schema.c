@@ -76,6 +76,7 @@ static const struct sample {
     {BODY_RETENTION, "",
      E(Retention, E(Mode, "COMPLIANCE") E(RetainUntilDate, "2030-01-01T00:00:00Z"))},
     {BODY_LEGAL_HOLD, "", E(LegalHold, E(Status, "ON"))},
+    {BODY_RESTORE, "", E(RestoreRequest, E(Days, "1") E(GlacierJobParameters, E(Tier, "Bulk")))},
 };
 
 static void expect(enum body_kind kind, struct slice text, enum s3_error expected, const char *word)
@@ -256,7 +257,7 @@ static void special_cases_have_the_right_result(void **state)
         {BODY_LIFECYCLE, S3_MALFORMED_XML, "Tag is not allowed in Rule",
          RULES(RULE("", TAG("a") EXPIRE))},
         {BODY_LIFECYCLE, S3_MALFORMED_XML, "line 2", "<LifecycleConfiguration>\n<Rule></Rules>"},
-        {BODY_LIFECYCLE, S3_NOT_IMPLEMENTED, "Transition in Rule",
+        {BODY_LIFECYCLE, S3_MALFORMED_XML, "Transition needs exactly one of Days and Date",
          RULES(RULE("", EXPIRE E(Transition, "")))},
         {BODY_LIFECYCLE, S3_NOT_IMPLEMENTED, "DelMarkerExpiration",
          RULES(RULE("", EXPIRE E(DelMarkerExpiration, E(Days, "4"))))},

@@ -115,7 +115,7 @@ static void malformed_rules_are_refused(void **state)
                     "</AbortIncompleteMultipartUpload>")),
          S3_INVALID_REQUEST},
         {RULES(RULE(ALL "<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass>"
-                        "</Transition>")),
+                        "</Transition><DelMarkerExpiration/>")),
          S3_NOT_IMPLEMENTED},
         {RULES(RULE("<ID>a</ID>" ALL AFTER("1")) RULE("<ID>a</ID>" ALL AFTER("2"))),
          S3_INVALID_ARGUMENT},
@@ -221,6 +221,105 @@ static void markers_and_uploads_end(void **state)
     assert_false(lifecycle_ends_upload(uploads, SLICE_LITERAL("x"), NOON, DAY, 102 * DAY));
 }
 
+#define MOVE(days, name)                                                                           \
+    "<Transition><Days>" days "</Days><StorageClass>" name "</StorageClass></Transition>"
+#define MOVE_ON(date, name)                                                                        \
+    "<Transition><Date>" date "</Date><StorageClass>" name "</StorageClass></Transition>"
+#define OLD_MOVE(days, more, name)                                                                 \
+    "<NoncurrentVersionTransition><NoncurrentDays>" days "</NoncurrentDays>" more                  \
+    "<StorageClass>" name "</StorageClass></NoncurrentVersionTransition>"
+#define KEEP_2 "<NewerNoncurrentVersions>2</NewerNoncurrentVersions>"
+#define NEW_YEAR "2030-01-01T00:00:00Z"
+
+static void transitions_are_validated(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *actions;
+        enum s3_error error;
+    } cases[] = {
+        {MOVE("0", "GLACIER") OLD_MOVE("0", KEEP_2, "GLACIER"), S3_OK},
+        {MOVE("9", "GLACIER") MOVE("1", "STANDARD_IA") AFTER("10"), S3_OK},
+        {MOVE_ON(NEW_YEAR, "GLACIER") OLD_MOVE("1", "", "GLACIER"), S3_OK},
+        {"<Transition><Days>1</Days></Transition>", S3_MALFORMED_XML},
+        {"<Transition><StorageClass>GLACIER</StorageClass></Transition>", S3_MALFORMED_XML},
+        {MOVE("-1", "GLACIER"), S3_INVALID_ARGUMENT},
+        {MOVE_ON("2030-01-01T01:00:00Z", "GLACIER"), S3_INVALID_ARGUMENT},
+        {MOVE("1", "GLACIER") MOVE("2", "GLACIER"), S3_INVALID_REQUEST},
+        {MOVE_ON(NEW_YEAR, "GLACIER") AFTER("1"), S3_INVALID_REQUEST},
+        {MOVE_ON(NEW_YEAR, "GLACIER") MOVE("0", "STANDARD_IA"), S3_INVALID_REQUEST},
+        {MOVE("5", "GLACIER") AFTER("5"), S3_INVALID_ARGUMENT},
+        {MOVE("5", "GLACIER") MOVE("6", "STANDARD_IA"), S3_INVALID_ARGUMENT},
+        {MOVE("5", "A") MOVE("5", "B"), S3_INVALID_ARGUMENT},
+        {OLD_MOVE("5", "", "GLACIER") "<NoncurrentVersionExpiration><NoncurrentDays>4"
+                                      "</NoncurrentDays></NoncurrentVersionExpiration>",
+         S3_INVALID_ARGUMENT},
+        {MOVE("1", "A") MOVE("2", "B") MOVE("3", "C") MOVE("4", "D") MOVE("5", "E") MOVE("6", "F")
+             MOVE("7", "G") MOVE("8", "H") MOVE("9", "I"),
+         S3_MALFORMED_XML},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        AUTO(lifecycle) lifecycle = NULL;
+        AUTO_STRING text = mem_format(RULES(RULE(ALL "%s")), cases[i].actions);
+        if (lifecycle_parse(slice_of_text(text), NULL, &lifecycle) != cases[i].error)
+            fail_msg("%s", text);
+    }
+}
+
+static void the_coldest_due_class_wins(void **state)
+{
+    (void)state;
+#define STEPS RULE(ALL MOVE("1", "STANDARD_IA") MOVE("3", "GLACIER"))
+    enum { MIN = 128 << 10 };
+    static const struct {
+        const char *rules, *present;
+        unsigned day, bytes;
+        int newer; /* -1: the current version */
+        bool varies;
+        const char *expected;
+    } cases[] = {
+        {STEPS, "STANDARD", 101, MIN, -1, false, ""},
+        {STEPS, "STANDARD", 102, MIN, -1, false, "STANDARD_IA"},
+        {STEPS, "STANDARD", 104, MIN, -1, false, "GLACIER"},
+        {STEPS, "GLACIER", 102, MIN, -1, false, ""},
+        {STEPS, "GLACIER", 104, MIN, -1, false, ""},
+        {STEPS, "STANDARD", 104, MIN, 0, false, ""},
+        {STEPS, "STANDARD", 104, MIN - 1, -1, false, ""},
+        {STEPS, "STANDARD", 102, MIN - 1, -1, true, ""},
+        {STEPS, "STANDARD", 104, MIN - 1, -1, true, "GLACIER"},
+        {STEPS RULE(ALL MOVE("5", "ONEZONE_IA")), "STANDARD", 200, MIN, -1, false, "GLACIER"},
+        {STEPS RULE(ALL MOVE("2", "OWN")), "STANDARD_IA", 103, MIN, -1, false, "OWN"},
+        {STEPS RULE(ALL MOVE("2", "OWN")), "OWN", 103, MIN, -1, false, ""},
+        {STEPS RULE(ALL MOVE("2", "OWN")), "OWN", 104, MIN, -1, false, "GLACIER"},
+        {RULE("<Filter><ObjectSizeLessThan>9</ObjectSizeLessThan></Filter>" MOVE("0", "GLACIER")),
+         "STANDARD", 101, 1, -1, false, "GLACIER"},
+        {RULE("<Prefix>x</Prefix>" MOVE("0", "GLACIER")), "STANDARD", 101, MIN, -1, false, ""},
+        {RULE(ALL MOVE_ON(NEW_YEAR, "GLACIER")), "STANDARD", 21914, MIN, -1, false, ""},
+        {RULE(ALL MOVE_ON(NEW_YEAR, "GLACIER")), "STANDARD", 21915, MIN, -1, false, "GLACIER"},
+        {RULE(ALL OLD_MOVE("1", KEEP_2, "GLACIER")), "STANDARD", 102, MIN, 1, false, ""},
+        {RULE(ALL OLD_MOVE("1", KEEP_2, "GLACIER")), "STANDARD", 102, MIN, 2, false, "GLACIER"},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        AUTO_STRING text = mem_format(RULES("%s"), cases[i].rules);
+        AUTO(lifecycle) sent = parse(text);
+        AUTO(lifecycle) rules = NULL;
+        AUTO_VALUE(bytes) stored = {.max = LIFECYCLE_BYTES_MAX};
+        sent->minimum_varies = cases[i].varies;
+        lifecycle_store(sent, &stored);
+        assert_int_equal(lifecycle_load(bytes_slice(&stored), &rules), S3_OK);
+        struct lifecycle_object object = {.key = SLICE_LITERAL("key"), .bytes = cases[i].bytes};
+        struct lifecycle_age age = {.storage_class = slice_of_text(cases[i].present),
+                                    .is_noncurrent = cases[i].newer >= 0,
+                                    .since_ms = NOON,
+                                    .newer = cases[i].newer < 0 ? 0 : (uint32_t)cases[i].newer};
+        const struct lifecycle_transition *due =
+            lifecycle_due_transition(rules, &object, &age, DAY, cases[i].day * DAY);
+        if (!slice_equal_text(due != NULL ? due->storage_class : SLICE_LITERAL(""),
+                              cases[i].expected))
+            fail_msg("case %zu", i);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -229,6 +328,8 @@ int main(void)
         cmocka_unit_test(objects_expire_at_midnight),
         cmocka_unit_test(old_versions_end_beyond_those_to_keep),
         cmocka_unit_test(markers_and_uploads_end),
+        cmocka_unit_test(transitions_are_validated),
+        cmocka_unit_test(the_coldest_due_class_wins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -348,13 +348,14 @@ def test_metadata_tags_and_retention_are_edited(page, s3):
 
 def test_versions_are_restored_undeleted_and_purged(page, s3, bucket):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
-    first = s3.put_object(Bucket=bucket, Key="doc", Body=b"first")["VersionId"]
+    first = s3.put_object(Bucket=bucket, Key="doc", Body=b"first", StorageClass="GLACIER")["VersionId"]
     put(s3, bucket, "doc", "doc2")
     page.go("buckets", bucket, "object", key="doc", tab="versions")
     page.click(f"Actions for version {first}", "Restore")
     page.submit("Restore")
     page.shows("3 versions")
     assert read(s3, bucket, "doc") == b"first"
+    assert s3.head_object(Bucket=bucket, Key="doc")["StorageClass"] == "GLACIER"
 
     s3.delete_object(Bucket=bucket, Key="doc")
     page.click(bucket)
@@ -448,9 +449,15 @@ def test_lifecycle_and_cors_rules_are_added_and_other_rules_stay_as_they_are(pag
             "Expiration": {"ExpiredObjectDeleteMarker": True},
             "NoncurrentVersionExpiration": {"NoncurrentDays": 3, "NewerNoncurrentVersions": 2},
             "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 4},
+            "Transitions": [{"Days": 0, "StorageClass": "GLACIER_IR"}, {"Days": 9, "StorageClass": "GLACIER"}],
+            "NoncurrentVersionTransitions": [
+                {"NoncurrentDays": 1, "NewerNoncurrentVersions": 1, "StorageClass": "GLACIER"}
+            ],
         },
     ]
-    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+    rules[0]["Transitions"] = [{"Date": "2098-01-01T00:00:00Z", "StorageClass": "GLACIER"}]
+    minimum = {"TransitionDefaultMinimumObjectSize": "varies_by_storage_class"}
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules}, **minimum)
     before = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
     page.go("buckets", bucket, "lifecycle")
     page.click("Add rule")
@@ -459,9 +466,14 @@ def test_lifecycle_and_cors_rules_are_added_and_other_rules_stay_as_they_are(pag
     page.shows("The rule would delete nothing now")
     page.pick("Preview what expires", "30")
     page.shows("The rule would delete 1 item (8 B)", "logs/old")
+    page.click("Move to other storage classes", "Add a transition for objects")
+    page.fill({"Move objects after (days)": "5"})
     page.submit("Save rule")
     added = {"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 10}}
-    assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"] == [*before, added]
+    added["Transitions"] = [{"Days": 5, "StorageClass": "STANDARD_IA"}]
+    after = s3.get_bucket_lifecycle_configuration(Bucket=bucket)
+    assert after["Rules"] == [*before, added]
+    assert minimum.items() <= after.items()
 
     page.click("CORS")
     page.shows("No CORS rules")

@@ -23,6 +23,8 @@ interface CopyOptions {
   attributes?: Attributes;
   /** The headers that set the ACL, retention and legal hold of the copy. */
   protection?: Headers;
+  /** In place of the default of the destination bucket. */
+  storageClass?: string | undefined;
 }
 
 const SINGLE_COPY_BYTES_MAX = 5 * 2 ** 30;
@@ -43,9 +45,14 @@ function sourceHeaders({ bucket, key, versionId, etag }: CopySource): Headers {
   return { "x-amz-copy-source": `/${bucket}/${encodeURIComponent(key)}${version}`, "x-amz-copy-source-if-match": etag };
 }
 
+const optionHeaders = ({ protection, storageClass }: CopyOptions): Headers => ({
+  ...protection,
+  ...(storageClass && { "x-amz-storage-class": storageClass }),
+});
+
 /** A multipart copy inherits nothing, so the source's metadata and tags are read and sent along. */
 async function copyInParts(source: CopySource, target: ObjectRef, condition: Headers, options: CopyOptions) {
-  const headers = { ...attributeHeaders(options.attributes ?? (await headObject(source))), ...options.protection };
+  const headers = { ...attributeHeaders(options.attributes ?? (await headObject(source))), ...optionHeaders(options) };
   const tags = await getTags(source).catch((error) => (isDenied(error) ? [] : Promise.reject(error)));
   if (tags.length > 0) headers["x-amz-tagging"] = tags.map((tag) => tag.map(encodeURIComponent).join("=")).join("&");
   const uploadId = await createMultipart(target, headers);
@@ -72,6 +79,6 @@ export async function copyObject(source: CopySource, target: ObjectRef, options:
   if (source.bytes > SINGLE_COPY_BYTES_MAX) return copyInParts(source, target, condition, options);
   const replaced = attributes && { "x-amz-metadata-directive": "REPLACE", ...attributeHeaders(attributes) };
   await s3Xml("PUT", target, {
-    headers: { ...sourceHeaders(source), ...condition, ...replaced, ...options.protection },
+    headers: { ...sourceHeaders(source), ...condition, ...replaced, ...optionHeaders(options) },
   });
 }

@@ -1,8 +1,20 @@
 // A bucket's lifecycle rules. The model covers everything that the server stores, so no rule changes by being rewritten.
+import { hasStatus } from "./errors";
 import { postJson } from "./http";
-import { getXmlSetting, putSetting } from "./s3";
+import { getXmlSetting, putSetting, s3 } from "./s3";
 import { type Tag, tagsIn, tagsXml } from "./tags";
 import { child, children, leaf, node, optionalLeaf, text } from "./xml";
+
+const MINIMUM_SIZE_HEADER = "x-amz-transition-default-minimum-object-size";
+
+export interface Transition {
+  storageClass: string;
+  days: string;
+  /** In place of `days`. */
+  date?: string | undefined;
+  /** Noncurrent versions that stay in their class. */
+  kept?: string | undefined;
+}
 
 /** Numbers are kept as typed, for the server to validate; empty means not set. */
 export interface LifecycleRule {
@@ -18,6 +30,8 @@ export interface LifecycleRule {
   noncurrentDays: string;
   noncurrentKept: string;
   abortDays: string;
+  transitions: Transition[];
+  noncurrentTransitions: Transition[];
 }
 
 export interface LifecyclePreview {
@@ -27,6 +41,13 @@ export interface LifecyclePreview {
   bytes: number;
   items: { kind: "current" | "noncurrent" | "marker" | "upload"; key: string; bytes: number; modified_ms: number }[];
 }
+
+const parseTransition = (element: Element): Transition => ({
+  storageClass: text(element, "StorageClass"),
+  days: text(element, "Days") || text(element, "NoncurrentDays"),
+  date: text(element, "Date") || undefined,
+  kept: text(element, "NewerNoncurrentVersions") || undefined,
+});
 
 function parseRule(rule: Element | undefined): LifecycleRule {
   const filter = child(child(rule, "Filter"), "And") ?? child(rule, "Filter") ?? rule;
@@ -45,12 +66,23 @@ function parseRule(rule: Element | undefined): LifecycleRule {
     noncurrentDays: text(noncurrent, "NoncurrentDays"),
     noncurrentKept: text(noncurrent, "NewerNoncurrentVersions"),
     abortDays: text(child(rule, "AbortIncompleteMultipartUpload"), "DaysAfterInitiation"),
+    transitions: children(rule, "Transition").map(parseTransition),
+    noncurrentTransitions: children(rule, "NoncurrentVersionTransition").map(parseTransition),
   };
 }
 
 export const emptyRule = (): LifecycleRule => parseRule(undefined);
 
 const optionalNode = (name: string, ...content: string[]) => (content.some(Boolean) ? node(name, content) : "");
+
+const transitionXml = (name: string, daysName: string) => (transition: Transition) =>
+  node(
+    name,
+    optionalLeaf(daysName, transition.days),
+    optionalLeaf("Date", transition.date),
+    optionalLeaf("NewerNoncurrentVersions", transition.kept),
+    leaf("StorageClass", transition.storageClass),
+  );
 
 function ruleXml(rule: LifecycleRule): string {
   const conditions = [
@@ -76,6 +108,8 @@ function ruleXml(rule: LifecycleRule): string {
       optionalLeaf("NewerNoncurrentVersions", rule.noncurrentKept),
     ),
     optionalNode("AbortIncompleteMultipartUpload", optionalLeaf("DaysAfterInitiation", rule.abortDays)),
+    rule.transitions.map(transitionXml("Transition", "Days")),
+    rule.noncurrentTransitions.map(transitionXml("NoncurrentVersionTransition", "NoncurrentDays")),
   );
 }
 
@@ -85,8 +119,20 @@ export async function getLifecycle(bucket: string, signal?: AbortSignal): Promis
   return children(await getXmlSetting({ bucket }, "lifecycle", signal), "Rule").map(parseRule);
 }
 
-export function setLifecycle(bucket: string, rules: LifecycleRule[]): Promise<void> {
-  return putSetting({ bucket }, "lifecycle", rules.length > 0 ? rulesXml(rules) : undefined);
+/** The minimum size for transitions is a header of the configuration, and is reset unless it is sent again. */
+async function minimumSizeHeader(bucket: string): Promise<Record<string, string>> {
+  try {
+    const value = (await s3("GET", { bucket }, { query: { lifecycle: "" } })).headers.get(MINIMUM_SIZE_HEADER);
+    return value ? { [MINIMUM_SIZE_HEADER]: value } : {};
+  } catch (error) {
+    if (hasStatus(error, 404)) return {};
+    throw error;
+  }
+}
+
+export async function setLifecycle(bucket: string, rules: LifecycleRule[]): Promise<void> {
+  if (rules.length === 0) return putSetting({ bucket }, "lifecycle", undefined);
+  return putSetting({ bucket }, "lifecycle", rulesXml(rules), await minimumSizeHeader(bucket));
 }
 
 /** What the rule would delete `daysAhead` days from now if it were enabled. Nothing is changed. */

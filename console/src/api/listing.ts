@@ -10,6 +10,7 @@ export interface Entry {
   bytes: number;
   modified?: Date;
   etag?: string;
+  storageClass?: string;
   versionId?: string;
   latest?: boolean;
 }
@@ -51,6 +52,7 @@ function entriesOf(page: Element): Entry[] {
         bytes: Number(text(one, "Size")),
         modified: new Date(text(one, "LastModified")),
         etag: text(one, "ETag"),
+        storageClass: text(one, "StorageClass"),
         versionId: text(one, "VersionId") || undefined,
         latest: text(one, "IsLatest") !== "false",
       }),

@@ -23,6 +23,7 @@ export interface ObjectInfo extends ObjectRef {
   bytes: number;
   modified: Date;
   etag: string;
+  storageClass: string;
   /** Those of STORED_HEADERS that the object has. */
   headers: Record<string, string>;
   metadata: [string, string][];
@@ -60,6 +61,7 @@ export async function headObject(object: ObjectRef, signal?: AbortSignal): Promi
     bytes: Number(headers.get("Content-Length")),
     modified: new Date(headers.get("Last-Modified") ?? 0),
     etag: (headers.get("ETag") ?? "").replace(/^W\//, ""), // a proxy that compresses weakens it
+    storageClass: headers.get("x-amz-storage-class") ?? "STANDARD",
     headers: Object.fromEntries(stored),
     metadata: [...headers]
       .filter(([name]) => name.startsWith(METADATA_PREFIX))

@@ -7,6 +7,7 @@ import { Checkbox, TextField } from "../../ui/fields";
 import { PairsEditor } from "../../ui/pairs-editor";
 import { RulePreview } from "./lifecycle-preview";
 import type { SaveRule } from "./rule-list";
+import { TransitionsEditor } from "./transitions-editor";
 
 type NumberField = "largerThan" | "smallerThan" | "expireDays" | "noncurrentDays" | "noncurrentKept" | "abortDays";
 
@@ -78,6 +79,21 @@ export function LifecycleDialog({ bucket, stored, mayPreview, save }: Props) {
         {number("noncurrentDays", "Delete older versions after (days)")}
         {number("noncurrentKept", "Older versions to keep regardless")}
       </div>
+      <details open={Boolean(stored && stored.transitions.length + stored.noncurrentTransitions.length > 0)}>
+        <summary>Move to other storage classes</summary>
+        <div class="stack">
+          <TransitionsEditor
+            subject="objects"
+            transitions={rule.transitions}
+            onChange={(transitions) => change({ transitions })}
+          />
+          <TransitionsEditor
+            subject="older versions"
+            transitions={rule.noncurrentTransitions}
+            onChange={(noncurrentTransitions) => change({ noncurrentTransitions })}
+          />
+        </div>
+      </details>
       <Checkbox
         label="Remove delete markers that have no versions left"
         value={rule.expireMarkers}

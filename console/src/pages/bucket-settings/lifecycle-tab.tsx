@@ -23,6 +23,11 @@ function describe(rule: LifecycleRule): string {
     rule.smallerThan && `smaller than ${formatBytes(Number(rule.smallerThan))}`,
   ].filter(Boolean);
   const effects = [
+    ...rule.transitions.map(
+      (move) =>
+        `move to ${move.storageClass} ${move.date ? `from ${move.date.slice(0, 10)}` : `after ${days(move.days)}`}`,
+    ),
+    ...rule.noncurrentTransitions.map((move) => `move older versions to ${move.storageClass} after ${days(move.days)}`),
     rule.expireDays && `expire after ${days(rule.expireDays)}`,
     rule.expireDate && `expire from ${rule.expireDate.slice(0, 10)}`,
     rule.noncurrentDays && `delete older versions after ${days(rule.noncurrentDays)}`,
@@ -74,7 +79,7 @@ export function LifecycleTab({ bucket, state: { may } }: BucketProps) {
     <Card
       flush
       title="Lifecycle rules"
-      description="Delete objects, older versions and incomplete uploads automatically."
+      description="Delete objects, older versions and incomplete uploads, or change their storage class, automatically."
       actions={add}
     >
       <Loaded of={rules}>

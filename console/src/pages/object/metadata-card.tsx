@@ -37,7 +37,11 @@ function MetadataDialog({ object, onSaved }: { object: ObjectInfo; onSaved: () =
     const custom = mergePairs(object.metadata, metadata, current.metadata);
     checkConflicts([...system.conflicts, ...custom.conflicts]);
     const attributes = { headers: Object.fromEntries(system.merged), metadata: custom.merged };
-    await copyObject(object, { bucket: object.bucket, key: object.key }, { attributes });
+    await copyObject(
+      object,
+      { bucket: object.bucket, key: object.key },
+      { attributes, storageClass: current.storageClass },
+    );
     toast("Metadata saved");
     onSaved();
   };

@@ -37,6 +37,7 @@ export function Overview({ object, may, lockEnabled, onChange }: Props) {
                 ["Size", bytes < 1024 ? formatBytes(bytes) : `${formatBytes(bytes)} (${formatCount(bytes, "byte")})`],
                 ["Modified", formatTimeExact(object.modified)],
                 object.expires !== undefined && ["Expires", formatTime(object.expires)],
+                ["Storage class", object.storageClass],
                 ["S3 URI", `s3://${bucket}/${key}`],
                 ["ETag", object.etag.replaceAll('"', "")],
                 object.version !== undefined && ["Version ID", object.version],

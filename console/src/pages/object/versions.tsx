@@ -59,7 +59,12 @@ function versionActions(
     toast(text);
     onChange();
   };
-  const restore = () => copyObject({ ...object, bytes: version.bytes, etag: version.etag ?? "" }, { bucket, key });
+  const restore = () =>
+    copyObject(
+      { ...object, bytes: version.bytes, etag: version.etag ?? "" },
+      { bucket, key },
+      { storageClass: version.storageClass },
+    );
   const askRestore = () =>
     openDialog(
       <FormDialog

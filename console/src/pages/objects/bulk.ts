@@ -127,22 +127,21 @@ export async function copyAll(job: CopyJob, report: Report, signal: AbortSignal)
     throw new Error("The destination overlaps the source; choose another bucket or path.");
   }
   const protectionOf = job.keepProtection ? await protectionReader(bucket) : undefined;
-  await forEachConcurrently(objects, REQUESTS_AT_ONCE, async ({ key, bytes, etag = "" }) => {
+  await forEachConcurrently(objects, REQUESTS_AT_ONCE, async ({ key, bytes, etag = "", storageClass }) => {
     signal.throwIfAborted();
     await attempt(key, report, async () => {
       const target = { bucket: targetBucket, key: targetKey(key) };
       const protection = (await protectionOf?.(key)) ?? {};
-      await copyObject({ bucket, key, bytes, etag }, target, { keepExisting: !job.replace, protection }).catch(
-        (error) => {
-          if (Object.keys(protection).length > 0 && (hasStatus(error, 400) || hasStatus(error, 403))) {
-            throw new Error(`Cannot move it with its ACL, retention or legal hold: ${messageOf(error)}`);
-          }
-          if (!hasStatus(error, 412)) throw error;
-          throw new Error(
-            job.replace ? "The source has changed." : "The destination exists, or the source has changed.",
-          );
-        },
-      );
+      // A rename keeps the class; anything else is a new object, which gets the default of its bucket.
+      const isRename = job.move && targetBucket === bucket;
+      const options = { keepExisting: !job.replace, protection, storageClass: isRename ? storageClass : undefined };
+      await copyObject({ bucket, key, bytes, etag }, target, options).catch((error) => {
+        if (Object.keys(protection).length > 0 && (hasStatus(error, 400) || hasStatus(error, 403))) {
+          throw new Error(`Cannot move it with its ACL, retention or legal hold: ${messageOf(error)}`);
+        }
+        if (!hasStatus(error, 412)) throw error;
+        throw new Error(job.replace ? "The source has changed." : "The destination exists, or the source has changed.");
+      });
       // The condition keeps an object that was overwritten after it had been copied.
       if (job.move) await deleteObject({ bucket, key }, { etag });
     });

@@ -156,6 +156,10 @@ MUTANTS = (
            "asked->id.volume == logical.volume", ("test_reencode",)),
     Mutant("reader-forgets-former-layouts", "storaged/block/block_lookup.c",
            "lacks_shards(err) ? read_former(", "false ? read_former(", ("test_reencode",)),
+    Mutant("replaced-worker-commits", "meta/state/state_cluster.c", "out_row->volume.repair.id != command->repair",
+           "out_row->volume.repair.id == 0", ("test_state_repair",)),
+    Mutant("worker-takes-unknown-drives-for-gone", "storaged/repair/gone.c", "if (asks ? is_gone",
+           "if (asks && false ? is_gone", ("test_worker",)),
 )  # fmt: skip
 
 

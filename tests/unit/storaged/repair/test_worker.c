@@ -304,11 +304,13 @@ static void a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds(void **s
     await_job();
     peers_pass(peers, 2000);
     act(3, set_paused, true);
+    uint64_t before = written();
     act(3, set_limit, 0);
+    peers_pass(peers, 5000);
+    assert_int_equal(written(), before);
     peer_stop(&peers->hosts[0]);
     peers_pass(peers, 1000);
     peer_start(&peers->hosts[0]);
-    uint64_t before = written();
     peers_pass(peers, 60000);
     assert_int_equal(written(), before);
     for (uint32_t host = 0; host < HOSTS; host++) {

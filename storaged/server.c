@@ -459,6 +459,14 @@ static bool is_in(const struct volume_entry *entry, const struct drive_id *drive
     return false;
 }
 
+/* Such a volume is about to be retired, for example just after its profile was replaced. */
+static bool is_sealed_and_empty(struct io *io, struct storage *storage, const struct volume *volume)
+{
+    AUTO(block_page) page = NULL;
+    return volume->sealed && meta_volume_blocks(io, storage->meta, volume->id, 0, 1, &page) == OK &&
+           page->count == 0;
+}
+
 struct drain_plan storage_plan_drain(struct io *io, struct storage *storage,
                                      const struct drive_id *drive)
 {
@@ -468,7 +476,8 @@ struct drain_plan storage_plan_drain(struct io *io, struct storage *storage,
     for (uint32_t i = 0; i < volumes->count; i++) {
         const struct volume_entry *entry = volumes->entries[i];
         if (entry->volume.state == VOLUME_RETIRED || !is_in(entry, drive) ||
-            volume_slots(entry) <= plan.drives_needed)
+            volume_slots(entry) <= plan.drives_needed ||
+            is_sealed_and_empty(io, storage, &entry->volume))
             continue;
         plan.drives_needed = volume_slots(entry);
         plan.widest = (struct redundancy){entry->volume.data_shards, entry->volume.parity_shards};

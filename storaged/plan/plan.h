@@ -107,6 +107,7 @@ enum plan_obstacle_kind {
     OBSTACLE_DRIVES,     /* too few suitable drives are online */
     OBSTACLE_NARROWER,   /* only a narrower profile fits, and no operator has asked for one */
     OBSTACLE_SPACE,
+    OBSTACLE_STRANDED, /* blocks stayed behind because re-encoding could not read them */
     OBSTACLE_DEGRADED, /* balancing waits for drives that are offline */
 };
 

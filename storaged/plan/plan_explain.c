@@ -39,6 +39,10 @@ static void explain_cause(const struct plan_obstacle *obstacle, char *out, size_
                        "fewer than %u of its %u drives are online; bring back %u more (shale admin "
                        "drives)",
                        k, k + m, obstacle->drives);
+    else if (obstacle->kind == OBSTACLE_STRANDED)
+        (void)snprintf(out, bytes,
+                       "it holds blocks that could not be read; upload again or delete the objects "
+                       "that shale admin unreadable and shale admin affected list");
     else if (obstacle->kind == OBSTACLE_NARROWER)
         (void)snprintf(out, bytes,
                        "its profile needs %u suitable drives, and too few remain; bring back or "

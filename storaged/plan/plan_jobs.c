@@ -340,6 +340,10 @@ static void explain_lack_of_drives(struct task *task)
     bool only_narrower =
         !task->diagnosis.reencodes && goal.data_shards > 0 && goal.data_shards < old.data_shards &&
         goal.parity_shards >= old.parity_shards && task->planner->cluster->scope == PLAN_EVERYTHING;
+    if (task->volume->cannot_reencode) {
+        obstacle->kind = OBSTACLE_STRANDED;
+        return;
+    }
     obstacle->kind = only_narrower ? OBSTACLE_NARROWER : OBSTACLE_DRIVES;
     obstacle->profile = task->diagnosis.reencodes || only_narrower ? goal : old;
     obstacle->drives = plan_width(task->diagnosis.reencodes ? goal : old);

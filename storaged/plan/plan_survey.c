@@ -133,6 +133,8 @@ static enum work_reason find_reason(struct planner *planner, const struct plan_v
     if (planner->cluster->scope != PLAN_REPLACEMENTS && !survival_satisfies(survives, rule))
         return reencodes && !planner_fits(planner, rule, placement->profile) ? WORK_TOLERANCE
                                                                              : WORK_SPREAD;
+    if (!drains && volume->cannot_reencode && volume->blocks > 0)
+        return WORK_TOLERANCE; /* no job can help, but the work is not done either */
     return drains ? WORK_DRAIN : reencodes ? WORK_PROFILE : WORK_BALANCE;
 }
 

@@ -2,6 +2,7 @@
 #include "size_cache.h"
 
 #include "base/mem.h"
+#include "meta/reencode.h"
 
 enum { REREAD_COUNT = 1024 };
 
@@ -35,6 +36,18 @@ static uint32_t carry_over(const struct size_cache *cache, const struct volume_l
     return stale;
 }
 
+/* A volume whose range is empty can still hold stranded blocks, which no counter covers. */
+static enum err count_stranded(struct io *io, struct storage *storage, uint64_t volume,
+                               struct volume_size *size)
+{
+    AUTO(block_page) page = NULL;
+    TRY(meta_volume_blocks(io, storage->meta, volume, 0, META_STRANDED_MAX, &page));
+    *size = (struct volume_size){.blocks = page->count, .exact = !page->truncated};
+    for (uint32_t i = 0; i < page->count; i++)
+        size->bytes += page->blocks[i].bytes;
+    return OK;
+}
+
 enum err size_cache_update(struct io *io, struct storage *storage, struct size_cache *cache,
                            const struct volume_list *list)
 {
@@ -46,6 +59,10 @@ enum err size_cache_update(struct io *io, struct storage *storage, struct size_c
     for (uint32_t i = 0; i < count; i++)
         ranges[i] = volume_range(&list->entries[stale[i]]->volume);
     enum err err = meta_volume_sizes(io, storage->meta, ranges, count, read);
+    for (uint32_t i = 0; err == OK && i < count; i++) {
+        if (ranges[i].from == ranges[i].to)
+            err = count_stranded(io, storage, sizes[stale[i]].id, &read[i]);
+    }
     if (err == OK) {
         for (uint32_t i = 0; i < count; i++)
             sizes[stale[i]].size = read[i];

@@ -23,7 +23,7 @@ def profiles(server, objects):
     return {f"{place['data_shards']}+{place['parity_shards']}" for place in places}
 
 
-def test_existing_data_follows_added_drives(tmp_path, noise):
+def test_existing_data_follows_added_and_drained_drives(tmp_path, noise):
     drives = [tmp_path / f"drive-{number}" for number in range(7)]
     server = Server(drives[:1], tmp_path / "log", ["--reactors", "1"]).start()
 
@@ -59,6 +59,14 @@ def test_existing_data_follows_added_drives(tmp_path, noise):
 
         mean = 48 * MIB / 7
         assert eventually(lambda: all(0.9 * mean < one < 1.1 * mean for one in stored()), 60), stored()
+
+        assert server.admin("/redundancy?profile=3%2B2", "POST")[0] == 200
+        wait_for_state(server, "idle")
+        for drive in get(server, "/drives")["drives"][5:]:
+            assert server.admin(f"/drives/drain?id={drive['id']}", "POST")[0] == 200
+        wait_for_state(server, "idle")
+        assert profiles(server, objects) == {"3+2"}
+        assert [drive["slots"] for drive in get(server, "/drives")["drives"][5:]] == [0, 0]
         for key, body in objects.items():
             assert request(server, "GET", "data", key).body == body
     finally:

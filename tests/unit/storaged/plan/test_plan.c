@@ -327,6 +327,17 @@ static void a_job_whose_destination_fails_is_replaced(void **state)
     assert_int_equal(model->plan.remaining[WORK_REBUILD].volumes, 0);
 }
 
+static void stranded_blocks_are_reported_and_hold_up_nothing_else(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 3, 10, 16 * MIB);
+    model->volumes[0].cannot_reencode = true;
+    model_add_hosts(model, 3, 1, 16 * TIB, 0);
+    model_run(model);
+    assert_int_equal(model->plan.remaining[WORK_TOLERANCE].volumes, 1);
+    assert_blocked(model, "cannot re-encode placement group 1: it holds blocks that could not be");
+}
+
 /* --- shrinking --- */
 
 static void shrinking_narrows_with_equal_parity(void **state)
@@ -566,6 +577,7 @@ int main(void)
         cmocka_unit_test(a_lost_slot_goes_to_the_safest_drive_there_is),
         cmocka_unit_test(an_outage_alone_neither_narrows_nor_balances),
         cmocka_unit_test(a_job_whose_destination_fails_is_replaced),
+        cmocka_unit_test(stranded_blocks_are_reported_and_hold_up_nothing_else),
         cmocka_unit_test(shrinking_narrows_with_equal_parity),
         cmocka_unit_test(a_nearly_full_cluster_proceeds_in_small_ranges),
         cmocka_unit_test(full_drives_are_relieved_before_their_data_is_reencoded),

@@ -8,6 +8,7 @@
 #include "placement.h"
 #include "reencode.h"
 #include "seeds.h"
+#include "storaged/backlog.h"
 
 /* Far less than the ten minutes between two searches for orphans. */
 enum { COLLECT_MS = 40000, JOB_MS_MAX = 300000, POLL_MS = 20, ALL = 1 << 30 };
@@ -318,6 +319,10 @@ static void run_unreadable(struct io *io, struct node *node)
     assert_int_equal(check_range(io, node->client, &blocks[BAD], 70000, 1000, node->pool), OK);
     assert_int_equal(gauge_value(metrics_gauge(node->metrics, "shale_blocks_unreadable", NULL, "")),
                      1);
+    struct storage_backlog backlog;
+    assert_int_equal(storage_backlog_refresh(io, node->storage, &backlog), OK);
+    assert_false(backlog.settled);
+    assert_non_null(strstr(backlog.blocked, "holds blocks that could not be read"));
     struct volume volume;
     assert_int_equal(meta_volume_retire(io, node->meta, source->volume.id, &volume), ERR_NOT_EMPTY);
     delete_object(io, node, BAD);

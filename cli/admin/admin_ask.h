@@ -13,7 +13,7 @@ struct admin_run {
     struct http_trust *trust; /* NULL: plain HTTP, or the system's authorities */
     const char *words[ADMIN_WORDS_MAX];
     unsigned word_count;
-    bool json, watch;
+    bool json, watch, wait;
     bool dry_run, allow_lower_parity;
     uint32_t timeout_s; /* of commands that wait; 0: none */
     FILE *nowhere;      /* for tables that nobody wants */

@@ -7,6 +7,7 @@
 #include "admin_profile_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_recovery_command.h"
+#include "admin_removal_command.h"
 #include "admin_show_health.h"
 #include "admin_usage_command.h"
 #include "base/log.h"
@@ -188,6 +189,7 @@ struct handler {
     bool waits;     /* it takes --timeout */
     bool text_only; /* the response has no JSON form */
     bool estimates; /* it takes --dry-run and --allow-lower-parity */
+    bool continues; /* in the background, so it takes --wait */
 };
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
 
@@ -207,6 +209,7 @@ static const struct action actions[] = {
      RUN(run_metrics, .text_only = true),
      .help = "Print the usage and quotas of buckets in Prometheus format."},
     {.name = "hosts", RUN(run_hosts), .help = "List the hosts and show the leader."},
+    {.name = "hosts list", RUN(run_hosts), .help = "The same as `hosts`."},
     {.name = "where",
      .operands = "BUCKET/KEY",
      RUN(run_where),
@@ -269,6 +272,14 @@ static const struct action actions[] = {
      .choices = "off",
      .help = "Limit the bytes moved per second in the whole cluster, such as `50MiB`; `off` "
              "removes the limit. Rebuilds are not limited."},
+    {.name = "hosts remove",
+     .operands = "HOST...",
+     RUN(admin_remove_hosts_command, .once = true, .estimates = true, .continues = true),
+     .help = "Decommission online or offline hosts. HOST is an address, a host name or an ID."},
+    {.name = "hosts cancel-removal",
+     .operands = "HOST",
+     RUN(admin_cancel_removal_command, .once = true),
+     .help = "Keep a host that is still draining."},
     {.name = "scrub",
      RUN(run_scrub, .ends = true),
      .help = "Show the progress of the scrub, which reads and verifies all drives of this host."},
@@ -419,6 +430,9 @@ static const struct flag flags[] = {
     {.name = "allow-lower-parity",
      FIELD(run.allow_lower_parity),
      .help = "Allow a change after which the data tolerates fewer failures."},
+    {.name = "wait",
+     FIELD(run.wait),
+     .help = "Make `hosts remove` wait until the hosts are removed."},
     {.heading = "Environment"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(connect.user),
@@ -472,6 +486,8 @@ static enum err take_words(struct admin_settings *settings, const struct command
                               run->dry_run ? "--dry-run" : "--allow-lower-parity");
     if (run->timeout_s != 0 && !settings->handler->waits)
         command_warn("--timeout has no effect on '%s'", line->action->name);
+    if (run->wait && !settings->handler->continues)
+        return command_refuse(&admin_command, "'%s' does not take --wait", line->action->name);
     if (run->json && settings->handler->text_only)
         command_warn("--json has no effect on '%s', which prints text", line->action->name);
     return OK;

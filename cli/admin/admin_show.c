@@ -67,7 +67,9 @@ int admin_show_hosts(const json_t *answer, FILE *out)
         char duration[TABLE_SIZE_BYTES];
         status = is_here(host) ? status : 1;
         table_add(&table, "%s", address_of(host));
-        table_add(&table, "%s", is_here(host) ? "online" : "offline");
+        const char *removal = text_of(host, "removal");
+        table_add(&table, "%s%s%s", is_here(host) ? "online" : "offline",
+                  removal[0] != '\0' ? ", " : "", removal);
         table_add(&table, "%s", table_duration(number_of(host, "seconds"), duration));
         table_add(&table, "%" PRIu64 " us", number_of(host, "round_trip_us"));
         table_add(&table, "%s", is_set(host, "leads") ? "yes" : "");
@@ -199,15 +201,19 @@ static int show_hosts_in_short(const json_t *hosts, FILE *out)
 {
     size_t index = 0;
     size_t here = 0;
+    size_t leaving = 0;
     const char *leader = "none";
     json_t *host = NULL;
     json_array_foreach(hosts, index, host)
     {
         here += is_here(host);
+        leaving += text_of(host, "removal")[0] != '\0';
         leader = is_set(host, "leads") ? address_of(host) : leader;
     }
     fprintf(out, "hosts   %zu of %zu online, leader: ", here, json_array_size(hosts));
     admin_print_text(out, leader);
+    if (leaving > 0)
+        fprintf(out, "; %zu being removed", leaving);
     fputc('\n', out);
     return here == json_array_size(hosts) ? 0 : 1;
 }

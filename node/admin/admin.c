@@ -8,6 +8,7 @@
 #include "admin_profiles.h"
 #include "admin_rebalance.h"
 #include "admin_recovery.h"
+#include "admin_removal.h"
 #include "admin_rights.h"
 #include "admin_usage.h"
 #include "base/log.h"
@@ -107,6 +108,9 @@ static const struct route {
     {"/metrics/buckets", admin_show_bucket_metrics, NULL, false, true, true},
     {"/log", show_log, set_log, false, true, false},
     {"/cluster", admin_show_cluster, NULL, false, true, false},
+    {"/hosts/removals", admin_list_removals, NULL, false, true, false},
+    {"/hosts/remove", NULL, admin_remove_hosts, false, true, false},
+    {"/hosts/cancel-removal", NULL, admin_cancel_removal, false, true, false},
     {"/drives", admin_list_drives, NULL, false, true, false},
     {"/drives/drain", NULL, admin_drain, false, true, false},
     {"/drives/undrain", NULL, admin_undrain, false, true, false},

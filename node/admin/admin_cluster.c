@@ -3,6 +3,7 @@
 #include "admin_health.h"
 #include "admin_json.h"
 #include "admin_recovery.h"
+#include "admin_removal.h"
 #include "cluster/cluster.h"
 #include "meta/voters.h"
 #include "storaged/topology.h"
@@ -81,6 +82,7 @@ static json_t *list_hosts(struct io *io, struct node *node)
     (void)json_array_append_new(list, describe_host(node, &line, leader));
     if (cluster != NULL)
         add_others(io, node, leader, list);
+    admin_mark_removals(node, list);
     return list;
 }
 

@@ -92,6 +92,9 @@ def test_there_is_a_command_for_each_route(cluster):
         "/buckets/quota": "quota clear photos",
         "/log": "log-level",
         "/cluster": "hosts",
+        "/hosts/removals": "hosts remove nobody --wait",
+        "/hosts/remove": "hosts remove nobody",
+        "/hosts/cancel-removal": "hosts cancel-removal nobody",
         "/drives": "drives",
         "/drives/drain": f"drives drain {32 * '0'}",
         "/drives/undrain": f"drives undrain {32 * '0'}",
@@ -117,7 +120,10 @@ def test_there_is_a_command_for_each_route(cluster):
     quiet = {"/access/user", "/access/group", "/access/remove"}
     assert set(commands) == set(API["paths"])
     for path, command in commands.items():
-        assert admin(cluster.hosts[0], *command.split(), status=1 if "drain" in path else 0) or path in quiet
+        assert (
+            admin(cluster.hosts[0], *command.split(), status=1 if "drain" in path or "nobody" in command else 0)
+            or path in quiet
+        )
 
 
 def test_a_lost_host_needs_care(cluster):
@@ -165,6 +171,11 @@ def test_the_description_has_every_route(cluster):
     "method, target, status",
     [
         ("get", "/cluster", 200),
+        ("get", "/hosts/removals", 200),
+        ("post", "/hosts/remove?hosts=nobody", 404),
+        ("post", "/hosts/remove?hosts=a,,b", 400),
+        ("post", "/hosts/remove?hosts=a&dry-run=perhaps", 400),
+        ("post", "/hosts/cancel-removal?host=nobody", 404),
         ("get", "/drives", 200),
         ("get", "/scrub", 200),
         ("post", "/scrub", 202),

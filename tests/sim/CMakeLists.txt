@@ -3,7 +3,8 @@ add_executable(sim_node sim_node.c sim_drives.c sim_request.c)
 target_link_libraries(sim_node PRIVATE node gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_slow sim_slow.c sim_request.c)
 target_link_libraries(sim_slow PRIVATE node gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_versions.c sim_request.c
+add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c
+               sim_versions.c sim_request.c
                promise.c sim_scenarios.c sim_trial.c)
 target_link_libraries(sim_cluster PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_fencing sim_fencing.c sim_request.c)

@@ -4,6 +4,7 @@
 #include "sim_lifecycle.h"
 
 #include "base/mem.h"
+#include "sim_transitions.h"
 #include "sim_versions.h"
 
 #include <stdio.h>
@@ -155,6 +156,9 @@ static void check_claims(struct io *io, struct client *client)
 void lifecycle_client_fiber(struct io *io, void *argument)
 {
     struct client client = {.world = argument};
+    client.world->clients_running++;
+    if (io_spawn(io, transition_client_fiber, client.world) != OK)
+        die(client.world, "no fiber", "");
     struct round *rounds = mem_alloc_array(ROUNDS, sizeof *rounds);
     for (unsigned i = 0; i < ROUNDS; i++)
         prepare_round(io, &client, &rounds[i]);

@@ -55,6 +55,10 @@ MUTANTS = (
            "false && !has_hash(rules,", (*LIVES, "--versions")),
     Mutant("expiry-ignores-restores", "meta/state/state_expire.c", "TRY(check_noncurrent(change, request, &current));",
            "(void)!check_noncurrent(change, request, &current);", (*LIVES, "--versions")),
+    Mutant("transition-ignores-its-reason", "meta/state/state_relocate.c",
+           "TRY(expire_check_version(change, &command->reason, &version, &key));",
+           "TRY(version_find_object(change, command->reason.bucket_id, command->reason.key, "
+           "&(struct version_ref){VERSION_STAMPED, command->reason.stamp}, &version, &key));", (*LIVES, "--versions")),
     Mutant("expiry-ignores-tags", "meta/state/state_expire.c", "if (request->checks_tags && ", "if (false && ",
            ("test_state_expire",)),
     Mutant("founder-asks-once", "cluster/founding.c", "if (founding->claims ||", "if (true ||", ("test_founding",)),

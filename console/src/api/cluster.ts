@@ -1,4 +1,5 @@
 // The state of hosts, drives and data (docs/admin-api.json).
+import { type Change, changeQuery } from "./estimate";
 import { getJson, postJson } from "./http";
 
 export type RedundancyState = "ok" | "below_target" | "unavailable" | "unknown";
@@ -44,6 +45,8 @@ export interface Host {
   rack?: string | null;
   seconds: number;
   trouble: string | null;
+  /** The stage of its removal; only "draining" can be cancelled. */
+  removal?: "draining" | "stopping" | null;
   drives: Drive[];
 }
 
@@ -119,6 +122,14 @@ export const getScrub = (signal: AbortSignal) => getJson<Scrub>("admin/scrub", {
 export const startScrub = () => postJson("admin/scrub");
 export const setDraining = (id: string, on: boolean) =>
   postJson(`admin/drives/${on ? "drain" : "undrain"}`, undefined, { query: { id } });
+export const removeHost =
+  (address: string): Change =>
+  (options) =>
+    postJson("admin/hosts/remove", undefined, {
+      query: { hosts: address, ...changeQuery(options) },
+      signal: options.signal,
+    });
+export const cancelRemoval = (host: string) => postJson("admin/hosts/cancel-removal", undefined, { query: { host } });
 export const getPlacement = (bucket: string, key: string, signal: AbortSignal) =>
   getJson<Placement>("admin/where", { query: { bucket, key }, signal });
 export const getAffected = (marker: string | undefined, signal: AbortSignal) =>

@@ -12,6 +12,8 @@ const GLOBAL_ACTIONS = {
   inspectData: "admin:InspectData",
   drain: "admin:Decommission",
   scrub: "admin:Heal",
+  rebalance: "admin:Rebalance",
+  setProfile: "admin:ConfigUpdate",
   dataUsage: "admin:DataUsageInfo",
   setQuota: "admin:SetBucketQuota",
   listUsers: "admin:ListUsers",

@@ -3,6 +3,8 @@ import { useLoad } from "../../lib/use-load";
 import { Page } from "../../ui/layout";
 import { Failed, Loading } from "../../ui/states";
 import { RepairCard, ScrubCard } from "./maintenance";
+import { ProfilesCard } from "./profiles";
+import { RebalanceCard } from "./rebalance";
 import { Summary } from "./summary";
 import { Topology } from "./topology";
 import { TrafficCharts } from "./traffic";
@@ -28,6 +30,8 @@ export function ClusterPage() {
             <h2>Maintenance</h2>
           </div>
           <div class="halves">
+            <RebalanceCard />
+            <ProfilesCard />
             <RepairCard cluster={cluster} />
             <ScrubCard host={cluster.hosts[0]?.address ?? "this host"} />
           </div>

@@ -1,14 +1,15 @@
 // Zones, their hosts, and the drives of each.
-import { mdiHarddisk, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
-import { type Drive, type Host, hostName, setDraining } from "../../api/cluster";
+import { mdiHarddisk, mdiServerMinus, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
+import { cancelRemoval, type Drive, type Host, hostName, removeHost, setDraining } from "../../api/cluster";
 import { formatBytes, formatDuration, sentence } from "../../lib/format";
 import { useGlobalRights } from "../../shell/global-rights";
-import { confirmAction } from "../../ui/dialog";
+import { confirmAction, openDialog } from "../../ui/dialog";
 import { Icon } from "../../ui/icon";
 import { Menu } from "../../ui/menu";
 import { Badge, type Tone } from "../../ui/notice";
 import { toastError } from "../../ui/toast";
 import { Meter } from "../../ui/values";
+import { ChangeDialog } from "./change-dialog";
 import { isOnline } from "./summary";
 
 const FILL_WARNING = 0.85;
@@ -61,9 +62,33 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
           {online && `${formatBytes(usedBytes)} of ${formatBytes(drive.total_bytes)}`}
         </p>
       </div>
-      <Menu label={`Actions for ${drive.directory}`} items={[may.drain && command]} />
+      <Menu label={`Actions for ${drive.directory}`} items={[may.drain && !host.removal && command]} />
     </li>
   );
+}
+
+function HostMenu({ host: { address, removal }, reload }: { host: Host; reload: () => void }) {
+  if (!useGlobalRights().drain || !address || removal === "stopping") return null;
+  const remove = () =>
+    openDialog(
+      <ChangeDialog
+        title={`Remove ${address}?`}
+        submit="Remove host"
+        danger
+        change={removeHost(address)}
+        inputs={[]}
+        onDone={reload}
+      >
+        <p>
+          Its data moves to the other hosts. Then it stops, and can join again only with empty drives. You can cancel
+          until the data has moved.
+        </p>
+      </ChangeDialog>,
+    );
+  const command = removal
+    ? { label: "Cancel the removal", icon: mdiUndo, run: () => cancelRemoval(address).then(reload, toastError) }
+    : { label: "Remove host", icon: mdiServerMinus, danger: true, run: remove };
+  return <Menu label={`Actions for ${address}`} items={[command]} />;
 }
 
 function HostCard({ host, reload }: { host: Host; reload: () => void }) {
@@ -80,11 +105,14 @@ function HostCard({ host, reload }: { host: Host; reload: () => void }) {
         <div class="grow">
           <div class="row">
             <h3 class="verbatim">{hostName(host)}</h3>
-            <Badge tone={online ? "good" : "bad"}>{online ? "Online" : "Offline"}</Badge>
+            <Badge tone={!online ? "bad" : host.removal ? "info" : "good"}>
+              {host.removal ? "Leaving" : online ? "Online" : "Offline"}
+            </Badge>
           </div>
           <p class="hint">{facts.filter(Boolean).join(" · ")}</p>
           {host.trouble && <p class="hint">{sentence(host.trouble)}</p>}
         </div>
+        <HostMenu host={host} reload={reload} />
       </div>
       <ul>
         {host.drives.map((drive) => (

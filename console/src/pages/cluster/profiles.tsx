@@ -1,0 +1,100 @@
+// The default redundancy and the storage classes.
+import { mdiPencilOutline } from "@mdi/js";
+import { useState } from "preact/hooks";
+import { type ClassProfile, DEFAULT_CLASS, getProfiles, setProfile } from "../../api/profiles";
+import { formatCount } from "../../lib/format";
+import { useLoad } from "../../lib/use-load";
+import { useGlobalRights } from "../../shell/global-rights";
+import { Button, IconButton } from "../../ui/button";
+import { openDialog } from "../../ui/dialog";
+import { TextField } from "../../ui/fields";
+import { Card } from "../../ui/layout";
+import { Loaded } from "../../ui/states";
+import { Detailed, Table } from "../../ui/table";
+import { toast } from "../../ui/toast";
+import { ChangeDialog } from "./change-dialog";
+
+const POLL_MS = 4000;
+
+interface DialogProps {
+  /** Undefined for a class that has no profile of its own yet. */
+  current?: ClassProfile;
+  names: string[];
+  onSaved: () => void;
+}
+
+function ProfileDialog({ current, names, onSaved }: DialogProps) {
+  const [name, setName] = useState(current?.class ?? "");
+  const [typed, setTyped] = useState(current ? (current.setting ?? "auto") : "");
+  const profile = typed.replaceAll(" ", "");
+  const isComplete = name !== "" && /^(auto|\d+\+\d+)$/.test(profile);
+  const isDefault = name === DEFAULT_CLASS;
+  const done = () => {
+    toast("Profile saved");
+    onSaved();
+  };
+  return (
+    <ChangeDialog
+      title={!current ? "Define a storage class" : isDefault ? "Change the redundancy" : `Change ${name}`}
+      submit="Apply"
+      change={isComplete ? setProfile(name, profile) : undefined}
+      inputs={[name, profile]}
+      onDone={done}
+    >
+      {!current && <TextField label="Class" required suggestions={names} value={name} onChange={setName} />}
+      <TextField
+        label="Data + parity shards"
+        hint={`For example 4+2, or auto to follow ${isDefault ? "the number of drives and hosts" : DEFAULT_CLASS}.`}
+        required
+        value={typed}
+        onChange={setTyped}
+      />
+    </ChangeDialog>
+  );
+}
+
+function describe({ profile, setting, host_failures }: ClassProfile): string {
+  if (!profile) return "Too few drives";
+  const [data = 1, parity = 0] = profile.split("+").map(Number);
+  const source = !setting ? "Automatic" : setting === profile ? "Set" : `Set to ${setting}, which does not fit`;
+  const hosts = host_failures > 0 ? ` or ${formatCount(host_failures, "host")}` : "";
+  return `${source} · tolerates ${formatCount(parity, "drive")}${hosts} · ${Math.round((100 * data) / (data + parity))}% usable`;
+}
+
+export function ProfilesCard() {
+  const classes = useLoad(getProfiles, [], POLL_MS);
+  const may = useGlobalRights().setProfile;
+  const hasOwn = (one: ClassProfile) => one.class === DEFAULT_CLASS || one.setting !== null;
+  const others = (classes.data ?? []).filter((one) => !hasOwn(one)).map((one) => one.class);
+  const edit = (current?: ClassProfile) =>
+    openDialog(<ProfileDialog current={current} names={others} onSaved={classes.reload} />);
+  return (
+    <Card
+      flush
+      title="Redundancy"
+      description={`Classes that are not listed use the profile of ${DEFAULT_CLASS}.`}
+      actions={may && classes.data && <Button onClick={() => edit()}>Define a class</Button>}
+    >
+      <Loaded of={classes}>
+        {(list) => (
+          <Table
+            label="Storage classes"
+            rows={list.filter(hasOwn)}
+            rowKey={(one) => one.class}
+            columns={[
+              { title: "Class", kind: "main", cell: (one) => <Detailed detail={describe(one)}>{one.class}</Detailed> },
+              { title: "Profile", kind: "number", cell: (one) => one.profile ?? "None" },
+              may && {
+                title: "Actions",
+                kind: "control",
+                cell: (one) => (
+                  <IconButton icon={mdiPencilOutline} label={`Change ${one.class}`} onClick={() => edit(one)} />
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

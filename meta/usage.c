@@ -60,27 +60,53 @@ static enum err add_volume(struct scan *scan, uint64_t volume)
     return kv_iterator_error(scan->incomplete);
 }
 
+/* The first volume after `after` that has a row in the repair table, or UINT64_MAX. */
+static enum err next_incomplete(const struct scan *scan, uint64_t after, uint64_t *out_volume)
+{
+    struct row_key key = row_key_1(TABLE_REPAIR, after + 1);
+    uint64_t numbers[2] = {UINT64_MAX, 0};
+    kv_iterator_seek(scan->incomplete, row_key_slice(&key));
+    if (kv_iterator_valid(scan->incomplete))
+        TRY(row_key_read_numbers(kv_iterator_key(scan->incomplete), TABLE_REPAIR, 2, numbers));
+    *out_volume = numbers[0];
+    return kv_iterator_error(scan->incomplete);
+}
+
+struct usage_query {
+    const uint64_t *ids;
+    uint32_t count;
+    struct usage_page **out_page;
+};
+
 static enum err read_usage(struct lane *lane, struct state *state, void *argument)
 {
-    struct usage_page **out_page = argument;
+    const struct usage_query *query = argument;
     struct row_key repairs = row_key_table(TABLE_REPAIR);
+    struct row_key references = row_key_table(TABLE_REFERRER);
     AUTO(usage_page) page = mem_new(struct usage_page);
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
     AUTO(kv_iterator) incomplete = read_prefix(lane, state, snapshot, &repairs);
+    AUTO(kv_iterator) referrers = read_prefix(lane, state, snapshot, &references);
     struct scan scan = {.page = page, .incomplete = incomplete};
     struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
-    uint64_t *volumes = NULL;
-    uint32_t count = 0;
-    enum err err = range_volumes_in_use(&view, &volumes, &count);
-    for (uint32_t i = 0; err == OK && i < count; i++)
-        err = add_volume(&scan, volumes[i]);
-    mem_free(volumes);
-    TRY(err);
-    *out_page = TAKE(page);
+    uint64_t listed = 0;
+    TRY(next_incomplete(&scan, 0, &listed));
+    for (uint32_t at = 0; at < query->count || listed != UINT64_MAX;) {
+        uint64_t volume = at < query->count && query->ids[at] <= listed ? query->ids[at++] : listed;
+        struct block_ref first;
+        enum err err = range_next_live(&view, referrers, volume, 0, &first);
+        if (err != ERR_NOT_FOUND)
+            TRY(err == OK ? add_volume(&scan, volume) : err);
+        if (volume == listed)
+            TRY(next_incomplete(&scan, volume, &listed));
+    }
+    *query->out_page = TAKE(page);
     return OK;
 }
 
-enum err meta_usage_list(struct io *io, struct meta_client *client, struct usage_page **out_page)
+enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64_t *ids,
+                         uint32_t count, struct usage_page **out_page)
 {
-    return client_read(io, client, read_usage, out_page, false);
+    struct usage_query query = {.ids = ids, .count = count, .out_page = out_page};
+    return client_read(io, client, read_usage, &query, false);
 }

@@ -4,8 +4,6 @@
 #include "apply.h"
 #include "read.h"
 
-#include <stdlib.h>
-
 /* --- rows --- */
 
 static struct kv_iterator *iterate(const struct range_view *view, const struct row_key *prefix)
@@ -216,94 +214,6 @@ enum err range_next_live(struct range_view *view, struct kv_iterator *referrers,
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     return next_live(view, referrers, &row, from, out_ref);
-}
-
-/* --- the volumes with live blocks --- */
-
-struct id_list {
-    uint64_t *ids;
-    uint32_t count, capacity;
-};
-
-static void id_list_add(struct id_list *list, uint64_t id)
-{
-    if (list->count > 0 && list->ids[list->count - 1] == id)
-        return;
-    READ_GROW(list->ids, list->count, list->capacity);
-    list->ids[list->count++] = id;
-}
-
-/* One seek per volume: its first live block is enough. */
-static enum err add_holders(struct range_view *view, struct kv_iterator *referrers,
-                            struct id_list *list)
-{
-    for (struct block_id from = {0, 0};;) {
-        struct block_ref ref;
-        struct block_id physical;
-        enum err err = live_from(referrers, from, &ref);
-        if (err != OK)
-            return err == ERR_NOT_FOUND ? OK : err;
-        TRY(range_locate(view, ref.id, &physical));
-        id_list_add(list, physical.volume);
-        struct volume volume = {.id = physical.volume};
-        err = range_volume(view, physical.volume, &volume);
-        if (err != OK && err != ERR_NOT_FOUND)
-            return err;
-        struct volume_range range = volume_range(&volume);
-        bool in_range = range.from <= ref.id.sequence && ref.id.sequence < range.to;
-        from = (struct block_id){ref.id.volume, in_range ? range.to : ref.id.sequence + 1};
-    }
-}
-
-static enum err add_stranded_holders(const struct range_view *view, struct kv_iterator *referrers,
-                                     struct id_list *list)
-{
-    struct row_key prefix = row_key_1(TABLE_RANGE, RANGE_ROW_STRANDED);
-    AUTO(kv_iterator) rows = iterate(view, &prefix);
-    kv_iterator_seek(rows, row_key_slice(&prefix));
-    for (; kv_iterator_valid(rows); kv_iterator_next(rows)) {
-        struct range_row row;
-        struct block_ref ref;
-        TRY(range_row_decode(kv_iterator_key(rows), kv_iterator_value(rows), &row));
-        struct block_id logical = {row.origin, row.number};
-        enum err err = live_from(referrers, logical, &ref);
-        if (err != OK && err != ERR_NOT_FOUND)
-            return err;
-        if (err == OK && block_id_equal(ref.id, logical))
-            id_list_add(list, row.volume);
-    }
-    return kv_iterator_error(rows);
-}
-
-static int compare_ids(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left;
-    uint64_t b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
-enum err range_volumes_in_use(struct range_view *view, uint64_t **out_ids, uint32_t *out_count)
-{
-    struct row_key prefix = row_key_table(TABLE_REFERRER);
-    AUTO(kv_iterator) referrers = iterate(view, &prefix);
-    struct id_list list = {.ids = NULL};
-    enum err err = add_holders(view, referrers, &list);
-    if (err == OK)
-        err = add_stranded_holders(view, referrers, &list);
-    if (err != OK) {
-        mem_free(list.ids);
-        return err;
-    }
-    if (list.count > 1)
-        qsort(list.ids, list.count, sizeof *list.ids, compare_ids);
-    uint32_t distinct = 0;
-    for (uint32_t i = 0; i < list.count; i++) {
-        if (distinct == 0 || list.ids[distinct - 1] != list.ids[i])
-            list.ids[distinct++] = list.ids[i];
-    }
-    *out_ids = list.ids;
-    *out_count = distinct;
-    return OK;
 }
 
 /* --- applying --- */

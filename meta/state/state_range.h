@@ -50,9 +50,6 @@ enum err range_identify(struct range_view *view, struct block_id physical,
 enum err range_next_live(struct range_view *view, struct kv_iterator *referrers, uint64_t volume,
                          uint64_t from, struct block_ref *out_ref);
 
-/* The volumes that store a live block, by rising id. The caller frees *out_ids. */
-enum err range_volumes_in_use(struct range_view *view, uint64_t **out_ids, uint32_t *out_count);
-
 /* --- applying --- */
 
 /* A view of the store without the writes of the change. */

@@ -167,6 +167,9 @@ void assessment_merge(struct assessment *worst, const struct assessment *other)
         *worst = *other;
     } else if (!other->empty) {
         worst->tolerates = least_of(worst->tolerates, other->tolerates);
+        if (worst->shortfalls == 0)
+            worst->target =
+                other->shortfalls != 0 ? other->target : least_of(worst->target, other->target);
         worst->shortfalls |= other->shortfalls;
     }
 }

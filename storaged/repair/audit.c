@@ -1,6 +1,7 @@
 /* See storaged/audit.h. */
 #include "storaged/audit.h"
 
+#include "audit_sample.h"
 #include "base/mem.h"
 #include "damage.h"
 #include "losses.h"
@@ -14,6 +15,8 @@
 
 /* Counting examines at most COUNT_BLOCKS_MAX blocks; asking a drive costs as much as PROBE_COST. */
 enum { COUNT_BLOCKS_MAX = 65536, COUNT_PAGE = 4096, PROBE_COST = 128 };
+
+enum { COUNT_VOLUMES_MAX = 4096 }; /* that lack shards */
 
 struct audit {
     struct storage *storage;
@@ -48,9 +51,9 @@ static void add_drive(struct audit *audit, uint64_t host)
     layout->hosts[at].drives++;
 }
 
-static struct tolerance find_target(const struct storage *storage)
+static struct tolerance find_target(const struct storage *storage, uint8_t storage_class)
 {
-    struct storage_policy policy = storage_policy(storage);
+    struct storage_policy policy = storage_class_policy(storage, storage_class);
     uint8_t parity = policy.profile.parity_shards;
     return (struct tolerance){.drives = parity > policy.parity_floor ? parity : policy.parity_floor,
                               .hosts = policy.host_failures,
@@ -78,7 +81,7 @@ enum err audit_open(struct io *io, struct storage *storage, struct audit **out_a
         if (audit->drives->drives[i].standing == DRIVE_IN_SERVICE)
             add_drive(audit, audit->drives->drives[i].node_id);
     }
-    audit->target = find_target(storage);
+    audit->target = find_target(storage, STORAGE_CLASS_STANDARD);
     enum err err = damage_fetch(io, storage, &audit->damage);
     struct storage_health health;
     if (err == ERR_UNSUPPORTED && storage_health(io, storage, &health))
@@ -133,8 +136,8 @@ static struct block_audit examine(const struct audit *audit, const struct volume
         block.drives[slot] = volume->slots[slot];
         block.good |= (uint32_t)(fragments[slot].state == FRAGMENT_GOOD) << slot;
     }
-    block.assessment =
-        assessment_of(fragments, count, volume->data_shards, &audit->layout, audit->target);
+    block.assessment = assessment_of(fragments, count, volume->data_shards, &audit->layout,
+                                     find_target(audit->storage, volume->storage_class));
     return block;
 }
 
@@ -196,10 +199,12 @@ enum err audit_block(struct io *io, const struct audit *audit, struct block_id b
 /* --- all blocks --- */
 
 static enum err add_class(struct io *io, const struct audit *audit, struct block_class class,
-                          struct assessment *worst)
+                          struct audit_sample *sample, struct assessment *worst)
 {
     AUTO(volume_entry) entry = NULL;
     TRY(volumes_find(io, audit->storage, class.volume, &entry));
+    if (sample != NULL && class.missing == 0)
+        audit_sample_cover(sample, entry);
     struct assessment assessment = examine(audit, &entry->volume, class.missing).assessment;
     assessment_merge(worst, &assessment);
     uint32_t doubtful = doubtful_slots(entry);
@@ -232,21 +237,38 @@ static enum err add_damaged(struct io *io, const struct audit *audit, struct ass
     for (uint32_t i = 0; err == OK && i < damage->count; i++) {
         struct block_class class = {ids[i].volume, refs[i].missing | damage->of[i].slots, false};
         if (refs[i].bytes > 0)
-            err = add_class(io, audit, class, worst);
+            err = add_class(io, audit, class, NULL, worst);
     }
     mem_free(refs);
     mem_free(ids);
     return err;
 }
 
+/* Few volumes are empty, so the first round nearly always covers every shape. */
+static enum err add_volumes(struct io *io, const struct audit *audit, struct assessment *worst)
+{
+    static const uint32_t per_shape[] = {4, 64, UINT32_MAX};
+    struct storage *storage = audit->storage;
+    AUTO_VALUE(audit_sample) sample = {0};
+    TRY(volumes_refresh(io, storage));
+    for (size_t round = 0; round < sizeof per_shape / sizeof per_shape[0]; round++) {
+        AUTO_VALUE(volume_ids) chosen = {0};
+        AUTO(usage_page) usage = NULL;
+        TRY(audit_sample_choose(io, storage, &sample, per_shape[round], &chosen));
+        TRY(meta_usage_list(io, storage->meta, chosen.ids, chosen.count, &usage));
+        TRY(volumes_refresh(io, storage));
+        for (uint32_t i = 0; i < usage->count; i++)
+            TRY(add_class(io, audit, usage->classes[i], &sample, worst));
+        if (!audit_sample_has_gaps(storage, &sample, per_shape[round]))
+            break;
+    }
+    return OK;
+}
+
 enum err audit_all(struct io *io, const struct audit *audit, struct assessment *out_worst)
 {
     struct assessment worst = assessment_empty(audit->target);
-    AUTO(usage_page) usage = NULL;
-    TRY(meta_usage_list(io, audit->storage->meta, &usage));
-    TRY(volumes_refresh(io, audit->storage));
-    for (uint32_t i = 0; i < usage->count; i++)
-        TRY(add_class(io, audit, usage->classes[i], &worst));
+    TRY(add_volumes(io, audit, &worst));
     TRY(add_damaged(io, audit, &worst));
     if (audit->unlisted_loss) {
         struct fragment lost = {.state = FRAGMENT_MISSING};
@@ -304,17 +326,41 @@ static enum err count_volume(struct io *io, const struct audit *audit, uint64_t 
     return OK;
 }
 
+static bool may_lack_shards(const struct audit *audit, const struct volume_entry *entry)
+{
+    bool may = doubtful_slots(entry) != 0 || has_damage(&audit->damage, entry->volume.id);
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++)
+        may = may || !target_is_ok(entry->targets[slot]);
+    return may && entry->volume.state != VOLUME_RETIRED;
+}
+
+/* Volumes that lack shards for a reason that the metadata does not list. False: there are more. */
+static bool list_suspects(const struct audit *audit, struct volume_ids *out_ids)
+{
+    AUTO(volume_list) all = volumes_list(audit->storage, VOLUMES_ALL);
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (!may_lack_shards(audit, all->entries[i]))
+            continue;
+        if (out_ids->count == COUNT_VOLUMES_MAX)
+            return false;
+        volume_ids_add(out_ids, all->entries[i]->volume.id);
+    }
+    return true;
+}
+
 struct audit_counts audit_count(struct io *io, const struct audit *audit)
 {
     struct tally tally = {.budget = COUNT_BLOCKS_MAX};
     AUTO(usage_page) usage = NULL;
-    enum err err = meta_usage_list(io, audit->storage->meta, &usage);
+    AUTO_VALUE(volume_ids) suspects = {0};
+    bool is_complete = list_suspects(audit, &suspects);
+    enum err err = meta_usage_list(io, audit->storage->meta, suspects.ids, suspects.count, &usage);
     for (uint32_t i = 0; err == OK && i < usage->count; i++) {
         /* The last class of a volume lacks shards if any does. */
         struct block_class class = usage->classes[i];
         if (i + 1 == usage->count || usage->classes[i + 1].volume != class.volume)
             err = count_volume(io, audit, class.volume, class.missing != 0, &tally);
     }
-    tally.counts.exact = err == OK && !audit->unlisted_loss;
+    tally.counts.exact = err == OK && is_complete && !audit->unlisted_loss;
     return tally.counts;
 }

@@ -11,6 +11,7 @@ shale_bench(http USES http exchange runtime s3 base)
 shale_bench(meta USES meta kv runtime base)
 shale_bench(storage USES storaged base SOURCES ../unit/storaged/fake_meta.c)
 target_include_directories(bench_storage PRIVATE ../unit/storaged)
+shale_bench(volumes USES storaged meta kv runtime base)
 shale_bench(crowd USES base) # against a server that runs: crowd.py
 add_custom_target(benches DEPENDS bench_crowd bench_runtime bench_rpc bench_http bench_meta
-        bench_storage)
+        bench_storage bench_volumes)

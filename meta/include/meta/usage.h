@@ -1,5 +1,5 @@
 /* Which volumes hold live blocks, and which shards those lack: one read whose cost follows the
- * number of volumes and of incomplete blocks, not the number of objects. */
+ * volumes that are asked about and the incomplete blocks, not the number of objects. */
 #pragma once
 #include "meta/client.h"
 
@@ -21,5 +21,7 @@ struct usage_page {
 void usage_page_free(struct usage_page *page);
 DEFINE_AUTO(usage_page, usage_page_free)
 
-/* Linearizable. Volumes without live blocks are left out. Errors: meta/client.h. */
-enum err meta_usage_list(struct io *io, struct meta_client *client, struct usage_page **out_page);
+/* The `count` volumes with these ascending ids, and all that have incomplete blocks. Volumes
+ * without live blocks are left out. Linearizable. Errors: meta/client.h. */
+enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64_t *ids,
+                         uint32_t count, struct usage_page **out_page);

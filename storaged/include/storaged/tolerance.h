@@ -81,7 +81,8 @@ struct assessment assessment_of(const struct fragment *fragments, uint32_t count
 /* The assessment of nothing, from which assessment_merge starts. */
 struct assessment assessment_empty(struct tolerance target);
 
-/* Keep the worse of both in *worst, for each kind of failure. Both have the same target. */
+/* Keep the worse of both in *worst, for each kind of failure. Storage classes have different
+ * targets: the result has one that is missed, or else the lowest. */
 void assessment_merge(struct assessment *worst, const struct assessment *other);
 
 /* Unavailable is reported in preference to below target. */

@@ -598,7 +598,11 @@ static void check_queries(struct model *model)
     struct meta_client *client = model->world.client;
     AUTO(volume_page) volumes = list_volumes(model);
     AUTO(usage_page) usage = NULL;
-    assert_int_equal(meta_usage_list(NULL, client, &usage), OK);
+    uint64_t *ids = mem_alloc_array(volumes->count + 1, sizeof *ids);
+    for (uint32_t i = 0; i < volumes->count; i++)
+        ids[i] = volumes->volumes[i].id;
+    assert_int_equal(meta_usage_list(NULL, client, ids, volumes->count, &usage), OK);
+    mem_free(ids);
     for (uint32_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = &volumes->volumes[i];
         AUTO(block_page) page = list_blocks(model, volume->id, 0);

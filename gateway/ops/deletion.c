@@ -40,7 +40,9 @@ enum s3_error delete_key(struct io *io, struct context *context, struct slice ke
         TRY(object_lock_check_time(io, context));
     struct write_conditions conditions = to_metadata(condition);
     conditions.bypass = object_lock_bypasses(context);
+    storage_demand_begin(io, context->gateway->options.storage);
     enum err err = meta_version_delete(io, context->gateway->options.meta, context->bucket.id, key,
                                        &ref, &conditions, out_deleted);
+    storage_demand_end(io, context->gateway->options.storage);
     return context_written(context, &conditions, err, "object delete");
 }

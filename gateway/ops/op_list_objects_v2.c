@@ -82,8 +82,10 @@ static enum s3_error list(struct io *io, struct context *context, struct positio
     TRY(check_optional_attributes(context));
 
     AUTO(list_page) page = NULL;
-    TRY(s3_error_from(meta_object_list(io, context->gateway->options.meta, &listing.query, &page),
-                      "object list"));
+    storage_demand_begin(io, context->gateway->options.storage);
+    enum err err = meta_object_list(io, context->gateway->options.meta, &listing.query, &page);
+    storage_demand_end(io, context->gateway->options.storage);
+    TRY(s3_error_from(err, "object list"));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     TRY(context_class_load_page(io, context, page));

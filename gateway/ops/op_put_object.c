@@ -41,7 +41,9 @@ enum s3_error op_put_object(struct io *io, struct context *context)
     put.attributes = bytes_slice(&attributes);
     put.tags = bytes_slice(&tags);
     struct object_written written;
+    storage_demand_begin(io, context->gateway->options.storage);
     enum err err = meta_object_put(io, context->gateway->options.meta, &put, &written);
+    storage_demand_end(io, context->gateway->options.storage);
     TRY(context_written(context, &put.conditions, err, "object put"));
     object_writer_committed(writer);
 

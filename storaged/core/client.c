@@ -82,6 +82,16 @@ enum err storage_await_space(struct io *io, struct storage_client *client)
     return OK;
 }
 
+void storage_demand_begin(struct io *io, struct storage_client *client)
+{
+    pace_meter_begin(&client->storage->clients, io_now_ns(io));
+}
+
+void storage_demand_end(struct io *io, struct storage_client *client)
+{
+    pace_meter_end(&client->storage->clients, io_now_ns(io));
+}
+
 /* Epochs only grow, so the list of a reactor is in order and its first guard is the oldest. */
 void read_guard_begin(struct io *io, struct storage_client *client, struct read_guard *guard)
 {

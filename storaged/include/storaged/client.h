@@ -110,3 +110,10 @@ static inline void read_guard_narrow(struct read_guard *guard, const struct exte
 }
 /* Stop protecting. */
 void read_guard_end(struct io *io, struct storage_client *client, struct read_guard *guard);
+
+/* Bracket a client's request to the metadata, so that background work yields to it as it does to
+ * reads and writes of blocks. Small objects use no blocks, but the same drives and processors. Do
+ * not include time spent waiting for the client. From any reactor; neither call waits. */
+void storage_demand_begin(struct io *io, struct storage_client *client);
+/* See storage_demand_begin. */
+void storage_demand_end(struct io *io, struct storage_client *client);

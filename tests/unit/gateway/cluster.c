@@ -76,6 +76,7 @@ struct cluster {
     uint64_t intents;
     uint32_t intents_dropped;
     struct list guards;
+    uint32_t demand; /* requests that background work yields to */
     struct fault faults[CALL_COUNT];
     size_t body_bytes_max;
 };
@@ -149,6 +150,7 @@ void cluster_free(struct cluster *cluster)
     assert_int_equal(gateway_active(cluster->gateway), 0);
     assert_int_equal(gateway_body_bytes(cluster->gateway), 0);
     assert_true(list_empty(&cluster->guards));
+    assert_int_equal(cluster->demand, 0);
     gateway_free(cluster->gateway);
     bool ended = false;
     cluster_run(cluster, let_end, &ended, &ended);
@@ -300,6 +302,7 @@ enum err meta_object_put(struct io *io, struct meta_client *client, const struct
                          struct object_written *out_written)
 {
     struct cluster *cluster = client->cluster;
+    assert_true(cluster->demand > 0);
     TRY(fault(io, cluster, CALL_OBJECT_PUT));
     TRY(check(&put->conditions, find(cluster, put->bucket_id, put->key)));
     uint64_t bytes = put->inline_bytes.bytes;
@@ -631,6 +634,18 @@ enum err block_read(struct io *io, struct storage_client *client, const struct b
     memcpy((*out_buf)->data + 17, block->data + offset, bytes);
     *out_offset = 17;
     return OK;
+}
+
+void storage_demand_begin(struct io *io, struct storage_client *client)
+{
+    (void)io;
+    client->cluster->demand++;
+}
+
+void storage_demand_end(struct io *io, struct storage_client *client)
+{
+    (void)io;
+    client->cluster->demand--;
 }
 
 void read_guard_begin(struct io *io, struct storage_client *client, struct read_guard *guard)

@@ -124,7 +124,7 @@ struct storage_client {
         uint32_t bytes;
     } blocks[BLOCKS_MAX];
     uint32_t block_count;
-    uint32_t guards;
+    uint32_t guards, demand;
 };
 
 struct block_writer {
@@ -201,6 +201,18 @@ enum err block_read(struct io *io, struct storage_client *client, const struct b
     memcpy((*out_buf)->data, block->data + offset, bytes);
     *out_offset = 0;
     return OK;
+}
+
+void storage_demand_begin(struct io *io, struct storage_client *client)
+{
+    (void)io;
+    client->demand++;
+}
+
+void storage_demand_end(struct io *io, struct storage_client *client)
+{
+    (void)io;
+    client->demand--;
 }
 
 void read_guard_begin(struct io *io, struct storage_client *client, struct read_guard *guard)
@@ -310,6 +322,7 @@ void service_free(struct service *service)
     assert_int_equal(gateway_active(service->gateway), 0);
     assert_int_equal(gateway_body_bytes(service->gateway), 0);
     assert_int_equal(service->storage.guards, 0);
+    assert_int_equal(service->storage.demand, 0);
     gateway_free(service->gateway);
     struct job job = {.service = service};
     run(service, stop, &job, &job.done);

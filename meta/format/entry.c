@@ -284,6 +284,7 @@ static void walk_reencode_done(struct codec *codec, struct command *command)
     struct reencode_outcome *done = &command->reencode_end;
     codec_number(codec, &done->job, UINT64_MAX);
     codec_number(codec, &done->source, UINT64_MAX);
+    codec_number(codec, &done->end, UINT64_MAX);
     codec_count(codec, &done->stranded_count, META_STRANDED_MAX, 1);
     done->stranded =
         command_array(codec, command, done->stranded_count, sizeof *done->stranded, done->stranded);

@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "state_range.h"
+#include "state_recovery.h"
 
 #include <inttypes.h>
 
@@ -208,8 +209,11 @@ static enum err source_shrink(struct change *change, struct volume_row *source, 
     struct volume *volume = &source->volume;
     volume->range = volume_range(volume);
     volume->range.from = from;
+    /* Held records keep the source's drives in use until the loss is accepted (I51). */
+    bool holds = false;
+    TRY(recovery_holds_any(change, &holds));
     bool exhausted = false;
-    if (from == volume->range.to && !has_stranded)
+    if (from == volume->range.to && !has_stranded && !holds)
         TRY(volume_range_is_unused(change, volume, &exhausted));
     if (exhausted)
         TRY(retire(change, volume));
@@ -225,6 +229,11 @@ enum err apply_reencode_done(struct change *change, const struct reencode_outcom
     TRY(job_read(change, command->job, &job));
     TRY(source_read(change, &job.volume, command->source, &source));
     TRY(drives_check(change, &job.volume));
+    if (command->end != 0) {
+        if (command->end <= job.volume.range.from || command->end > job.volume.range.to)
+            return FAIL(ERR_INVALID, "sequence=%" PRIu64 " is outside the job", command->end);
+        job.volume.range.to = command->end;
+    }
     struct volume_range range = job.volume.range;
     bool has_stranded = false;
     TRY(strand(change, command, range, &has_stranded));

@@ -53,6 +53,7 @@ struct job {
     struct job_run *run;
     struct volume_entry *destination; /* referenced */
     uint64_t source;
+    uint64_t end;     /* of the part of the range that this job commits */
     uint64_t copied;  /* blocks, in this attempt */
     uint64_t waiting; /* blocks that need offline drives, in this pass */
     uint64_t buffer_bytes;
@@ -70,6 +71,23 @@ static bool is_stranded(const struct job *job, uint64_t sequence)
             return true;
     }
     return false;
+}
+
+/* One entry can name only so many blocks. When there are more, the job ends before the last of them
+ * and leaves the rest of its range to the next job. */
+static void strand(struct job *job, uint64_t sequence)
+{
+    if (sequence >= job->end)
+        return;
+    if (job->stranded_count < META_STRANDED_MAX) {
+        job->stranded[job->stranded_count++] = sequence;
+        return;
+    }
+    uint64_t *last = &sequence;
+    for (uint32_t i = 0; i < job->stranded_count; i++)
+        last = job->stranded[i] > *last ? &job->stranded[i] : last;
+    job->end = *last;
+    *last = sequence;
 }
 
 /* True if the block's shards, read from the drives now, are too few even with those on drives that
@@ -109,10 +127,7 @@ static enum err leave_block(struct io *io, struct job *job, const struct recode 
         return OK;
     }
     repair_note_unreadable(recode->storage, recode->ref->id, true);
-    if (job->stranded_count == META_STRANDED_MAX)
-        return FAIL(ERR_CORRUPT, "cannot re-encode volume=%" PRIu64 ": too many unreadable blocks",
-                    job->source);
-    job->stranded[job->stranded_count++] = recode->ref->id.sequence;
+    strand(job, recode->ref->id.sequence);
     return OK;
 }
 
@@ -160,6 +175,9 @@ static enum err visit_block(struct io *io, void *context, const struct block_ref
 {
     struct job *job = context;
     struct job_run *run = job->run;
+    *out_bytes = 0;
+    if (ref->id.sequence >= job->end)
+        return OK;
     struct recode recode = {.storage = run->storage,
                             .destination = job->destination,
                             .ref = ref,
@@ -181,10 +199,11 @@ static enum err visit_block(struct io *io, void *context, const struct block_ref
 static enum err fill(struct io *io, struct job *job)
 {
     struct volume_range range = job->destination->volume.range;
+    job->end = range.to;
     for (unsigned pass = 0; pass < PASSES_MAX; pass++) {
         uint64_t copied_before = job->copied;
         job->waiting = 0;
-        TRY(job_run_blocks(io, job->run, job->source, range.from, range.to, visit_block, job));
+        TRY(job_run_blocks(io, job->run, job->source, range.from, job->end, visit_block, job));
         if (job->waiting > 0)
             return FAIL(ERR_FENCED,
                         "cannot re-encode volume=%" PRIu64 ": blocks=%" PRIu64
@@ -205,6 +224,7 @@ static enum err commit(struct io *io, struct job *job)
     struct volume done;
     struct reencode_outcome outcome = {.job = job->destination->volume.id,
                                        .source = job->source,
+                                       .end = job->end,
                                        .stranded = job->stranded,
                                        .stranded_count = job->stranded_count};
     enum err err = meta_reencode_done(io, storage->meta, &outcome, &done);

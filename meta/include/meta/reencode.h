@@ -37,13 +37,14 @@ enum err meta_reencode_start(struct io *io, struct meta_client *client,
 struct reencode_outcome {
     uint64_t job;
     uint64_t source;         /* the volume whose blocks the worker listed */
+    uint64_t end;            /* not 0: commit only the sequences before it; the rest stays */
     uint64_t *stranded;      /* sequences of the blocks that it could not read */
     uint32_t stranded_count; /* at most META_STRANDED_MAX */
 };
 
 /* Commit a job. The caller has verified that every other live block of its range has all its shards
  * in the new volume. ERR_STALE: the job has ended, or has another source. ERR_PRECONDITION: one of
- * its drives has been given up. */
+ * its drives has been given up. ERR_INVALID: `end` or a stranded block is outside its range. */
 enum err meta_reencode_done(struct io *io, struct meta_client *client,
                             const struct reencode_outcome *outcome, struct volume *out_volume);
 

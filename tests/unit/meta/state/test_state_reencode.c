@@ -124,6 +124,26 @@ static void a_job_ends_once(void **unused)
     world_deinit(&world);
 }
 
+static void a_job_that_ends_early_leaves_the_rest_in_its_source(void **unused)
+{
+    (void)unused;
+    struct world world;
+    struct volume job;
+    uint64_t sequence = prepare(&world);
+    struct reencode_request request = request_for(&world);
+    request.end = sequence + 10;
+    assert_int_equal(start(&world, request, &job), OK);
+    struct reencode_outcome outcome = {job.id, world.volume.id, .end = sequence + 11};
+    assert_int_equal(meta_reencode_done(NULL, world.client, &outcome, &job), ERR_INVALID);
+    outcome.end = sequence;
+    assert_int_equal(meta_reencode_done(NULL, world.client, &outcome, &job), OK);
+    assert_int_equal(status_of(&world, world.volume.id, sequence), BLOCK_LIVE);
+    assert_int_equal(status_of(&world, job.id, sequence), BLOCK_NEVER);
+    assert_int_equal(start(&world, request, &job), OK);
+    assert_int_equal(job.range.from, sequence);
+    world_deinit(&world);
+}
+
 /* The history that was lost may have committed the job, or later ones, and collected the source. */
 static void a_recovery_holds_the_records_of_earlier_jobs(void **unused)
 {
@@ -146,6 +166,9 @@ static void a_recovery_holds_the_records_of_earlier_jobs(void **unused)
     assert_int_equal(status_of(&world, new_job.id, sequence), BLOCK_NEVER);
     assert_int_equal(start(&world, request_for(&world), &new_job), OK);
     assert_int_equal(done(&world, new_job.id), OK);
+    struct volume source;
+    assert_int_equal(meta_volume_find(NULL, world.client, world.volume.id, &source), OK);
+    assert_int_equal(source.state, VOLUME_SEALED);
     uint64_t earlier[] = {world.volume.id, old_job.id, forgotten};
     for (unsigned i = 0; i < 3; i++)
         assert_int_equal(status_of(&world, earlier[i], sequence), BLOCK_HELD);
@@ -166,6 +189,7 @@ int main(void)
         cmocka_unit_test(a_job_needs_the_level_and_a_sealed_source_without_leases),
         cmocka_unit_test(a_job_needs_a_range_a_profile_and_drives_in_service),
         cmocka_unit_test(a_job_ends_once),
+        cmocka_unit_test(a_job_that_ends_early_leaves_the_rest_in_its_source),
         cmocka_unit_test(a_recovery_holds_the_records_of_earlier_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

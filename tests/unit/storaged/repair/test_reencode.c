@@ -353,6 +353,41 @@ static void an_unreadable_block_stays_behind_and_holds_up_no_other(void **state)
     run_on_drives(4, (struct redundancy){3, 1}, run_wrong_hash);
 }
 
+static void run_many_unreadable(struct io *io, struct node *node)
+{
+    struct redundancy mirror = {1, 1};
+    start_and_write(io, node);
+    for (uint32_t i = 0; i <= META_STRANDED_MAX + 10; i++) {
+        struct lease lease;
+        struct object_written written;
+        blocks[0] = (struct known_block){.seed = i};
+        assert_int_equal(write_block(io, node->client, i, 1, 262144, true, &blocks[0].ref, &lease),
+                         OK);
+        blocks[0].ref.hash.bytes[0] ^= i < META_STRANDED_MAX + 10;
+        AUTO_STRING key = mem_format("many-%u", i);
+        struct object_put put = {.bucket_id = bucket_id,
+                                 .key = slice_of_text(key),
+                                 .bytes = 1,
+                                 .blocks = &blocks[0].ref,
+                                 .leases = &lease,
+                                 .block_count = 1};
+        assert_int_equal(meta_object_put(io, node->meta, &put, &written), OK);
+    }
+    for (unsigned job = 0; job < 2; job++)
+        assert_int_equal(await_job(io, node, start_job(io, node, 0, mirror, ALL), 3 * JOB_MS_MAX),
+                         VOLUME_SEALED);
+    AUTO(volume_entry) holder = holder_of(io, node, 0);
+    assert_true(has_profile(holder, mirror));
+    assert_int_equal(check_block(io, node->client, &blocks[0], node->pool), OK);
+    node_stop(io, node);
+}
+
+static void a_block_behind_thousands_of_unreadable_ones_is_reencoded(void **state)
+{
+    (void)state;
+    run_on_drives(2, (struct redundancy){2, 0}, run_many_unreadable);
+}
+
 static void restart_without(struct io *io, struct node *node, const char *directory, bool back)
 {
     AUTO_STRING away = mem_format("%s-away", directory);
@@ -518,6 +553,7 @@ int main(void)
         cmocka_unit_test(blocks_keep_their_bytes_through_any_profile_and_old_space_returns),
         cmocka_unit_test(a_download_outlives_deletion_and_a_job),
         cmocka_unit_test(an_unreadable_block_stays_behind_and_holds_up_no_other),
+        cmocka_unit_test(a_block_behind_thousands_of_unreadable_ones_is_reencoded),
         cmocka_unit_test(a_job_decodes_a_degraded_source_and_waits_for_offline_drives),
         cmocka_unit_test(a_job_resumes_after_a_power_cut_at_any_point),
         cmocka_unit_test(a_reader_with_an_outdated_map_finds_the_new_volume),

@@ -27,6 +27,9 @@ static bool must_cancel(struct planner *planner, const struct plan_job *job)
     uint32_t lost = planner_slots(planner, &volume->placement, DRIVE_LOST);
     if (job->action == PLAN_MOVE)
         return lost != 0 && (lost & job->slots) == 0;
+    if (job->stalled && lost != 0 && planner->diagnoses[job->volume].spare >= 0 &&
+        planner_fits(planner, planner_rule(planner, volume), volume->placement.profile))
+        return true; /* a move rebuilds the blocks that can be read */
     /* The operator may have taken back a decision to lower the parity. */
     uint8_t parity = job->placement.profile.parity_shards;
     return parity < volume->placement.profile.parity_shards &&
@@ -137,6 +140,19 @@ static void plan_balance(struct planner *planner, bool others_come_first)
     plan->awaits_stability |= !is_due && !planner->degraded;
 }
 
+static void report_hold(struct planner *planner)
+{
+    struct plan *plan = planner->plan;
+    balance_plan(planner, false);
+    for (enum work_reason reason = WORK_SPREAD; reason < WORK_REASONS; reason++) {
+        if (plan->remaining[reason].volumes == 0 || planner->jobs[reason] > 0)
+            continue;
+        plan->blocked_reasons |= 1u << reason;
+        if (plan->obstacle.kind == OBSTACLE_NONE)
+            plan->obstacle = (struct plan_obstacle){.kind = OBSTACLE_HELD, .reason = reason};
+    }
+}
+
 void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
 {
     AUTO(planner) planner = planner_new(cluster, out_plan);
@@ -144,11 +160,16 @@ void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
         return;
     review_running(planner);
     bool proceeds = false;
-    for (enum work_reason reason = WORK_REBUILD; reason < WORK_PROFILE; reason++) {
+    /* Below feature level 7, relocations and drains go on during a hold, as they always have. */
+    bool is_held = cluster->is_held && cluster->scope == PLAN_EVERYTHING;
+    enum work_reason last = is_held ? WORK_TOLERANCE : WORK_DRAIN;
+    for (enum work_reason reason = WORK_REBUILD; reason <= last; reason++) {
         if (out_plan->remaining[reason].volumes > 0)
             proceeds |= plan_reason(planner, reason);
     }
-    if (cluster->scope != PLAN_EVERYTHING)
+    if (is_held)
+        report_hold(planner);
+    if (is_held || cluster->scope != PLAN_EVERYTHING)
         return;
     if (out_plan->remaining[WORK_PROFILE].volumes > 0) {
         out_plan->awaits_stability = !cluster->is_stable;

@@ -26,6 +26,7 @@ struct plan_drive {
     struct spread_site site;
     enum drive_standing standing; /* DRIVE_DRAINING also if its host is leaving */
     bool online;
+    bool may_return; /* it was given up, but its host is offline and cannot confirm the loss */
     uint64_t capacity_bytes;
     uint64_t room_bytes; /* free above its reserve */
 };
@@ -95,7 +96,10 @@ struct plan_cluster {
     uint32_t drive_count, volume_count, running_count;
     struct plan_target targets[STORAGE_CLASS_COUNT];
     enum plan_scope scope;
-    bool is_stable;          /* the drives have not changed for --rebalance-delay */
+    bool is_stable; /* the drives have not changed for --rebalance-delay */
+    /* A recovery is not accepted yet. Vacated shards are not freed, or are needed by the metadata
+     * that was set aside, so only work that adds redundancy is done (I36). */
+    bool is_held;
     enum plan_stage stage;   /* the result of the previous round */
     uint64_t slot_bytes_min; /* positive; slots are not made smaller unless space is short */
     uint64_t seed;
@@ -108,6 +112,7 @@ enum plan_obstacle_kind {
     OBSTACLE_NARROWER,   /* only a narrower profile fits, and no operator has asked for one */
     OBSTACLE_SPACE,
     OBSTACLE_STRANDED, /* blocks stayed behind because re-encoding could not read them */
+    OBSTACLE_HELD,
     OBSTACLE_DEGRADED, /* balancing waits for drives that are offline */
 };
 

@@ -77,6 +77,12 @@ void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TE
                        "the offline drives (shale admin drives)");
         return;
     }
+    if (obstacle->kind == OBSTACLE_HELD) {
+        (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
+                       "cannot move data: no space is freed until the recovery of the metadata is "
+                       "accepted; see shale admin recovery, then run shale admin recovery accept");
+        return;
+    }
     int used = snprintf(out_text, BACKLOG_TEXT_BYTES, "cannot %s placement group %" PRIu64 ": ",
                         action_of(obstacle->reason), obstacle->volume);
     explain_cause(obstacle, out_text + used, BACKLOG_TEXT_BYTES - (size_t)used);

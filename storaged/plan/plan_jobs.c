@@ -312,14 +312,22 @@ static enum attempt try_reencode(struct task *task)
 
 /* --- choosing between them --- */
 
-/* Shards on a drive that is merely offline may come back. If all are lost for good, a move finishes
- * without the unreadable blocks and so makes the volume usable again. */
+/* Offline shards may come back. If all are gone for good, a move finishes without the unreadable
+ * blocks and so releases the lost drives. */
 static bool awaits_drives(const struct task *task)
 {
+    const struct plan_cluster *cluster = task->planner->cluster;
     const struct plan_placement *placement = &task->volume->placement;
-    return task->diagnosis.spare < 0 && task->before.drives > task->diagnosis.spare &&
-           (task->volume->blocks > 0 || task->planner->cluster->scope != PLAN_EVERYTHING) &&
-           planner_slots(task->planner, placement, DRIVE_LOST) != all_slots(placement->profile);
+    if (task->diagnosis.spare >= 0 ||
+        (task->volume->blocks == 0 && cluster->scope == PLAN_EVERYTHING))
+        return false;
+    for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
+        const struct plan_drive *drive = &cluster->drives[placement->drives[slot]];
+        if (drive->standing == DRIVE_LOST ? drive->may_return && task->volume->blocks > 0
+                                          : !drive->online)
+            return true;
+    }
+    return false;
 }
 
 static bool prefers_move(struct task *task)

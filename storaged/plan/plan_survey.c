@@ -9,6 +9,7 @@ enum {
     /* A small job spends most of its time waiting for the metadata, so more of them may overlap. */
     DRIVE_SMALL_JOBS = 8,
     DRIVE_SMALL_BYTES = 64 << 20,
+    UNREADABLE_JOBS_MAX = 32, /* they occupy no drive, but a place in their worker's queue */
 };
 
 /* --- goals --- */
@@ -280,6 +281,7 @@ static void shift_loads(struct planner *planner, const struct plan_job *job)
 void planner_account(struct planner *planner, const struct plan_job *job)
 {
     planner->diagnoses[job->volume].has_job = true;
+    planner->unreadable_jobs += planner->diagnoses[job->volume].spare < 0;
     if (job->action != PLAN_RETIRE)
         shift_loads(planner, job);
     if (job->stalled)
@@ -298,7 +300,9 @@ void planner_account(struct planner *planner, const struct plan_job *job)
 
 bool planner_is_busy(const struct planner *planner, const struct plan_job *job)
 {
-    if (planner->plan->job_count == PLAN_JOBS_MAX)
+    if (planner->plan->job_count == PLAN_JOBS_MAX ||
+        (planner->diagnoses[job->volume].spare < 0 &&
+         planner->unreadable_jobs >= UNREADABLE_JOBS_MAX))
         return true;
     /* The coordinator of an older cluster runs every job itself. */
     for (unsigned i = 0; planner->cluster->scope != PLAN_EVERYTHING && i < WORK_REASONS; i++) {

@@ -54,6 +54,7 @@ struct planner {
     struct drive_load loads[PLAN_DRIVES_MAX];
     uint32_t host_rebuilds[PLAN_SITES_MAX];
     uint32_t jobs[WORK_REASONS]; /* running or planned, and not stalled */
+    uint32_t unreadable_jobs;    /* on volumes with fewer than k online shards */
     struct goal goals[STORAGE_CLASS_COUNT];
     /* The most data shards that fit, plus one; 0: not computed yet. */
     uint8_t widest[HOST_FAILURES_MAX + 1][DOMAIN_ZONE + 1][CODEC_PARITY_SHARDS_MAX + 1];

@@ -16,6 +16,7 @@ enum {
     BACKOFF_DOUBLINGS_MAX = 6, /* of one second */
     FORGET_S = 300,
     REPORTED_FAILURES_MIN = 3,
+    STALLED_JOBS_MAX = 64, /* more would fill the workers' queues, so they take turns */
     LEASE_WAIT_S = 1,
 };
 
@@ -104,14 +105,18 @@ enum err dispatch_review(struct io *io, struct storage *storage, struct dispatch
                          struct snapshot *snapshot, bool *out_changed)
 {
     *out_changed = false;
+    uint32_t stalled = 0;
     for (uint32_t i = 0; i < snapshot->cluster.running_count; i++) {
         struct job_progress job = jobs_progress(io, storage, snapshot->job_rows[i]);
         snapshot->running[i].stalled = job.state == JOB_RETRYING;
-        if (job.state != JOB_FAILED && job.state != JOB_SILENT)
+        bool is_surplus = job.state == JOB_RETRYING && ++stalled > STALLED_JOBS_MAX;
+        if (job.state != JOB_FAILED && job.state != JOB_SILENT && !is_surplus)
             continue;
         bool is_silent = job.state == JOB_SILENT;
         TRY(cancel_job(io, storage, snapshot->job_rows[i],
-                       is_silent ? "its worker does not report" : "a target drive failed"));
+                       is_silent    ? "its worker does not report"
+                       : is_surplus ? "too many jobs are retrying"
+                                    : "a target drive failed"));
         note_failure(io, dispatch, snapshot->rows[snapshot->running[i].volume],
                      is_silent ? ERR_TIMEOUT : job.err, job.worker);
         *out_changed = true;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "jobs.h"
 #include "meta/features.h"
+#include "meta/recovery.h"
 #include "open_set.h"
 #include <assert.h>
 
@@ -68,7 +69,22 @@ static uint64_t room_of(const struct target *target)
     return free_bytes > taken ? free_bytes - taken : 0;
 }
 
-static void take_drives(const struct storage *storage, struct snapshot *snapshot)
+static bool may_return(struct io *io, const struct storage *storage,
+                       const struct snapshot *snapshot, uint32_t drive)
+{
+    uint64_t host = snapshot->records->drives[drive].node_id;
+    if (snapshot->drives[drive].standing != DRIVE_LOST || storage->peers.find == NULL ||
+        host == storage->identity.node_id ||
+        storage->peers.find(io, storage->peers.context, host) == NULL)
+        return false;
+    for (uint32_t i = 0; i < snapshot->records->count; i++) {
+        if (snapshot->records->drives[i].node_id == host && snapshot->drives[i].online)
+            return false;
+    }
+    return true;
+}
+
+static void take_drives(struct io *io, const struct storage *storage, struct snapshot *snapshot)
 {
     uint32_t count = snapshot->records->count;
     for (uint32_t i = 0; i < count; i++) {
@@ -84,6 +100,8 @@ static void take_drives(const struct storage *storage, struct snapshot *snapshot
                                 .room_bytes = room_of(target)};
         snapshot->drive_slots[probe(snapshot, &record->id)] = (uint16_t)(i + 1);
     }
+    for (uint32_t i = 0; i < count; i++)
+        snapshot->drives[i].may_return = may_return(io, storage, snapshot, i);
     snapshot->drives[count] = (struct plan_drive){.standing = DRIVE_LOST};
     snapshot->cluster.drives = snapshot->drives;
     snapshot->cluster.drive_count = count + 1;
@@ -189,6 +207,14 @@ static enum err take_volumes(struct io *io, struct storage *storage, struct size
     return OK;
 }
 
+static enum err find_hold(struct io *io, struct storage *storage, bool *out_is_held)
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, storage->meta, &recovery));
+    *out_is_held = recovery.holds;
+    return OK;
+}
+
 enum err snapshot_take(struct io *io, struct storage *storage, struct drive_page *records,
                        struct size_cache *sizes, struct snapshot **out_snapshot)
 {
@@ -207,13 +233,15 @@ enum err snapshot_take(struct io *io, struct storage *storage, struct drive_page
                                                         : PLAN_EVERYTHING;
     snapshot->cluster.slot_bytes_min =
         storage->options.seal_bytes_min > 0 ? storage->options.seal_bytes_min : SEAL_SLOT_BYTES_MIN;
+    if (level >= FEATURE_LEVEL_7)
+        TRY(find_hold(io, storage, &snapshot->cluster.is_held));
     snapshot->layout = storage->topology->layout;
     if (storage->peers.find == NULL) {
         snapshot->layout.hosts[0] = (struct layout_host){.id = storage->identity.node_id};
         snapshot->layout.host_count = 1;
         snapshot->layout.parity_committed = atomic_load(&storage->parity_floor);
     }
-    take_drives(storage, snapshot);
+    take_drives(io, storage, snapshot);
     snapshot_targets(storage, snapshot, &snapshot->layout, snapshot->drives,
                      snapshot->cluster.targets);
     TRY(take_volumes(io, storage, sizes, snapshot));

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "meta/backup.h"
 #include "meta/features.h"
+#include "meta/recovery.h"
 #include "meta/reencode.h"
 #include "meta/removal.h"
 #include "meta/settings.h"
@@ -306,6 +307,14 @@ enum err meta_volume_count(struct io *io, struct meta_client *client, struct vol
 {
     (void)io, (void)client, (void)range;
     return ERR_UNSUPPORTED;
+}
+
+enum err meta_recovery_find(struct io *io, struct meta_client *client,
+                            struct meta_recovery *out_recovery)
+{
+    (void)io, (void)client;
+    *out_recovery = (struct meta_recovery){.holds = false};
+    return OK;
 }
 
 /* No host ever leaves. */

@@ -338,6 +338,60 @@ static void stranded_blocks_are_reported_and_hold_up_nothing_else(void **state)
     assert_blocked(model, "cannot re-encode placement group 1: it holds blocks that could not be");
 }
 
+static void unreadable_volumes_wait_for_their_host_or_get_few_jobs(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 1, 100, MIB);
+    model_add_hosts(model, 8, 1, 16 * TIB, 0);
+    model_set_host(model, 1, DRIVE_LOST, false);
+    model->drives[0].may_return = true;
+    model_round(model);
+    assert_int_equal(model->jobs, 0);
+    assert_blocked(model, "fewer than 1 of its 1 drives are online");
+    model->drives[0].may_return = false;
+    for (unsigned round = 0; round < 4; round++)
+        model_round(model); /* none of the jobs ends */
+    assert_in_range(model->jobs, 1, 32);
+}
+
+static void a_stalled_reencoding_gives_way_to_a_rebuild(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 3, 1, TIB, 0);
+    model_write(model, 1, GIB, false);
+    model_add_hosts(model, 1, 1, TIB, 0);
+    model_add_hosts(model, 6, 1, 16 * TIB, 0);
+    model->drives[0].room_bytes = 0; /* so that it is no destination */
+    model_round(model);
+    assert_int_equal(model->running[0].action, PLAN_REENCODE);
+    model_set_host(model, 1, DRIVE_LOST, false);
+    model_round(model);
+    assert_int_equal(model->plan.cancel_count, 0);
+    model->running[0].stalled = true;
+    model_round(model);
+    model_round(model);
+    assert_int_equal(model->cluster.running_count, 1);
+    assert_int_equal(model->running[0].action, PLAN_MOVE);
+}
+
+static void only_redundancy_is_restored_until_a_recovery_is_accepted(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 5, 20, 16 * MIB);
+    model->cluster.is_held = true;
+    model_add_hosts(model, 3, 1, 16 * TIB, 0);
+    model_set_host(model, 1, DRIVE_LOST, false);
+    model_run(model);
+    assert_int_equal(model_host_bytes(model, 1), 0);
+    assert_int_equal(model_written(model), model->written[WORK_REBUILD]);
+    assert_blocked(model, "shale admin recovery accept");
+    model->cluster.is_held = false;
+    model_run(model);
+    assert_all_have(model, 4, 2);
+    assert_balanced(model);
+}
+
 /* --- shrinking --- */
 
 static void shrinking_narrows_with_equal_parity(void **state)
@@ -578,6 +632,9 @@ int main(void)
         cmocka_unit_test(an_outage_alone_neither_narrows_nor_balances),
         cmocka_unit_test(a_job_whose_destination_fails_is_replaced),
         cmocka_unit_test(stranded_blocks_are_reported_and_hold_up_nothing_else),
+        cmocka_unit_test(unreadable_volumes_wait_for_their_host_or_get_few_jobs),
+        cmocka_unit_test(a_stalled_reencoding_gives_way_to_a_rebuild),
+        cmocka_unit_test(only_redundancy_is_restored_until_a_recovery_is_accepted),
         cmocka_unit_test(shrinking_narrows_with_equal_parity),
         cmocka_unit_test(a_nearly_full_cluster_proceeds_in_small_ranges),
         cmocka_unit_test(full_drives_are_relieved_before_their_data_is_reencoded),

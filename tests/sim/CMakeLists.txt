@@ -7,7 +7,7 @@ add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c
                sim_versions.c sim_request.c
                promise.c sim_scenarios.c sim_trial.c)
 target_link_libraries(sim_cluster PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_fencing sim_fencing.c sim_request.c)
+add_executable(sim_fencing sim_fencing.c sim_story.c sim_request.c)
 target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_dependencies(seeded sim_node sim_slow sim_cluster sim_fencing)
 

@@ -1,0 +1,109 @@
+/* Scripted stories in the simulator: a few whole hosts, a client and an operator. Each story can
+ * run under any seed, and begins with /bucket/small and /bucket/large (seeds 1 and 2). */
+#pragma once
+#include "sim_request.h"
+
+#define SECOND_NS IO_NS_PER_S
+enum { HOSTS_MAX = 3, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
+
+static const char *const drives[] = {"/d1", "/d2"};
+static const char *const replicas[] = {"/d1/meta", "/d2/meta"};
+
+struct host {
+    struct world *world;
+    char name[8];
+    struct sim_machine *machine;
+    struct kv_memory_world *stores;
+    struct metrics *metrics;
+    struct node *node; /* while it serves */
+    bool running, stopping;
+    bool busy; /* a task uses the node */
+    unsigned restarts;
+};
+
+struct world {
+    struct sim *sim;
+    uint64_t seed;
+    const char *story;
+    uint32_t host_count, drive_count;
+    struct host hosts[HOSTS_MAX];
+};
+
+struct task {
+    struct host *host;
+    enum err (*run)(struct io *io, struct host *host, void *argument);
+    void *argument;
+    enum err err;
+    bool done;
+};
+
+struct countdown {
+    struct task *task;
+    uint64_t until_event;
+};
+
+struct story {
+    const char *name;
+    void (*tell)(struct world *world);
+    uint32_t hosts, drives;
+};
+/* clang-format off */
+#define STORY(name, hosts, drives) {#name, name, hosts, drives}
+/* clang-format on */
+
+/* The whole program: PROGRAM [FIRST_SEED [SEEDS [STORY]]]. */
+int stories_main(int argc, char **argv, const struct story *stories, size_t story_count);
+
+#define CHECK(world, condition) check((world), (condition), #condition, __LINE__)
+/* Abort with the story and the seed unless `holds`. */
+void check(const struct world *world, bool holds, const char *text, int line);
+/* Start the host's server, which restarts when it is superseded. */
+void start(struct host *host);
+/* Cut the power and turn the machine on again, without its server. */
+void cut_power(struct host *host);
+/* Run until `done`; fails after PATIENCE_S. */
+void wait_until(struct world *world, bool (*done)(void *context), void *context);
+/* Run for so long. */
+void pass_time(struct world *world, uint64_t ns);
+/* For wait_until, of a host. */
+bool is_ready(void *context);
+/* The value of a gauge without labels. */
+int64_t gauge_of(const struct host *host, const char *name);
+/* For wait_until, of the world: all hosts serve the same incarnation. */
+bool is_united(void *context);
+/* Cut or restore all links of the host. */
+void isolate(struct host *host, bool isolated);
+/* Begin a task without waiting for it. */
+void task_begin(struct task *task);
+/* Run a function on the host's machine, and wait for its result. */
+enum err on(struct host *host, enum err (*run)(struct io *, struct host *, void *), void *argument);
+/* One request; its status, or 0 if a GET returns other bytes than `seed` and `bytes` give. */
+unsigned call_s3_once(struct host *host, const char *method, const char *target, uint64_t seed,
+                      uint32_t bytes);
+/* The same with the retries of an SDK. */
+unsigned call_s3(struct host *host, const char *method, const char *target, uint64_t seed,
+                 uint32_t bytes);
+/* Whether a PUT succeeds. */
+bool put(struct host *host, const char *target, uint64_t seed, uint32_t bytes);
+/* Whether a GET returns this content. */
+bool has(struct host *host, const char *target, uint64_t seed, uint32_t bytes);
+/* Whether a GET gives 404. */
+bool lacks(struct host *host, const char *target);
+/* For `on`: `shale meta recover --accept-loss`. */
+enum err recover(struct io *io, struct host *host, void *argument);
+/* For `on`: `shale meta set-aside`. */
+enum err set_aside(struct io *io, struct host *host, void *argument);
+/* For `on`: remove the first drive. */
+enum err wipe(struct io *io, struct host *host, void *argument);
+/* For `on`: meta_recovery_find. */
+enum err find_record(struct io *io, struct host *host, void *record);
+/* For `on`: meta_recovery_accept. */
+enum err accept_loss(struct io *io, struct host *host, void *record);
+/* For `on`: one pass of the collector. */
+enum err collect(struct io *io, struct host *host, void *argument);
+/* Shards that all hosts have reclaimed so far, after each had every chance to. */
+uint64_t count_reclaimed(struct world *world);
+/* Whether a drive has a directory meta.superseded-ID. */
+bool has_superseded_replica(struct host *host);
+/* For wait_until, of a countdown. */
+bool has_run_out(void *context);

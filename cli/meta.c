@@ -1,10 +1,12 @@
 /* See meta.h. */
 #include "meta.h"
 
+#include "backup_secrets.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "expand.h"
 #include "meta/group.h"
+#include "node/restore.h"
 #include "places.h"
 #include "runtime/runtime.h"
 #include "vacant.h"
@@ -13,8 +15,12 @@
 #include <string.h>
 #include <unistd.h>
 
+enum meta_task { TASK_RECOVER, TASK_SET_ASIDE, TASK_RESTORE, TASK_CHECK_BACKUP };
+
 struct meta_run {
-    bool recovers; /* otherwise it sets aside */
+    enum meta_task task;
+    const char *source; /* of a backup */
+    struct backup_secrets secrets;
     struct meta_recover_options options;
     char *directories[META_DRIVES_MAX]; /* of the drives */
     char *paths[META_DRIVES_MAX];       /* of the replicas; NULL before the locks */
@@ -83,9 +89,46 @@ static enum err lock_drives(struct io *io, struct meta_run *run)
     return OK;
 }
 
+static void print_restore(void *context, bool is_error, const char *line)
+{
+    if (is_error)
+        fprintf(stderr, "shale: %s\n", line);
+    else
+        print(context, line);
+}
+
+static enum err read_backup(struct io *io, const struct meta_run *run)
+{
+    struct restore_options options = {.source = run->secrets.destination,
+                                      .passphrase = slice_of_text(run->secrets.passphrase),
+                                      .report = print_restore,
+                                      .directories = (const char *const *)run->directories,
+                                      .directory_count = run->options.count,
+                                      .kv = run->options.kv,
+                                      .accept_loss = run->options.accept_loss,
+                                      .dry_run = run->options.dry_run};
+    return (run->task == TASK_RESTORE ? node_restore : node_check_backup)(io, &options);
+}
+
+static enum err change_replicas(struct io *io, struct meta_run *run)
+{
+    bool recovers = run->task == TASK_RECOVER;
+    run->options.directories = (const char *const *)run->paths;
+    enum err err = (recovers ? meta_recover : meta_set_aside)(io, &run->options);
+    if (err != OK)
+        fprintf(stderr, "shale: cannot %s the metadata: %s\n", recovers ? "recover" : "set aside",
+                recovers && err == ERR_EXISTS ? "it has a quorum; start the server"
+                                              : err_text(err));
+    return err;
+}
+
 static void recover_fiber(struct io *io, void *argument)
 {
     struct meta_run *run = argument;
+    if (run->task == TASK_CHECK_BACKUP) {
+        run->err = read_backup(io, run);
+        return;
+    }
     run->options.count = vacant_drop(io, run->directories, run->options.count);
     run->err = ERR_NOT_FOUND;
     if (run->options.count == 0)
@@ -93,15 +136,8 @@ static void recover_fiber(struct io *io, void *argument)
     for (uint32_t i = 0; i < run->options.count; i++)
         run->paths[i] = mem_format("%s/meta", run->directories[i]);
     run->err = lock_drives(io, run);
-    if (run->err == OK) {
-        run->options.directories = (const char *const *)run->paths;
-        run->err = (run->recovers ? meta_recover : meta_set_aside)(io, &run->options);
-        if (run->err != OK)
-            fprintf(stderr, "shale: cannot %s the metadata: %s\n",
-                    run->recovers ? "recover" : "set aside",
-                    run->recovers && run->err == ERR_EXISTS ? "it has a quorum; start the server"
-                                                            : err_text(run->err));
-    }
+    if (run->err == OK)
+        run->err = run->task == TASK_RESTORE ? read_backup(io, run) : change_replicas(io, run);
     for (uint32_t i = 0; i < run->options.count; i++)
         file_close(run->locks[i]);
 }
@@ -127,16 +163,39 @@ static void run_recover(struct meta_run *run)
 
 static const struct command recover_command;
 static const struct command set_aside_command;
+static const struct command restore_command;
+static const struct command check_backup_command;
 
-static int run_command(const struct command *command, int argc, char **argv)
+/* Here, unlike for a server, a directory can be relative. */
+static bool take_source(struct meta_run *run, const char *source)
+{
+    char working[IO_PATH_BYTES_MAX];
+    bool is_relative =
+        backup_is_directory(source) && source[0] != '/' && getcwd(working, sizeof working) != NULL;
+    AUTO_STRING location =
+        mem_format("%s%s%s", is_relative ? working : "", is_relative ? "/" : "", source);
+    return backup_secrets_load(location, &run->secrets);
+}
+
+static bool take_operands(struct meta_run *run, const struct command_line *line)
+{
+    if (run->task == TASK_CHECK_BACKUP)
+        return take_source(run, line->operands[0]);
+    if (run->task == TASK_RESTORE && run->source == NULL)
+        return command_refuse(line->command, "missing --from SOURCE") == OK;
+    return take_directories(run, line) == OK &&
+           (run->source == NULL || take_source(run, run->source));
+}
+
+static int run_command(const struct command *command, enum meta_task task, int argc, char **argv)
 {
     struct command_line line;
     struct meta_run *run = mem_new(struct meta_run);
     int status = command->usage_status;
-    run->recovers = command == &recover_command;
+    run->task = task;
     if (!command_parse(command, argc, argv, run, &line)) {
         status = line.status;
-    } else if (take_directories(run, &line) == OK) {
+    } else if (take_operands(run, &line)) {
         run->err = ERR_INVALID;
         if (check_places(run))
             run_recover(run);
@@ -146,18 +205,29 @@ static int run_command(const struct command *command, int argc, char **argv)
         mem_free(run->directories[i]);
         mem_free(run->paths[i]);
     }
+    backup_secrets_deinit(&run->secrets);
     mem_free(run);
     return status;
 }
 
 static int recover_main(int argc, char **argv)
 {
-    return run_command(&recover_command, argc, argv);
+    return run_command(&recover_command, TASK_RECOVER, argc, argv);
 }
 
 static int set_aside_main(int argc, char **argv)
 {
-    return run_command(&set_aside_command, argc, argv);
+    return run_command(&set_aside_command, TASK_SET_ASIDE, argc, argv);
+}
+
+static int restore_main(int argc, char **argv)
+{
+    return run_command(&restore_command, TASK_RESTORE, argc, argv);
+}
+
+static int check_backup_main(int argc, char **argv)
+{
+    return run_command(&check_backup_command, TASK_CHECK_BACKUP, argc, argv);
 }
 
 #define FIELD(member) FLAG_FIELD(struct meta_run, options.member)
@@ -176,6 +246,27 @@ static const struct flag recover_flags[] = {
 
 static const struct flag set_aside_flags[] = {
     {.name = "dry-run", FIELD(dry_run), .help = DRY_RUN_HELP},
+    {0},
+};
+
+#define SOURCE_HELP                                                                                \
+    "The directory or `https://HOST/BUCKET[/PREFIX]` that holds the backups. Append "              \
+    "`/NAME.backup` to choose another than the newest."
+
+static const struct flag restore_flags[] = {
+    {.name = "from", .value = "SOURCE", FLAG_FIELD(struct meta_run, source), .help = SOURCE_HELP},
+    {.name = "accept-loss",
+     FIELD(accept_loss),
+     .help = "Confirm that all changes after the backup are given up."},
+    {.name = "dry-run", FIELD(dry_run), .help = DRY_RUN_HELP},
+    {.heading = "Environment"},
+    BACKUP_VARIABLES,
+    {0},
+};
+
+static const struct flag check_backup_flags[] = {
+    {.heading = "Environment"},
+    BACKUP_VARIABLES,
     {0},
 };
 
@@ -219,12 +310,42 @@ static const struct command set_aside_command = {
     .main = set_aside_main,
 };
 
-static const struct command *const children[] = {&recover_command, &set_aside_command, NULL};
+static const struct command restore_command = {
+    .name = "shale meta restore",
+    .summary = "restore the metadata from a backup after all replicas are lost",
+    .operands = "DIR...",
+    .description = "Restore the metadata from a backup. Run this command on one host only: the one "
+                   "for which `--dry-run` shows the newest catalog. " STOP_FIRST "\n"
+                   "The backup is verified first, and then becomes the only voter of a new "
+                   "incarnation. The other hosts copy it when they start.",
+    .flags = restore_flags,
+    .statuses = statuses,
+    .usage_status = 2,
+    .help_overrides = true,
+    .main = restore_main,
+};
+
+static const struct command check_backup_command = {
+    .name = "shale meta check-backup",
+    .summary = "verify a metadata backup and its passphrase",
+    .operands = "SOURCE",
+    .description =
+        "List the backups in SOURCE, then read and decrypt the newest as a restore would. This "
+        "needs neither the drives nor a server, and changes nothing.\n" SOURCE_HELP,
+    .flags = check_backup_flags,
+    .statuses = statuses,
+    .usage_status = 2,
+    .help_overrides = true,
+    .main = check_backup_main,
+};
+
+static const struct command *const children[] = {&recover_command, &set_aside_command,
+                                                 &restore_command, &check_backup_command, NULL};
 
 const struct command meta_command = {
     .name = "shale meta",
     .summary = "recover the metadata of a stopped host",
-    .description = "Recover or retire the metadata replicas of a stopped host.",
+    .description = "Recover, restore or retire the metadata replicas of a stopped host.",
     .notes = "Run `shale meta COMMAND --help` for the flags of a command.",
     .usage_status = 2,
     .help_overrides = true,

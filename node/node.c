@@ -1,6 +1,7 @@
 /* See node/node.h. */
 #include "node/node.h"
 
+#include "backup_runner.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -36,6 +37,7 @@ struct node {
     struct node_metadata metadata;
     struct node_fence fence;
     struct node_recovery *recovery;
+    struct backup_runner *backup;
     struct meta_client *meta_client;
     struct storage_client *storage_client;
     struct gateway *gateway;
@@ -75,6 +77,11 @@ struct meta_group *node_meta(struct node *node)
 struct meta_client *node_meta_client(struct node *node)
 {
     return node->meta_client;
+}
+
+struct backup_runner *node_backup(struct node *node)
+{
+    return node->backup;
 }
 
 struct cluster *node_cluster(const struct node *node)
@@ -316,6 +323,17 @@ static void audit(struct io *io, void *argument)
     node->auditor = NULL;
 }
 
+static enum err start_backups(struct io *io, struct node *node)
+{
+    struct backup_runner_options options = {.group = node->metadata.group,
+                                            .meta = node->meta_client,
+                                            .storage = node->storage,
+                                            .metrics = node->metrics,
+                                            .seal_key = node->secrets->seal_key,
+                                            .has_peers = node->cluster.cluster != NULL};
+    return backup_runner_start(io, &options, &node->backup);
+}
+
 static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
@@ -328,6 +346,8 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(upgrade_start(io, node->upgrade, node->meta_client));
         TRY(node_recovery_start(io, &node->fence, node->meta_client, options->metrics,
                                 &node->recovery));
+        if (meta_group_incarnation(metadata->group)->number > 0)
+            TRY(backup_release_restored_holds(io, node->meta_client));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
         decommission_follow(io, node->decommission);
@@ -363,6 +383,8 @@ static enum err services_start(struct io *io, const struct node_options *options
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
     if (!node->reads_only)
         TRY(fiber_group_spawn(io, &node->expiring, expire, node));
+    if (!node->reads_only)
+        TRY(start_backups(io, node));
     TRY(fiber_group_spawn(io, &node->auditing, audit, node));
     node->serves_since_ns = io_now_ns(io);
     return OK;
@@ -520,6 +542,7 @@ void node_stop(struct io *io, struct node *node)
     if (node->auditor != NULL)
         io_cancel(io, node->auditor);
     fiber_group_wait(io, &node->auditing);
+    backup_runner_stop(io, TAKE(node->backup));
     readiness_stop(io, node->readiness);
     root_sync_stop(io, &node->root_sync);
     if (node->expirer != NULL)

@@ -1,8 +1,8 @@
 # shale admin.
 shale_module(cli_admin
-    SOURCES admin_ask.c admin_command.c admin_connect.c admin_people.c admin_profile_command.c
-            admin_rebalance_command.c admin_recovery_command.c admin_show.c admin_show_estimate.c
-            admin_show_health.c admin_usage_command.c
-            admin_removal_command.c
+    SOURCES admin_ask.c admin_backup_command.c admin_command.c admin_connect.c admin_people.c
+            admin_profile_command.c admin_rebalance_command.c admin_recovery_command.c
+            admin_removal_command.c admin_show.c admin_show_estimate.c admin_show_health.c
+            admin_usage_command.c backup_secrets.c
     USES http_client runtime_linux s3 PkgConfig::CRYPTO
-    EXPORTS cli_command cli_terminal PkgConfig::JANSSON)
+    EXPORTS node_backup cli_command cli_terminal PkgConfig::JANSSON)

@@ -2,6 +2,7 @@
 #include "admin_command.h"
 
 #include "admin_ask.h"
+#include "admin_backup_command.h"
 #include "admin_connect.h"
 #include "admin_people.h"
 #include "admin_profile_command.h"
@@ -10,6 +11,7 @@
 #include "admin_removal_command.h"
 #include "admin_show_health.h"
 #include "admin_usage_command.h"
+#include "backup_secrets.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -299,6 +301,26 @@ static const struct action actions[] = {
      .help = "Show the log level, or set it to `error`, `warn`, `info` or `debug` until the next "
              "restart."},
 
+    {.heading = "Backup commands"},
+    {.name = "backup",
+     RUN(admin_backup),
+     .help = "Show the schedule and the last metadata backup."},
+    {.name = "backup status", RUN(admin_backup), .help = "The same as `backup`."},
+    {.name = "backup schedule",
+     .operands = "DESTINATION [INTERVAL [KEEP]]",
+     RUN(admin_backup, .once = true),
+     .help = "Back up the metadata now and at every INTERVAL (`1h` by default, or `manual`), and "
+             "keep KEEP backups (24). "
+             "DESTINATION is a directory on the server or `https://HOST/BUCKET[/PREFIX]`. Needs "
+             "the SHALE_BACKUP variables."},
+    {.name = "backup now",
+     RUN(admin_backup, .once = true),
+     .help = "Take a backup, and wait until it is complete."},
+    {.name = "backup list", RUN(admin_backup), .help = "List the backups at the destination."},
+    {.name = "backup disable",
+     RUN(admin_backup, .once = true),
+     .help = "Stop taking backups, and reclaim the deleted data that is held for the last one."},
+
     {.heading = "Bucket commands"},
     {.name = "usage",
      .operands = "[BUCKET]",
@@ -447,6 +469,7 @@ static const struct flag flags[] = {
      FIELD(connect.pinned_path),
      .help = "The listener's own certificate, as in the server's environment. If the address has "
              "no scheme and no CA is given, use TLS and trust exactly this certificate."},
+    BACKUP_VARIABLES,
     {0},
 };
 
@@ -542,7 +565,8 @@ const struct command admin_command = {
     .summary = "inspect and manage a running server",
     .description = "Inspect and manage a running server through its admin listener. In a cluster, "
                    "connect to any host.",
-    .notes = "Commands that make changes, and `where`, `affected`, `unreadable`, `usage`, `metrics "
+    .notes = "Commands that make changes, and `backup`, `where`, `affected`, `unreadable`, "
+             "`usage`, `metrics "
              "buckets`, `user`, `group`, `key` and `policy`, require credentials, unless you "
              "connect over loopback as root or "
              "as the server's user. The key of a user has the rights that the `admin:` actions in "

@@ -102,6 +102,27 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the metadata replicas have diverged and no majority agrees"
           description: "Hosts may return different results. Start or upgrade the other hosts; see docs/recovery.md."
+      - alert: ShaleBackupOverdue
+        expr: max(shale_backup_overdue) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: No metadata backup has completed for two intervals
+          description: "Run `shale admin backup` for the cause; see docs/backup.md."
+      - alert: ShaleBackupFailing
+        expr: max(shale_backup_consecutive_failures) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Metadata backups keep failing
+          description: "Deleted data is not reclaimed meanwhile. Run `shale admin backup` for the cause."
+      - alert: ShaleBackupUnprotected
+        expr: max(shale_backup_unprotected) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The last metadata backup is no longer fully restorable
+          description: "The drives were full while backups failed. Repair the destination, then run `shale admin backup now`."
       - alert: ShaleRecoveryNotAccepted
         expr: max(shale_recovery_hold) > 0
         for: 1h

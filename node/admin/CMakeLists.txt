@@ -1,11 +1,11 @@
 # The routes of the admin listener: health, metrics and the admin API.
 shale_module(node_admin
-    SOURCES admin.c admin_access.c admin_affected.c admin_audit.c admin_auth.c admin_cluster.c
-            admin_estimate.c admin_guard.c admin_health.c admin_ids.c admin_json.c admin_keys.c
-            admin_login.c admin_places.c admin_profiles.c admin_rebalance.c admin_recovery.c
-            admin_rights.c admin_storage.c admin_usage.c login_limiter.c minio_health.c
-            process_metrics.c request_log.c socket_owner.c usage_metrics.c
-            admin_removal.c
+    SOURCES admin.c admin_access.c admin_affected.c admin_audit.c admin_auth.c admin_backup.c
+            admin_cluster.c admin_estimate.c admin_guard.c admin_health.c admin_ids.c admin_json.c
+            admin_keys.c admin_login.c admin_places.c admin_profiles.c admin_rebalance.c
+            admin_recovery.c admin_removal.c admin_rights.c admin_storage.c admin_usage.c
+            login_limiter.c minio_health.c process_metrics.c request_log.c socket_owner.c
+            usage_metrics.c
     USES cluster erasure PkgConfig::CRYPTO m
     EXPORTS node http PkgConfig::JANSSON)
 set_source_files_properties(process_metrics.c PROPERTIES

@@ -2,6 +2,7 @@
 #include "admin.h"
 
 #include "admin_audit.h"
+#include "admin_backup.h"
 #include "admin_json.h"
 #include "admin_keys.h"
 #include "admin_login.h"
@@ -123,6 +124,11 @@ static const struct route {
     {"/rebalance/limit", NULL, admin_limit_rebalance, false, true, false},
     {"/recovery", admin_show_recovery, NULL, false, true, false},
     {"/recovery/accept", NULL, admin_accept_recovery, false, true, false},
+    {"/backup", admin_show_backup, NULL, false, true, true},
+    {"/backup/list", admin_list_backups, NULL, false, true, true},
+    {"/backup/now", NULL, admin_request_backup, false, true, true},
+    {"/backup/schedule", NULL, admin_schedule_backups, false, true, true},
+    {"/backup/disable", NULL, admin_disable_backups, false, true, true},
     {"/where", admin_show_places, NULL, false, true, true},
     {"/affected", admin_list_affected, NULL, false, true, true},
     {"/buckets/usage", admin_list_usage, NULL, false, true, true},

@@ -3,6 +3,7 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
+#include "backup_runner.h"
 #include "base/mem.h"
 #include "meta/recovery.h"
 
@@ -65,6 +66,7 @@ void admin_accept_recovery(struct io *io, const struct admin *admin, struct exch
 
 json_t *admin_describe_actions(struct io *io, struct node *node)
 {
+    const char *backup = backup_runner_problem(node_backup(node));
     const struct {
         bool is_due;
         const char *text;
@@ -75,6 +77,7 @@ json_t *admin_describe_actions(struct io *io, struct node *node)
          "another host was recovered independently: see `shale admin recovery`"},
         {node_has_recovery_hold(node),
          "space from before a recovery is not reclaimed: see `shale admin recovery`"},
+        {backup != NULL, backup},
         {node_sees_wrong_clock(node),
          "a host's clock is more than five minutes off: `/health/ready` on that host shows the "
          "offset"},

@@ -10,6 +10,7 @@
 
 enum { PARAMETERS_MAX = 8 };
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
+#define ALL_ACTIONS ADMIN_ACTION_COUNT
 
 /* A request needs the actions of all rules that match it. */
 static const struct rule {
@@ -40,6 +41,12 @@ static const struct rule {
     {"POST", "/rebalance/limit", NULL, NULL, ADMIN_REBALANCE},
     {"GET", "/recovery", NULL, NULL, ADMIN_SERVER_INFO},
     {"POST", "/recovery/accept", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
+    {"GET", "/backup", NULL, NULL, ADMIN_SERVER_INFO},
+    {"GET", "/backup/list", NULL, NULL, ADMIN_SERVER_INFO},
+    {"POST", "/backup/now", NULL, NULL, ADMIN_CONFIG_UPDATE},
+    /* Whoever chooses the destination and the passphrase obtains every secret of the cluster. */
+    {"POST", "/backup/schedule", NULL, NULL, ALL_ACTIONS},
+    {"POST", "/backup/disable", NULL, NULL, ALL_ACTIONS},
     {"GET", "/where", NULL, NULL, ADMIN_INSPECT_DATA},
     {"GET", "/affected", NULL, NULL, ADMIN_INSPECT_DATA},
     {"GET", "/buckets/usage", NULL, NULL, ADMIN_DATA_USAGE_INFO},
@@ -126,6 +133,17 @@ static enum err require(struct io *io, struct check *check, enum admin_action ac
     return ERR_PRECONDITION;
 }
 
+static enum err require_all(struct io *io, struct check *check)
+{
+    for (unsigned action = 0; action < ADMIN_ACTION_COUNT; action++) {
+        enum err err = require(io, check, (enum admin_action)action, false);
+        if (err == ERR_PRECONDITION)
+            check->missing = "admin:*";
+        TRY(err);
+    }
+    return OK;
+}
+
 /* ERR_INVALID: no rule matches. */
 static enum err apply_rules(struct io *io, struct check *check)
 {
@@ -137,7 +155,8 @@ static enum err apply_rules(struct io *io, struct check *check)
         if (!is_route(check, rule->method, rule->path) || value.data == NULL ||
             (rule->value != NULL && !slice_equal_text(value, rule->value)))
             continue;
-        TRY(require(io, check, rule->action, false));
+        TRY(rule->action == ALL_ACTIONS ? require_all(io, check)
+                                        : require(io, check, rule->action, false));
         err = OK;
     }
     return err;

@@ -82,7 +82,8 @@ def test_scrub_and_log_level(cluster):
     assert admin(host, "log-level", "info") == "info\n"
 
 
-def test_there_is_a_command_for_each_route(cluster):
+def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
+    monkeypatch.setenv("SHALE_BACKUP_PASSPHRASE", "correct horse battery staple")
     commands = {
         "/health/live": "live",
         "/health/ready": "ready",
@@ -107,6 +108,11 @@ def test_there_is_a_command_for_each_route(cluster):
         "/rebalance/limit": "rebalance limit off",
         "/recovery": "recovery",
         "/recovery/accept": "recovery accept",
+        "/backup/schedule": f"backup schedule {tmp_path}",
+        "/backup/now": "backup now",
+        "/backup/list": "backup list",
+        "/backup/disable": "backup disable",
+        "/backup": "backup",
         "/where": "where photos/small",
         "/affected": "affected",
         "/access": "user",

@@ -36,6 +36,11 @@ ROUTES = {
     "POST rebalance/limit?bytes_per_second=none": "Rebalance",
     "GET recovery": "ServerInfo",
     "POST recovery/accept": "AcceptRecovery",
+    "GET backup": "ServerInfo",
+    "GET backup/list": "ServerInfo",
+    "POST backup/now": "ConfigUpdate",
+    "POST backup/schedule": "*",
+    "POST backup/disable": "*",
     "GET where?bucket=none&key=k": "InspectData",
     "GET affected": "InspectData",
     "GET buckets/usage": "DataUsageInfo",
@@ -98,6 +103,11 @@ def test_each_route_needs_exactly_its_actions(root):
         for action in actions:
             set_policy(root, user, allow("admin:*"), deny(action))
             assert status(user, route) == 403, (route, action)
+
+
+def test_a_backup_destination_needs_every_action(root):
+    user = root.add_user(allow("admin:*"), deny("admin:Heal"))
+    assert [status(user, f"POST backup/{route}") for route in ("schedule", "disable")] == [403, 403]
 
 
 def test_policies_for_everything_grant_no_administration(node, root):

@@ -11,7 +11,7 @@ from server import BINARY, LEAVE_DISKS, ROOT
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs its own mount and network namespaces")
 
 # In one shell and in this order. The pages up to offline-tools share the server that the first one starts.
-PAGES = ["installation", "clients", "monitoring", "users", "drives", "offline-tools", "https", "recovery", "clusters"]
+PAGES = ["installation", "clients", "monitoring", "users", "drives", "offline-tools", "https", "clusters"]
 
 
 def examples(page):
@@ -52,3 +52,9 @@ def test_the_readme_stores_an_object(tmp_path):
 
 def test_every_example_of_the_manual(tmp_path):
     run_isolated(tmp_path, "".join(examples(f"docs/{page}.md") for page in PAGES))
+
+
+@pytest.mark.full
+def test_every_example_of_backup_and_disaster_recovery(tmp_path):
+    first = examples("docs/installation.md") + examples("docs/backup.md")
+    run_isolated(tmp_path, first + "kill $server; wait $server\n" + examples("docs/recovery.md"))

@@ -9,6 +9,7 @@
 #include "runtime/metrics.h"
 #include "storaged/server.h"
 
+struct backup_runner;
 struct cluster;
 struct host_list;
 struct node;
@@ -65,6 +66,8 @@ struct gateway *node_gateway(struct node *node);
 struct storage *node_storage(struct node *node);
 struct meta_group *node_meta(struct node *node);
 struct meta_client *node_meta_client(struct node *node);
+/* NULL while the metadata can only be read. */
+struct backup_runner *node_backup(struct node *node);
 struct cluster *node_cluster(const struct node *node);         /* NULL: this host is alone */
 uint64_t node_seconds(struct io *io, const struct node *node); /* since it serves */
 bool node_ready(const struct node *node);

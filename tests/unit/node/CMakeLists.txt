@@ -1,4 +1,5 @@
 shale_unit_test(admin_guard USES exchange base node_admin)
+shale_unit_test(backup USES base node_backup)
 shale_unit_test(socket_owner USES exchange base node_admin)
 shale_unit_test(node USES node gateway meta storaged kv runtime base)
 shale_unit_test(login_limiter USES base node_admin)

@@ -140,6 +140,7 @@ static const struct {
       .reencode_end =
           {.job = 4, .source = 3, .stranded = (uint64_t[]){7, 300}, .stranded_count = 2}}},
     {"reencode cancel", {.type = COMMAND_REENCODE_CANCEL, .reencode_end = {.job = 4}}},
+    {"holds", {.type = COMMAND_HOLDS, .holds = {.action = HOLDS_RELEASE, .through = 300}}},
     {"expand", {.type = COMMAND_EXPAND}},
     {"usage count", {.type = COMMAND_USAGE_COUNT}},
     {"quota",

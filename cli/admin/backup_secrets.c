@@ -1,0 +1,86 @@
+/* See backup_secrets.h. */
+#include "backup_secrets.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char *variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+static bool copy_text(const char *what, const char *text, char *out, size_t size)
+{
+    if (strlen(text) >= size) {
+        fprintf(stderr, "shale: cannot use %s: it exceeds %zu bytes\n", what, size - 1);
+        return false;
+    }
+    memcpy(out, text, strlen(text) + 1);
+    return true;
+}
+
+/* `fallback` NULL: the variable is required. */
+static bool copy_variable(const char *name, const char *fallback, char *out, size_t size)
+{
+    const char *value = variable(name) != NULL ? variable(name) : fallback;
+    if (value == NULL)
+        fprintf(stderr, "shale: cannot use an S3 service without credentials; set %s\n", name);
+    return value != NULL && copy_text(name, value, out, size);
+}
+
+static bool read_passphrase(const char *path, struct backup_secrets *secrets)
+{
+    char *text = secrets->passphrase;
+    FILE *file = fopen(path, "re");
+    size_t bytes = file != NULL ? fread(text, 1, sizeof secrets->passphrase - 1, file) : 0;
+    const char *fault = file == NULL || ferror(file) ? strerror(errno) : NULL;
+    if (file != NULL)
+        (void)fclose(file); /* it was only read */
+    if (fault == NULL && strlen(text) != bytes)
+        fault = "it must be text";
+    if (bytes > 0 && text[bytes - 1] == '\n')
+        text[--bytes] = '\0';
+    if (bytes > 0 && text[bytes - 1] == '\r')
+        text[--bytes] = '\0';
+    if (fault == NULL && bytes > BACKUP_PASSPHRASE_BYTES_MAX)
+        fault = "it exceeds 1024 bytes";
+    if (fault != NULL)
+        fprintf(stderr, "shale: cannot read the passphrase from %s: %s\n", path, fault);
+    return fault == NULL;
+}
+
+static bool load_passphrase(struct backup_secrets *secrets)
+{
+    const char *text = variable("SHALE_BACKUP_PASSPHRASE");
+    const char *path = variable("SHALE_BACKUP_PASSPHRASE_FILE");
+    if ((text == NULL) == (path == NULL)) {
+        fputs("shale: cannot get the passphrase of the backups; set either "
+              "SHALE_BACKUP_PASSPHRASE or SHALE_BACKUP_PASSPHRASE_FILE\n",
+              stderr);
+        return false;
+    }
+    return path != NULL ? read_passphrase(path, secrets)
+                        : copy_text("SHALE_BACKUP_PASSPHRASE", text, secrets->passphrase,
+                                    BACKUP_PASSPHRASE_BYTES_MAX + 1);
+}
+
+bool backup_secrets_load(const char *location, struct backup_secrets *out_secrets)
+{
+    struct backup_destination *to = &out_secrets->destination;
+    if (!copy_text("the location", location, to->location, sizeof to->location) ||
+        !load_passphrase(out_secrets))
+        return false;
+    return backup_is_directory(location) ||
+           (copy_variable("SHALE_BACKUP_ACCESS_KEY", NULL, to->access_key, sizeof to->access_key) &&
+            copy_variable("SHALE_BACKUP_SECRET_KEY", NULL, to->secret_key, sizeof to->secret_key) &&
+            copy_variable("SHALE_BACKUP_REGION", BACKUP_DEFAULT_REGION, to->region,
+                          sizeof to->region) &&
+            copy_variable("SHALE_BACKUP_CA", "", to->ca_path, sizeof to->ca_path));
+}
+
+void backup_secrets_deinit(struct backup_secrets *secrets)
+{
+    explicit_bzero(secrets, sizeof *secrets);
+}

@@ -1,0 +1,30 @@
+/* The passphrase and the S3 settings of backups. They come from the environment, never from the
+ * command line, where other users could see them. */
+#pragma once
+#include "backup_file.h"
+#include "backup_store.h"
+
+/* Rows for a command's table of flags, which only document the variables. */
+/* clang-format off */
+#define BACKUP_VARIABLES                                                                           \
+    {.variable = "SHALE_BACKUP_PASSPHRASE", .secret = true,                                        \
+     .help = "The passphrase of the backups, of at least 12 bytes."},                              \
+    {.variable = "SHALE_BACKUP_PASSPHRASE_FILE",                                                   \
+     .help = "A file that holds the passphrase. A final line break is ignored."},                  \
+    {.variable = "SHALE_BACKUP_ACCESS_KEY", .help = "Access key of the backups' S3 service."},     \
+    {.variable = "SHALE_BACKUP_SECRET_KEY", .secret = true,                                        \
+     .help = "Secret key for SHALE_BACKUP_ACCESS_KEY."},                                           \
+    {.variable = "SHALE_BACKUP_REGION", .default_text = BACKUP_DEFAULT_REGION,                     \
+     .help = "Region of the backups' S3 service."},                                                \
+    {.variable = "SHALE_BACKUP_CA",                                                                \
+     .help = "CA certificates (PEM) of the backups' S3 service, in place of the system's."}
+/* clang-format on */
+
+struct backup_secrets {
+    struct backup_destination destination;
+    char passphrase[BACKUP_PASSPHRASE_BYTES_MAX + 3];
+};
+/* Fill zeroed secrets for the directory or URL `location`. False after a line on standard error. */
+bool backup_secrets_load(const char *location, struct backup_secrets *out_secrets);
+/* Wipes them. */
+void backup_secrets_deinit(struct backup_secrets *secrets);

@@ -1,0 +1,467 @@
+/* The loop of backup_runner.h, and one run. */
+#include "backup_runner.h"
+
+#include "backup_runner_private.h"
+#include "backup_transfer.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/features.h"
+#include "meta/settings.h"
+
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+enum { RETRY_MS = 100, METADATA_ATTEMPTS_MAX = 50, RELEASE_REST_MS = 10 };
+#define POLL_NS IO_NS_PER_S
+#define IDLE_POLL_NS (3 * IO_NS_PER_S)
+/* A host without the directory leaves a run to the others for so long, and then reports it. */
+#define UNREACHABLE_NS (15 * IO_NS_PER_S)
+#define BYTES_PER_S (UINT64_C(128) << 20)
+
+/* --- the view --- */
+
+static enum err find_restore(struct io *io, struct meta_client *meta, struct backup_view *view)
+{
+    struct meta_restored restored;
+    enum err err = meta_restored_find(io, meta, &restored);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    view->restored = true;
+    view->restored_backup_ms = restored.backup_ms;
+    AUTO(setting_page) page = NULL;
+    TRY(meta_setting_list(io, meta, SETTING_NEWER_CATALOG, 0, &page));
+    struct meta_position newest = {0};
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct decoder in = decoder_of(bytes_slice(&page->settings[i].value));
+        struct meta_position position = {.term = decode_varint(&in)};
+        position.index = decode_varint(&in);
+        if (meta_position_before(newest, position)) {
+            newest = position;
+            view->newer_catalog_host = page->settings[i].id;
+        }
+    }
+    return OK;
+}
+
+enum err backup_runner_view(struct io *io, struct backup_runner *runner,
+                            struct backup_view *out_view)
+{
+    struct meta_client *meta = runner->options.meta;
+    struct backup_view view = {0};
+    /* The holds come first: a run releases blocks only after it has recorded its success. */
+    TRY(meta_holds_find(io, meta, &view.holds, &view.releasing));
+    TRY(backup_config_find(io, meta, &view.config));
+    if (view.config.id != 0)
+        TRY(backup_status_find(io, meta, view.config.id, &view.status));
+    if (view.holds.released_through != 0)
+        TRY(find_restore(io, meta, &view));
+    view.now_ms = io_wall_ms(io);
+    bool has_backup = view.status.last.name[0] != '\0';
+    runner->problem = backup_problem(&view);
+    gauge_set(runner->configured, view.config.id != 0);
+    gauge_set(runner->last_success, (int64_t)(view.status.last.created_ms / 1000));
+    gauge_set(runner->overdue, backup_is_overdue(&view));
+    gauge_set(runner->failures, view.status.failure.count);
+    gauge_set(runner->unprotected, has_backup && !backup_is_protected(&view));
+    gauge_set(runner->held_bytes, (int64_t)view.holds.bytes);
+    *out_view = view;
+    return OK;
+}
+
+const char *backup_runner_problem(const struct backup_runner *runner)
+{
+    return runner != NULL ? runner->problem : NULL;
+}
+
+/* --- stores --- */
+
+enum err backup_runner_store(struct io *io, struct backup_runner *runner,
+                             const struct backup_destination *destination,
+                             struct backup_store **out_store)
+{
+    if (runner->lane == NULL)
+        TRY(lane_new(io, "backup", 1, &runner->lane));
+    if (backup_is_directory(destination->location))
+        io_isolate(io, destination->location); /* a network file system may hang */
+    *out_store = backup_store_new(destination, runner->lane);
+    return OK;
+}
+
+enum err backup_runner_open(struct io *io, struct backup_runner *runner,
+                            const struct backup_config *config, struct backup_store **out_store,
+                            char out_cause[BACKUP_CAUSE_BYTES])
+{
+    struct backup_destination destination;
+    AUTO(backup_store) store = NULL;
+    enum err err = backup_config_unseal(config, runner->options.seal_key, &destination);
+    if (err == OK)
+        err = backup_runner_store(io, runner, &destination, &store);
+    OPENSSL_cleanse(&destination, sizeof destination);
+    if (err == OK && backup_is_directory(config->location))
+        err = backup_store_find_marker(io, store, runner->identity->cluster_id);
+    if (err == OK) {
+        *out_store = TAKE(store);
+        return OK;
+    }
+    (void)snprintf(out_cause, BACKUP_CAUSE_BYTES, "%s",
+                   store != NULL         ? store->cause
+                   : err == ERR_MISMATCH ? "the seal key has changed; set the schedule again"
+                                         : err_text(err)); /* it fits */
+    return err;
+}
+
+/* --- one run --- */
+
+struct run {
+    struct backup_runner *runner;
+    struct backup_view view; /* that made it due */
+    struct backup_store *store;
+    struct backup_run claim;
+    uint64_t request; /* the last one that it serves */
+    struct backup_success success;
+    struct backup_failure failure;
+};
+
+static enum err edit_claim(struct backup_status *status, void *context)
+{
+    struct run *run = context;
+    const struct backup_status *seen = &run->view.status;
+    if (status->run.id != seen->run.id || status->run.renewed_ms != seen->run.renewed_ms ||
+        status->last.finished_ms != seen->last.finished_ms ||
+        status->failure.time_ms != seen->failure.time_ms)
+        return ERR_STALE; /* another host was faster */
+    status->run = run->claim;
+    run->request = status->requested;
+    return OK;
+}
+
+static enum err edit_renew(struct backup_status *status, void *context)
+{
+    const struct run *run = context;
+    if (status->run.id != run->claim.id)
+        return ERR_STALE;
+    status->run = run->claim;
+    return OK;
+}
+
+static enum err edit_finish(struct backup_status *status, void *context)
+{
+    const struct run *run = context;
+    if (status->run.id != run->claim.id)
+        return ERR_STALE;
+    uint32_t count = run->failure.count == 0 ? 0 : status->failure.count + 1;
+    if (count == 0)
+        status->last = run->success;
+    status->failure = run->failure;
+    status->failure.count = count;
+    status->served = run->request;
+    status->run = (struct backup_run){0};
+    return OK;
+}
+
+static enum err update(struct io *io, struct run *run, backup_status_edit_fn *edit)
+{
+    return backup_status_update(io, run->runner->options.meta, run->view.config.id, edit, run);
+}
+
+static enum err pace(struct io *io, void *context, size_t bytes)
+{
+    struct run *run = context;
+    TRY(io_sleep_ms(io, 1 + bytes * 1000 / BYTES_PER_S));
+    run->claim.bytes += bytes;
+    uint64_t now_ms = io_wall_ms(io);
+    if (now_ms - run->claim.renewed_ms < BACKUP_RUN_RENEW_MS)
+        return OK;
+    run->claim.renewed_ms = now_ms;
+    enum err err = update(io, run, edit_renew);
+    return meta_err_passes(err) ? OK : err;
+}
+
+/* The snapshot must include the entry that enables the holds, and so everything before the run. */
+static enum err try_snapshot(struct io *io, const struct backup_runner_options *options,
+                             struct meta_snapshot_info *out_info,
+                             struct meta_snapshot **out_snapshot)
+{
+    uint64_t index = 0;
+    TRY(meta_holds_enable(io, options->meta, &index));
+    TRY(meta_snapshot_open(io, options->group, out_info, out_snapshot));
+    if (out_info->position.index >= index)
+        return OK;
+    meta_snapshot_close(io, TAKE(*out_snapshot));
+    return FAIL(ERR_NOT_LEADER, "the snapshot is outdated");
+}
+
+static enum err write_backup(struct io *io, struct run *run, struct backup_entry *out_entry)
+{
+    const struct backup_runner_options *options = &run->runner->options;
+    struct backup_header header = {.format_version = FEATURE_LEVEL_LATEST,
+                                   .key = run->view.config.key};
+    struct backup_source source = {
+        .header = &header, .seal_key = options->seal_key, .progress = pace, .context = run};
+    enum err err = ERR_NOT_LEADER;
+    for (unsigned i = 0; i < METADATA_ATTEMPTS_MAX && meta_err_passes(err); i++) {
+        TRY(io_sleep_ms(io, i == 0 ? 0 : RETRY_MS));
+        header.created_ms = io_wall_ms(io);
+        err = try_snapshot(io, options, &header.snapshot, &source.snapshot);
+    }
+    if (err != OK)
+        return backup_store_fail(run->store, err, "cannot take a snapshot: %s", err_text(err));
+    io_random(io, header.salt, sizeof header.salt);
+    *out_entry = (struct backup_entry){.created_ms = header.created_ms,
+                                       .position = header.snapshot.position};
+    backup_entry_set_name(out_entry, header.snapshot.cluster_id);
+    err = backup_write(io, run->store, out_entry->name, &source);
+    meta_snapshot_close(io, source.snapshot);
+    return err;
+}
+
+static enum err take_backup(struct io *io, struct run *run)
+{
+    struct backup_entry entry;
+    struct meta_census census;
+    AUTO_VALUE(backup_reader) reader = {0};
+    TRY(write_backup(io, run, &entry));
+    enum err err = backup_reader_open(io, &reader, run->store, entry.name);
+    if (err == OK) {
+        backup_reader_unlock(&reader, run->runner->options.seal_key);
+        err = backup_reader_verify(io, &reader, pace, run, &census);
+    }
+    if (err == ERR_CORRUPT || err == ERR_INVALID)                  /* a restore would choose it */
+        (void)run->store->ops->remove(io, run->store, entry.name); /* a restore also detects it */
+    TRY(err);
+    run->success = (struct backup_success){.host = run->claim.host,
+                                           .created_ms = entry.created_ms,
+                                           .finished_ms = io_wall_ms(io),
+                                           .index = entry.position.index,
+                                           .bytes = reader.bytes};
+    memcpy(run->success.name, entry.name, sizeof entry.name);
+    return OK;
+}
+
+static void note_cause(struct run *run, enum err err)
+{
+    const char *cause = run->store->cause[0] != '\0' ? run->store->cause : err_text(err);
+    (void)snprintf(run->failure.cause, sizeof run->failure.cause, "%s", cause); /* it fits */
+}
+
+/* Until a restore is accepted, the operator may need an older backup to repeat it. */
+static void prune(struct io *io, struct run *run)
+{
+    enum err err = run->view.restored
+                       ? OK
+                       : backup_store_prune(io, run->store, run->runner->identity->cluster_id,
+                                            run->view.config.keep, run->success.name);
+    if (err == OK || err == ERR_CANCELED)
+        return;
+    note_cause(run, err);
+    log_warn("backup: cannot remove old backups cause=\"%s\"", run->failure.cause);
+}
+
+static enum err finish(struct io *io, struct run *run)
+{
+    run->failure.host = run->claim.host;
+    run->failure.time_ms = io_wall_ms(io);
+    enum err err = update(io, run, edit_finish);
+    for (unsigned i = 1; i < METADATA_ATTEMPTS_MAX && meta_err_passes(err); i++) {
+        TRY(io_sleep_ms(io, RETRY_MS));
+        err = update(io, run, edit_finish);
+    }
+    return err;
+}
+
+/* Without a store, the run only records the cause that the caller has set. */
+static void execute(struct io *io, struct run *run)
+{
+    enum err err = run->store != NULL ? take_backup(io, run) : ERR_NOT_FOUND;
+    if (io_canceled(io))
+        return;
+    if (err != OK) {
+        if (run->store != NULL)
+            note_cause(run, err);
+        run->failure.count = 1;
+        if (finish(io, run) == OK)
+            log_error("backup: cannot back up the metadata cause=\"%s\"", run->failure.cause);
+        return;
+    }
+    prune(io, run);
+    if (finish(io, run) != OK)
+        return; /* the run was replaced, or the next one repeats it */
+    log_info("backup: completed name=%s bytes=%" PRIu64, run->success.name, run->success.bytes);
+    (void)meta_holds_release(io, run->runner->options.meta,
+                             run->success.index); /* or `maintain_holds` does it */
+}
+
+static bool leaves_run_to_others(struct io *io, struct backup_runner *runner)
+{
+    if (runner->unreachable_since_ns == 0)
+        runner->unreachable_since_ns = io_now_ns(io);
+    return runner->options.has_peers &&
+           io_now_ns(io) - runner->unreachable_since_ns < UNREACHABLE_NS;
+}
+
+static void work(struct io *io, void *argument)
+{
+    struct run *run = argument;
+    struct backup_runner *runner = run->runner;
+    runner->worker = io_self(io);
+    enum err err =
+        backup_runner_open(io, runner, &run->view.config, &run->store, run->failure.cause);
+    if (err == OK || !leaves_run_to_others(io, runner)) {
+        uint64_t now_ms = io_wall_ms(io);
+        run->claim = (struct backup_run){
+            .host = runner->identity->node_id, .started_ms = now_ms, .renewed_ms = now_ms};
+        io_random(io, &run->claim.id, sizeof run->claim.id);
+        run->claim.id |= 1; /* never 0 */
+        runner->unreachable_since_ns = 0;
+        if (update(io, run, edit_claim) == OK) {
+            execute(io, run);
+            backup_runner_wake(io, runner);
+        }
+    }
+    backup_store_free(run->store);
+    mem_free(run);
+    runner->worker = NULL;
+}
+
+/* --- the loop --- */
+
+static enum backup_space find_space(struct io *io, const struct backup_runner *runner)
+{
+    char text[STORAGE_WRITES_TEXT_BYTES];
+    struct drive_status drives[STORAGE_DRIVES_MAX];
+    if (storage_writes(io, runner->options.storage, text) == STORAGE_WRITES_NO_SPACE)
+        return BACKUP_SPACE_NONE;
+    uint32_t count = storage_drives(io, runner->options.storage, drives, STORAGE_DRIVES_MAX);
+    for (uint32_t i = 0; i < count && i < STORAGE_DRIVES_MAX; i++) {
+        if (drives[i].tight || drives[i].full)
+            return BACKUP_SPACE_TIGHT;
+    }
+    return BACKUP_SPACE_AMPLE;
+}
+
+/* One step. Any host may take it, and an interrupted release continues here. */
+static enum err maintain_holds(struct io *io, struct backup_runner *runner,
+                               const struct backup_view *view, enum backup_space space)
+{
+    struct meta_client *meta = runner->options.meta;
+    if (view->config.id == 0 && view->holds.enabled)
+        return meta_holds_disable(io, meta);
+    if (view->releasing || view->status.last.index > view->holds.released_through)
+        return meta_holds_release(io, meta, view->status.last.index);
+    if (!backup_must_give_up_holds(view, space))
+        return ERR_NOT_FOUND;
+    log_error("backup: the drives are full and backups fail, so deleted data is no longer kept for "
+              "the last backup bytes=%" PRIu64,
+              view->holds.bytes);
+    return meta_holds_release(io, meta, UINT64_MAX);
+}
+
+/* Returns how long to wait for the next look. */
+static uint64_t look(struct io *io, struct backup_runner *runner)
+{
+    struct backup_view view;
+    bool was_idle = runner->worker == NULL; /* otherwise the view may predate the end of its run */
+    if (backup_runner_view(io, runner, &view) != OK)
+        return POLL_NS;
+    enum backup_space space = view.holds.blocks > 0 ? find_space(io, runner) : BACKUP_SPACE_AMPLE;
+    bool runs_elsewhere =
+        backup_is_running(&view) && view.status.run.host != runner->identity->node_id;
+    if (runs_elsewhere || !backup_is_due(&view, space)) {
+        runner->unreachable_since_ns = 0;
+    } else if (was_idle && !io_canceled(io)) {
+        struct run *run = mem_new(struct run);
+        *run = (struct run){.runner = runner, .view = view};
+        if (fiber_group_spawn(io, &runner->fibers, work, run) != OK)
+            mem_free(run);
+    }
+    if (maintain_holds(io, runner, &view, space) == OK)
+        return RELEASE_REST_MS * IO_NS_PER_MS;
+    return view.config.id != 0 ? POLL_NS : IDLE_POLL_NS;
+}
+
+static void watch(struct io *io, void *argument)
+{
+    struct backup_runner *runner = argument;
+    runner->watcher = io_self(io);
+    while (!io_canceled(io)) {
+        runner->woken = false;
+        uint64_t wait_ns = look(io, runner);
+        if (!runner->woken)
+            (void)signal_wait(io, &runner->wake, io_now_ns(io) + wait_ns); /* either way, look */
+    }
+    runner->watcher = NULL;
+}
+
+void backup_runner_wake(struct io *io, struct backup_runner *runner)
+{
+    runner->woken = true;
+    signal_wake_all(io, &runner->wake);
+}
+
+/* --- start and stop --- */
+
+static enum err release_step(struct io *io, struct meta_client *meta, bool *out_releasing)
+{
+    struct meta_holds holds;
+    TRY(meta_holds_find(io, meta, &holds, out_releasing));
+    return *out_releasing ? meta_holds_release(io, meta, 0) : OK;
+}
+
+enum err backup_release_restored_holds(struct io *io, struct meta_client *meta)
+{
+    for (bool releasing = true; releasing;) {
+        struct meta_restored restored;
+        enum err err = meta_restored_find(io, meta, &restored);
+        if (err == ERR_NOT_FOUND)
+            return OK;
+        if (err == OK)
+            err = release_step(io, meta, &releasing);
+        TRY(meta_err_passes(err) ? io_sleep_ms(io, RETRY_MS) : err);
+    }
+    return OK;
+}
+
+static void register_metrics(struct backup_runner *runner, struct metrics *metrics)
+{
+    runner->configured = metrics_gauge(metrics, "shale_backup_configured", NULL,
+                                       "1 if metadata backups have a destination.");
+    runner->last_success =
+        metrics_gauge(metrics, "shale_backup_last_success_timestamp_seconds", NULL,
+                      "Time of the snapshot in the last complete backup; 0 if there is none.");
+    runner->overdue = metrics_gauge(metrics, "shale_backup_overdue", NULL,
+                                    "1 if no backup has completed for two intervals.");
+    runner->failures = metrics_gauge(metrics, "shale_backup_consecutive_failures", NULL,
+                                     "Backups that have failed since the last success.");
+    runner->unprotected =
+        metrics_gauge(metrics, "shale_backup_unprotected", NULL,
+                      "1 if data of the last backup was released for lack of space.");
+    runner->held_bytes = metrics_gauge(metrics, "shale_backup_held_bytes", NULL,
+                                       "Deleted data that is kept until the next backup.");
+}
+
+enum err backup_runner_start(struct io *io, const struct backup_runner_options *options,
+                             struct backup_runner **out_runner)
+{
+    struct backup_runner *runner = mem_new(struct backup_runner);
+    runner->options = *options;
+    runner->identity = storage_identity_of(options->storage);
+    fiber_group_init(&runner->fibers);
+    signal_init(&runner->wake);
+    register_metrics(runner, options->metrics);
+    *out_runner = runner;
+    return fiber_group_spawn(io, &runner->fibers, watch, runner);
+}
+
+void backup_runner_stop(struct io *io, struct backup_runner *runner)
+{
+    if (runner == NULL)
+        return;
+    if (runner->watcher != NULL)
+        io_cancel(io, runner->watcher);
+    if (runner->worker != NULL)
+        io_cancel(io, runner->worker);
+    fiber_group_wait(io, &runner->fibers);
+    lane_free(runner->lane);
+    mem_free(runner);
+}

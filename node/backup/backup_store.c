@@ -1,0 +1,230 @@
+/* See backup_store.h. */
+#include "backup_store.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "s3/date.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { CLUSTER_BYTES = 8, PREFIX_BYTES = 24 };
+#define NAME_START "shale-"
+#define NAME_END ".backup"
+#define MARKER_TEXT "Shale writes backups of its metadata here. Keep this file.\n"
+
+/* --- destinations --- */
+
+bool backup_is_directory(const char *location)
+{
+    return strstr(location, "://") == NULL;
+}
+
+static bool has_control_character(const char *text)
+{
+    for (; *text != '\0'; text++) {
+        if ((uint8_t)*text < ' ' || *text == 0x7f)
+            return true;
+    }
+    return false;
+}
+
+/* These go into the Authorization header, where a space, comma or slash ends a field. */
+static bool fits_credential(const char *text)
+{
+    return !has_control_character(text) && strpbrk(text, " ,/") == NULL;
+}
+
+const char *backup_destination_check(const struct backup_destination *destination)
+{
+    struct store_s3_url url;
+    if (has_control_character(destination->location))
+        return "it contains a control character";
+    if (backup_is_directory(destination->location))
+        return destination->location[0] == '/' ? NULL : "a directory must be an absolute path";
+    if (!store_s3_parse_url(destination->location, &url))
+        return "expected http[s]://HOST[:PORT]/BUCKET[/PREFIX], without credentials or a query";
+    if (destination->access_key[0] == '\0' || destination->secret_key[0] == '\0')
+        return "it needs an access key and a secret key";
+    if (destination->region[0] == '\0' || !fits_credential(destination->region) ||
+        !fits_credential(destination->access_key))
+        return "the region or the access key is malformed";
+    if (destination->ca_path[0] != '\0' && !url.https)
+        return "CA certificates apply only to https://";
+    return NULL;
+}
+
+/* --- stores --- */
+
+struct backup_store *backup_store_new(const struct backup_destination *destination,
+                                      struct lane *lane)
+{
+    return backup_is_directory(destination->location) ? store_directory_new(destination->location)
+                                                      : store_s3_new(destination, lane);
+}
+
+void backup_store_free(struct backup_store *store)
+{
+    if (store != NULL)
+        store->ops->free(store);
+}
+
+enum err backup_store_fail(struct backup_store *store, enum err err, const char *format, ...)
+{
+    char text[BACKUP_CAUSE_BYTES]; /* an argument may be the present cause */
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments); /* a long one may be cut */
+    va_end(arguments);
+    size_t length = strlen(text);
+    for (size_t i = 0; i < length; i++)
+        store->cause[i] = (char)(text[i] >= ' ' && text[i] <= '~' ? text[i] : '?');
+    store->cause[length] = '\0';
+    return FAIL(err, "%s", store->cause);
+}
+
+static void name_prefix(const uint8_t *cluster_id, char out[PREFIX_BYTES])
+{
+    char hex[2 * CLUSTER_BYTES + 1] = "";
+    if (cluster_id != NULL)
+        text_hex(slice_of(cluster_id, CLUSTER_BYTES), hex);
+    (void)snprintf(out, PREFIX_BYTES, NAME_START "%s", hex); /* it fits */
+}
+
+void backup_marker_name(const uint8_t cluster_id[16], char out_name[BACKUP_NAME_BYTES])
+{
+    char prefix[PREFIX_BYTES];
+    name_prefix(cluster_id, prefix);
+    (void)snprintf(out_name, BACKUP_NAME_BYTES, "%s.destination", prefix); /* it fits */
+}
+
+static enum err write_marker(struct io *io, struct backup_store *store, const char *name)
+{
+    enum err err = store->ops->begin(io, store, name);
+    if (err == OK)
+        err = store->ops->append(io, store, SLICE_LITERAL(MARKER_TEXT));
+    if (err == OK)
+        err = store->ops->commit(io, store);
+    if (err != OK)
+        store->ops->abandon(io, store);
+    return err;
+}
+
+enum err backup_store_find_marker(struct io *io, struct backup_store *store,
+                                  const uint8_t cluster_id[16])
+{
+    char name[BACKUP_NAME_BYTES];
+    AUTO_VALUE(bytes) content = {.max = BACKUP_READ_BYTES_MAX};
+    backup_marker_name(cluster_id, name);
+    enum err err = store->ops->read(io, store, name, 0, &content);
+    if (err == ERR_NOT_FOUND ||
+        (err == OK && !slice_equal_text(bytes_slice(&content), MARKER_TEXT)))
+        return backup_store_fail(store, ERR_NOT_FOUND,
+                                 "the destination lacks its marker file %s; mount it, or set the "
+                                 "schedule again",
+                                 name);
+    return err;
+}
+
+enum err backup_store_prepare(struct io *io, struct backup_store *store,
+                              const uint8_t cluster_id[16])
+{
+    char marker[BACKUP_NAME_BYTES];
+    AUTO_VALUE(backup_list) list = {0};
+    backup_marker_name(cluster_id, marker);
+    AUTO_STRING probe = mem_format("%s.probe", marker);
+    TRY(write_marker(io, store, probe));
+    TRY(store->ops->remove(io, store, probe));
+    TRY(backup_store_list(io, store, cluster_id, &list));
+    TRY(write_marker(io, store, marker));
+    return backup_store_find_marker(io, store, cluster_id);
+}
+
+/* --- backups --- */
+
+void backup_entry_set_name(struct backup_entry *entry, const uint8_t cluster_id[16])
+{
+    char prefix[PREFIX_BYTES];
+    char time[S3_DATE_BASIC_CHARS + 1];
+    name_prefix(cluster_id, prefix);
+    s3_date_format_basic(entry->created_ms, time);
+    (void)snprintf(entry->name, sizeof entry->name, "%s-%s-%" PRIu64 "-%" PRIu64 NAME_END, prefix,
+                   time, entry->position.term, entry->position.index); /* it fits */
+}
+
+static struct slice take_until(struct slice *text, char separator)
+{
+    struct slice field = slice_first(*text, slice_find(*text, (uint8_t)separator));
+    *text = slice_skip(*text, field.bytes + 1);
+    return field;
+}
+
+bool backup_entry_parse(const char *name, struct backup_entry *out_entry)
+{
+    struct backup_entry entry = {0};
+    uint8_t cluster_id[16] = {0};
+    struct slice rest = slice_skip(slice_of_text(name), strlen(NAME_START));
+    if (text_parse_hex(take_until(&rest, '-'), cluster_id, CLUSTER_BYTES) != OK ||
+        !s3_date_parse_basic(take_until(&rest, '-'), &entry.created_ms) ||
+        text_parse_u64(take_until(&rest, '-'), UINT64_MAX, &entry.position.term) != OK ||
+        text_parse_u64(take_until(&rest, '.'), UINT64_MAX, &entry.position.index) != OK)
+        return false;
+    backup_entry_set_name(&entry, cluster_id);
+    *out_entry = entry;
+    return strcmp(entry.name, name) == 0;
+}
+
+void backup_list_deinit(struct backup_list *list)
+{
+    mem_free(list->entries);
+    *list = (struct backup_list){0};
+}
+
+static int compare_entries(const void *left, const void *right)
+{
+    const struct backup_entry *a = left;
+    const struct backup_entry *b = right;
+    if (meta_position_before(a->position, b->position))
+        return -1;
+    return meta_position_before(b->position, a->position) ? 1 : strcmp(a->name, b->name);
+}
+
+enum err backup_store_list(struct io *io, struct backup_store *store, const uint8_t *cluster_id,
+                           struct backup_list *out_list)
+{
+    char prefix[PREFIX_BYTES];
+    AUTO_VALUE(bytes) names = {.max = BACKUP_LISTING_BYTES_MAX};
+    name_prefix(cluster_id, prefix);
+    TRY(store->ops->list(io, store, prefix, &names));
+    if (names.overflow)
+        return backup_store_fail(store, ERR_LIMIT, "the destination has too many files");
+    struct backup_list list = {0};
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        struct backup_entry entry;
+        if (!backup_entry_parse((const char *)names.data + at, &entry))
+            continue;
+        list.entries = mem_resize(list.entries, (list.count + (size_t)1) * sizeof entry);
+        list.entries[list.count++] = entry;
+    }
+    if (list.count > 1)
+        qsort(list.entries, list.count, sizeof *list.entries, compare_entries);
+    *out_list = list;
+    return OK;
+}
+
+enum err backup_store_prune(struct io *io, struct backup_store *store, const uint8_t cluster_id[16],
+                            uint32_t keep, const char *spared)
+{
+    char prefix[PREFIX_BYTES];
+    AUTO_VALUE(backup_list) list = {0};
+    TRY(backup_store_list(io, store, cluster_id, &list));
+    for (uint32_t i = 0; i < list.count && list.count - i > keep; i++) {
+        if (strcmp(list.entries[i].name, spared) != 0)
+            TRY(store->ops->remove(io, store, list.entries[i].name));
+    }
+    name_prefix(cluster_id, prefix);
+    AUTO_STRING of_backups = mem_format("%s-", prefix);
+    return store->ops->sweep(io, store, of_backups);
+}

@@ -1,0 +1,112 @@
+/* Where backups are kept: a directory, or a prefix in a bucket of an S3 service.
+ *
+ * A store is a flat set of named files, each of which appears only when it is complete and durable.
+ * One fiber uses a store at a time. After any error, `cause` has a text for the operator. */
+#pragma once
+#include "meta/backup.h"
+#include "runtime/lane.h"
+
+enum {
+    BACKUP_LOCATION_BYTES = 768,
+    BACKUP_NAME_BYTES = 96,
+    BACKUP_CAUSE_BYTES = 320,
+    BACKUP_READ_BYTES_MAX = 4 << 20,
+    BACKUP_LISTING_BYTES_MAX = 1 << 20,
+};
+
+#define BACKUP_DEFAULT_REGION "us-east-1"
+
+struct backup_destination {
+    char location[BACKUP_LOCATION_BYTES]; /* /DIRECTORY, or http[s]://HOST[:PORT]/BUCKET[/PREFIX] */
+    /* The rest is for S3 only. */
+    char region[64];
+    char access_key[129], secret_key[129];
+    char ca_path[256]; /* empty: the system's authorities */
+};
+/* Whether the location is a path rather than a URL. */
+bool backup_is_directory(const char *location);
+/* NULL, or a static text that says what is wrong with the destination's syntax. */
+const char *backup_destination_check(const struct backup_destination *destination);
+
+struct backup_store {
+    const struct backup_store_ops *ops;
+    char cause[BACKUP_CAUSE_BYTES]; /* printable ASCII */
+};
+
+struct backup_store_ops {
+    /* Write one file at a time: `begin`, `append`, and then `commit` or `abandon`. `abandon` may
+     * also follow any error. */
+    enum err (*begin)(struct io *io, struct backup_store *store, const char *name);
+    enum err (*append)(struct io *io, struct backup_store *store, struct slice data);
+    enum err (*commit)(struct io *io, struct backup_store *store);
+    void (*abandon)(struct io *io, struct backup_store *store);
+    /* Append BACKUP_READ_BYTES_MAX bytes from `offset` on; fewer only at the end. ERR_NOT_FOUND. */
+    enum err (*read)(struct io *io, struct backup_store *store, const char *name, uint64_t offset,
+                     struct bytes *out);
+    /* Append the names that begin with `prefix`, each followed by a NUL. */
+    enum err (*list)(struct io *io, struct backup_store *store, const char *prefix,
+                     struct bytes *out_names);
+    /* OK also if there is no such file. */
+    enum err (*remove)(struct io *io, struct backup_store *store, const char *name);
+    /* Discard what interrupted writes of names with this prefix have left. */
+    enum err (*sweep)(struct io *io, struct backup_store *store, const char *prefix);
+    void (*free)(struct backup_store *store);
+};
+
+/* Does no I/O. The destination has passed its check, and is copied. `lane` runs what may block. */
+struct backup_store *backup_store_new(const struct backup_destination *destination,
+                                      struct lane *lane);
+/* Accepts NULL. */
+void backup_store_free(struct backup_store *store);
+DEFINE_AUTO(backup_store, backup_store_free)
+/* Set the store's cause, and return `err`. */
+enum err backup_store_fail(struct backup_store *store, enum err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Check that files can be written, read, listed and removed, and leave the cluster's marker. */
+enum err backup_store_prepare(struct io *io, struct backup_store *store,
+                              const uint8_t cluster_id[16]);
+/* The name of the marker. A directory without it is not the one that was prepared: it may be an
+ * empty mount point, or a directory of the same name on another host. */
+void backup_marker_name(const uint8_t cluster_id[16], char out_name[BACKUP_NAME_BYTES]);
+/* ERR_NOT_FOUND: the store lacks the marker. */
+enum err backup_store_find_marker(struct io *io, struct backup_store *store,
+                                  const uint8_t cluster_id[16]);
+
+/* --- the backups in a store --- */
+
+struct backup_entry {
+    char name[BACKUP_NAME_BYTES]; /* shale-CLUSTER-TIME-TERM-INDEX.backup */
+    uint64_t created_ms;          /* whole seconds */
+    struct meta_position position;
+};
+/* Set the entry's name from its other fields. */
+void backup_entry_set_name(struct backup_entry *entry, const uint8_t cluster_id[16]);
+/* False if `name` is not that of a backup. */
+bool backup_entry_parse(const char *name, struct backup_entry *out_entry);
+
+struct backup_list {
+    struct backup_entry *entries; /* oldest first, by position: clocks decide nothing */
+    uint32_t count;
+};
+void backup_list_deinit(struct backup_list *list);
+/* The backups of one cluster, or with NULL those of all. */
+enum err backup_store_list(struct io *io, struct backup_store *store, const uint8_t *cluster_id,
+                           struct backup_list *out_list);
+/* Remove all but the newest `keep` backups of the cluster, never `spared`, and sweep. */
+enum err backup_store_prune(struct io *io, struct backup_store *store, const uint8_t cluster_id[16],
+                            uint32_t keep, const char *spared);
+
+/* --- implementations --- */
+
+/* For backup_store_new. */
+struct backup_store *store_directory_new(const char *directory);
+/* For backup_store_new. */
+struct backup_store *store_s3_new(const struct backup_destination *destination, struct lane *lane);
+
+struct store_s3_url {
+    bool https;
+    struct slice address, bucket, prefix; /* the prefix has no slash at either end */
+};
+/* The parts are borrowed. False if the location is malformed. */
+bool store_s3_parse_url(const char *location, struct store_s3_url *out_url);

@@ -1,0 +1,490 @@
+/* A backup store in a bucket, addressed in path style. A small file is one PUT, and a larger one a
+ * multipart upload; either way the object appears only when it is complete. */
+#include "backup_store.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "gateway/http_client.h"
+#include "s3/date.h"
+#include "s3/signer.h"
+#include "s3/uri.h"
+#include "s3/xml.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <libxml/parser.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+enum {
+    /* Parts grow by this much after every PARTS_PER_STEP, so 10,000 of them hold about 260 GiB. */
+    PART_BYTES = 5 << 20,
+    PARTS_PER_STEP = 1000,
+    PARTS_MAX = 10000,
+    PART_BYTES_MAX = PART_BYTES * (PARTS_MAX / PARTS_PER_STEP + 1),
+    TEXT_BYTES_MAX = 8192,
+    DOCUMENT_BYTES_MAX = 4 << 20,
+    LIST_PAGES_MAX = 64,
+    ATTEMPTS_MAX = 3,
+    RETRY_MS = 300,
+    SHA256_BYTES = 32,
+};
+#define REQUEST_NS (60 * IO_NS_PER_S)
+
+struct s3_store {
+    struct backup_store store;
+    struct backup_destination destination;
+    struct store_s3_url url;
+    char *address, *key_prefix;
+    struct lane *lane;
+    struct http_trust *trust;
+    const char *trust_cause;
+    struct http_client *client;
+    /* The file being written. */
+    char *name, *upload_query;
+    struct bytes part, completion;
+    struct xml_writer xml;
+    uint32_t part_count;
+};
+
+static struct s3_store *self_of(struct backup_store *store)
+{
+    return CONTAINER_OF(store, struct s3_store, store);
+}
+
+bool store_s3_parse_url(const char *location, struct store_s3_url *out_url)
+{
+    struct slice rest = slice_of_text(location);
+    struct store_s3_url url = {.https = slice_starts_with(rest, SLICE_LITERAL("https://"))};
+    if ((!url.https && !slice_starts_with(rest, SLICE_LITERAL("http://"))) ||
+        strpbrk(location, "?#") != NULL)
+        return false;
+    rest = slice_skip(rest, slice_find(rest, '/') + 2);
+    url.address = slice_first(rest, slice_find(rest, '/'));
+    rest = slice_skip(rest, url.address.bytes + 1);
+    url.bucket = slice_first(rest, slice_find(rest, '/'));
+    url.prefix = slice_skip(rest, url.bucket.bytes + 1);
+    while (url.prefix.bytes > 0 && url.prefix.data[url.prefix.bytes - 1] == '/')
+        url.prefix.bytes--;
+    *out_url = url;
+    return url.address.bytes > 0 && slice_find(url.address, '@') == url.address.bytes &&
+           slice_find(url.address, ' ') == url.address.bytes && url.bucket.bytes > 0 &&
+           !slice_starts_with(url.prefix, SLICE_LITERAL("/"));
+}
+
+/* --- XML responses --- */
+
+struct document {
+    xmlDoc *xml;
+    const xmlNode *root; /* NULL: the response was not XML */
+};
+
+static void document_deinit(struct document *document)
+{
+    xmlFreeDoc(document->xml);
+}
+
+static struct document document_parse(struct slice text)
+{
+    xmlInitParser();
+    xmlDoc *xml = text.bytes == 0
+                      ? NULL
+                      : xmlReadMemory((const char *)text.data, (int)text.bytes, NULL, NULL,
+                                      XML_PARSE_NONET | XML_PARSE_NOERROR | XML_PARSE_NOWARNING);
+    return (struct document){.xml = xml, .root = xml != NULL ? xmlDocGetRootElement(xml) : NULL};
+}
+
+static bool is_element(const xmlNode *node, const char *name)
+{
+    return node != NULL && node->type == XML_ELEMENT_NODE &&
+           strcmp((const char *)node->name, name) == 0;
+}
+
+/* The text of the first child element of that name, or "". Entity references are not expanded. */
+static const char *child_text(const xmlNode *parent, const char *name)
+{
+    for (const xmlNode *node = parent != NULL ? parent->children : NULL; node != NULL;
+         node = node->next) {
+        if (is_element(node, name) && node->children != NULL &&
+            node->children->type == XML_TEXT_NODE)
+            return (const char *)node->children->content;
+    }
+    return "";
+}
+
+/* --- requests --- */
+
+struct request {
+    const char *method;
+    const char *name;  /* NULL: the bucket */
+    const char *query; /* encoded, or NULL */
+    const char *range; /* or NULL */
+    struct slice body;
+    char body_hash[2 * SHA256_BYTES + 1];
+    struct bytes response;
+    unsigned status;
+};
+
+static void request_deinit(struct request *request)
+{
+    bytes_deinit(&request->response);
+}
+
+/* "NAME=VALUE"; the caller frees it. */
+static char *parameter(const char *name, const char *value)
+{
+    AUTO_VALUE(bytes) text = {.max = strlen(name) + 3 * strlen(value) + 1};
+    bytes_append_format(&text, "%s=", name);
+    s3_uri_encode(&text, slice_of_text(value), false);
+    return slice_to_text(bytes_slice(&text));
+}
+
+static char *target_of(const struct s3_store *self, const struct request *request)
+{
+    AUTO_VALUE(bytes) target = {.max = TEXT_BYTES_MAX};
+    bytes_append_byte(&target, '/');
+    s3_uri_encode(&target, self->url.bucket, false);
+    if (request->name != NULL) {
+        AUTO_STRING key = mem_format("/%s%s", self->key_prefix, request->name);
+        s3_uri_encode(&target, slice_of_text(key), true);
+    }
+    if (request->query != NULL)
+        bytes_append_format(&target, "?%s", request->query);
+    return slice_to_text(bytes_slice(&target));
+}
+
+static void hash_body(struct lane *lane, void *argument)
+{
+    (void)lane;
+    struct request *request = argument;
+    uint8_t hash[SHA256_BYTES];
+    int done = EVP_Digest(request->body.data, request->body.bytes, hash, NULL, EVP_sha256(), NULL);
+    assert(done == 1);
+    text_hex(slice_of(hash, sizeof hash), request->body_hash);
+}
+
+static void sign(const struct s3_store *self, const struct request *request, const char *target,
+                 uint64_t now_ms, struct bytes *out)
+{
+    char date[S3_DATE_BASIC_CHARS + 1];
+    s3_date_format_basic(now_ms, date);
+    const struct s3_header headers[] = {
+        {SLICE_LITERAL("host"), self->url.address},
+        {SLICE_LITERAL("x-amz-content-sha256"), slice_of_text(request->body_hash)},
+        {SLICE_LITERAL("x-amz-date"), slice_of_text(date)},
+    };
+    struct s3_head head = {.method = slice_of_text(request->method),
+                           .target = slice_of_text(target),
+                           .version = SLICE_LITERAL("HTTP/1.1"),
+                           .headers = headers,
+                           .header_count = sizeof headers / sizeof headers[0]};
+    struct s3_signer signer = {.access_key = slice_of_text(self->destination.access_key),
+                               .secret = slice_of_text(self->destination.secret_key),
+                               .region = slice_of_text(self->destination.region),
+                               .now_ms = now_ms};
+    if (request->range != NULL)
+        bytes_append_format(out, "Range: %s\r\n", request->range);
+    bytes_append_format(out, "x-amz-content-sha256: %s\r\nx-amz-date: %s\r\nAuthorization: ",
+                        request->body_hash, date);
+    s3_signer_authorize(&signer, &head, out, NULL);
+    bytes_append_text(out, "\r\n");
+}
+
+static void load_trust(struct lane *lane, void *argument)
+{
+    (void)lane;
+    struct s3_store *self = argument;
+    (void)http_trust_load_authorities(self->destination.ca_path, &self->trust,
+                                      &self->trust_cause); /* the caller looks at the result */
+}
+
+static enum err open_client(struct io *io, struct s3_store *self)
+{
+    if (self->client != NULL)
+        return OK;
+    if (self->destination.ca_path[0] != '\0') {
+        TRY(lane_run(io, self->lane, load_trust, self));
+        if (self->trust == NULL)
+            return backup_store_fail(&self->store, ERR_INVALID, "cannot use %s: %s",
+                                     self->destination.ca_path, self->trust_cause);
+    }
+    self->client = http_client_new(&(struct http_client_options){.address = self->address,
+                                                                 .https = self->url.https,
+                                                                 .trust = self->trust,
+                                                                 .lane = self->lane});
+    return OK;
+}
+
+static enum err send_once(struct io *io, struct s3_store *self, struct request *request)
+{
+    AUTO_STRING target = target_of(self, request);
+    AUTO_VALUE(bytes) headers = {.max = TEXT_BYTES_MAX};
+    sign(self, request, target, io_wall_ms(io), &headers);
+    bytes_clear(&request->response);
+    struct http_call call = {.method = request->method,
+                             .target = target,
+                             .headers = bytes_slice(&headers),
+                             .body = request->body,
+                             .response_body = &request->response};
+    struct http_result result = {0};
+    uint64_t former_ns = io_deadline(io);
+    uint64_t deadline_ns = io_now_ns(io) + REQUEST_NS;
+    (void)io_set_deadline(io, former_ns != 0 && former_ns < deadline_ns ? former_ns : deadline_ns);
+    enum err err = http_client_call(io, self->client, &call, &result);
+    (void)io_set_deadline(io, former_ns);
+    request->status = result.status;
+    if (err != OK) /* ERR_NOT_FOUND is about the host here, not about a file */
+        return backup_store_fail(&self->store, err == ERR_NOT_FOUND ? ERR_CLOSED : err,
+                                 "cannot reach %s: %s", self->address,
+                                 http_client_failure(self->client));
+    return OK;
+}
+
+/* ERR_NOT_FOUND: status 404. ERR_IO: any other status of failure. */
+static enum err send_request(struct io *io, struct s3_store *self, struct request *request)
+{
+    request->response.max = DOCUMENT_BYTES_MAX;
+    static_assert((int)BACKUP_READ_BYTES_MAX <= (int)DOCUMENT_BYTES_MAX);
+    TRY(open_client(io, self));
+    TRY(lane_run(io, self->lane, hash_body, request));
+    enum err err = send_once(io, self, request);
+    for (unsigned i = 1; i < ATTEMPTS_MAX && (err == ERR_CLOSED || request->status >= 500); i++) {
+        TRY(io_sleep_ms(io, (uint64_t)RETRY_MS * i));
+        err = send_once(io, self, request);
+    }
+    TRY(err);
+    if (request->status < 300)
+        return OK;
+    AUTO_VALUE(document) error = document_parse(bytes_slice(&request->response));
+    return backup_store_fail(&self->store, request->status == 404 ? ERR_NOT_FOUND : ERR_IO,
+                             "%s responded to %s with status %u %.64s", self->address,
+                             request->method, request->status, child_text(error.root, "Code"));
+}
+
+/* CompleteMultipartUpload can report an error with status 200, so the root element decides. */
+static enum err send_for_document(struct io *io, struct s3_store *self, struct request *request,
+                                  const char *root, struct document *out_document)
+{
+    TRY(send_request(io, self, request));
+    *out_document = document_parse(bytes_slice(&request->response));
+    if (!is_element(out_document->root, root))
+        return backup_store_fail(&self->store, ERR_IO, "%s did not respond with a %s %.64s",
+                                 self->address, root, child_text(out_document->root, "Code"));
+    return OK;
+}
+
+/* --- writing --- */
+
+static void end_file(struct s3_store *self)
+{
+    mem_free(TAKE(self->name));
+    mem_free(TAKE(self->upload_query));
+    bytes_deinit(&self->part);
+    bytes_deinit(&self->completion);
+    self->part = (struct bytes){.max = PART_BYTES_MAX};
+    self->completion = (struct bytes){.max = DOCUMENT_BYTES_MAX};
+    self->part_count = 0;
+}
+
+static enum err begin(struct io *io, struct backup_store *store, const char *name)
+{
+    (void)io;
+    struct s3_store *self = self_of(store);
+    assert(self->name == NULL);
+    end_file(self);
+    self->name = mem_format("%s", name);
+    return OK;
+}
+
+static enum err create_upload(struct io *io, struct s3_store *self)
+{
+    AUTO_VALUE(request) request = {.method = "POST", .name = self->name, .query = "uploads="};
+    AUTO_VALUE(document) result = {0};
+    TRY(send_for_document(io, self, &request, "InitiateMultipartUploadResult", &result));
+    self->upload_query = parameter("uploadId", child_text(result.root, "UploadId"));
+    self->xml = xml_document(&self->completion, "CompleteMultipartUpload", true);
+    return OK;
+}
+
+static enum err upload_part(struct io *io, struct s3_store *self, size_t bytes)
+{
+    if (self->upload_query == NULL)
+        TRY(create_upload(io, self));
+    if (self->part_count == PARTS_MAX)
+        return backup_store_fail(&self->store, ERR_LIMIT, "the backup is too large for one object");
+    AUTO_STRING query = mem_format("partNumber=%u&%s", ++self->part_count, self->upload_query);
+    AUTO_VALUE(request)
+    request = {.method = "PUT",
+               .name = self->name,
+               .query = query,
+               .body = slice_first(bytes_slice(&self->part), bytes)};
+    TRY(send_request(io, self, &request));
+    xml_open(&self->xml, "Part");
+    xml_element_u64(&self->xml, "PartNumber", self->part_count);
+    xml_element(&self->xml, "ETag", http_client_header(self->client, "ETag"));
+    xml_close(&self->xml);
+    bytes_consume(&self->part, bytes);
+    return OK;
+}
+
+static enum err append(struct io *io, struct backup_store *store, struct slice data)
+{
+    struct s3_store *self = self_of(store);
+    size_t part_bytes = (size_t)PART_BYTES * (1 + self->part_count / PARTS_PER_STEP);
+    assert(data.bytes <= PART_BYTES);
+    bytes_append(&self->part, data);
+    return self->part.bytes > part_bytes ? upload_part(io, self, part_bytes) : OK;
+}
+
+static enum err complete_upload(struct io *io, struct s3_store *self)
+{
+    TRY(upload_part(io, self, self->part.bytes));
+    xml_finish(&self->xml);
+    AUTO_VALUE(request)
+    request = {.method = "POST",
+               .name = self->name,
+               .query = self->upload_query,
+               .body = bytes_slice(&self->completion)};
+    AUTO_VALUE(document) result = {0};
+    return send_for_document(io, self, &request, "CompleteMultipartUploadResult", &result);
+}
+
+static enum err commit(struct io *io, struct backup_store *store)
+{
+    struct s3_store *self = self_of(store);
+    AUTO_VALUE(request)
+    whole = {.method = "PUT", .name = self->name, .body = bytes_slice(&self->part)};
+    TRY(self->upload_query != NULL ? complete_upload(io, self) : send_request(io, self, &whole));
+    end_file(self);
+    return OK;
+}
+
+static enum err delete_at(struct io *io, struct s3_store *self, const char *name, const char *query)
+{
+    AUTO_VALUE(request) request = {.method = "DELETE", .name = name, .query = query};
+    enum err err = send_request(io, self, &request);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static void abandon(struct io *io, struct backup_store *store)
+{
+    struct s3_store *self = self_of(store);
+    struct backup_store before = *store; /* the cause of the first failure is the useful one */
+    if (self->upload_query != NULL)
+        (void)delete_at(io, self, self->name, self->upload_query); /* or the next sweep does */
+    *store = before;
+    end_file(self);
+}
+
+/* --- reading and removing --- */
+
+static enum err read_piece(struct io *io, struct backup_store *store, const char *name,
+                           uint64_t offset, struct bytes *out)
+{
+    AUTO_STRING range =
+        mem_format("bytes=%" PRIu64 "-%" PRIu64, offset, offset + BACKUP_READ_BYTES_MAX - 1);
+    AUTO_VALUE(request) request = {.method = "GET", .name = name, .range = range};
+    enum err err = send_request(io, self_of(store), &request);
+    if (request.status == 416) /* the range begins at the end */
+        return OK;
+    TRY(err);
+    if (request.status != 206 && offset > 0)
+        return backup_store_fail(store, ERR_IO, "the endpoint ignores the Range header");
+    bytes_append(out, bytes_slice(&request.response));
+    return OK;
+}
+
+/* The name of the file that `entry` lists; NULL if its key lacks the prefix. */
+static const char *name_in(const struct s3_store *self, const xmlNode *entry, const char *prefix)
+{
+    const char *key = child_text(entry, "Key");
+    return strncmp(key, prefix, strlen(prefix)) == 0 ? key + strlen(self->key_prefix) : NULL;
+}
+
+static enum err list(struct io *io, struct backup_store *store, const char *prefix,
+                     struct bytes *out_names)
+{
+    struct s3_store *self = self_of(store);
+    AUTO_STRING key_prefix = mem_format("%s%s", self->key_prefix, prefix);
+    AUTO_STRING selection = parameter("prefix", key_prefix);
+    AUTO_STRING token = NULL;
+    for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
+        AUTO_STRING query = mem_format("%s%slist-type=2&%s", token != NULL ? token : "",
+                                       token != NULL ? "&" : "", selection);
+        AUTO_VALUE(request) request = {.method = "GET", .query = query};
+        AUTO_VALUE(document) result = {0};
+        TRY(send_for_document(io, self, &request, "ListBucketResult", &result));
+        for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
+            const char *name =
+                is_element(node, "Contents") ? name_in(self, node, key_prefix) : NULL;
+            if (name != NULL)
+                bytes_append(out_names, slice_of(name, strlen(name) + 1));
+        }
+        if (strcmp(child_text(result.root, "IsTruncated"), "true") != 0)
+            return OK;
+        mem_free(token);
+        token = parameter("continuation-token", child_text(result.root, "NextContinuationToken"));
+    }
+    return backup_store_fail(store, ERR_LIMIT, "the destination has too many objects");
+}
+
+static enum err remove_object(struct io *io, struct backup_store *store, const char *name)
+{
+    return delete_at(io, self_of(store), name, NULL);
+}
+
+/* One page; the next sweep takes the rest. */
+static enum err sweep(struct io *io, struct backup_store *store, const char *prefix)
+{
+    struct s3_store *self = self_of(store);
+    AUTO_STRING key_prefix = mem_format("%s%s", self->key_prefix, prefix);
+    AUTO_STRING selection = parameter("prefix", key_prefix);
+    AUTO_STRING query = mem_format("%s&uploads=", selection);
+    AUTO_VALUE(request) request = {.method = "GET", .query = query};
+    AUTO_VALUE(document) result = {0};
+    TRY(send_for_document(io, self, &request, "ListMultipartUploadsResult", &result));
+    for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
+        const char *name = is_element(node, "Upload") ? name_in(self, node, key_prefix) : NULL;
+        struct backup_entry entry;
+        if (name == NULL || !backup_entry_parse(name, &entry))
+            continue;
+        AUTO_STRING upload = parameter("uploadId", child_text(node, "UploadId"));
+        TRY(delete_at(io, self, name, upload));
+    }
+    return OK;
+}
+
+static void free_store(struct backup_store *store)
+{
+    struct s3_store *self = self_of(store);
+    end_file(self);
+    http_client_free(self->client);
+    http_trust_free(self->trust);
+    mem_free(self->address);
+    mem_free(self->key_prefix);
+    OPENSSL_cleanse(&self->destination, sizeof self->destination);
+    mem_free(self);
+}
+
+struct backup_store *store_s3_new(const struct backup_destination *destination, struct lane *lane)
+{
+    static const struct backup_store_ops ops = {.begin = begin,
+                                                .append = append,
+                                                .commit = commit,
+                                                .abandon = abandon,
+                                                .read = read_piece,
+                                                .list = list,
+                                                .remove = remove_object,
+                                                .sweep = sweep,
+                                                .free = free_store};
+    struct s3_store *self = mem_new(struct s3_store);
+    self->store.ops = &ops;
+    self->destination = *destination;
+    self->lane = lane;
+    bool valid = store_s3_parse_url(self->destination.location, &self->url);
+    assert(valid);
+    self->address = slice_to_text(self->url.address);
+    self->key_prefix =
+        mem_format("%.*s%s", SLICE_PRINT(self->url.prefix), self->url.prefix.bytes > 0 ? "/" : "");
+    return &self->store;
+}

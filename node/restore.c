@@ -1,0 +1,274 @@
+/* See node/restore.h. */
+#include "node/restore.h"
+
+#include "backup_transfer.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "s3/date.h"
+#include "seal_key.h"
+#include "storaged/catalog.h"
+#include "storaged/server.h"
+
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+struct restore {
+    const struct restore_options *options;
+    struct lane *lane;
+    struct backup_store *store;
+    char name[BACKUP_NAME_BYTES];
+    struct backup_header header;
+    uint8_t seal_key[BACKUP_KEY_BYTES];
+    struct backup_reader reader;
+    struct meta_catalog catalog;
+};
+
+static void restore_deinit(struct restore *restore)
+{
+    meta_catalog_deinit(&restore->catalog);
+    backup_reader_deinit(&restore->reader);
+    backup_store_free(restore->store);
+    lane_free(restore->lane);
+    OPENSSL_cleanse(restore->seal_key, sizeof restore->seal_key);
+}
+
+/* Reports an error unless `err` is OK, and returns it. */
+__attribute__((format(printf, 3, 4))) static enum err say(const struct restore *restore,
+                                                          enum err err, const char *format, ...)
+{
+    char line[2 * IO_PATH_BYTES_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments); /* a line that is cut still helps */
+    va_end(arguments);
+    restore->options->report(restore->options->context, err != OK, line);
+    return err;
+}
+
+static enum err check_store(const struct restore *restore, enum err err)
+{
+    const char *cause = restore->store->cause;
+    return err == OK ? OK
+                     : say(restore, err, "cannot read the backup: %s%s",
+                           cause[0] != '\0' ? cause : err_text(err),
+                           err == ERR_CORRUPT ? "; name another backup" : "");
+}
+
+/* --- finding and verifying a backup --- */
+
+static enum err open_store(struct io *io, struct restore *restore)
+{
+    struct backup_destination source = restore->options->source;
+    char *slash = strrchr(source.location, '/');
+    const char *extension = slash != NULL ? strrchr(slash, '.') : NULL;
+    if (extension != NULL && strcmp(extension, ".backup") == 0 &&
+        strlen(slash + 1) < sizeof restore->name) {
+        memcpy(restore->name, slash + 1, strlen(slash + 1) + 1);
+        slash[slash == source.location] = '\0';
+    }
+    const char *fault = backup_destination_check(&source);
+    enum err err = fault == NULL ? lane_new(io, "restore", 1, &restore->lane) : ERR_INVALID;
+    if (err == OK)
+        restore->store = backup_store_new(&source, restore->lane);
+    OPENSSL_cleanse(&source, sizeof source);
+    return err == OK ? OK
+                     : say(restore, err, "cannot use the source of the backup: %s",
+                           fault != NULL ? fault : err_text(err));
+}
+
+/* `cluster_id` NULL: of the only cluster that has backups there. */
+static enum err choose_newest(struct io *io, struct restore *restore, const uint8_t *cluster_id)
+{
+    AUTO_VALUE(backup_list) list = {0};
+    TRY(check_store(restore, backup_store_list(io, restore->store, cluster_id, &list)));
+    if (list.count == 0)
+        return say(restore, ERR_NOT_FOUND, "cannot find a backup%s in %s",
+                   cluster_id != NULL ? " of this cluster" : "", restore->options->source.location);
+    const char *newest = list.entries[list.count - 1].name;
+    size_t cluster_chars = (size_t)(strchr(strchr(newest, '-') + 1, '-') - newest);
+    bool mixed = false;
+    for (uint32_t i = 0; i < list.count; i++) {
+        (void)say(restore, OK, "found %s", list.entries[i].name);
+        mixed |= strncmp(list.entries[i].name, newest, cluster_chars) != 0;
+    }
+    if (mixed)
+        return say(restore, ERR_INVALID,
+                   "cannot choose a backup: these belong to several clusters; name one");
+    memcpy(restore->name, newest, sizeof restore->name);
+    return OK;
+}
+
+static enum err open_reader(struct io *io, struct restore *restore)
+{
+    backup_reader_deinit(&restore->reader);
+    return check_store(restore,
+                       backup_reader_open(io, &restore->reader, restore->store, restore->name));
+}
+
+static enum err verify(struct io *io, struct restore *restore, const uint8_t *cluster_id)
+{
+    const struct backup_header *header = &restore->header;
+    TRY(open_store(io, restore));
+    if (restore->name[0] == '\0')
+        TRY(choose_newest(io, restore, cluster_id));
+    TRY(open_reader(io, restore));
+    restore->header = restore->reader.header;
+    if (cluster_id != NULL &&
+        memcmp(cluster_id, header->snapshot.cluster_id, sizeof header->snapshot.cluster_id) != 0)
+        return say(restore, ERR_MISMATCH,
+                   "cannot restore %s: it is a backup of another cluster than these drives",
+                   restore->name);
+    enum err err = backup_key_unwrap(restore->options->passphrase, &header->key, restore->seal_key);
+    if (err != OK)
+        return say(restore, err, "cannot decrypt %s: %s", restore->name,
+                   err == ERR_MISMATCH ? "the passphrase is wrong; use the one that was set when "
+                                         "this backup was taken"
+                                       : "out of memory");
+    struct meta_census census;
+    char time[S3_DATE_EXTENDED_CHARS + 1];
+    backup_reader_unlock(&restore->reader, restore->seal_key);
+    TRY(check_store(restore, backup_reader_verify(io, &restore->reader, NULL, NULL, &census)));
+    s3_date_format_extended(header->created_ms, time);
+    return say(restore, OK,
+               "verified %s: taken %s at term %" PRIu64 ", index %" PRIu64 "; buckets %" PRIu64
+               ", objects %" PRIu64 ", multipart uploads %" PRIu64,
+               restore->name, time, header->snapshot.position.term, header->snapshot.position.index,
+               census.buckets, census.objects, census.uploads);
+}
+
+enum err node_check_backup(struct io *io, const struct restore_options *options)
+{
+    AUTO_VALUE(restore) restore = {.options = options};
+    return verify(io, &restore, NULL);
+}
+
+/* --- restoring --- */
+
+/* *out_catalog stays NULL if the backup's own map is the newest. */
+static enum err choose_map(struct io *io, struct restore *restore,
+                           const struct meta_catalog **out_catalog)
+{
+    const struct meta_snapshot_info *snapshot = &restore->header.snapshot;
+    const struct restore_options *options = restore->options;
+    struct meta_catalog *catalog = &restore->catalog;
+    enum err err = catalog_load(io, options->directories, options->directory_count,
+                                snapshot->cluster_id, catalog);
+    if (err == ERR_NOT_FOUND || err == ERR_CORRUPT)
+        return say(restore, OK,
+                   "warning: these drives have no %scatalog, so data that was moved after the "
+                   "backup will not be found; prefer a host that has one",
+                   err == ERR_CORRUPT ? "intact " : "");
+    if (err != OK)
+        return say(restore, err, "cannot read the catalog on the drives: %s", err_text(err));
+    bool is_newer = meta_position_before(snapshot->position, catalog->position);
+    if (is_newer)
+        *out_catalog = catalog;
+    (void)say(restore, OK, "catalog: term %" PRIu64 ", index %" PRIu64 "; %s",
+              catalog->position.term, catalog->position.index,
+              is_newer ? "it replaces the backup's drives and placement groups"
+                       : "the backup is at least as new");
+    if (is_newer && catalog->released_through > snapshot->position.index)
+        (void)say(restore, OK,
+                  "warning: the data of objects that were deleted after this backup has been "
+                  "reclaimed; `shale admin unreadable` will list them");
+    return OK;
+}
+
+static enum err next_rows(struct io *io, void *context, struct bytes *out_rows, bool *out_ended)
+{
+    struct restore *restore = context;
+    return check_store(restore, backup_reader_next(io, &restore->reader, out_rows, out_ended));
+}
+
+static enum err copy_store(struct io *io, void *context, const char *from, const char *to)
+{
+    const struct restore_options *options = ((struct restore *)context)->options;
+    return options->copy_store != NULL ? options->copy_store(io, options->context, from, to) : OK;
+}
+
+static enum err explain(const struct restore *restore, enum err err)
+{
+    if (err == ERR_EXISTS)
+        return say(restore, err,
+                   "cannot restore: these drives have a metadata replica, which may be newer than "
+                   "the backup; start the server or run `shale meta recover`, or give the replica "
+                   "up with `shale meta set-aside`");
+    if (err == ERR_MISMATCH)
+        return say(restore, err,
+                   "cannot restore: the drives and the backup went through different recoveries; "
+                   "run `shale meta set-aside` on all hosts first");
+    return err == OK ? OK
+                     : say(restore, err, "cannot restore: %s; the command can be repeated",
+                           err_text(err));
+}
+
+static enum err write_replica(struct io *io, struct restore *restore,
+                              struct meta_restore_options *with, uint64_t *out_incarnation)
+{
+    const struct restore_options *options = restore->options;
+    TRY(open_reader(io, restore));
+    if (memcmp(restore->reader.header.salt, restore->header.salt, BACKUP_SALT_BYTES) != 0)
+        return say(restore, ERR_STALE, "cannot restore: %s was replaced meanwhile", restore->name);
+    backup_reader_unlock(&restore->reader, restore->seal_key);
+    with->dry_run = false;
+    /* The key first: a server that started on the replica without it would create another. */
+    enum err err =
+        seal_key_spread(io, options->directories, options->directory_count, restore->seal_key);
+    return explain(restore, err == OK ? meta_restore(io, with, out_incarnation) : err);
+}
+
+static enum err restore_to(struct io *io, struct restore *restore, const char *const *replicas)
+{
+    const struct restore_options *options = restore->options;
+    struct storage_identity identity;
+    enum err err = storage_identify(io, options->directories, options->directory_count, &identity);
+    if (err != OK)
+        return say(restore, err, "cannot identify the drives: %s", err_text(err));
+    TRY(verify(io, restore, identity.cluster_id));
+    struct meta_restore_options with = {.directories = replicas,
+                                        .count = options->directory_count,
+                                        .kv = options->kv,
+                                        .log_segment_bytes = options->log_segment_bytes,
+                                        .dry_run = true,
+                                        .snapshot = restore->header.snapshot,
+                                        .backup_ms = restore->header.created_ms,
+                                        .next = next_rows,
+                                        .copy_store = copy_store,
+                                        .context = restore};
+    uint64_t incarnation = 0;
+    char time[S3_DATE_EXTENDED_CHARS + 1];
+    TRY(choose_map(io, restore, &with.catalog));
+    TRY(explain(restore, meta_restore(io, &with, &incarnation)));
+    s3_date_format_extended(with.backup_ms, time);
+    (void)say(restore, OK,
+              "lost: every change to objects, buckets and users after index %" PRIu64
+              " (%s). Objects that were deleted since return. Newer objects above 16 KiB can be "
+              "saved with `shale extract --no-metadata` until you accept the recovery",
+              with.snapshot.position.index, time);
+    if (options->dry_run)
+        return say(restore, OK, "dry run, nothing was changed");
+    if (!options->accept_loss)
+        return say(restore, ERR_PRECONDITION,
+                   "cannot restore without --accept-loss; if any host still has a replica, run "
+                   "`shale meta recover` there instead, which loses less");
+    TRY(write_replica(io, restore, &with, &incarnation));
+    return say(restore, OK,
+               "done: the next start continues as incarnation %" PRIu64
+               "; no older data is reclaimed until you run `shale admin recovery accept`",
+               incarnation);
+}
+
+enum err node_restore(struct io *io, const struct restore_options *options)
+{
+    AUTO_VALUE(restore) restore = {.options = options};
+    char **replicas = (char **)mem_alloc_array(options->directory_count, sizeof(char *));
+    for (uint32_t i = 0; i < options->directory_count; i++)
+        replicas[i] = mem_format("%s/meta", options->directories[i]);
+    enum err err = restore_to(io, &restore, (const char *const *)replicas);
+    for (uint32_t i = 0; i < options->directory_count; i++)
+        mem_free(replicas[i]);
+    mem_free((void *)replicas);
+    return err;
+}

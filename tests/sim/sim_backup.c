@@ -1,0 +1,426 @@
+/* Backups and restores in the simulator, under power cuts and while the cluster grows (I62, I63).
+ *
+ * sim_backup [FIRST_SEED [SEEDS [STORY]]] */
+#include "backup_runner.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/recovery.h"
+#include "node/restore.h"
+#include "sim_story.h"
+#include "storaged/catalog.h"
+
+#include <stdio.h>
+
+#define BACKUPS "/backups"
+#define PASSPHRASE "correct horse battery staple"
+enum { OBJECTS = 6, STEPS = 14, KEEP = 2 };
+
+/* --- backups --- */
+
+static enum err configure(struct io *io, struct host *host, void *interval_s)
+{
+    char cause[BACKUP_CAUSE_BYTES];
+    struct backup_plan plan = {.destination = {.location = BACKUPS},
+                               .passphrase = SLICE_LITERAL(PASSPHRASE),
+                               .interval_s = *(uint32_t *)interval_s,
+                               .keep = KEEP,
+                               .cost_log2 = 1};
+    TRY(io_make_directory(io, BACKUPS));
+    TRY(io_sync_parent(io, BACKUPS));
+    return backup_runner_configure(io, node_backup(host->node), &plan, cause);
+}
+
+static enum err read_view(struct io *io, struct host *host, void *view)
+{
+    return host->node != NULL ? backup_runner_view(io, node_backup(host->node), view) : ERR_CLOSED;
+}
+
+static enum err request(struct io *io, struct host *host, void *number)
+{
+    return backup_runner_request(io, node_backup(host->node), number);
+}
+
+/* Wait for a backup whose snapshot was taken from now on. */
+static void back_up(struct host *host)
+{
+    struct backup_view view = {0};
+    uint64_t number = 0;
+    wait_until(host->world, is_ready, host);
+    for (unsigned i = 0; on(host, request, &number) != OK; i++)
+        CHECK(host->world, i < PATIENCE_S);
+    for (unsigned i = 0; view.status.served < number || view.status.failure.count > 0; i++) {
+        CHECK(host->world, i < PATIENCE_S * 50);
+        pass_time(host->world, SECOND_NS / 50);
+        (void)on(host, read_view, &view); /* the leader may be changing */
+    }
+}
+
+/* Only the first host has the directory. */
+static void enable_backups(struct world *world, uint32_t interval_s)
+{
+    CHECK(world, on(&world->hosts[0], configure, &interval_s) == OK);
+    back_up(&world->hosts[0]);
+}
+
+/* --- disasters --- */
+
+static enum err remove_replicas(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    for (uint32_t i = 0; i < host->world->drive_count; i++) {
+        AUTO_STRING key = mem_format("%s/seal-key", drives[i]);
+        TRY(io_remove_tree(io, replicas[i]));
+        if (io_unlink(io, key) == OK)
+            TRY(io_sync_parent(io, key));
+    }
+    return OK;
+}
+
+static void destroy_all_replicas(struct world *world)
+{
+    for (uint32_t i = 0; i < world->host_count; i++)
+        cut_power(&world->hosts[i]);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], remove_replicas, NULL) == OK);
+}
+
+static void start_all(struct world *world)
+{
+    for (uint32_t i = 0; i < world->host_count; i++)
+        start(&world->hosts[i]);
+}
+
+/* --- restores --- */
+
+struct store_copy {
+    struct host *host;
+    const char *from, *to;
+    enum err err;
+};
+
+static void copy_on_lane(struct lane *lane, void *argument)
+{
+    struct store_copy *copy = argument;
+    AUTO(kv) kv = NULL;
+    struct kv_options options = {.create = false};
+    copy->err = kv_open(kv_memory_provider(copy->host->stores), lane, copy->from, &options, &kv);
+    if (copy->err == OK)
+        copy->err = kv_checkpoint(lane, kv, copy->to);
+}
+
+static enum err copy_store(struct io *io, void *host, const char *from, const char *to)
+{
+    struct store_copy copy = {.host = host, .from = from, .to = to};
+    AUTO(lane) lane = NULL;
+    TRY(lane_new(io, "copy", 1, &lane));
+    TRY(lane_run(io, lane, copy_on_lane, &copy));
+    return copy.err;
+}
+
+static void report(void *context, bool is_error, const char *line)
+{
+    (void)context, (void)is_error;
+    log_info("restore: %s", line);
+}
+
+static enum err restore(struct io *io, struct host *host, void *name)
+{
+    struct restore_options options = {.passphrase = SLICE_LITERAL(PASSPHRASE),
+                                      .report = report,
+                                      .context = host,
+                                      .directories = drives,
+                                      .directory_count = host->world->drive_count,
+                                      .kv = kv_memory_provider(host->stores),
+                                      .log_segment_bytes = 1 << 20,
+                                      .accept_loss = true,
+                                      .copy_store = copy_store};
+    snprintf(options.source.location, sizeof options.source.location, BACKUPS "/%s",
+             name != NULL ? (const char *)name : "");
+    return node_restore(io, &options);
+}
+
+/* A backup on its way to another host; without a name, the newest. */
+struct parcel {
+    struct backup_entry entry;
+    struct bytes content;
+};
+
+static enum err pick_up(struct io *io, struct host *host, void *argument)
+{
+    struct parcel *parcel = argument;
+    AUTO(backup_store) store = store_directory_new(BACKUPS);
+    AUTO_VALUE(backup_list) list = {0};
+    TRY(backup_store_list(io, store, NULL, &list));
+    CHECK(host->world, list.count >= 1 && list.count <= KEEP + STEPS / 2);
+    if (parcel->entry.name[0] == '\0')
+        parcel->entry = list.entries[list.count - 1];
+    return store->ops->read(io, store, parcel->entry.name, 0, &parcel->content);
+}
+
+static enum err deliver(struct io *io, struct host *host, void *argument)
+{
+    struct parcel *parcel = argument;
+    AUTO(backup_store) store = store_directory_new(BACKUPS);
+    (void)host;
+    (void)io_make_directory(io, BACKUPS); /* the first host has it */
+    TRY(store->ops->begin(io, store, parcel->entry.name));
+    TRY(store->ops->append(io, store, bytes_slice(&parcel->content)));
+    return store->ops->commit(io, store);
+}
+
+static enum err find_catalog(struct io *io, struct host *host, void *position)
+{
+    struct storage_identity identity;
+    AUTO_VALUE(meta_catalog) catalog = {0};
+    TRY(storage_identify(io, drives, host->world->drive_count, &identity));
+    TRY(catalog_load(io, drives, host->world->drive_count, identity.cluster_id, &catalog));
+    *(struct meta_position *)position = catalog.position;
+    return OK;
+}
+
+/* As the manual says: on the host with the newest catalog. */
+static void restore_cluster(struct world *world)
+{
+    struct host *chosen = &world->hosts[0];
+    struct meta_position newest = {0};
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        struct meta_position position;
+        if (on(&world->hosts[i], find_catalog, &position) == OK &&
+            meta_position_before(newest, position)) {
+            newest = position;
+            chosen = &world->hosts[i];
+        }
+    }
+    struct parcel parcel = {.content = {.max = BACKUP_READ_BYTES_MAX}};
+    CHECK(world, on(&world->hosts[0], pick_up, &parcel) == OK);
+    CHECK(world, on(chosen, deliver, &parcel) == OK);
+    bytes_deinit(&parcel.content);
+    CHECK(world, on(chosen, restore, NULL) == OK);
+    start_all(world);
+    wait_until(world, is_united, world);
+}
+
+static void accept_restore(struct host *host)
+{
+    struct meta_recovery record;
+    CHECK(host->world, on(host, find_record, &record) == OK && record.holds);
+    CHECK(host->world, on(host, accept_loss, &record) == OK);
+}
+
+static uint64_t count_punched(const struct world *world)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world->host_count; i++)
+        count += counter_value(metrics_counter(world->hosts[i].metrics,
+                                               "shale_storage_shards_punched_total", NULL, ""));
+    return count;
+}
+
+/* --- numbered objects --- */
+
+static const char *key_of(unsigned number)
+{
+    static char text[32];
+    snprintf(text, sizeof text, "/bucket/%u", number);
+    return text;
+}
+
+static void check_objects(struct host *host)
+{
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(host->world, has(host, key_of(i), 100 + i, LARGE));
+    CHECK(host->world, has(host, "/bucket/small", 1, SMALL));
+    CHECK(host->world, has(host, "/bucket/large", 2, LARGE));
+}
+
+/* One host takes a backup, loses half of its objects to a client, and grows into three. Returns
+ * once the host has given up some of its 1+0 records. */
+static void grow_after_a_backup(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(world, put(first, key_of(i), 100 + i, LARGE));
+    enable_backups(world, 0);
+    for (unsigned i = 0; i < OBJECTS; i += 2)
+        CHECK(world, call_s3(first, "DELETE", key_of(i), 0, 0) == 204);
+    CHECK(world, put(first, "/bucket/later", 20, LARGE));
+    cut_power(first);
+    world->host_count = 3;
+    start_all(world);
+    wait_until(world, is_united, world);
+    for (unsigned i = 0; count_punched(world) == 0; i++) {
+        CHECK(world, i < PATIENCE_S * 1000);
+        pass_time(world, SECOND_NS / 100);
+    }
+}
+
+/* --- stories --- */
+
+/* The power fails right after the first records were collected, or some seconds later. */
+static void reencoded_and_deleted_objects_are_restored(struct world *world)
+{
+    grow_after_a_backup(world);
+    pass_time(world, world->seed % 2 == 1 ? 0 : sim_draw(world->sim, 20 * SECOND_NS));
+    destroy_all_replicas(world);
+    uint64_t punched = count_punched(world);
+    restore_cluster(world);
+    check_objects(&world->hosts[1]);
+    CHECK(world, lacks(&world->hosts[2], "/bucket/later"));
+    CHECK(world, count_reclaimed(world) == punched);
+    CHECK(world, backup_runner_problem(node_backup(world->hosts[0].node)) == NULL);
+
+    accept_restore(&world->hosts[0]);
+    CHECK(world, count_reclaimed(world) > punched); /* "later" */
+    cut_power(&world->hosts[0]);
+    check_objects(&world->hosts[2]);
+    start(&world->hosts[0]);
+    wait_until(world, is_united, world);
+}
+
+static enum err remove_catalog(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    TRY(io_unlink(io, "/d1/catalog"));
+    return io_sync_directory(io, "/d1");
+}
+
+/* The operator restores on a host that does not know where the data has gone. */
+static void a_restore_with_an_outdated_map_is_reported_and_repeated(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct backup_view view;
+    grow_after_a_backup(world);
+    pass_time(world, 30 * SECOND_NS);
+    CHECK(world, on(first, read_view, &view) == OK);
+    struct backup_success original = view.status.last;
+    destroy_all_replicas(world);
+    uint64_t punched = count_punched(world);
+    CHECK(world, on(first, remove_catalog, NULL) == OK && on(first, restore, NULL) == OK);
+    start_all(world);
+    wait_until(world, is_united, world);
+    CHECK(world, count_reclaimed(world) == punched);
+    CHECK(world, on(first, read_view, &view) == OK && view.newer_catalog_host != 0);
+    CHECK(world, backup_runner_problem(node_backup(first->node)) != NULL);
+
+    struct host *named = first;
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        struct host *host = &world->hosts[i];
+        if (storage_identity_of(node_storage(host->node))->node_id == view.newer_catalog_host)
+            named = host;
+    }
+    for (uint32_t i = 0; i < world->host_count; i++)
+        cut_power(&world->hosts[i]);
+    struct parcel parcel = {.content = {.max = BACKUP_READ_BYTES_MAX}};
+    memcpy(parcel.entry.name, original.name, sizeof original.name);
+    CHECK(world, on(first, pick_up, &parcel) == OK && on(named, deliver, &parcel) == OK);
+    bytes_deinit(&parcel.content);
+    CHECK(world, on(named, restore, original.name) == ERR_EXISTS);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], set_aside, NULL) == OK);
+    CHECK(world, on(named, restore, original.name) == OK);
+    start_all(world);
+    wait_until(world, is_united, world);
+    check_objects(first);
+}
+
+/* Step i stores object i and deletes object i - 2, while hosts fail and backups run every few
+ * seconds. Whatever moment the newest backup shows, its objects must be readable. */
+static void scheduled_backups_survive_power_cuts(struct world *world)
+{
+    struct host *client = &world->hosts[1];
+    unsigned confirmed = (unsigned)sim_draw(world->sim, STEPS);
+    enable_backups(world, 2 + (uint32_t)sim_draw(world->sim, 6));
+    for (unsigned i = 0; i < STEPS; i++) {
+        CHECK(world, put(client, key_of(i), 100 + i, LARGE));
+        if (i >= 2)
+            CHECK(world, call_s3(client, "DELETE", key_of(i - 2), 0, 0) == 204);
+        if (i == confirmed)
+            back_up(client);
+        pass_time(world, sim_draw(world->sim, 2 * SECOND_NS));
+        if (i % 4 != 1)
+            continue;
+        struct host *victim = &world->hosts[sim_draw(world->sim, world->host_count)];
+        uint64_t number = 0;
+        (void)on(&world->hosts[0], request, &number); /* so that the cut may hit a run */
+        pass_time(world, sim_draw(world->sim, SECOND_NS / 20));
+        cut_power(victim);
+        victim->node = NULL;
+        pass_time(world, sim_draw(world->sim, 5 * SECOND_NS));
+        start(victim);
+        wait_until(world, is_united, world);
+    }
+    CHECK(world, count_punched(world) > 0); /* completed backups have released blocks */
+    destroy_all_replicas(world);
+    restore_cluster(world);
+    unsigned newest = STEPS - 1;
+    while (newest > confirmed && lacks(client, key_of(newest)))
+        newest--;
+    CHECK(world, has(client, key_of(newest), 100 + newest, LARGE));
+    CHECK(world, newest < 1 || has(client, key_of(newest - 1), 99 + newest, LARGE));
+    CHECK(world, newest < 3 || lacks(client, key_of(newest - 3)));
+    back_up(client);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, gauge_of(client, "shale_blocks_unreadable") == 0);
+}
+
+/* It has changes that the backup lacks. */
+static void an_old_replica_is_fenced_after_a_restore(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *old = &world->hosts[2];
+    enable_backups(world, 0);
+    CHECK(world, put(old, "/bucket/later", 20, LARGE) && has(old, "/bucket/later", 20, LARGE));
+    pass_time(world, SECOND_NS);
+    for (uint32_t i = 0; i < 3; i++)
+        cut_power(&world->hosts[i]);
+    CHECK(world, on(first, restore, NULL) == ERR_EXISTS);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_replicas, NULL) == OK);
+    CHECK(world, on(first, restore, NULL) == OK);
+    for (uint32_t i = 0; i < 3; i++) {
+        start(&world->hosts[(i + world->seed) % 3]);
+        pass_time(world, sim_draw(world->sim, 5 * SECOND_NS));
+    }
+    wait_until(world, is_united, world);
+    CHECK(world, has_superseded_replica(old) && lacks(old, "/bucket/later"));
+    CHECK(world, put(old, "/bucket/new", 21, LARGE) && has(first, "/bucket/new", 21, LARGE));
+    CHECK(world, has(old, "/bucket/large", 2, LARGE));
+    CHECK(world, count_reclaimed(world) == 0);
+}
+
+/* The power fails ever later, until a restore completes; one more cut must not undo it. */
+static void an_interrupted_restore_can_be_repeated(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    enable_backups(world, 0);
+    CHECK(world, call_s3(host, "DELETE", "/bucket/large", 0, 0) == 204);
+    destroy_all_replicas(world);
+    struct task task = {0};
+    for (uint64_t events = 1; !task.done; events += 1 + sim_draw(world->sim, 40)) {
+        task = (struct task){.host = host, .run = restore};
+        struct countdown countdown = {&task, sim_event_count(world->sim) + events};
+        task_begin(&task);
+        wait_until(world, has_run_out, &countdown);
+        bool done = task.done;
+        CHECK(world, !done || task.err == OK);
+        cut_power(host);
+        task.done = done;
+    }
+    start(host);
+    CHECK(world, has(host, "/bucket/large", 2, LARGE) && has(host, "/bucket/small", 1, SMALL));
+    CHECK(world, put(host, "/bucket/new", 21, LARGE));
+    CHECK(world, gauge_of(host, "shale_meta_incarnation") == 1);
+}
+
+static const struct story stories[] = {
+    STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
+    STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
+    STORY(scheduled_backups_survive_power_cuts, 3, 1),
+    STORY(an_old_replica_is_fenced_after_a_restore, 3, 1),
+    STORY(an_interrupted_restore_can_be_repeated, 1, 2),
+};
+
+int main(int argc, char **argv)
+{
+    return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
+}

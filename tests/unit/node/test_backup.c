@@ -1,0 +1,142 @@
+/* The backup format under every small damage, and the rules of the schedule (docs/backup.md). */
+#include "backup_schedule.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static const uint8_t seal_key[BACKUP_KEY_BYTES] = {7, 7, 7};
+#define PASSPHRASE SLICE_LITERAL("correct horse battery")
+
+/* --- the file --- */
+
+/* Three frames of equal size. Returns that size. */
+static size_t write_file(struct bytes *file)
+{
+    struct backup_header header = {.format_version = 7, .key = {.cost_log2 = 1, .salt = {9}}};
+    AUTO_VALUE(backup_cipher) cipher = {0};
+    assert_int_equal(backup_key_wrap(PASSPHRASE, seal_key, &header.key), OK);
+    backup_header_encode(&header, file);
+    size_t header_bytes = file->bytes;
+    backup_cipher_init(&cipher, seal_key, bytes_slice(file));
+    backup_frame_seal(&cipher, SLICE_LITERAL("ab"), false, file);
+    backup_frame_seal(&cipher, SLICE_LITERAL("cd"), false, file);
+    backup_frame_seal(&cipher, SLICE_LITERAL("ef"), true, file);
+    return (file->bytes - header_bytes) / 3;
+}
+
+static enum err read_file(struct slice file, struct slice passphrase)
+{
+    struct backup_header header;
+    struct slice encoded;
+    uint8_t key[BACKUP_KEY_BYTES];
+    AUTO_VALUE(backup_cipher) cipher = {0};
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    TRY(backup_header_decode(file, &header, &encoded));
+    TRY(backup_key_unwrap(passphrase, &header.key, key));
+    backup_cipher_init(&cipher, key, encoded);
+    file = slice_skip(file, encoded.bytes);
+    for (bool last = false; !last;)
+        TRY(backup_frame_open(&cipher, &file, &rows, &last));
+    assert_true(slice_equal_text(bytes_slice(&rows), "abcdef"));
+    return OK;
+}
+
+static void no_damaged_file_is_read_or_blamed_on_the_passphrase(void **unused)
+{
+    (void)unused;
+    AUTO_VALUE(bytes) file = {.max = 4096};
+    size_t frame = write_file(&file);
+    assert_int_equal(read_file(bytes_slice(&file), PASSPHRASE), OK);
+    assert_int_equal(read_file(bytes_slice(&file), SLICE_LITERAL("another one")), ERR_MISMATCH);
+    for (size_t at = 0; at < file.bytes; at++) {
+        assert_int_not_equal(read_file(slice_of(file.data, at), PASSPHRASE), OK);
+        file.data[at] ^= 0x80;
+        enum err err = read_file(bytes_slice(&file), PASSPHRASE);
+        assert_true(err != OK && err != ERR_MISMATCH);
+        file.data[at] ^= 0x80;
+    }
+    uint8_t *second = file.data + file.bytes - 2 * frame;
+    memcpy(second, second + frame, frame); /* the middle frame is dropped */
+    assert_int_equal(read_file(bytes_slice(&file), PASSPHRASE), ERR_CORRUPT);
+}
+
+/* --- the schedule --- */
+
+#define HOUR_MS UINT64_C(3600000)
+#define THEN_MS (1000 * HOUR_MS)
+
+/* An hourly backup succeeded `age_ms` ago, and a block has been held since. */
+static struct backup_view view_after(uint64_t age_ms)
+{
+    return (struct backup_view){
+        .now_ms = THEN_MS + age_ms,
+        .config = {.id = 1, .interval_s = 3600},
+        .status =
+            {.last = {.name = "x", .created_ms = THEN_MS, .finished_ms = THEN_MS, .index = 9}},
+        .holds = {.enabled = true, .released_through = 9, .blocks = 1},
+    };
+}
+
+static void a_backup_is_due_by_interval_request_or_space(void **unused)
+{
+    (void)unused;
+    struct backup_view view = view_after(HOUR_MS - 1);
+    assert_false(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+    assert_true(backup_is_due(&view, BACKUP_SPACE_TIGHT));
+    assert_null(backup_problem(&view));
+    view.now_ms++;
+    assert_true(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+    view.now_ms = THEN_MS - HOUR_MS; /* the clock was set back */
+    assert_true(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+
+    view = view_after(1000);
+    assert_false(backup_is_due(&view, BACKUP_SPACE_NONE)); /* not back to back */
+    view = view_after(3 * HOUR_MS);
+    assert_true(backup_is_overdue(&view));
+    assert_non_null(backup_problem(&view));
+    view.config.interval_s = 0;
+    assert_false(backup_is_due(&view, BACKUP_SPACE_AMPLE) || backup_is_overdue(&view));
+    view.status.requested++;
+    assert_true(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+}
+
+static void the_run_of_a_silent_host_is_taken_over(void **unused)
+{
+    (void)unused;
+    struct backup_view view = view_after(BACKUP_RUN_LEASE_MS - 1);
+    view.status.run = (struct backup_run){.id = 1, .renewed_ms = THEN_MS};
+    assert_true(backup_is_running(&view));
+    view.now_ms++;
+    assert_false(backup_is_running(&view));
+    assert_true(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+}
+
+static void holds_are_given_up_only_when_full_and_failing(void **unused)
+{
+    (void)unused;
+    struct backup_view view = view_after(2 * HOUR_MS);
+    assert_false(backup_must_give_up_holds(&view, BACKUP_SPACE_NONE));
+    view.status.failure = (struct backup_failure){.count = 1000, .time_ms = view.now_ms};
+    assert_false(backup_must_give_up_holds(&view, BACKUP_SPACE_TIGHT));
+    assert_true(backup_must_give_up_holds(&view, BACKUP_SPACE_NONE));
+    assert_false(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+    view.now_ms += HOUR_MS / 3;
+    assert_true(backup_is_due(&view, BACKUP_SPACE_AMPLE));
+    assert_true(backup_is_protected(&view));
+    view.holds.released_through++;
+    assert_false(backup_is_protected(&view));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_damaged_file_is_read_or_blamed_on_the_passphrase),
+        cmocka_unit_test(a_backup_is_due_by_interval_request_or_space),
+        cmocka_unit_test(the_run_of_a_silent_host_is_taken_over),
+        cmocka_unit_test(holds_are_given_up_only_when_full_and_failing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

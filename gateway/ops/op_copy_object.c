@@ -280,7 +280,9 @@ static enum s3_error rewrite(struct io *io, struct context *context, const struc
     TRY(rewrite_bytes(io, context, algorithm_of_copy(copy, source), reader, writer, &put));
 
     struct object_written written;
+    storage_demand_begin(io, context->gateway->options.storage);
     err = meta_object_put(io, context->gateway->options.meta, &put, &written);
+    storage_demand_end(io, context->gateway->options.storage);
     *out_stale = in_place && (err == ERR_PRECONDITION || err == ERR_NOT_FOUND);
     if (*out_stale)
         return S3_SLOW_DOWN;

@@ -28,3 +28,5 @@ fi
 echo "== storage"
 mkdir "$scratch/drive"
 "$programs/bench_storage" "$scratch/drive"
+echo "== volumes"
+"$programs/bench_volumes" "$scratch"

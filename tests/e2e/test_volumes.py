@@ -1,7 +1,9 @@
 """Placement groups are sealed, replaced and retired while clients write."""
 
+import concurrent.futures
 import json
 
+import pytest
 from wire import Connection, encode_path, eventually
 
 MIB = 1 << 20
@@ -55,3 +57,27 @@ def test_a_new_drive_takes_its_share_of_new_objects_at_once(new_server, tmp_path
             shards[shard["directory"]] += 1
     # 100 each, with a standard deviation of 7; a single slot would give the new drive 50.
     assert all(68 <= count <= 132 for count in shards.values()), shards
+
+
+@pytest.mark.full
+def test_no_put_fails_on_any_host_while_volumes_are_sealed(new_cluster, noise):
+    cluster = new_cluster(3, 1, ["--redundancy", "1+1"]).start()
+    cluster.wait_until_whole()
+    clients = [host.client(retries={"total_max_attempts": 1}) for host in cluster.hosts]
+    clients[0].create_bucket(Bucket="busy")
+    before = volume_count(cluster.hosts[0])
+
+    def write(number):
+        for count in range(300):
+            clients[number].put_object(Bucket="busy", Key=f"{number}-{count}", Body=noise[count : count + MIB // 2])
+            if volume_count(cluster.hosts[number]) >= 3 * before:
+                break
+        return count
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        counts = list(pool.map(write, range(3)))
+    assert eventually(lambda: volume_count(cluster.hosts[0]) > before, 60)
+    for number, last in enumerate(counts):
+        for count in range(last + 1):
+            body = clients[number - 1].get_object(Bucket="busy", Key=f"{number}-{count}")["Body"].read()
+            assert body == noise[count : count + MIB // 2]

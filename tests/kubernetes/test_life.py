@@ -118,7 +118,7 @@ def volumes(tmp_path):
 def test_every_shell_block_of_the_page(volumes):
     volumes("store", "")
     blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
-    assert len(blocks) == 5
+    assert len(blocks) == 6
     programs = [f'{name}() {{ "{program}" "$@"; }}\nexport -f {name}' for name, program in
                 (("helm", HELM), ("kubectl", KUBECTL))]  # fmt: skip
     script = "set -euxo pipefail\n" + "\n".join(programs + blocks).replace("sh -c", "bash -c")
@@ -155,6 +155,56 @@ def test_a_life_under_clients(volumes):
         client.check(service)
 
 
+def refusal(replicas, **more):
+    command = [HELM, "upgrade", "shale", CHART, *values_of(replicas, **more)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode != 0
+    return done.stderr
+
+
+def run_remedy(message):
+    """Runs the command that a refusal names, exactly as it is printed."""
+    (command,) = re.findall(r"^ +kubectl (.*)$", message, re.M)
+    return call(KUBECTL, *command.split(), seconds=600)
+
+
+def has_exited_as_removed(pod):
+    path = "jsonpath={.status.containerStatuses[0]..terminated.exitCode}"
+    return "3" in call(KUBECTL, "get", "pod", f"shale-{pod}", "-o", path).split()
+
+
+def test_one_pod_grows_to_four_shrinks_to_three_and_grows_again(volumes):
+    volumes("shale", "shale-test")
+    deploy(1)
+    assert eventually(lambda: is_whole(1), 300)
+    address = call(KUBECTL, "get", "service", "shale", "-o", "jsonpath={.spec.clusterIP}")
+    service = Service(f"http://{address}:9000")
+    service.client().create_bucket(Bucket="scale")
+    original = os.urandom(3_000_000)
+    service.client().put_object(Bucket="scale", Key="original", Body=original)
+    deploy(4)
+    assert eventually(lambda: is_whole(4), 300)
+
+    client = Client(type("Cluster", (), {"hosts": [service]})(), "scale", 0)
+    assert "cannot reduce replicas" in refusal(3, confirmScaleDown=1000)
+    assert "removed shale-3." in run_remedy(refusal(3))
+    assert eventually(lambda: has_exited_as_removed(3), 120)
+    deploy(3)
+    assert eventually(lambda: is_whole(3), 300)
+    client.end()
+
+    # The pod that received the original is expendable now.
+    call(KUBECTL, "delete", "pvc", "drive-0-shale-0", "--wait=false")
+    restart(0)
+    assert eventually(lambda: is_whole(3), 300)
+    assert service.client().get_object(Bucket="scale", Key="original")["Body"].read() == original
+
+    assert "drive-0-shale-3" in run_remedy(refusal(4))
+    deploy(4)
+    assert eventually(lambda: is_whole(4), 300)
+    client.check(service)
+
+
 def restart(pod):
     call(KUBECTL, "delete", "pod", f"shale-{pod}")
 
@@ -183,12 +233,6 @@ def test_rendered_manifests_can_be_applied_again(volumes):
 
 
 def test_upgrades_keep_the_generated_secret(volumes, tmp_path):
-    def refusal(**more):
-        command = [HELM, "upgrade", "shale", CHART, *values_of(1, **more)]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        assert done.returncode != 0
-        return done.stderr
-
     volumes("shale", "shale-test")
     deploy(1)
     before = secret()
@@ -200,6 +244,6 @@ def test_upgrades_keep_the_generated_secret(volumes, tmp_path):
     assert eventually(lambda: is_whole(1), 300)
     assert "admin: https://" in call(KUBECTL, "logs", "shale-0")
 
-    assert "cannot change clusterSecret" in refusal(clusterSecret="d" * 32)
+    assert "cannot change clusterSecret" in refusal(1, clusterSecret="d" * 32)
     call(KUBECTL, "delete", "secret", "shale")
-    assert "Secret shale is missing" in refusal()
+    assert "Secret shale is missing" in refusal(1)

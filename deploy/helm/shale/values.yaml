@@ -1,5 +1,9 @@
-# 1 to 14; pods can be added at any time. Three or four tolerate one failure, five or more two.
+# 1 to 14; three or four pods tolerate one failure, five or more two. Before you reduce it, remove
+# the last pods with `shale admin hosts remove`.
 replicas: 4
+
+# Only for removed pods that cannot start: the number that `helm upgrade` gives when it refuses.
+confirmScaleDown: 0
 
 image:
   repository: shale

@@ -8,6 +8,10 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "shale.labels" . | nindent 4 }}
+  {{- with include "shale.checkScaling" . | trim }}
+  annotations:
+    shale/removed-claims: {{ . | quote }}
+  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-hosts

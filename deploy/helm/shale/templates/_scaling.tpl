@@ -1,0 +1,51 @@
+{{/*
+Refuses a change of `replicas` that would harm the cluster, and returns the UIDs of the volume
+claims that belong to removed hosts, separated by commas. It needs access to the Kubernetes cluster:
+`helm template` sees no running release, and so checks nothing.
+*/}}
+{{- define "shale.checkScaling" -}}
+{{- $name := include "shale.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $wanted := int .Values.replicas }}
+{{- $running := lookup "apps/v1" "StatefulSet" $namespace $name }}
+{{- if $running }}
+{{- /* The host list counts, not spec.replicas, which `kubectl scale` may have changed. */}}
+{{- $list := (index $running.spec.template.spec.containers 0).args | join " " | regexFind "--cluster=[^ ]*\\.\\.\\.[0-9]+" }}
+{{- $hosts := regexFind "[0-9]+$" $list | atoi | add1 | int }}
+{{- $removed := get ($running.metadata.annotations | default dict) "shale/removed-claims" | splitList "," | compact }}
+
+{{- /* A server exits with status 3 once its host is removed, and at every later start. */}}
+{{- $members := list }}
+{{- range $ordinal := untilStep $wanted $hosts 1 }}
+{{- $pod := printf "%s-%d" $name $ordinal }}
+{{- $status := dig "status" "containerStatuses" (list dict) (lookup "v1" "Pod" $namespace $pod) | first }}
+{{- $codes := list (dig "state" "terminated" "exitCode" 0 $status | int) (dig "lastState" "terminated" "exitCode" 0 $status | int) }}
+{{- if not (has 3 $codes) }}
+{{- $members = append $members $pod }}
+{{- end }}
+{{- end }}
+{{- /* The generation changes with the upgrade, so --reuse-values cannot repeat a confirmation. */}}
+{{- $generation := int $running.metadata.generation }}
+{{- if and $members (ne (int .Values.confirmScaleDown) $generation) }}
+{{- fail (printf "cannot reduce replicas from %d to %d: the pods would take data with them; first run\n\n  kubectl -n %s exec %s-0 -- shale admin hosts remove %s --wait\n\nIf that has succeeded for a pod that cannot start, or the pod never joined, add --set confirmScaleDown=%d" $hosts $wanted $namespace $name (join " " $members) $generation) }}
+{{- end }}
+
+{{- $leftover := list }}
+{{- range $ordinal := concat (untilStep $wanted $hosts 1) (untilStep $hosts $wanted 1) }}
+{{- range $template := $running.spec.volumeClaimTemplates }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $namespace (printf "%s-%s-%d" $template.metadata.name $name $ordinal) }}
+{{- if and $claim (lt $wanted $hosts) }}
+{{- $removed = append $removed $claim.metadata.uid }}
+{{- else if and $claim (has $claim.metadata.uid $removed) }}
+{{- $leftover = append $leftover $claim.metadata.name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if $leftover }}
+{{- fail (printf "cannot raise replicas from %d to %d: the new pods would get the volumes of removed hosts, which hold no current data; first run\n\n  kubectl -n %s delete pvc %s\n" $hosts $wanted $namespace (join " " $leftover)) }}
+{{- end }}
+{{- /* Keep the annotation bounded: at most 13 pods of 24 drives are absent at a time. */}}
+{{- $removed = uniq $removed }}
+{{- slice $removed (max 0 (sub (len $removed) 1000)) | join "," }}
+{{- end }}
+{{- end -}}

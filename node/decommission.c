@@ -97,7 +97,7 @@ static enum err follow_tombstones(struct io *io, struct decommission *d)
 }
 
 /* A removed host counts as leaving until its connection is gone too. */
-static void tell_group(struct io *io, const struct decommission *d)
+static void publish_leaving(struct io *io, const struct decommission *d)
 {
     const struct cluster *cluster = d->cluster->cluster;
     uint64_t ids[1 + CLUSTER_HOSTS_MAX] = {own_id(d)};
@@ -108,6 +108,8 @@ static void tell_group(struct io *io, const struct decommission *d)
             tombstones_have_id(cluster_tombstones(cluster), ids[i]))
             ids[leaving++] = ids[i];
     }
+    memcpy(d->cluster->leaving, ids, sizeof ids);
+    d->cluster->leaving_count = leaving;
     meta_group_set_leaving(node_meta(d->node), ids, leaving, cluster_hosts_listed(cluster));
 }
 
@@ -121,7 +123,7 @@ static enum err follow(struct io *io, struct decommission *d)
     }
     d->removals = removals;
     TRY(follow_tombstones(io, d));
-    tell_group(io, d);
+    publish_leaving(io, d);
     uint32_t hosts_min = cluster_hosts_listed(d->cluster->cluster);
     if (d->applied_generation != removals.generation || d->applied_hosts_min != hosts_min) {
         TRY(storage_reload_hosts(io, d->cluster->storage, hosts_min));

@@ -19,6 +19,8 @@ struct node_cluster {
     bool had_metadata;        /* at its start */
     bool departs;             /* it was removed from the cluster, and is not ready any more */
     _Atomic bool was_removed; /* and is to be stopped now */
+    uint64_t leaving[1 + CLUSTER_HOSTS_MAX]; /* members that are being removed */
+    uint32_t leaving_count;
     struct endpoints *endpoints;
     struct metadata_peers *metadata;
     struct storage_service *service;

@@ -48,13 +48,28 @@ struct peers {
     uint32_t count, unreachable;
 };
 
+static bool is_leaving(const struct node_cluster *cluster, uint64_t host)
+{
+    for (uint32_t i = 0; i < cluster->leaving_count; i++) {
+        if (cluster->leaving[i] == host)
+            return true;
+    }
+    return false;
+}
+
+/* Leaving hosts are left out, as they are from what the leader reports as reachable. */
 static void list_peers(const struct readiness *readiness, struct peers *out)
 {
     const struct cluster *cluster = readiness->cluster->cluster;
-    out->count = cluster == NULL ? 0 : connections_show(cluster_connections(cluster), out->hosts);
-    out->unreachable = 0;
-    for (uint32_t i = 0; i < out->count; i++)
+    uint32_t count =
+        cluster == NULL ? 0 : connections_show(cluster_connections(cluster), out->hosts);
+    out->count = out->unreachable = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_leaving(readiness->cluster, out->hosts[i].node_id))
+            continue;
         out->unreachable += !out->hosts[i].here;
+        out->hosts[out->count++] = out->hosts[i];
+    }
 }
 
 static void append_unreachable(const struct peers *peers, struct bytes *out)

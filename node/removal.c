@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "meta/features.h"
+#include "meta/recovery.h"
 #include "node/health.h"
 
 #include <inttypes.h>
@@ -191,6 +192,17 @@ static enum err check_readable(struct io *io, struct node *node, const struct ro
                   offline);
 }
 
+static enum err check_no_hold(struct io *io, struct node *node, char out_text[REMOVAL_TEXT_BYTES])
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, node_meta_client(node), &recovery));
+    if (!recovery.holds)
+        return OK;
+    return refuse(ERR_INVALID, out_text,
+                  "data from before a recovery is being held, and a removal would not move it; "
+                  "save what you need, then run `shale admin recovery accept`");
+}
+
 static enum err check_storage(struct io *io, struct node *node, bool allows_lower_parity,
                               const struct host_removals *current, struct removal_outcome *outcome)
 {
@@ -248,6 +260,7 @@ static enum err try_removal(struct io *io, struct node *node, const struct remov
         TRY(add_leaving(&attempt->wanted, &outcome->hosts[i], lowers, outcome->refusal));
     if (attempt->wanted.count > attempt->current.count) {
         TRY(check_voters(&attempt->roll, &attempt->wanted, lowers, outcome->refusal));
+        TRY(check_no_hold(io, node, outcome->refusal));
         TRY(check_readable(io, node, &attempt->roll, &attempt->wanted, outcome->refusal));
     }
     TRY(check_storage(io, node, lowers, &attempt->current, outcome));

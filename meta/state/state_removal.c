@@ -4,6 +4,7 @@
 #include "apply.h"
 #include "base/mem.h"
 #include "read.h"
+#include "state_recovery.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -214,6 +215,11 @@ enum err apply_host_stop(struct change *change, const struct command_host *comma
     AUTO_VALUE(drive_set) drives = {0};
     uint32_t index = 0;
     TRY(check_step(change, command, &removals, &index, &drives));
+    /* I36: held blocks have no referrer, so nothing has copied them off the host. */
+    bool holds = false;
+    TRY(recovery_holds_any(change, &holds));
+    if (holds)
+        return FAIL(ERR_NOT_EMPTY, "a recovery holds blocks");
     removals.of[index].stopping = true;
     removals_write(change, &removals);
     /* Repairs and re-encodings accept only drives that are in service. */
@@ -266,18 +272,19 @@ static enum err check_not_removed(struct change *change, uint64_t host)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static enum err check_not_stopping(struct change *change, uint64_t host)
+static enum err check_not_leaving(struct change *change, uint64_t host, bool allows_draining)
 {
     struct host_removals removals;
     TRY(removals_read(change, &removals));
     const struct leaving_host *leaving = host_removals_find(&removals, host);
-    if (leaving != NULL && leaving->stopping)
+    if (leaving != NULL && (leaving->stopping || !allows_draining))
         return FAIL(ERR_FENCED, "the host is being removed host=%016" PRIx64, host);
     return OK;
 }
 
 /* Unknown drives are left to the command itself. */
-static enum err check_drives(struct change *change, const struct drive_id *drives, uint32_t count)
+static enum err check_drives(struct change *change, const struct drive_id *drives, uint32_t count,
+                             bool allows_draining)
 {
     for (uint32_t i = 0; i < count && i < META_SHARDS_MAX; i++) {
         struct drive_row row;
@@ -285,7 +292,7 @@ static enum err check_drives(struct change *change, const struct drive_id *drive
         if (err == ERR_NOT_FOUND)
             continue;
         TRY(err);
-        TRY(check_not_stopping(change, row.node_id));
+        TRY(check_not_leaving(change, row.node_id, allows_draining));
     }
     return OK;
 }
@@ -295,14 +302,15 @@ enum err removal_check_command(struct change *change, const struct command *comm
     if (command->type == COMMAND_LEASE_OPEN)
         return check_not_removed(change, command->lease.holder);
     if (command->type == COMMAND_DRIVE_REGISTER) {
-        TRY(check_not_stopping(change, command->drive.node_id));
+        TRY(check_not_leaving(change, command->drive.node_id, true));
         return check_not_removed(change, command->drive.node_id);
     }
     if (command->type == COMMAND_DRIVE_STANDING && command->drive.standing == DRIVE_IN_SERVICE)
-        return check_drives(change, &command->drive.id, 1);
-    if (command->type == COMMAND_VOLUME_CREATE)
+        return check_drives(change, &command->drive.id, 1, false);
+    if (command->type == COMMAND_VOLUME_CREATE || command->type == COMMAND_VOLUME_CREATE_IN_CLASS)
         return check_drives(change, command->volume.slots,
-                            (uint32_t)command->volume.data_shards + command->volume.parity_shards);
+                            (uint32_t)command->volume.data_shards + command->volume.parity_shards,
+                            true);
     return OK;
 }
 

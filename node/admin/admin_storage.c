@@ -121,6 +121,10 @@ static void set_drain(struct io *io, struct storage *storage, struct exchange *e
         refuse_drain(io, storage, exchange, &id);
     else if (err == ERR_INVALID)
         admin_respond_error(io, exchange, 409, "the drive is lost; its data is being rebuilt");
+    else if (err == ERR_FENCED && !drains)
+        admin_respond_error(io, exchange, 409,
+                            "cannot cancel the drain: the drive's host is being removed; run "
+                            "`shale admin hosts cancel-removal`");
     else if (err == ERR_NOT_LEADER)
         admin_respond_error(io, exchange, 503, READS_ONLY);
     else

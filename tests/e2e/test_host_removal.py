@@ -3,6 +3,7 @@
 import concurrent.futures
 import json
 import os
+import signal
 import subprocess
 
 import pytest
@@ -144,14 +145,18 @@ def test_six_hosts_shrink_to_four_under_load_and_grow_again(tmp_path):
     wait_until_healthy(rest)
     for client in clients:
         client.end()
-    assert "usual=2+2" in admin(rest[0], "status").stdout + rest[0].admin("/cluster")[1]
+    assert "usual=2+2" in rest[0].admin("/cluster")[1]
     assert sum(one["votes"] for one in listed(rest[0]).values()) == 3
 
     # Every list still names six hosts, and the dead host has not heard of its removal.
     for host in rest:
         host.kill9()
-    cluster.start([2, 3, 4, 5])
-    assert_cannot_start(dead)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        waits = dead.log().count("waiting for a metadata leader")
+        refused = pool.submit(assert_cannot_start, dead)
+        assert eventually(lambda: dead.log().count("waiting for a metadata leader") > waits, 20)
+        cluster.start([2, 3, 4, 5])
+        refused.result()
     wait_until_healthy(rest)
     rest[0].kill9()
     check(rest[1])
@@ -166,6 +171,25 @@ def test_six_hosts_shrink_to_four_under_load_and_grow_again(tmp_path):
 
 
 @pytest.mark.full
+def test_three_hosts_leave_without_affecting_readiness_and_a_frozen_one_stops_when_it_wakes(tmp_path):
+    cluster = start(tmp_path, 6)
+    write(cluster.hosts[0])
+    frozen, live, rest = cluster.hosts[:1], cluster.hosts[1:3], cluster.hosts[3:]
+    frozen[0].process.send_signal(signal.SIGSTOP)
+    assert eventually(lambda: listed(rest[0])[address_of(frozen[0])]["state"] == "away", 30)
+    done = remove(rest[0], frozen + live, "--wait", "--allow-lower-parity")
+    assert done.returncode == 0, done.stderr
+    wait_until_healthy(rest)
+    for host in rest:
+        assert "hosts that the leader can reach" not in host.log()
+    frozen[0].process.send_signal(signal.SIGCONT)
+    assert [host.process.wait(60) for host in frozen + live] == 3 * [REMOVED]
+    wait_until_healthy(rest)
+    assert "usual=2+1" in rest[0].admin("/cluster")[1]
+    check(rest[0])
+
+
+@pytest.mark.full
 def test_of_two_concurrent_removals_only_one_passes_and_can_be_cancelled(tmp_path):
     cluster = start(tmp_path, 4)
     hosts = cluster.hosts
@@ -176,6 +200,9 @@ def test_of_two_concurrent_removals_only_one_passes_and_can_be_cancelled(tmp_pat
     assert sorted(done.returncode for done in results) == [0, 1], results
     [address] = leaving(hosts[0])
     assert eventually(lambda: "draining" in admin(hosts[1], "hosts").stdout, 30)
+    drives = json.loads(hosts[0].admin("/drives")[1])["others"]
+    drive = next(one["id"] for one in drives if one["host"] == address)
+    assert_refused(admin(hosts[0], "drives", "undrain", drive), "cancel-removal")
     assert admin(hosts[1], "hosts", "cancel-removal", address).returncode == 0
     assert admin(hosts[0], "rebalance", "resume").returncode == 0
     wait_until_healthy(hosts)

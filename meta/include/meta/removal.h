@@ -53,7 +53,8 @@ enum err meta_removals_next_volume(struct io *io, struct meta_client *client, ui
 
 /* Advance a draining host to stopping. Votes are not part of the state, so the caller is the leader
  * of `term` and has found that the host has none.
- * ERR_NOT_FOUND: it is not leaving. ERR_STALE: another term. ERR_NOT_EMPTY: it holds a slot. */
+ * ERR_NOT_FOUND: it is not leaving. ERR_STALE: another term. ERR_NOT_EMPTY: it holds a slot, or
+ * a recovery holds blocks (meta/recovery.h). */
 enum err meta_host_stop(struct io *io, struct meta_client *client, uint64_t host, uint64_t term);
 
 /* Replace a stopping host and its drives by a tombstone. Errors as meta_host_stop; ERR_NOT_FOUND

@@ -2,6 +2,8 @@
 #include "fixture.h"
 #include "meta/features.h"
 #include "meta/removal.h"
+#include "meta/volumes.h"
+#include "state_recovery.h"
 
 FIXTURE_SERVER
 
@@ -89,6 +91,8 @@ static void drives_drain_until_the_removal_is_cancelled(void **unused)
     assert_int_equal(register_drive(&world, 32, LEAVES), OK);
     assert_int_equal(standing_of(&world, LEAVING_DRIVE), DRIVE_DRAINING);
     assert_int_equal(standing_of(&world, 32), DRIVE_DRAINING);
+    assert_int_equal(meta_drive_set_standing(NULL, world.client, &drained, DRIVE_IN_SERVICE),
+                     ERR_FENCED);
     assert_int_equal(cancel_all(&world, removals_of(&world)), OK);
     assert_int_equal(standing_of(&world, LEAVING_DRIVE), DRIVE_IN_SERVICE);
     assert_int_equal(standing_of(&world, 31), DRIVE_DRAINING);
@@ -125,11 +129,33 @@ static void a_host_stops_only_without_slots_and_then_gets_none(void **unused)
     assert_int_equal(cancel_all(&world, before), ERR_PRECONDITION);
     assert_int_equal(meta_volume_create(NULL, world.client, 1, 0, leaving, &unused_volume),
                      ERR_FENCED);
+    assert_int_equal(
+        meta_volume_create_in_class(NULL, world.client, 1, 1, 0, leaving, &unused_volume),
+        ERR_FENCED);
     assert_int_equal(meta_repair_start(NULL, world.client, held.id, 1, leaving, &held),
                      ERR_INVALID);
     assert_int_equal(meta_drive_set_standing(NULL, world.client, leaving, DRIVE_IN_SERVICE),
                      ERR_FENCED);
     assert_int_equal(register_drive(&world, 31, LEAVES), ERR_FENCED);
+    world_deinit(&world);
+}
+
+static void a_host_does_not_stop_while_a_recovery_holds_blocks(void **unused)
+{
+    (void)unused;
+    struct world world;
+    set_up(&world);
+    assert_int_equal(begin(&world, removals_of(&world), LEAVES), OK);
+    struct meta_recovery recovery = {.incarnation = 1, .holds = true};
+    for (unsigned round = 0; round < 2; round++) {
+        AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+        recovery_encode(&recovery, &value);
+        assert_int_equal(
+            meta_setting_put(NULL, world.client, SETTING_RECOVERY, 0, NULL, bytes_slice(&value)),
+            OK);
+        assert_int_equal(stop(&world), recovery.holds ? ERR_NOT_EMPTY : OK);
+        recovery.holds = false;
+    }
     world_deinit(&world);
 }
 
@@ -176,6 +202,7 @@ int main(void)
         cmocka_unit_test(a_removal_that_did_not_see_another_one_is_rejected),
         cmocka_unit_test(drives_drain_until_the_removal_is_cancelled),
         cmocka_unit_test(a_host_stops_only_without_slots_and_then_gets_none),
+        cmocka_unit_test(a_host_does_not_stop_while_a_recovery_holds_blocks),
         cmocka_unit_test(a_host_is_removed_only_without_leases_and_cannot_return),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 
 #include "admin_ask.h"
 #include "admin_backup_command.h"
+#include "admin_bucket_class_command.h"
 #include "admin_connect.h"
 #include "admin_people.h"
 #include "admin_profile_command.h"
@@ -335,6 +336,10 @@ static const struct action actions[] = {
      .operands = "BUCKET",
      RUN(admin_quota, .ends = true),
      .help = "Remove both limits of a bucket."},
+    {.name = "buckets class",
+     .operands = "BUCKET [CLASS]",
+     RUN(admin_bucket_class),
+     .help = "Show or set the storage class of new objects that name none."},
 
     {.heading = "Access control commands"},
     {.name = "user", RUN(admin_user), .help = "List the users."},

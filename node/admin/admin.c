@@ -3,6 +3,7 @@
 
 #include "admin_audit.h"
 #include "admin_backup.h"
+#include "admin_bucket_class.h"
 #include "admin_json.h"
 #include "admin_keys.h"
 #include "admin_login.h"
@@ -133,6 +134,7 @@ static const struct route {
     {"/affected", admin_list_affected, NULL, false, true, true},
     {"/buckets/usage", admin_list_usage, NULL, false, true, true},
     {"/buckets/quota", admin_show_quota, admin_set_quota, false, true, true},
+    {"/buckets/class", admin_show_bucket_class, admin_set_bucket_class, false, true, true},
     {"/access", admin_list_access, NULL, false, true, true},
     {"/access/user", NULL, admin_set_user, false, true, true},
     {"/access/group", NULL, admin_set_group, false, true, true},

@@ -52,6 +52,8 @@ static const struct rule {
     {"GET", "/buckets/usage", NULL, NULL, ADMIN_DATA_USAGE_INFO},
     {"GET", "/buckets/quota", NULL, NULL, ADMIN_GET_BUCKET_QUOTA},
     {"POST", "/buckets/quota", NULL, NULL, ADMIN_SET_BUCKET_QUOTA},
+    {"GET", "/buckets/class", NULL, NULL, ADMIN_GET_BUCKET_CLASS},
+    {"POST", "/buckets/class", NULL, NULL, ADMIN_SET_BUCKET_CLASS},
     {"GET", "/access", NULL, NULL, ADMIN_LIST_USERS},
     {"POST", "/access/user", NULL, NULL, ADMIN_CREATE_USER},
     {"POST", "/access/user", "policies", NULL, ADMIN_ATTACH_POLICY},

@@ -46,6 +46,8 @@ ROUTES = {
     "GET buckets/usage": "DataUsageInfo",
     "GET buckets/quota?bucket=none": "GetBucketQuota",
     "POST buckets/quota?bucket=none&bytes=1": "SetBucketQuota",
+    "GET buckets/class?bucket=none": "GetBucketClass",
+    "POST buckets/class?bucket=none&class=GLACIER": "SetBucketClass",
     "GET access": "ListUsers",
     "POST access/user?name=x": "CreateUser",
     "POST access/user?name=x&%70olicies=": "CreateUser AttachUserOrGroupPolicy",

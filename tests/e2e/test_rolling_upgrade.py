@@ -51,6 +51,26 @@ def level(host):
     return host.metrics()["shale_feature_level"]
 
 
+def check_classes_wait_for_the_upgrade(upgraded, other):
+    s3 = upgraded.client()
+    s3.create_bucket(Bucket="classes")
+    s3.put_object(Bucket="classes", Key="k", Body=b"x", StorageClass="STANDARD")
+    with pytest.raises(ClientError, match="InvalidStorageClass.*finish upgrading"):
+        s3.put_object(Bucket="classes", Key="k", Body=b"x", StorageClass="GLACIER")
+    with pytest.raises(ClientError, match="NotImplemented.*finish upgrading"):
+        set_rules(s3, "classes", {"Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]})
+    assert upgraded.admin("/buckets/class?bucket=classes&class=GLACIER", "POST")[0] == 409
+    rules = [{"ID": "r", "Status": "Enabled", "Prefix": "none", "Expiration": {"Days": 9}}]
+    s3.put_bucket_lifecycle_configuration(
+        Bucket="classes",
+        LifecycleConfiguration={"Rules": rules},
+        TransitionDefaultMinimumObjectSize="varies_by_storage_class",
+    )
+    assert other.client().get_bucket_lifecycle_configuration(Bucket="classes")["Rules"] == rules
+    s3.delete_object(Bucket="classes", Key="k")
+    s3.delete_bucket(Bucket="classes")
+
+
 @pytest.mark.parametrize("version", REVISIONS)
 def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
     previous = release(version)
@@ -69,6 +89,7 @@ def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
     assert (report(first, "old")["state"], report(first, "old")["usage"]) == ("upgrade_pending", None)
     assert set_quota(first, "old", bytes=1)[0] == 409
     assert metrics_of(first, "old") == {"usage_ready": 0}
+    check_classes_wait_for_the_upgrade(first, second)
     switch(second, [])
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
 

@@ -2,9 +2,14 @@
 
 import datetime
 import hashlib
+import json
+import os
+import pathlib
+import subprocess
+import sys
 
 import pytest
-from server import Server
+from server import ACCESS_KEY, SECRET_KEY, Server
 from test_operations import error_of
 from wire import eventually
 
@@ -103,6 +108,30 @@ def test_a_copy_shares_blocks_only_within_a_class(server, s3, bucket, noise):
         assert (got["Body"].read(), got["ETag"]) == (data, f'"{hashlib.md5(data).hexdigest()}"')
 
 
+def test_a_bucket_has_a_default_class(server, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="before", Body=b"x")
+    assert server.admin(f"/buckets/class?bucket={bucket}&class=STANDARD_IA", "POST")[0] == 200
+    assert json.loads(server.admin(f"/buckets/class?bucket={bucket}")[1])["class"] == "STANDARD_IA"
+    s3.put_object(Bucket=bucket, Key="put", Body=b"x")
+    s3.put_object(Bucket=bucket, Key="named", Body=b"x", StorageClass="STANDARD")
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/before")
+    upload(s3, bucket, "parts", [b"x"])
+    assert server.admin(f"/buckets/class?bucket={bucket}&class=STANDARD", "POST")[0] == 200
+    s3.put_object(Bucket=bucket, Key="after", Body=b"x")
+    listed = s3.list_objects_v2(Bucket=bucket)["Contents"]
+    assert [entry["Key"] for entry in listed if entry["StorageClass"] != "STANDARD"] == ["copy", "parts", "put"]
+
+
+@pytest.mark.full
+def test_the_aws_cli_downloads_archived_objects_as_the_manual_says(server, s3, bucket, tmp_path):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"cold", StorageClass="GLACIER")
+    aws = [pathlib.Path(sys.executable).with_name("aws"), "--endpoint-url", server.url, "s3"]
+    keys = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_EC2_METADATA_DISABLED": "true"}
+    for words in (["cp", f"s3://{bucket}/k", "one"], ["sync", f"s3://{bucket}", "all", "--force-glacier-transfer"]):
+        subprocess.run([*aws, *words], cwd=tmp_path, env=os.environ | keys, check=True, capture_output=True)
+    assert (tmp_path / "one").read_bytes() == (tmp_path / "all/k").read_bytes() == b"cold"
+
+
 def test_archived_objects_count_as_restored(s3, bucket):
     s3.put_object(Bucket=bucket, Key="cold", Body=b"x", StorageClass="GLACIER")
     s3.put_object(Bucket=bucket, Key="warm", Body=b"x", StorageClass="GLACIER_IR")
@@ -153,6 +182,39 @@ def test_a_transition_changes_only_blocks_and_class(server, s3, noise):
     assert written_bytes(server) == written + len(contents["a-blocks"]) + len(contents["a-parts"])
     assert read(s3, bucket, "a-parts", PartNumber=2) == parts[1]
     assert start + download.read() == contents["a-parts"]
+
+
+def test_data_gets_the_profile_of_its_class_and_transitions_obey_the_pause(new_server, tmp_path, noise):
+    drives = [tmp_path / f"drive{number}" for number in range(3)]
+    for drive in drives:
+        drive.mkdir()
+    server = new_server(drives, ["--lifecycle-day", "2"]).start()
+    s3, bucket, data = server.client(), "profiles", noise[:200_000]
+
+    def profile(key):
+        (block,) = json.loads(server.admin(f"/where?bucket={bucket}&key={key}")[1])["places"]
+        return block["data_shards"], block["parity_shards"]
+
+    assert server.admin("/classes?class=MIRRORED&profile=1%2B2", "POST")[0] == 200
+    assert server.admin("/rebalance/pause", "POST")[0] == 200
+    s3.create_bucket(Bucket=bucket)
+    s3.put_object(Bucket=bucket, Key="a", Body=data)
+    s3.put_object(Bucket=bucket, Key="put", Body=data, StorageClass="MIRRORED")
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/a", StorageClass="MIRRORED")
+    upload(s3, bucket, "parts", [data], StorageClass="MIRRORED")
+    s3.put_object(Bucket=bucket, Key="expiring", Body=b"x")
+    rules = [
+        {"Status": "Enabled", "Prefix": "a", "Transitions": [{"Date": PAST, "StorageClass": "MIRRORED"}]},
+        {"Status": "Enabled", "Prefix": "expiring", "Expiration": {"Days": 1}},
+    ]
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+    assert eventually(lambda: s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 4, PASS_SECONDS_MAX)
+    assert (class_of(s3, bucket, "a"), profile("a")) == (None, (2, 1))
+    assert server.admin("/rebalance/resume", "POST")[0] == 200
+    assert eventually(lambda: class_of(s3, bucket, "a"), PASS_SECONDS_MAX)
+    for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]:
+        key = entry["Key"]
+        assert (entry["StorageClass"], profile(key), read(s3, bucket, key)) == ("MIRRORED", (1, 2), data), key
 
 
 def test_noncurrent_versions_move_beyond_those_to_keep(s3, bucket, noise):

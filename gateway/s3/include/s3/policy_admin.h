@@ -19,6 +19,8 @@
     X(ADMIN_DATA_USAGE_INFO, "admin:DataUsageInfo")                                                \
     X(ADMIN_GET_BUCKET_QUOTA, "admin:GetBucketQuota")                                              \
     X(ADMIN_SET_BUCKET_QUOTA, "admin:SetBucketQuota")                                              \
+    X(ADMIN_GET_BUCKET_CLASS, "admin:GetBucketClass")                                              \
+    X(ADMIN_SET_BUCKET_CLASS, "admin:SetBucketClass")                                              \
     X(ADMIN_LIST_USERS, "admin:ListUsers")                                                         \
     X(ADMIN_CREATE_USER, "admin:CreateUser")                                                       \
     X(ADMIN_DELETE_USER, "admin:DeleteUser")                                                       \

@@ -11,7 +11,10 @@ enum {
     WIRE_REBALANCE_STATUS = 0x225, /* u8 fresh -> rebalance_status */
 };
 
-enum { JOB_REPORT_JOBS_MAX = 128, JOB_FINDINGS_MAX = 1024 };
+enum {
+    JOB_REPORT_JOBS_MAX = 512, /* more than the planner starts for the drives of one host */
+    JOB_FINDINGS_MAX = 1024,
+};
 
 /* A worker found a block unreadable, or has read such a block after all. */
 struct job_finding {

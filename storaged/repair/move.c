@@ -2,6 +2,7 @@
 #include "move.h"
 
 #include "base/log.h"
+#include "block_reader.h"
 #include "gone.h"
 #include "hosts.h"
 #include "placement.h"
@@ -69,6 +70,49 @@ static bool is_lost_for_good(const struct pass *pass, const struct rebuild *rebu
     return possible < volume->data_shards;
 }
 
+/* Reads decode each piece on its own, so they survive damage in more than m shards. */
+static enum err is_readable(struct io *io, struct pass *pass, const struct block_ref *ref,
+                            bool *out_readable)
+{
+    enum err err = OK;
+    for (uint32_t at = 0; err == OK && at < ref->bytes; at += BLOCK_READ_BYTES_MAX) {
+        uint32_t rest = ref->bytes - at;
+        struct block_piece piece = {.offset = at,
+                                    .bytes =
+                                        rest < BLOCK_READ_BYTES_MAX ? rest : BLOCK_READ_BYTES_MAX,
+                                    .pool = pass->storage->repair->pool};
+        err = block_read_from(io, pass->storage, pass->entry, ref, &piece);
+        if (err == OK)
+            buf_unref(piece.buf);
+    }
+    if (err == ERR_BUSY || err == ERR_CANCELED || err == ERR_TIMEOUT)
+        return err;
+    *out_readable = err == OK;
+    return OK;
+}
+
+/* The commit deletes the old records of the moving slots, and a damaged record still holds data.
+ * Only a drain may drop it, and only if the block is unreadable even with it. */
+static enum err needs_old_records(struct io *io, struct pass *pass, const struct block_ref *ref,
+                                  bool *out_needs)
+{
+    bool exists = false;
+    *out_needs = false;
+    for (unsigned slot = 0; slot < volume_slots(pass->entry); slot++) {
+        if (((pass->volume->repair.slots & ~pass->gone) >> slot & 1) == 0)
+            continue;
+        struct target *target = pass->entry->targets[slot];
+        struct shard_wanted wanted = volume_wants(pass->volume, ref, slot);
+        struct shard_state state;
+        if (target_find(io, target, &wanted, &state) == ERR_NOT_FOUND)
+            continue;
+        exists = true;
+        if (!target_is_ok(target) || !atomic_load(&target->draining))
+            *out_needs = true;
+    }
+    return exists && !*out_needs ? is_readable(io, pass, ref, out_needs) : OK;
+}
+
 static enum err is_live(struct io *io, struct storage *storage, struct block_id id, bool *out_live)
 {
     struct block_ref ref;
@@ -89,7 +133,10 @@ static enum err note_unreadable(struct io *io, struct pass *pass, const struct r
         TRY(gone_slots(io, pass->storage, pass->volume, &pass->gone));
     pass->knows_gone = true;
     repair_note_unreadable(pass->storage, rebuild->ref->id, true);
-    pass->incomplete = pass->incomplete || !is_lost_for_good(pass, rebuild);
+    bool waits = !is_lost_for_good(pass, rebuild);
+    if (!waits)
+        TRY(needs_old_records(io, pass, rebuild->ref, &waits));
+    pass->incomplete = pass->incomplete || waits;
     return OK;
 }
 

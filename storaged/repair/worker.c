@@ -13,7 +13,10 @@
 #include "repair.h"
 #include <inttypes.h>
 
-enum { BACKOFF_S_MAX = 60 };
+enum {
+    BACKOFF_S_MAX = 60,
+    RETRYING_MAX = 64, /* more are given back, or they would leave no room for new jobs */
+};
 #define TICK_NS IO_NS_PER_S
 
 struct task {
@@ -102,6 +105,14 @@ static void back_off(struct io *io, struct task *task, enum err err)
               err_text(err));
 }
 
+static uint32_t count_retrying(const struct worker *worker)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < worker->task_count; i++)
+        count += worker->tasks[i]->state != TASK_FAILED && failures_of(worker->tasks[i]) > 0;
+    return count;
+}
+
 static void task_fiber(struct io *io, void *argument)
 {
     struct task *task = argument;
@@ -113,7 +124,7 @@ static void task_fiber(struct io *io, void *argument)
         task->state = TASK_DONE;
     } else if (!job_run_is_stopped(run)) {
         back_off(io, task, err);
-        if (run->target_failed)
+        if (run->target_failed || count_retrying(storage->repair->worker) > RETRYING_MAX)
             task->state = TASK_FAILED;
     }
     job_reporter_wake(io, storage);

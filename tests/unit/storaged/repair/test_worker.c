@@ -379,6 +379,87 @@ static void blocks_lost_for_good_reach_the_coordinator(void **state)
     assert_int_equal(gauge_value(storage_of(0)->repair->unreadable_gauge), number);
 }
 
+/* --- damaged shards --- */
+
+enum { LARGE_BYTES = 3 * BLOCK_READ_BYTES_MAX };
+static struct known_block large;
+
+static void write_large(struct io *io, struct node *node)
+{
+    struct bucket bucket;
+    struct lease lease;
+    struct object_written result;
+    large = (struct known_block){.seed = 99};
+    assert_int_equal(meta_bucket_find(io, node->meta, SLICE_LITERAL("bucket"), &bucket), OK);
+    assert_int_equal(
+        write_block(io, node->client, 99, LARGE_BYTES, 1 << 20, true, &large.ref, &lease), OK);
+    struct object_put put = {.bucket_id = bucket.id,
+                             .key = SLICE_LITERAL("large"),
+                             .bytes = LARGE_BYTES,
+                             .blocks = &large.ref,
+                             .leases = &lease,
+                             .block_count = 1};
+    assert_int_equal(meta_object_put(io, node->meta, &put, &result), OK);
+}
+
+/* Three of the 4+2 shards of the large block get a bad cell, each in another stripe. */
+static void damage_own_shards(struct io *io, struct node *node)
+{
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, large.ref.id);
+    assert_int_equal(entry->volume.parity_shards, 2);
+    for (unsigned slot = 0; slot < 3; slot++) {
+        struct drive *own = entry->targets[slot]->drive;
+        struct shard_key key = {large.ref.id, (uint8_t)slot};
+        struct place place;
+        if (own == NULL)
+            continue;
+        assert_int_equal(drive_index_find(io, own, &key, &place), OK);
+        AUTO_STRING path = mem_format("%s/segments/%016llx.seg", own->directory,
+                                      (unsigned long long)place.segment);
+        uint64_t at = place.offset + (uint64_t)place.bytes * (2 * slot + 1) / 6;
+        assert_int_equal(sim_flip_bit(node->machine, path, 8 * at), OK);
+    }
+    drive = entry->volume.slots[0];
+}
+
+static void move_first_slot(struct io *io, struct node *node)
+{
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, large.ref.id);
+    struct volume started;
+    enum err err = ERR_INVALID; /* while the drive has another slot */
+    for (uint32_t i = 0; err == ERR_INVALID && i < 2 * HOSTS; i++) {
+        struct drive_id drives[META_SHARDS_MAX] = {node->storage->targets[i]->id};
+        if (!drive_id_equal(&drives[0], &drive))
+            err = meta_repair_start(io, node->meta, entry->volume.id, 1, drives, &started);
+    }
+    assert_int_equal(err, OK);
+}
+
+static void read_large(struct io *io, struct node *node)
+{
+    assert_int_equal(check_block(io, node->client, &large, node->pool), OK);
+}
+
+static void no_move_deletes_a_damaged_shard_that_reads_still_use(void **state)
+{
+    (void)state;
+    act(1, write_large, 0);
+    for (uint32_t host = 0; host < HOSTS; host++)
+        act(host, damage_own_shards, 0);
+    act(0, move_first_slot, 0);
+    for (int drains = 0; drains <= 1; drains++) {
+        act(0, set_draining, drains);
+        peers_pass(peers, 12000);
+        AUTO(volume_entry) entry = volumes_peek_block(storage_of(0), large.ref.id);
+        assert_true(drive_id_equal(&entry->volume.slots[0], &drive));
+    }
+    act(2, read_large, 0);
+    act(2, read_status, 0);
+    assert_int_equal(status.state, REBALANCE_BLOCKED);
+}
+
+/* --- drives that are offline --- */
+
 static void give_up_drive(struct io *io, struct node *node)
 {
     assert_int_equal(meta_drive_set_standing(io, node->meta, &drive, DRIVE_LOST), OK);
@@ -436,6 +517,7 @@ int main(void)
         TEST(a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds),
         TEST(a_paused_move_does_not_delay_the_repair_of_a_shard),
         TEST(blocks_lost_for_good_reach_the_coordinator),
+        TEST(no_move_deletes_a_damaged_shard_that_reads_still_use),
         TEST(a_drive_that_can_return_is_not_gone),
         TEST(clients_of_any_host_slow_every_worker),
     };

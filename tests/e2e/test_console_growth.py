@@ -102,3 +102,19 @@ def test_a_removal_is_previewed_begun_and_cancelled(page, cluster):
     page.click("Resume")
     page.shows("Nothing needs to be moved.")
     assert tour.findings == {}
+
+
+def test_a_backup_is_taken_on_request(page, cluster, tmp_path):
+    tour = Tour(page)
+    page.sign_in()
+    page.shows("No backups are scheduled")
+    assert "Back up now" not in page.controls()
+    schedule = {"destination": str(tmp_path), "passphrase": "a long enough passphrase", "interval_seconds": 0}
+    Console(cluster.hosts[0].admin_port).login().ok("POST", "api/admin/backup/schedule", schedule)
+    assert eventually(lambda: get(cluster, "/backup")["last"], 120)
+    first = get(cluster, "/backup")["last"]["name"]
+    page.click("Back up now")
+    assert eventually(lambda: get(cluster, "/backup")["last"]["name"] != first, 120)
+    page.until("control('button', 'Back up now')")
+    tour.check("backup", "Last backup", str(tmp_path), "On demand only")
+    assert tour.findings == {}

@@ -13,7 +13,7 @@ const GLOBAL_ACTIONS = {
   drain: "admin:Decommission",
   scrub: "admin:Heal",
   rebalance: "admin:Rebalance",
-  setProfile: "admin:ConfigUpdate",
+  configure: "admin:ConfigUpdate",
   dataUsage: "admin:DataUsageInfo",
   setQuota: "admin:SetBucketQuota",
   listUsers: "admin:ListUsers",

@@ -2,6 +2,7 @@ import { getCluster } from "../../api/cluster";
 import { useLoad } from "../../lib/use-load";
 import { Page } from "../../ui/layout";
 import { Failed, Loading } from "../../ui/states";
+import { BackupCard } from "./backup";
 import { RepairCard, ScrubCard } from "./maintenance";
 import { ProfilesCard } from "./profiles";
 import { RebalanceCard } from "./rebalance";
@@ -34,6 +35,7 @@ export function ClusterPage() {
             <ProfilesCard />
             <RepairCard cluster={cluster} />
             <ScrubCard host={cluster.hosts[0]?.address ?? "this host"} />
+            <BackupCard />
           </div>
         </div>
       )}

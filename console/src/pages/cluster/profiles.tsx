@@ -63,7 +63,7 @@ function describe({ profile, setting, host_failures }: ClassProfile): string {
 
 export function ProfilesCard() {
   const classes = useLoad(getProfiles, [], POLL_MS);
-  const may = useGlobalRights().setProfile;
+  const may = useGlobalRights().configure;
   const hasOwn = (one: ClassProfile) => one.class === DEFAULT_CLASS || one.setting !== null;
   const others = (classes.data ?? []).filter((one) => !hasOwn(one)).map((one) => one.class);
   const edit = (current?: ClassProfile) =>

@@ -458,6 +458,18 @@ size_t sim_file_read(const struct sim_file *file, uint64_t offset, uint8_t *out,
     return bytes;
 }
 
+uint64_t sim_file_next_data(const struct sim_file *file, uint64_t offset)
+{
+    assert(offset % SIM_PAGE_BYTES == 0);
+    uint64_t index = page_of(offset);
+    PAGE_EACH(page, file, index, page_end_of(file->live_bytes))
+    {
+        if (page->live != NULL)
+            return index * SIM_PAGE_BYTES;
+    }
+    return file->live_bytes;
+}
+
 /* --- changing --- */
 
 static uint64_t new_page_count(const struct sim_file *file, uint64_t offset, uint64_t bytes)

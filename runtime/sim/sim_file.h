@@ -91,6 +91,9 @@ uint64_t sim_file_allocated_bytes(const struct sim_file *file);
 
 /* Bytes read, less than `bytes` only at the end of the file. */
 size_t sim_file_read(const struct sim_file *file, uint64_t offset, uint8_t *out, size_t bytes);
+/* The start of the first page from `offset` on that readers may see as other than zeros, like
+ * SEEK_DATA; the length of the file if there is none. `offset` is a multiple of SIM_PAGE_BYTES. */
+uint64_t sim_file_next_data(const struct sim_file *file, uint64_t offset);
 /* ERR_NO_SPACE: a write of the range would need more blocks than are free. ERR_INVALID: beyond
  * SIM_FILE_BYTES_MAX. */
 enum err sim_file_check_space(const struct sim_file *file, uint64_t offset, uint64_t bytes);

@@ -61,6 +61,37 @@ struct durability promised_durability(const struct site *site, uint32_t down)
                                .zone = parity > 0 && survives_a_zone(site)};
 }
 
+/* The most shards that `failures` hosts hold when `shards` are spread as evenly as possible. */
+static unsigned shards_at_risk(const struct site *site, unsigned shards, unsigned failures)
+{
+    unsigned at_risk = 0;
+    for (unsigned round = 0; shards > 0; round++) {
+        unsigned takers = 0;
+        for (unsigned i = 0; i < site->host_count; i++)
+            takers += site->drives[i] > round;
+        takers = least(takers, shards);
+        shards -= takers;
+        at_risk += least(takers, failures);
+    }
+    return at_risk;
+}
+
+struct promised_profile promised_profile(const struct site *site, unsigned parity_min)
+{
+    unsigned drives = site_drives(site, site_hosts(site));
+    unsigned parity = drives == 1 ? 0 : usual_parity(site);
+    if (site->data_shards == 0 && parity < parity_min)
+        parity = least(parity_min, drives - 1);
+    unsigned failures = least(least(parity, site->host_count - 1), site->host_count >= 5 ? 2 : 1);
+    unsigned data = least(site->data_shards > 0 ? site->data_shards : 4, drives - parity);
+    while (data > 1 && shards_at_risk(site, data + parity, failures) > parity)
+        data--;
+    unsigned survivable = failures;
+    while (shards_at_risk(site, data + parity, survivable + 1) <= parity)
+        survivable++;
+    return (struct promised_profile){data, parity, failures, survivable};
+}
+
 struct durability durability_of_both(struct durability a, struct durability b)
 {
     return (struct durability){least(a.drives, b.drives), least(a.hosts, b.hosts),

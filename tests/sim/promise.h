@@ -41,6 +41,16 @@ unsigned site_drives(const struct site *site, uint32_t hosts);
 /* Of objects written while the hosts `down` were, once the cluster has had time to repair. */
 struct durability promised_durability(const struct site *site, uint32_t down);
 
+/* The profile of a class and the host failures that it tolerates, with all hosts online. */
+struct promised_profile {
+    unsigned data_shards, parity_shards, host_failures;
+    unsigned hosts_survivable; /* with the best placement, which can be more than is promised */
+};
+
+/* Also for a single host. The site's shard counts are the class's setting. Without one, the parity
+ * is at least `parity_min`, which is what the cluster has committed to. */
+struct promised_profile promised_profile(const struct site *site, unsigned parity_min);
+
 /* What holds for objects written under either promise. */
 struct durability durability_of_both(struct durability a, struct durability b);
 

@@ -4,10 +4,11 @@
  * are whole. In the end everything is whole, and every host gives every object bit for bit.
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
- *             [--promise SCENARIO,...]
+ *             [--promise SCENARIO,...] [--growth]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
- * the number of scenarios per seed (sim_scenarios.h).
+ * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
+ * changes its profiles, and --faults is the number of such steps (sim_growth.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once. */
@@ -15,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "sim_growth.h"
 #include "sim_scenarios.h"
 #include "sim_versions.h"
 
@@ -74,7 +76,8 @@ static void wait_for_requests(struct io *io, void *argument)
 static void serve(struct io *io, struct host *host, struct node *node)
 {
     host->node = node;
-    while (!host->stopping && !node_must_restart(node) && io_sleep_ms(io, 10) == OK)
+    while (!host->stopping && !node_must_restart(node) && !node_was_removed(node) &&
+           io_sleep_ms(io, 10) == OK)
         ;
     host->node = NULL;
     for (unsigned i = 0; i < REACTORS; i++)
@@ -103,8 +106,10 @@ static void host_fiber(struct io *io, void *argument)
         options.log_segment_bytes = world->log_segment_bytes;
     options.checks_mounts = true;
     options.out_s = options.out_no_spare_s = OUT_SECONDS;
-    options.cluster = &cluster;
+    options.cluster = host->is_alone ? NULL : &cluster;
     options.day_ms = world->versions ? SIM_DAY_MS : world->day_ms;
+    if (world->configure != NULL)
+        world->configure(world->context, host, &options);
     enum err err = OK;
     do { /* as the server does when a recovery has superseded its metadata */
         err = node_start(io, &options, &node);
@@ -187,6 +192,8 @@ static void perform(struct io *io, void *argument)
     request_perform(io, &requester, &operation->request, &memory, &operation->status);
     if (operation->status == 200 && operation->expected_count > 0)
         look_for_content(operation, &memory);
+    if (host->world->inspect != NULL)
+        host->world->inspect(operation, &memory);
     memory_exchange_deinit(&memory);
     fiber_group_leave(io, requests);
 }
@@ -204,8 +211,7 @@ struct host *some_host(struct world *world)
 }
 
 /* Success, certainly no effect, or nobody knows. */
-static bool note_outcome(struct world *world, struct key *key, unsigned status,
-                         struct content content)
+bool key_note_outcome(struct world *world, struct key *key, unsigned status, struct content content)
 {
     if (status >= 200 && status < 300) {
         world->acknowledged++;
@@ -240,7 +246,7 @@ bool key_write(struct io *io, struct host *host, struct key *key, struct content
     mem_free(body);
     if (operation.status == 404)
         die(world, "acknowledged bucket lost", key->target);
-    return note_outcome(world, key, operation.status, content);
+    return key_note_outcome(world, key, operation.status, content);
 }
 
 static bool write_key(struct io *io, struct world *world, struct key *key)
@@ -640,7 +646,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool verbose, versions;
+    bool verbose, versions, growth;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -648,9 +654,12 @@ static struct arguments parse_arguments(int argc, char **argv)
     struct arguments given = {.seeds = 5, .base = 1, .faults = FAULTS};
     for (int i = 1; i < argc; i++) {
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
-        bool is_verbose = strcmp(argv[i], "--verbose") == 0;
-        if (is_verbose || strcmp(argv[i], "--versions") == 0) {
-            *(is_verbose ? &given.verbose : &given.versions) = true;
+        bool *flag = strcmp(argv[i], "--verbose") == 0    ? &given.verbose
+                     : strcmp(argv[i], "--versions") == 0 ? &given.versions
+                     : strcmp(argv[i], "--growth") == 0   ? &given.growth
+                                                          : NULL;
+        if (flag != NULL) {
+            *flag = true;
             continue;
         }
         if (strcmp(argv[i], "--promise") == 0) {
@@ -666,31 +675,37 @@ static struct arguments parse_arguments(int argc, char **argv)
                                                              : NULL;
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
-                 "[--verbose] [--promise SCENARIO,...]");
+                 "[--verbose] [--promise SCENARIO,...] [--growth]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
     }
-    if (given.hosts == 1 || given.hosts > HOSTS_MAX || (given.versions && given.scenarios != 0)) {
-        fprintf(stderr, "sim_cluster: give 2 to %d hosts, and --versions or --promise, not both\n",
-                HOSTS_MAX);
+    if ((given.hosts == 1 && !given.growth) || given.hosts > PROMISE_HOSTS_MAX ||
+        given.versions + given.growth + (given.scenarios != 0) > 1) {
+        fprintf(stderr,
+                "sim_cluster: give 2 to %d hosts (or 1 with --growth), and at most one of "
+                "--versions, --promise and --growth\n",
+                PROMISE_HOSTS_MAX);
         exit(2);
     }
     return given;
 }
 
 /* Adds the counts of the seed to those of `totals`. */
-static void run_seed(const struct arguments *given, uint64_t seed, struct world *totals)
+static void run_seed(const struct arguments *given, uint64_t seed, struct world *totals,
+                     struct growth_counts *growth)
 {
     struct world *world = mem_new(struct world);
     unsigned hosts = (unsigned)given->hosts;
     *world = (struct world){.seed = seed,
                             .next_seed = seed << 20,
                             .versions = given->versions,
-                            .is_timed = given->scenarios != 0,
+                            .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
     make_world(world);
-    if (given->scenarios != 0)
+    if (given->growth)
+        growth_run(world, hosts, (unsigned)given->faults, growth);
+    else if (given->scenarios != 0)
         scenarios_run(world, given->scenarios, hosts, (unsigned)given->faults);
     else
         live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults);
@@ -711,15 +726,18 @@ int main(int argc, char **argv)
 {
     struct arguments given = parse_arguments(argc, argv);
     struct world *totals = mem_new(struct world);
+    struct growth_counts growth = {0};
     log_set_level(given.verbose ? LOG_INFO : LOG_ERROR);
     for (uint64_t seed = given.base; seed < given.base + given.seeds; seed++) {
         fprintf(stderr, "seed %" PRIu64 "\r", seed);
-        run_seed(&given, seed, totals);
+        run_seed(&given, seed, totals, &growth);
     }
     printf("sim_cluster: %" PRIu64 " seeds, %" PRIu64 " writes acknowledged, %" PRIu64
            " unknown, %" PRIu64 " refused, %" PRIu64 " reads verified,",
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
-    if (given.scenarios != 0) {
+    if (given.growth) {
+        growth_print(&growth);
+    } else if (given.scenarios != 0) {
         printf(" %" PRIu64 " reported tolerances tested, scenarios:", totals->claims_checked);
         scenarios_print(totals->scenarios);
     } else {

@@ -7,7 +7,7 @@
 #include "sim_request.h"
 
 enum {
-    HOSTS_MAX = PROMISE_HOSTS_MAX,
+    HOSTS_MAX = 10, /* of one seed, including those that are removed */
     DRIVES_MAX = PROMISE_DRIVES_MAX,
     SCENARIOS_MAX = 16,
     REACTORS = 2,
@@ -56,7 +56,10 @@ struct host {
     struct node *node; /* while it serves */
     struct fiber_group requests[REACTORS];
     bool running, stopping, hurt;
+    bool is_alone; /* from its next start on, it runs without --cluster */
 };
+
+struct operation;
 
 struct world {
     struct sim *sim;
@@ -76,6 +79,11 @@ struct world {
     unsigned clients_running;
     bool versions; /* buckets keep them, see sim_versions.h */
     bool bucket_made, read_slowly, clients_end, verbose;
+    /* Changes the options of a host at each start. May be NULL. */
+    void (*configure)(void *context, const struct host *host, struct node_options *options);
+    void *context;
+    /* Examines each response before the client does. May be NULL. */
+    void (*inspect)(struct operation *operation, const struct memory_exchange *memory);
 };
 
 struct operation {
@@ -86,6 +94,7 @@ struct operation {
     uint32_t found; /* which; expected_count: none */
     uint64_t send_delay_ns;
     unsigned status;
+    void *context; /* for world.inspect */
 };
 
 /* Ask `operation->host`; status 0: no answer. */
@@ -110,6 +119,9 @@ bool host_is_whole(const struct host *host);
 /* A gauge without labels. */
 int64_t gauge_of(const struct host *host, const char *name);
 
+/* Note the status of a request that would give the key this content. True: acknowledged. */
+bool key_note_outcome(struct world *world, struct key *key, unsigned status,
+                      struct content content);
 /* PUT, or DELETE for an empty content, and note the outcome in the key. True: acknowledged. */
 bool key_write(struct io *io, struct host *host, struct key *key, struct content content);
 /* GET, and end the process if the key cannot have that content. False: the request failed. */

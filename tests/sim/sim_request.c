@@ -111,8 +111,6 @@ void request_perform(struct io *io, const struct requester *requester,
     if (request->out_version != NULL)
         snprintf(request->out_version, REQUEST_VERSION_BYTES, "%.*s",
                  SLICE_PRINT(memory_exchange_answer_header(memory, "x-amz-version-id")));
-    bytes_deinit(&memory->exchange.headers);
-    memory->exchange.headers = (struct bytes){0};
     for (uint32_t i = 0; i < memory->exchange.head.header_count; i++)
         memory->headers[i] = (struct s3_header){0}; /* they pointed into this frame */
     if (*out_status == 0 || *out_status >= 500)

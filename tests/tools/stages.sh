@@ -20,6 +20,7 @@ full_stages=(
     "soak-drive       1,000 simulator seeds of a host with one drive"
     "soak-node        2,000 simulator seeds of a host with one to eight drives"
     "soak-cluster     1,000 simulated clusters, checked against the documented fault tolerance"
+    "soak-growth      1,000 simulated clusters that grow, shrink and change their profiles"
 )
 
 # --- running and reporting ---
@@ -250,6 +251,7 @@ soak() { # PROGRAM SEEDS BASE [ARGS]
 stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
 stage_soak_node() { soak sim_node 2000 200000; }
 stage_soak_cluster() { soak sim_cluster 1000 300000 --promise all --faults 3; }
+stage_soak_growth() { soak sim_cluster 1000 400000 --growth --faults 3; }
 
 full() { # [--list | STAGE...]
     local known=("${full_stages[@]%% *}") stage

@@ -55,19 +55,24 @@ enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t 
 
 struct catalog_query {
     uint64_t known_index;
+    bool always;
     struct meta_catalog *catalog;
 };
 
 static enum err catalog_read(struct lane *lane, struct state *state, void *argument)
 {
     struct catalog_query *query = argument;
-    return state_catalog_read(lane, state, query->known_index, query->catalog);
+    return state_catalog_read(lane, state, query->known_index, query->always, query->catalog);
 }
 
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
-                           struct meta_catalog *catalog)
+                           bool always, struct meta_catalog *catalog)
 {
-    struct catalog_query query = {.known_index = known_index, .catalog = catalog};
+    uint32_t level = 0;
+    if (always)
+        TRY(meta_feature_level(io, client, &level));
+    struct catalog_query query = {
+        .known_index = known_index, .always = level >= FEATURE_LEVEL_7, .catalog = catalog};
     return client_read(io, client, catalog_read, &query, true);
 }
 

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/recovery.h"
+#include "storaged/catalog.h"
 
 #include <inttypes.h>
 
@@ -23,6 +24,34 @@ struct node_recovery {
     struct gauge *hold, *diverged, *conflict;
 };
 
+/* A catalog from the history that a forced recovery left behind means that data may have moved to
+ * places which the recovered map does not know. The storage makes the comparison for a restore. */
+static enum err report_catalog(struct io *io, const struct node_recovery *recovery,
+                               const struct drive_status *drives, uint32_t count)
+{
+    const struct meta_fork *fork = &meta_group_incarnation(recovery->group)->lineage[0];
+    const struct storage_identity *identity = storage_identity_of(recovery->storage);
+    const char *directories[STORAGE_DRIVES_MAX];
+    AUTO_VALUE(meta_catalog) own = {0};
+    struct meta_recovery record;
+    struct meta_restored restored;
+    for (uint32_t i = 0; i < count; i++)
+        directories[i] = drives[i].directory;
+    struct meta_position kept = {.term = fork->last_term, .index = fork->last_index};
+    if (catalog_load(io, directories, count, identity->cluster_id, &own) != OK ||
+        !meta_position_before(kept, own.position) || own.position.term >= fork->term)
+        return OK;
+    TRY(meta_recovery_find(io, recovery->meta, &record));
+    enum err err = record.holds ? meta_restored_find(io, recovery->meta, &restored) : OK;
+    if (err != ERR_NOT_FOUND)
+        return err;
+    TRY(catalog_report(io, recovery->meta, identity->node_id, own.position));
+    log_error("node: data may have been moved by changes that the recovery lost; see "
+              "docs/recovery.md before you accept it term=%" PRIu64 " index=%" PRIu64,
+              own.position.term, own.position.index);
+    return OK;
+}
+
 static enum err report(struct io *io, struct node_recovery *recovery)
 {
     uint64_t superseded_count = meta_group_superseded_count(recovery->group);
@@ -37,6 +66,8 @@ static enum err report(struct io *io, struct node_recovery *recovery)
         if (storage_drive_is_here(io, recovery->storage, &drives[i].id))
             err = meta_recovery_report(io, recovery->meta, path, host);
     }
+    if (err == OK && !recovery->has_reported)
+        err = report_catalog(io, recovery, drives, count);
     mem_free(drives);
     TRY(err);
     recovery->has_reported = true;

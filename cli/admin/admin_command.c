@@ -293,8 +293,11 @@ static const struct action actions[] = {
      RUN(admin_recovery),
      .help = "Show what `shale meta recover` left behind."},
     {.name = "recovery accept",
+     .operands = "[force]",
      RUN(admin_recovery),
-     .help = "Discard what the recovery left behind, and reclaim the space held for it."},
+     .choices = "force",
+     .help = "Discard what the recovery left behind, and reclaim the space held for it. `force` "
+             "does so even if a host reports that data may have moved."},
     {.name = "log-level",
      .operands = "[LEVEL]",
      RUN(run_log_level),

@@ -52,10 +52,12 @@ int admin_recovery(struct admin_run *run)
 {
     if (run->word_count == 1)
         return admin_get(run, "/recovery", show);
-    if (strcmp(run->words[1], "accept") != 0)
+    bool forced = run->word_count == 3;
+    if (strcmp(run->words[1], "accept") != 0 || (forced && strcmp(run->words[2], "force") != 0))
         return ADMIN_USAGE;
     json_t *answer = NULL;
-    int status = admin_ask(run, "POST", "/recovery/accept", &answer);
+    int status = admin_ask(run, "POST", forced ? "/recovery/accept?force=true" : "/recovery/accept",
+                           &answer);
     run->word_count = 1; /* --watch must not accept what is reported later */
     return status != 0 ? status : admin_show(run, answer, show);
 }

@@ -184,10 +184,12 @@ static enum err read_position(struct lane *lane, struct state *state, struct kv_
 }
 
 enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t known_index,
-                            struct meta_catalog *catalog)
+                            bool always, struct meta_catalog *catalog)
 {
-    struct meta_holds holds;
-    TRY(read_holds(lane, state, &holds));
+    struct meta_holds holds = {0};
+    enum err err = read_holds(lane, state, &holds);
+    if (err != ERR_NOT_FOUND || !always)
+        TRY(err);
     if (known_index >= state_catalog_index(state))
         return ERR_EXISTS;
     if (lane == NULL)

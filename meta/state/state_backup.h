@@ -24,4 +24,4 @@ bool change_affects_catalog(const struct change *change);
 uint64_t state_catalog_index(struct state *state);
 /* As meta_catalog_read. */
 enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t known_index,
-                            struct meta_catalog *catalog);
+                            bool always, struct meta_catalog *catalog);

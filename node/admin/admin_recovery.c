@@ -6,6 +6,7 @@
 #include "backup_runner.h"
 #include "base/mem.h"
 #include "meta/recovery.h"
+#include "meta/settings.h"
 
 #define CALL_NS (10 * IO_NS_PER_S)
 
@@ -29,19 +30,41 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
                      "set_aside", replicas);
 }
 
+/* ERR_STALE: a host has a newer catalog, and accepting could delete the only copy of its data. */
+static enum err accept_loss(struct io *io, struct meta_client *meta,
+                            const struct meta_recovery *record, bool forced)
+{
+    AUTO(setting_page) newer = NULL;
+    TRY(meta_setting_list(io, meta, SETTING_NEWER_CATALOG, 0, &newer));
+    if (record->holds && newer->count > 0 && !forced)
+        return ERR_STALE;
+    TRY(meta_recovery_accept(io, meta, record));
+    for (uint32_t i = 0; i < newer->count; i++)
+        TRY(meta_setting_put(io, meta, SETTING_NEWER_CATALOG, newer->settings[i].id, NULL,
+                             slice_of(NULL, 0)));
+    return OK;
+}
+
 static void respond(struct io *io, struct node *node, struct exchange *exchange, bool accepts)
 {
     struct meta_recovery record;
+    struct slice query = slice_skip(exchange->head.target, slice_find(exchange->head.target, '?'));
     struct meta_client *meta = node_meta_client(node);
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
     enum err err = meta_recovery_find(io, meta, &record);
     if (err == OK && accepts)
-        err = meta_recovery_accept(io, meta, &record);
+        err = accept_loss(io, meta, &record, slice_equal_text(query, "?force=true"));
     if (err == OK && accepts)
         err = meta_recovery_find(io, meta, &record);
     (void)io_set_deadline(io, former_ns);
     if (err == OK) {
         admin_respond_json(io, exchange, 200, describe(io, node, &record));
+    } else if (err == ERR_STALE) {
+        admin_respond_error(
+            io, exchange, 409,
+            "cannot accept the recovery: a host has a newer catalog, so data may have moved to "
+            "places that the metadata does not know, and would be deleted; see docs/recovery.md, "
+            "or run `shale admin recovery accept force`");
     } else if (err == ERR_PRECONDITION) {
         admin_respond_error(io, exchange, 409,
                             "cannot accept the recovery: its record has just changed; review it "

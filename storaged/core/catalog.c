@@ -13,9 +13,9 @@
 enum {
     PIECE_BYTES = 1 << 20,
     FILE_OVERHEAD_BYTES = 128,
-    REFRESH_MS = 2000,
-    REST_FACTOR = 50, /* a large map is written less often */
-    REST_MS_MAX = 60 * 1000,
+    REFRESH_MS = 1000,
+    /* Bounds the work when a large map keeps changing: one round then covers many changes. */
+    BYTES_PER_MS = 4096,
 };
 
 /* --- the file --- */
@@ -91,6 +91,15 @@ static enum err write_file(struct io *io, const char *directory, struct slice co
 
 /* --- after a restore --- */
 
+enum err catalog_report(struct io *io, struct meta_client *meta, uint64_t host,
+                        struct meta_position position)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    encode_varint(&value, position.term);
+    encode_varint(&value, position.index);
+    return meta_setting_put(io, meta, SETTING_NEWER_CATALOG, host, NULL, bytes_slice(&value));
+}
+
 static enum err report_if_newer(struct io *io, struct storage *storage,
                                 const struct meta_restored *restored)
 {
@@ -105,11 +114,7 @@ static enum err report_if_newer(struct io *io, struct storage *storage,
     if (!meta_position_before(restored->map_position, own.position) ||
         own.position.term >= restored->first_term || own.map_hash == restored->map_hash)
         return OK;
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    encode_varint(&value, own.position.term);
-    encode_varint(&value, own.position.index);
-    TRY(meta_setting_put(io, storage->meta, SETTING_NEWER_CATALOG, storage->identity.node_id, NULL,
-                         bytes_slice(&value)));
+    TRY(catalog_report(io, storage->meta, storage->identity.node_id, own.position));
     log_error("catalog: this host has a newer catalog than the restore used, so data that was "
               "moved may be unreadable; repeat the restore on this host term=%" PRIu64
               " index=%" PRIu64,
@@ -157,7 +162,8 @@ static enum err refresh(struct io *io, struct storage *storage, const struct dri
             behind |= progress->written[i] != progress->hash;
     }
     AUTO_VALUE(meta_catalog) catalog = {0};
-    enum err err = meta_catalog_read(io, storage->meta, behind ? 0 : progress->index, &catalog);
+    enum err err =
+        meta_catalog_read(io, storage->meta, behind ? 0 : progress->index, only != NULL, &catalog);
     if (err == ERR_NOT_FOUND)
         return OK;
     if (err != ERR_EXISTS)
@@ -165,6 +171,8 @@ static enum err refresh(struct io *io, struct storage *storage, const struct dri
     TRY(check_restore(io, storage));
     if (err == ERR_EXISTS)
         return OK;
+    progress->rest_until_ns = io_now_ns(io) + catalog.rows.bytes / BYTES_PER_MS * IO_NS_PER_MS;
+    progress->has_backups = catalog.released_through != 0;
     progress->index = catalog.position.index;
     progress->hash = catalog.content_hash | 1; /* never that of a drive without a catalog */
     memcpy(catalog.cluster_id, storage->identity.cluster_id, sizeof catalog.cluster_id);
@@ -189,7 +197,9 @@ static enum err refresh_exclusively(struct io *io, struct storage *storage,
 {
     assert(io == storage->home);
     TRY(fiber_mutex_lock(io, &storage->catalog.mutex));
-    enum err err = refresh(io, storage, only);
+    uint64_t until_ns = storage->catalog.rest_until_ns;
+    bool goes_on = until_ns <= io_now_ns(io) || storage_sleep_until(io, storage, until_ns);
+    enum err err = goes_on ? refresh(io, storage, only) : ERR_CANCELED;
     fiber_mutex_unlock(io, &storage->catalog.mutex);
     return err;
 }
@@ -208,6 +218,8 @@ enum err catalog_secure(struct io *io, struct storage *storage, struct drive *dr
     enum err err = refresh_exclusively(io, storage, drive);
     if (err != ERR_NO_SPACE)
         return err;
+    if (!storage->catalog.has_backups)
+        return OK; /* it would only serve to warn after a forced recovery */
     /* A full drive must be able to free space: another drive of the host takes its part. */
     (void)refresh_exclusively(io, storage, NULL); /* it fails for the full one */
     return any_drive_is_current(storage) ? OK : err;
@@ -216,12 +228,7 @@ enum err catalog_secure(struct io *io, struct storage *storage, struct drive *dr
 void catalog_fiber(struct io *io, void *argument)
 {
     struct storage *storage = argument;
-    uint64_t rest_ms = 0;
-    do {
-        uint64_t start_ns = io_now_ns(io);
-        enum err err = refresh_exclusively(io, storage, NULL);
-        uint64_t busy_ms = err == OK ? (io_now_ns(io) - start_ns) / IO_NS_PER_MS : 0;
-        rest_ms = busy_ms * REST_FACTOR;
-        rest_ms = rest_ms < REFRESH_MS ? REFRESH_MS : rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX;
-    } while (storage_sleep(io, storage, rest_ms));
+    do
+        (void)refresh_exclusively(io, storage, NULL); /* tried again in the next round */
+    while (storage_sleep(io, storage, REFRESH_MS));
 }

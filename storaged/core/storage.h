@@ -107,7 +107,9 @@ struct catalog_progress {
     struct fiber_mutex mutex;
     uint64_t index, hash;                      /* of the catalog that was read last */
     uint64_t written[STORAGE_DRIVES_LIFE_MAX]; /* the hash on each of `drives`; 0: not known */
-    bool compared;                             /* with the map of a restore */
+    uint64_t rest_until_ns;                    /* a large catalog is not read again before */
+    bool has_backups;
+    bool compared; /* with the map of a restore */
 };
 
 struct storage {

@@ -6,6 +6,7 @@
 #include "catalog_writer.h"
 #include "former_layouts.h"
 #include "index_rows.h"
+#include "meta/recovery.h"
 #include "peer.h"
 #include "placement.h"
 #include "readers.h"
@@ -441,6 +442,14 @@ static enum err judge_key(struct io *io, struct storage *storage, struct drive *
     return OK;
 }
 
+static enum err find_recovery_hold(struct io *io, struct storage *storage, bool *out_holds)
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, storage->meta, &recovery));
+    *out_holds = recovery.holds;
+    return OK;
+}
+
 static enum err judge_page(struct io *io, struct storage *storage, struct drive *drive,
                            const struct shard_key *keys, uint32_t count, bool *pinned)
 {
@@ -453,8 +462,14 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     enum err err = meta_block_status(io, storage->meta, ids, count, status);
     if (err == OK)
         err = volumes_refresh(io, storage);
+    /* The map of a recovered replica may lack a move, so it is no reason to delete yet (I36). */
+    bool holds = false;
+    if (err == OK)
+        err = find_recovery_hold(io, storage, &holds);
     for (uint32_t i = 0; err == OK && i < count; i++) {
         bool punch = false;
+        if (holds && status[i] != BLOCK_NEVER)
+            continue;
         err = judge_key(io, storage, drive, &keys[i], status[i], &records[found], &punch);
         found += punch;
     }

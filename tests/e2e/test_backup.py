@@ -12,7 +12,7 @@ from ledger import content
 from server import ACCESS_KEY, BINARY, SECRET_KEY, Server, loop_disks_missing
 from test_admin_command import API
 from test_alerts import assert_fire, await_metrics, scrape
-from test_placement import BUCKET, assert_readable, build, profiles, write
+from test_placement import BUCKET, assert_readable, block_of, build, profiles, write
 from wire import eventually
 
 PASSPHRASE = "correct horse battery staple"
@@ -207,6 +207,45 @@ def test_a_full_drive_gives_up_the_held_data(loop_disk, new_server, tmp_path):
     assert_fire(["ShaleBackupUnprotected"], healthy, scrape([server]), tmp_path)
 
 
+@pytest.mark.full
+def test_a_recovery_that_missed_a_move_deletes_nothing_and_is_not_accepted(new_server, tmp_path):
+    drives = [tmp_path / f"d{number}" for number in range(3)]
+    server = with_bucket(new_server(drives, ["--redundancy", "1+1"]))
+    objects = write(server, "o", 1)
+    server.stop()
+    shutil.copytree(drives[0] / "meta", tmp_path / "stale")
+
+    def shards():
+        return block_of(server, "o/0")["shards"]
+
+    server.start()
+    moved, other = (shard["drive"] for shard in shards())
+    admin(server, "drives", "drain", moved)
+    assert eventually(lambda: punched(server) == 1, 60)
+    server.stop()
+    for drive in drives:
+        shutil.rmtree(drive / "meta")
+    shutil.move(tmp_path / "stale", drives[0] / "meta")
+    shale("meta", "recover", "--accept-loss", *drives)
+
+    server.start()
+    assert "newer catalog" in admin(server, "recovery", "accept", status=1)
+    assert eventually(lambda: "rewrote shards" in server.log(), 60)
+    server.stop()
+    # A rebuild raises the epoch of the placement group above that of the moved record.
+    emptied = next(drive for drive in drives if (drive / "index" / other).exists())
+    shutil.rmtree(emptied)
+    emptied.mkdir()
+    server.start()
+    assert eventually(lambda: shards()[1]["drive"] != other, 60)
+    server.restart()  # a start looks for orphans
+    assert not eventually(lambda: punched(server), 5)
+    assert_readable(server, objects)
+    admin(server, "recovery", "accept", "force")
+    assert eventually(lambda: punched(server), 60)
+    assert_readable(server, objects)
+
+
 @pytest.fixture(params=["directory", "s3"])
 def destination(request, tmp_path):
     """A location, and the variables that it needs."""
@@ -254,7 +293,7 @@ def test_a_cluster_is_restored_after_growing_and_reencoding(new_cluster, destina
     old = hosts[3]  # is away during the restore, with its replica
     for host in hosts[:3]:
         destroy_replicas(host)
-    chosen = max(hosts[1:3], key=lambda host: catalog_position(host, source, variables))
+    chosen = max(hosts[:3], key=lambda host: catalog_position(host, source, variables))
     restore(chosen, source, "--accept-loss", **variables)
     cluster.start(order=[0, 1, 2])
     assert_readable(hosts[0], objects)

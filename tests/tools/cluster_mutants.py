@@ -38,6 +38,12 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 
 
 MUTANTS = (
+    Mutant("backup-holds-nothing", "meta/state/state_backup.c", "    if (!holds.enabled)\n", "    if (true)\n",
+           ("sim_backup", "1", "2", "reencoded")),
+    Mutant("collected-before-the-catalog", "storaged/repair/collector.c",
+           "err = catalog_secure(io, storage, drive); /* I63 */", "err = OK;", ("sim_backup", "1", "4", "reencoded")),
+    Mutant("restore-ignores-the-catalog", "node/restore.c", "        *out_catalog = catalog;",
+           "        (void)out_catalog;", ("sim_backup", "1", "2", "reencoded")),
     Mutant("repair-reopens-a-sealed-volume", "meta/state/state_cluster.c",
            "row->volume.sealed ? VOLUME_SEALED : VOLUME_OPEN", "VOLUME_OPEN", ("test_state_volume",)),
     Mutant("volume-retires-under-a-lease", "meta/state/state_volume.c", "is_unused && change_empty(change, &leases);",

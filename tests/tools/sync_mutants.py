@@ -45,6 +45,11 @@ FUNCTION = re.compile(r"^(?:[a-z].*[ *])?([a-z_0-9]+)\(", re.MULTILINE)
 
 # file function[#ordinal of the sites in it]: name, test program with its arguments.
 MUTANTS = {
+    "meta/group/group_restore.c flush": ("restore-flush", ["sim_backup", "1", "2", "interrupted"]),
+    "node/backup/store_directory.c commit#1": ("backup-file", ["sim_backup", "1", "12", "interrupted"]),
+    "node/backup/store_directory.c commit#2": ("backup-name", ["sim_backup", "1", "12", "interrupted"]),
+    "storaged/core/catalog.c write_content": ("catalog", ["sim_backup", "1", "12", "reencoded"]),
+    "storaged/core/catalog.c write_file": ("catalog-name", ["sim_backup", "1", "12", "reencoded"]),
     "kv/rocks_open.c rocks_flush_db": ("rocks-flush", ["test_kv_rocks"]),
     "kv/rocks_open.c rocks_sync_parent": ("rocks-parent", ["test_kv_rocks"]),
     "meta/group/group_copy.c flush_on_lane": ("copy-flush", ["test_group"]),
@@ -87,6 +92,8 @@ MUTANTS = {
 
 # Sites without a mutant: why nothing that was acknowledged rests on them.
 EXEMPT = {
+    "meta/group/group_restore.c write_rows": "it only bounds memory; the final flush covers these rows",
+    "meta/group/group_restore.c meta_restore": "storing the incarnation then syncs the same directory",
     "meta/group/group_survey.c group_put_aside": "the next start sets the replica aside again",
     "meta/group/group_drive.c keep_diverged": "the next comparison finds the replica again",
     "meta/client_recovery.c mark_reported": "the replica is reported again",

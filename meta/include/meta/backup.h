@@ -92,16 +92,17 @@ struct meta_catalog {
     struct meta_position position;
     uint64_t map_hash;         /* of the volumes alone */
     uint64_t content_hash;     /* of everything but the position and the leases granted */
-    uint64_t released_through; /* as in struct meta_holds */
+    uint64_t released_through; /* as in struct meta_holds; 0: backups were never enabled */
     struct bytes rows;
 };
 /* Frees the rows. */
 void meta_catalog_deinit(struct meta_catalog *catalog);
 
 /* Read the catalog at a linearizable point; the caller sets its cluster id. ERR_NOT_FOUND: backups
- * were never enabled. ERR_EXISTS: nothing has changed since the entry `known_index`. */
+ * were never enabled; with `always`, only below FEATURE_LEVEL_7. ERR_EXISTS: nothing has changed
+ * since the entry `known_index`. */
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
-                           struct meta_catalog *catalog);
+                           bool always, struct meta_catalog *catalog);
 /* Append the contents of a catalog file. */
 void meta_catalog_encode(const struct meta_catalog *catalog, struct bytes *out);
 /* Safe on any bytes. ERR_CORRUPT, ERR_UNSUPPORTED. */

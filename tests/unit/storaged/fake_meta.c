@@ -727,9 +727,9 @@ enum err meta_setting_put(struct io *io, struct meta_client *client, enum settin
 
 /* Backups were never enabled. */
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
-                           struct meta_catalog *catalog)
+                           bool always, struct meta_catalog *catalog)
 {
-    (void)io, (void)client, (void)known_index, (void)catalog;
+    (void)io, (void)client, (void)known_index, (void)always, (void)catalog;
     return ERR_NOT_FOUND;
 }
 

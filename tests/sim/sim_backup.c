@@ -251,6 +251,7 @@ static void grow_after_a_backup(struct world *world)
     for (unsigned i = 0; count_punched(world) == 0; i++) {
         CHECK(world, i < PATIENCE_S * 1000);
         pass_time(world, SECOND_NS / 100);
+        (void)on(first, collect, NULL); /* sooner than the periodic write of the catalog */
     }
 }
 

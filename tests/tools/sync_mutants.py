@@ -45,7 +45,6 @@ FUNCTION = re.compile(r"^(?:[a-z].*[ *])?([a-z_0-9]+)\(", re.MULTILINE)
 
 # file function[#ordinal of the sites in it]: name, test program with its arguments.
 MUTANTS = {
-    "meta/group/group_restore.c flush": ("restore-flush", ["sim_backup", "1", "2", "interrupted"]),
     "node/backup/store_directory.c commit#1": ("backup-file", ["sim_backup", "1", "12", "interrupted"]),
     "node/backup/store_directory.c commit#2": ("backup-name", ["sim_backup", "1", "12", "interrupted"]),
     "storaged/core/catalog.c write_content": ("catalog", ["sim_backup", "1", "12", "reencoded"]),
@@ -93,6 +92,7 @@ MUTANTS = {
 # Sites without a mutant: why nothing that was acknowledged rests on them.
 EXEMPT = {
     "meta/group/group_restore.c write_rows": "it only bounds memory; the final flush covers these rows",
+    "meta/group/group_restore.c flush": "stopping the new replica flushes its store again, before the rename",
     "meta/group/group_restore.c meta_restore": "storing the incarnation then syncs the same directory",
     "meta/group/group_survey.c group_put_aside": "the next start sets the replica aside again",
     "meta/group/group_drive.c keep_diverged": "the next comparison finds the replica again",

@@ -25,6 +25,8 @@ USAGE_STATUS = {
     "meta": 2,
     "meta recover": 2,
     "meta set-aside": 2,
+    "meta restore": 2,
+    "meta check-backup": 2,
 }
 RELEASED_FLAGS = {
     "server": """address admin-address admin-host tls-cert tls-key domain region refuse-unsigned-payload
@@ -180,6 +182,8 @@ MESSAGES = [
     ("meta recover", 2, "missing operand"),
     ("meta recover --dry-run -- -d", 1, "-d does not exist"),
     ("meta set-aside d --accept-loss", 2, "unknown flag '--accept-loss'"),
+    ("meta restore d", 2, "missing --from SOURCE"),
+    ("meta check-backup d", 2, "SHALE_BACKUP_PASSPHRASE_FILE"),
 ]
 
 
@@ -257,7 +261,7 @@ def test_bash_completion():
         (["server", "--log-level", "=", "d"], "debug"),
         (["server", "--io", "="], "auto uring threads"),
         (["server", "/mn"], ""),
-        (["admin", "re"], "ready repair recovery"),
+        (["admin", "re"], "ready repair redundancy rebalance recovery"),
         (["admin", "--address", "127.0.0.1", ":", "9001", "drives", ""], "drain undrain"),
         (["meta", "s"], "set-aside"),
         (["meta", "recover", "--a"], "--accept-loss"),

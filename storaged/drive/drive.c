@@ -128,6 +128,8 @@ static const char *const notes[] = {"metadata-made",
                                     "endpoints.new",
                                     "meta.incarnation",
                                     "meta.incarnation.new",
+                                    "catalog",
+                                    "catalog.new",
                                     NULL};
 
 static bool is_note(const char *name)

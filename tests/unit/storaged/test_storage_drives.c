@@ -152,6 +152,8 @@ static void empty_with_remains(struct io *io, struct node *node)
     make_file(io, "/d1/seal-key.new");
     make_file(io, "/d1/meta.incarnation");
     make_file(io, "/d1/endpoints");
+    make_file(io, "/d1/catalog");
+    make_file(io, "/d1/catalog.new");
     empty_directory(io, "/d3");
     assert_int_equal(io_make_directory(io, "/d3/segments"), OK);
     assert_int_equal(io_make_directory(io, "/d3/meta"), OK);

@@ -119,7 +119,7 @@ def test_every_shell_block_of_the_page(volumes):
     volumes("store", "")
     blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
     assert len(blocks) == 7
-    programs = [f'{name}() {{ "{program}" "$@"; }}\nexport -f {name}' for name, program in
+    programs = [f'{name}() {{ command "{program}" "$@"; }}\nexport -f {name}' for name, program in
                 (("helm", HELM), ("kubectl", KUBECTL))]  # fmt: skip
     script = "set -euxo pipefail\n" + "\n".join(programs + blocks).replace("sh -c", "bash -c")
     call("bash", "-c", f"cd {ROOT}\n{script}", seconds=1200)

@@ -11,6 +11,7 @@ enum {
     POLL_MS = 500,
     FAILED_POLLS_MAX = 120, /* in a row: enough for an election or a restart */
     REPORT_POLLS = 60,
+    SETTLE_POLLS_MAX = 20,
 };
 
 static const char *text_of(const json_t *object, const char *name)
@@ -87,6 +88,22 @@ static enum err poll_removals(struct admin_run *run, const json_t *hosts, struct
     return OK;
 }
 
+/* The server follows the metadata a moment later. The next `status` should not show the hosts. */
+static void wait_until_unlisted(struct admin_run *run, const json_t *hosts)
+{
+    bool is_listed = true;
+    for (unsigned polls = 0; is_listed && polls < SETTLE_POLLS_MAX; polls++) {
+        unsigned http_status = 0;
+        if (io_sleep_ms(run->io, POLL_MS) != OK)
+            return;
+        json_t *cluster = admin_try_get(run, "/cluster", &http_status);
+        is_listed = false;
+        for (size_t i = 0; i < json_array_size(hosts); i++)
+            is_listed |= find_host(cluster, json_array_get(hosts, i)) != NULL;
+        json_decref(cluster);
+    }
+}
+
 /* `is_leaving`: the server itself is among the hosts. It exits before the removal is recorded, but
  * once all are stopping, none holds data and the rest follows without an operator. */
 static int wait_for_removal(struct admin_run *run, const json_t *hosts, bool is_leaving)
@@ -117,6 +134,8 @@ static int wait_for_removal(struct admin_run *run, const json_t *hosts, bool is_
             (void)fflush(out); /* a reader that left is found at the end */
         }
     }
+    if (!is_leaving)
+        wait_until_unlisted(run, hosts);
     print_hosts(out, "removed ", hosts, "\n");
     return 0;
 }

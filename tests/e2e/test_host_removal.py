@@ -35,6 +35,7 @@ def assert_removes(through, hosts, *flags):
     done = remove(through, hosts, "--wait", *flags)
     assert done.returncode == 0, done.stderr
     assert done.stdout.splitlines()[-1].startswith("removed ")
+    assert through in hosts or not set(listed(through)) & set(map(address_of, hosts))
     for host in hosts:
         if host.process is not None:
             assert host.process.wait(60) == REMOVED

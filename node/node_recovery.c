@@ -24,7 +24,7 @@ struct node_recovery {
     struct gauge *hold, *diverged, *conflict;
 };
 
-/* A catalog from the history that a forced recovery left behind means that data may have moved to
+/* A catalog from the history that a forced recovery left behind can show that data has moved to
  * places which the recovered map does not know. The storage makes the comparison for a restore. */
 static enum err report_catalog(struct io *io, const struct node_recovery *recovery,
                                const struct drive_status *drives, uint32_t count)
@@ -45,6 +45,12 @@ static enum err report_catalog(struct io *io, const struct node_recovery *recove
     enum err err = record.holds ? meta_restored_find(io, recovery->meta, &restored) : OK;
     if (err != ERR_NOT_FOUND)
         return err;
+    AUTO_VALUE(meta_catalog) current = {0};
+    err = meta_catalog_read(io, recovery->meta, 0, true, &current);
+    if (err != ERR_NOT_FOUND) /* then the recovered metadata predates all catalogs */
+        TRY(err);
+    if (!meta_catalog_has_other_moves(&own, &current))
+        return OK;
     TRY(catalog_report(io, recovery->meta, identity->node_id, own.position));
     log_error("node: data may have been moved by changes that the recovery lost; see "
               "docs/recovery.md before you accept it term=%" PRIu64 " index=%" PRIu64,

@@ -20,7 +20,8 @@ claims that belong to removed hosts, separated by commas. It needs access to the
 {{- $pod := printf "%s-%d" $name $ordinal }}
 {{- $status := dig "status" "containerStatuses" (list dict) (lookup "v1" "Pod" $namespace $pod) | first }}
 {{- $codes := list (dig "state" "terminated" "exitCode" 0 $status | int) (dig "lastState" "terminated" "exitCode" 0 $status | int) }}
-{{- if not (has 3 $codes) }}
+{{- /* A pod that is ready again has rejoined with emptied volumes. */}}
+{{- if or (not (has 3 $codes)) $status.ready }}
 {{- $members = append $members $pod }}
 {{- end }}
 {{- end }}

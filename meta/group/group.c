@@ -355,6 +355,9 @@ void meta_group_stop(struct io *io, struct meta_group *group)
     hand_over(io, group);
     group_end_calls(io, group);
     group_forward_stop(io, group);
+    /* Once detached, the leader hears no acknowledgement, so these would never commit. Their hosts
+     * propose them again to the next leader. */
+    group_foreign_give_up(group);
     if (group->peers.attach != NULL)
         group->peers.attach(io, group->peers.context, NULL);
     r->stopping = true;

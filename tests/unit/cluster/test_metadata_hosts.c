@@ -992,6 +992,31 @@ static void a_stopping_learner_does_not_wait_for_a_leader_that_is_gone(void **st
     world_free(world);
 }
 
+static bool first_has_a_forwarded_write(void *context)
+{
+    const struct world *world = context;
+    return !list_empty(&world->hosts[0].group->foreign);
+}
+
+/* The only voter never steps down, and commits nothing that its learner lacks. */
+static void a_stopping_leader_does_not_wait_for_a_forwarded_write(void **state)
+{
+    (void)state;
+    struct world *world = begin(7, 2);
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    sim_set_link(world->hosts[0].machine, world->hosts[1].machine,
+                 &(struct sim_link){.latency_ns = 300 * IO_NS_PER_MS});
+    run_until(world, first_has_a_forwarded_write, 100, "no write is forwarded");
+    world->hosts[0].stopping = true;
+    run_until(world, only_one_serves, 30, "the leader does not stop");
+
+    link_both(&world->hosts[0], &world->hosts[1], 0, false);
+    host_start(&world->hosts[0]);
+    world->faults_over = true;
+    run_until(world, clients_ended, 100, "clients do not end");
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1002,6 +1027,7 @@ int main(void)
         cmocka_unit_test(nobody_yields_until_a_majority_has_voted),
         cmocka_unit_test(a_stopping_host_does_not_wait_for_a_write_that_has_no_quorum),
         cmocka_unit_test(a_stopping_learner_does_not_wait_for_a_leader_that_is_gone),
+        cmocka_unit_test(a_stopping_leader_does_not_wait_for_a_forwarded_write),
         cmocka_unit_test(every_host_answers_at_once),
         cmocka_unit_test(no_acknowledged_write_is_lost_on_any_host),
     };

@@ -79,6 +79,7 @@ static void serve(struct io *io, struct host *host, struct node *node)
     while (!host->stopping && !node_must_restart(node) && !node_was_removed(node) &&
            io_sleep_ms(io, 10) == OK)
         ;
+    host->has_left |= node_was_removed(node);
     host->node = NULL;
     for (unsigned i = 0; i < REACTORS; i++)
         io_call(io, sim_machine_io(host->machine, i), wait_for_requests, host);

@@ -56,6 +56,7 @@ struct host {
     struct node *node; /* while it serves */
     struct fiber_group requests[REACTORS];
     bool running, stopping, hurt;
+    bool has_left; /* it has exited because it was removed */
     bool is_alone; /* from its next start on, it runs without --cluster */
 };
 

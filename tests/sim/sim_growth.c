@@ -385,7 +385,8 @@ static bool can_shrink_to(const struct growth *growth, uint32_t hosts, unsigned 
     return fits;
 }
 
-static void request_removal(struct growth *growth, uint32_t hosts)
+/* True if it took consent. */
+static bool request_removal(struct growth *growth, uint32_t hosts)
 {
     AUTO_VALUE(bytes) names = {.max = 256};
     for (unsigned i = 0; i < growth->world->host_count; i++) {
@@ -398,11 +399,26 @@ static void request_removal(struct growth *growth, uint32_t hosts)
         growth->world->hosts[i].hurt |= (hosts >> i & 1) != 0; /* it may refuse to start */
     growth->room.members &= ~hosts;
     growth->oracle->leaving |= hosts;
-    if (needs_consent(growth, target)) {
-        growth->parity_committed = 0;
-        retarget(growth);
-        consent(growth, target);
-    }
+    if (!needs_consent(growth, target))
+        return false;
+    growth->parity_committed = 0;
+    retarget(growth);
+    consent(growth, target);
+    return true;
+}
+
+/* It is too late once the host is drained. */
+static void cancel_removal(struct growth *growth, unsigned host)
+{
+    AUTO_STRING target =
+        mem_format("/hosts/cancel-removal?host=%s:9100", growth->world->hosts[host].name);
+    AUTO_VALUE(admin_response) response = ask(growth, "POST", target);
+    if (response.status == 409 || growth->world->hosts[host].has_left)
+        return;
+    growth->oracle->leaving &= ~host_bit(host);
+    growth->oracle->kept |= host_bit(host);
+    growth->room.members |= host_bit(host);
+    retarget(growth);
 }
 
 static bool remove_live_hosts(struct growth *growth)
@@ -416,7 +432,10 @@ static bool remove_live_hosts(struct growth *growth)
         return false;
     if (chance(growth, 2) && can_shrink_to(growth, room->members & ~hosts & ~second, hosts_min))
         hosts |= second;
-    request_removal(growth, hosts);
+    if (!request_removal(growth, hosts) && chance(growth, 4)) {
+        (void)room_await_job(room, 1000); /* or before any */
+        cancel_removal(growth, room_draw_host(room, hosts));
+    }
     return true;
 }
 
@@ -449,7 +468,7 @@ static bool remove_dead_hosts(struct growth *growth)
     if (!can_shrink_to(growth, room->members, 3))
         join(growth, count);
     room->faults_armed = faults;
-    request_removal(growth, dead);
+    (void)request_removal(growth, dead); /* either way */
     return true;
 }
 

@@ -207,7 +207,7 @@ static void check_switch(struct layout_oracle *oracle, const struct live_block *
     struct margin before = margin_of(oracle, from, former & ~given_up_slots(oracle, from));
     struct margin after =
         margin_of(oracle, to, stored & (replaced | ~slots_on(oracle, to, oracle->destroyed)));
-    if (from->id != to->id || slots_on(oracle, from, oracle->leaving) != 0) {
+    if (from->id != to->id || slots_on(oracle, from, oracle->leaving | oracle->kept) != 0) {
         const struct promised_profile *floor = &oracle->floors[class_of(block)];
         before.drives = least(before.drives, (int)floor->parity_shards);
         before.hosts = least(before.hosts, (int)floor->host_failures);
@@ -353,6 +353,7 @@ void layout_oracle_set_target(struct layout_oracle *oracle, unsigned class,
 void layout_oracle_settle(struct layout_oracle *oracle)
 {
     memcpy(oracle->floors, oracle->targets, sizeof oracle->floors);
+    oracle->kept = 0;
     memset(oracle->was_lost, 0, sizeof oracle->was_lost);
 }
 
@@ -395,11 +396,14 @@ void layout_oracle_check_records(struct layout_oracle *oracle)
 void layout_oracle_check_removed(struct layout_oracle *oracle)
 {
     const struct committed *state = observer_state(oracle->observer);
-    for (uint32_t i = 0; oracle->removed != 0 && i < state->volume_count; i++) {
+    uint32_t gone = oracle->removed;
+    for (unsigned host = 0; host < oracle->world->host_count; host++)
+        gone |= (uint32_t)oracle->world->hosts[host].has_left << host;
+    for (uint32_t i = 0; gone != 0 && i < state->volume_count; i++) {
         const struct volume *volume = &state->volumes[i];
         uint32_t hosts = hosts_of(oracle, volume->slots, all_slots(volume)) |
                          hosts_of(oracle, volume->repair.drives, volume->repair.slots);
-        if (volume->state != VOLUME_RETIRED && (hosts & oracle->removed) != 0)
+        if (volume->state != VOLUME_RETIRED && (hosts & gone) != 0)
             violate(oracle, "a removed host holds a slot:", "volume=%" PRIu64, volume->id);
     }
     for (unsigned host = 0; host < oracle->world->host_count; host++) {

@@ -30,6 +30,7 @@ struct layout_oracle {
         floors[CLASSES]; /* the lowest tolerances since the cluster last settled */
     uint32_t destroyed;  /* their drives stay as they were, but are unreachable */
     uint32_t leaving;    /* a removal was requested */
+    uint32_t kept;       /* its removal was cancelled since the cluster last settled */
     uint32_t removed;    /* the cluster has reported the removal as complete */
 
     bool was_lost[HOSTS_MAX][DRIVES_MAX]; /* declared so since the cluster last settled */
@@ -53,7 +54,8 @@ void layout_oracle_settle(struct layout_oracle *oracle);
 /* At any moment: each shard of each live block is on its drive, or on the repair list. */
 void layout_oracle_check_records(struct layout_oracle *oracle);
 
-/* A removed host has no drive in any volume, and no lease. */
+/* No volume names a drive of a host that has exited for its removal, and a removed host has no
+ * lease. */
 void layout_oracle_check_removed(struct layout_oracle *oracle);
 
 /* The fewest failures of further hosts that any live block survives. */

@@ -22,6 +22,7 @@ import sync_mutants
 
 SECONDS_MAX = 600
 LIVES = ("sim_cluster", "--seeds", "60", "--base", "1")
+GROWTH = (*LIVES, "--growth", "--faults", "3")
 
 
 class Mutant(NamedTuple):
@@ -176,6 +177,18 @@ MUTANTS = (
            "out_row->volume.repair.id == 0", ("test_state_repair",)),
     Mutant("worker-takes-unknown-drives-for-gone", "storaged/repair/gone.c", "if (asks ? is_gone",
            "if (asks && false ? is_gone", ("test_worker",)),
+    # Growing and shrinking, under the oracle of tests/sim/sim_layouts.h.
+    Mutant("growth-move-unseals", "meta/state/state_cluster.c", "volume.sealed ? VOLUME_SEALED : VOLUME_OPEN",
+           "volume.sealed ? VOLUME_OPEN : VOLUME_OPEN", GROWTH),
+    Mutant("growth-worker-skips-parity", "storaged/repair/move.c", "out->wanted |= 1u << slot;",
+           "out->wanted |= slot < volume->data_shards ? 1u << slot : 0;", GROWTH),
+    Mutant("growth-switch-before-the-last-block", "storaged/repair/reencode.c", "if (ref->id.sequence >= job->end)",
+           "if (ref->id.sequence + 1 >= job->end)", GROWTH),
+    Mutant("growth-balance-lowers-tolerance", "storaged/plan/plan_balance.c",
+           "if (!survival_covers(place_survival(cluster, &offer.job.placement), floor)) {",
+           "if (!survival_covers(floor, floor)) {", GROWTH),
+    Mutant("growth-removal-ignores-sealed-volumes", "meta/state/state_removal.c",
+           "volume->state != VOLUME_RETIRED && slot < slots", "volume->state == VOLUME_OPEN && slot < slots", GROWTH),
 )  # fmt: skip
 
 

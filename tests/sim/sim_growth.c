@@ -230,6 +230,9 @@ static char *find_unfinished_work(struct growth *growth)
     char *work = layout_oracle_find_off_target(growth->oracle, growth->room.members);
     if (work == NULL)
         work = layout_oracle_find_imbalance(growth->oracle, growth->room.members, ROOM_SEAL_BYTES);
+    /* Otherwise a client or a fault may have caused the work since. */
+    if (work != NULL && growth->room.workload.rests && growth->room.faults_end_ns == 0)
+        die(growth->world, "the rebalance is reported as finished too early:", work);
     for (unsigned i = 0; work == NULL && i < growth->world->host_count; i++) {
         const struct host *host = &growth->world->hosts[i];
         if ((growth->room.members & host_bit(i)) != 0 && !host_is_whole(host))
@@ -244,6 +247,9 @@ static void converge(struct growth *growth)
     struct room *room = &growth->room;
     set_paused(growth, false);
     await_removals(growth);
+    bool rests = room->workload.rests;
+    if (room->faults_end_ns == 0 && chance(growth, 2))
+        workload_rest(&room->workload);
     for (uint64_t since_ns = now_ns(growth); !growth->is_settled;) {
         await_faults_end(growth);
         AUTO_STRING work = find_unfinished_work(growth);
@@ -254,6 +260,7 @@ static void converge(struct growth *growth)
         growth->is_settled = work == NULL;
     }
     room_say(room, "converged");
+    room->workload.rests = rests;
     room->faults_armed = 0;
     room->workload.hosts = room->members;
     layout_oracle_settle(growth->oracle);
@@ -385,8 +392,8 @@ static bool can_shrink_to(const struct growth *growth, uint32_t hosts, unsigned 
     return fits;
 }
 
-/* True if it took consent. */
-static bool request_removal(struct growth *growth, uint32_t hosts)
+/* True if it took consent, which `consents` gives at once. */
+static bool request_removal(struct growth *growth, uint32_t hosts, bool consents)
 {
     AUTO_VALUE(bytes) names = {.max = 256};
     for (unsigned i = 0; i < growth->world->host_count; i++) {
@@ -399,7 +406,7 @@ static bool request_removal(struct growth *growth, uint32_t hosts)
         growth->world->hosts[i].hurt |= (hosts >> i & 1) != 0; /* it may refuse to start */
     growth->room.members &= ~hosts;
     growth->oracle->leaving |= hosts;
-    if (!needs_consent(growth, target))
+    if (!consents && !needs_consent(growth, target))
         return false;
     growth->parity_committed = 0;
     retarget(growth);
@@ -432,7 +439,7 @@ static bool remove_live_hosts(struct growth *growth)
         return false;
     if (chance(growth, 2) && can_shrink_to(growth, room->members & ~hosts & ~second, hosts_min))
         hosts |= second;
-    if (!request_removal(growth, hosts) && chance(growth, 4)) {
+    if (!request_removal(growth, hosts, false) && chance(growth, 4)) {
         (void)room_await_job(room, 1000); /* or before any */
         cancel_removal(growth, room_draw_host(room, hosts));
     }
@@ -465,10 +472,12 @@ static bool remove_dead_hosts(struct growth *growth)
     }
     growth->is_settled = false;
     room_wait_ms(room, NOTICE_MS + draw(growth->world, ROOM_OUT_S * 1000));
-    if (!can_shrink_to(growth, room->members, 3))
+    /* The replacements can raise the committed parity while the dead hosts still count. */
+    bool replaces = !can_shrink_to(growth, room->members, 3);
+    if (replaces)
         join(growth, count);
     room->faults_armed = faults;
-    (void)request_removal(growth, dead); /* either way */
+    (void)request_removal(growth, dead, replaces); /* either way */
     return true;
 }
 

@@ -154,7 +154,10 @@ static void consider_slot(const struct planner *planner, enum plan_stage stage, 
     }
 }
 
-static bool is_candidate(const struct planner *planner, enum plan_stage stage, uint32_t index)
+/* A volume with an offline drive cannot move yet, but it is work that remains. Otherwise the
+ * rebalance would seem finished whenever a host restarts. */
+static bool is_candidate(const struct planner *planner, enum plan_stage stage, uint32_t index,
+                         bool may_start)
 {
     const struct plan_volume *volume = &planner->cluster->volumes[index];
     struct diagnosis diagnosis = planner->diagnoses[index];
@@ -166,7 +169,8 @@ static bool is_candidate(const struct planner *planner, enum plan_stage stage, u
     bool has_donor = stage != BALANCE_DIRECT;
     for (unsigned slot = 0; slot < plan_width(volume->placement.profile); slot++) {
         uint32_t drive = volume->placement.drives[slot];
-        if (!drive_is_usable(&planner->cluster->drives[drive]))
+        const struct plan_drive *facts = &planner->cluster->drives[drive];
+        if (may_start ? !drive_is_usable(facts) : facts->standing != DRIVE_IN_SERVICE)
             return false;
         has_donor = has_donor || excess_of(planner, drive) > 0;
     }
@@ -188,7 +192,7 @@ static bool run_stage(struct planner *planner, enum plan_stage stage, bool may_s
     for (uint32_t i = 0;
          i < cluster->volume_count && examined < VOLUMES_EXAMINED_MAX && busy < BUSY_MAX; i++) {
         uint32_t index = (uint32_t)((first + i * stride) % cluster->volume_count);
-        if (!is_candidate(planner, stage, index))
+        if (!is_candidate(planner, stage, index, may_start))
             continue;
         examined++;
         const struct plan_placement *placement = &cluster->volumes[index].placement;

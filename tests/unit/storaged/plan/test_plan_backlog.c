@@ -1,0 +1,40 @@
+/* A plan is finished only when no work remains, which `shale admin rebalance wait` relies on. */
+#include "model.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+/* Every volume has a shard on each of the first six hosts, so none can move without one of them. */
+static void balancing_remains_while_a_host_restarts(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 6, 1, 1024 * GIB, 0);
+    model_write(model, 20, GIB, true);
+    model_run(model);
+    model_set_host(model, 3, DRIVE_IN_SERVICE, false);
+    model_run(model);
+    assert_true(plan_is_finished(&model->plan));
+
+    model_add_hosts(model, 6, 1, 1024 * GIB, 0);
+    model_reset_counts(model);
+    model_run(model);
+    assert_int_equal(model->jobs, 0);
+    assert_false(plan_is_finished(&model->plan));
+    assert_int_equal(model->plan.obstacle.kind, OBSTACLE_DEGRADED);
+
+    model_set_host(model, 3, DRIVE_IN_SERVICE, true);
+    model_run(model);
+    assert_true(model->jobs > 0);
+    assert_true(plan_is_finished(&model->plan));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(balancing_remains_while_a_host_restarts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -455,7 +455,8 @@ static void ask_for_decoding(struct io *io, struct block_reading *reading, const
         if (count_useful(reading, need, true) >= reading->geometry.data_shards)
             return;
         bool narrow = ask != NULL && ask->state != ASK_FAILED && !covers(reading, need, slot);
-        if (is_zeros(reading, need, slot) || (ask != NULL && !narrow) || (narrow && ask->hedged))
+        if (is_zeros(reading, need, slot) || (ask != NULL && !narrow) ||
+            (narrow && is_running(ask) && ask->hedged))
             continue;
         ask_slot(io, reading, slot, need->from, decode_bytes(reading, need, slot));
     }

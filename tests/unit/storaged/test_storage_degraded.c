@@ -212,6 +212,37 @@ static void a_slow_drive_is_read_around_for_a_while(void **state)
     many_free(many);
 }
 
+/* A read of 3+2 ends within a stripe, so the first request to some slots is too short to decode. */
+static void read_slowly_without_two_drives(struct io *io, struct node *node)
+{
+    struct known_block block;
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(write_one(io, node, 1, 1100000, &block, &lease), OK);
+    for (unsigned first = 0; first < 5; first++) {
+        for (unsigned drive = 0; drive < 5; drive++) {
+            char prefix[32];
+            snprintf(prefix, sizeof prefix, "/d%u/segments/", drive);
+            bool fails = drive == first || drive == (first + 1) % 5;
+            sim_set_fault(node->machine,
+                          &(struct sim_fault){.prefix = prefix,
+                                              .read_fails = fails,
+                                              .latency_ns = (fails ? 40 : 20) * IO_NS_PER_MS});
+        }
+        assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+        sim_clear_faults(node->machine);
+    }
+    node_stop(io, node);
+}
+
+static void a_late_response_still_counts_when_m_drives_fail(void **state)
+{
+    (void)state;
+    struct many *many = many_new(6, 5);
+    node_run(&many->node, read_slowly_without_two_drives);
+    many_free(many);
+}
+
 static void write_with_slow_syncs(struct io *io, struct node *node)
 {
     const uint64_t sync_ns = 500 * IO_NS_PER_MS;
@@ -373,6 +404,7 @@ int main(void)
         cmocka_unit_test(reads_do_not_wait_for_a_drive_that_hangs),
         cmocka_unit_test(a_long_block_is_written_on_while_its_drive_syncs),
         cmocka_unit_test(a_slow_drive_is_read_around_for_a_while),
+        cmocka_unit_test(a_late_response_still_counts_when_m_drives_fail),
         cmocka_unit_test(bad_shards_are_decoded_around_and_reported),
         cmocka_unit_test(leases_close_once_nobody_uses_them),
         cmocka_unit_test(a_volume_that_changed_gets_a_new_map),

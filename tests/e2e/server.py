@@ -255,8 +255,8 @@ class LoopDisk:
 
 
 # For scripts in a mount namespace of their own: what other tests have mounted must not be held there, or they wait
-# when they unmount it.
-LEAVE_DISKS = "awk '$1 ~ /^.dev.loop/ {print $2}' /proc/mounts | xargs -r umount -l"
+# when they unmount it. The folder of the whole run (tests/tools/stages.sh) stays.
+LEAVE_DISKS = "awk '$1 ~ /^.dev.loop/ && $2 !~ /shale-e2e[.][^/]*$/ {print $2}' /proc/mounts | xargs -r umount -l"
 
 
 def run(*command):

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 from server import ROOT
 from test_https import Authority
+from wire import eventually
 
 from cluster import Cluster
 
@@ -50,6 +51,7 @@ def test_the_page_has_what_is_served(cluster):
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key="key", Body=bytes(100_000))
     assert cluster.hosts[0].admin("/buckets/quota?bucket=photos&bytes=1&objects=1", "POST")[0] == 200
+    assert eventually(lambda: "shale_volumes{" in cluster.hosts[0].admin("/metrics")[1])  # updated once a second
     text = cluster.hosts[0].admin("/metrics")[1] + cluster.hosts[0].admin("/metrics/buckets")[1]
     assert served(text) == on_the_page()
 

@@ -96,6 +96,13 @@ static enum err choose_newest(struct io *io, struct restore *restore, const uint
     if (mixed)
         return say(restore, ERR_INVALID,
                    "cannot choose a backup: these belong to several clusters; name one");
+    const struct backup_entry *rival = backup_list_rival(&list);
+    if (rival != NULL)
+        return say(
+            restore, ERR_INVALID,
+            "cannot choose a backup: %s was taken later than %s, but they are from different "
+            "recoveries; name the one of the side that stayed in use",
+            rival->name, newest);
     memcpy(restore->name, newest, sizeof restore->name);
     return OK;
 }
@@ -176,6 +183,15 @@ static enum err choose_map(struct io *io, struct restore *restore,
     return OK;
 }
 
+/* The backups of this restore must sort after those of an earlier attempt that was set aside. */
+static uint64_t find_term_max(struct io *io, struct restore *restore)
+{
+    AUTO_VALUE(backup_list) list = {0};
+    if (backup_store_list(io, restore->store, restore->header.snapshot.cluster_id, &list) != OK)
+        (void)say(restore, OK, "warning: cannot list the other backups: %s", restore->store->cause);
+    return list.count > 0 ? list.entries[list.count - 1].position.term : 0;
+}
+
 static enum err next_rows(struct io *io, void *context, struct bytes *out_rows, bool *out_ended)
 {
     struct restore *restore = context;
@@ -234,6 +250,7 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
                                         .dry_run = true,
                                         .snapshot = restore->header.snapshot,
                                         .backup_ms = restore->header.created_ms,
+                                        .term_max = find_term_max(io, restore),
                                         .next = next_rows,
                                         .copy_store = copy_store,
                                         .context = restore};

@@ -265,7 +265,9 @@ static enum err restore_replica(struct io *io, const struct meta_restore_options
     struct survey_replica *place = &survey->replicas[survey->best];
     memcpy(place->log.found.cluster_id, snapshot->cluster_id, sizeof snapshot->cluster_id);
     /* The new incarnation must lie above every term that is known to have been used (I35). */
-    place->log.found.last_term = options->catalog != NULL ? options->catalog->position.term : 0;
+    uint64_t catalog_term = options->catalog != NULL ? options->catalog->position.term : 0;
+    place->log.found.last_term =
+        catalog_term > options->term_max ? catalog_term : options->term_max;
     TRY(group_recovery_begin(io, survey, snapshot->position.term, snapshot->position.index));
     AUTO_STRING built = mem_format("%s.restoring", place->directory);
     uint64_t id = 0;

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "s3/date.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -214,17 +215,43 @@ enum err backup_store_list(struct io *io, struct backup_store *store, const uint
     return OK;
 }
 
+/* Every incarnation begins an epoch of its own. */
+static bool is_of_earlier_epoch(const struct backup_entry *entry, const struct backup_entry *other)
+{
+    return entry->position.term >> META_EPOCH_TERM_BITS < other->position.term >>
+           META_EPOCH_TERM_BITS;
+}
+
+const struct backup_entry *backup_list_rival(const struct backup_list *list)
+{
+    assert(list->count > 0);
+    const struct backup_entry *last = &list->entries[list->count - 1];
+    const struct backup_entry *latest = last;
+    for (const struct backup_entry *entry = list->entries; entry < last; entry++) {
+        if (is_of_earlier_epoch(entry, last) && entry->created_ms > latest->created_ms)
+            latest = entry;
+    }
+    return latest != last ? latest : NULL;
+}
+
 enum err backup_store_prune(struct io *io, struct backup_store *store, const uint8_t cluster_id[16],
-                            uint32_t keep, const char *spared)
+                            uint32_t keep, const char *newest)
 {
     char prefix[PREFIX_BYTES];
     AUTO_VALUE(backup_list) list = {0};
     TRY(backup_store_list(io, store, cluster_id, &list));
-    for (uint32_t i = 0; i < list.count && list.count - i > keep; i++) {
-        if (strcmp(list.entries[i].name, spared) != 0)
-            TRY(store->ops->remove(io, store, list.entries[i].name));
-    }
+    uint32_t own = list.count; /* the entries up to and including `newest` */
+    while (own > 0 && strcmp(list.entries[own - 1].name, newest) != 0)
+        own--;
+    for (uint32_t i = 0; own - i > keep; i++)
+        TRY(store->ops->remove(io, store, list.entries[i].name));
     name_prefix(cluster_id, prefix);
     AUTO_STRING of_backups = mem_format("%s-", prefix);
-    return store->ops->sweep(io, store, of_backups);
+    TRY(store->ops->sweep(io, store, of_backups));
+    if (own == 0 || !is_of_earlier_epoch(&list.entries[own - 1], &list.entries[list.count - 1]))
+        return OK;
+    return backup_store_fail(store, ERR_MISMATCH,
+                             "%s is from another recovery of this cluster; if that one was given "
+                             "up, delete the backups that are listed after %s",
+                             list.entries[list.count - 1].name, newest);
 }

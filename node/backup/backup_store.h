@@ -93,9 +93,15 @@ void backup_list_deinit(struct backup_list *list);
 /* The backups of one cluster, or with NULL those of all. */
 enum err backup_store_list(struct io *io, struct backup_store *store, const uint8_t *cluster_id,
                            struct backup_list *out_list);
-/* Remove all but the newest `keep` backups of the cluster, never `spared`, and sweep. */
+/* Independent recoveries draw their terms at random, so the last entry can be of a history that was
+ * given up. Returns the most recent backup of another incarnation if it was taken after the last
+ * entry, and otherwise NULL. The list is not empty. */
+const struct backup_entry *backup_list_rival(const struct backup_list *list);
+/* Keep `newest`, which was just taken, and the `keep` - 1 backups before it; remove the earlier
+ * ones, and sweep. Backups that sort after it are never removed, because this host cannot tell which
+ * history was given up. ERR_MISMATCH: the rest is done, but some of these would mislead a restore. */
 enum err backup_store_prune(struct io *io, struct backup_store *store, const uint8_t cluster_id[16],
-                            uint32_t keep, const char *spared);
+                            uint32_t keep, const char *newest);
 
 /* --- implementations --- */
 

@@ -413,12 +413,72 @@ static void an_interrupted_restore_can_be_repeated(struct world *world)
     CHECK(world, gauge_of(host, "shale_meta_incarnation") == 1);
 }
 
+static enum err list_backups(struct io *io, struct host *host, void *list)
+{
+    AUTO(backup_store) store = store_directory_new(BACKUPS);
+    (void)host;
+    backup_list_deinit(list);
+    return backup_store_list(io, store, NULL, list);
+}
+
+/* Every attempt takes backups under an epoch that is drawn at random. */
+static void the_backups_of_a_repeated_restore_are_the_newest(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    struct backup_view original;
+    struct backup_view view;
+    AUTO_VALUE(backup_list) list = {0};
+    enable_backups(world, 0);
+    CHECK(world, on(host, read_view, &original) == OK);
+    for (unsigned attempt = 0; attempt < 4; attempt++) {
+        cut_power(host);
+        CHECK(world, on(host, set_aside, NULL) == OK);
+        CHECK(world, on(host, restore, original.status.last.name) == OK);
+        start(host);
+        back_up(host);
+        CHECK(world, on(host, read_view, &view) == OK && on(host, list_backups, &list) == OK);
+        CHECK(world, strcmp(list.entries[list.count - 1].name, view.status.last.name) == 0);
+    }
+}
+
+/* The side that lost a conflict of two recoveries has left backups with higher terms. */
+static void backups_of_an_abandoned_recovery_displace_no_others(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    struct backup_view view;
+    struct parcel parcel = {.content = {.max = BACKUP_READ_BYTES_MAX}};
+    AUTO_VALUE(backup_list) list = {0};
+    enable_backups(world, 0);
+    CHECK(world, on(host, pick_up, &parcel) == OK);
+    for (unsigned i = 0; i < KEEP; i++) {
+        parcel.entry.position.term += UINT64_C(100) << META_EPOCH_TERM_BITS;
+        backup_entry_set_name(&parcel.entry,
+                              storage_identity_of(node_storage(host->node))->cluster_id);
+        CHECK(world, on(host, deliver, &parcel) == OK);
+    }
+    bytes_deinit(&parcel.content);
+    pass_time(world, 2 * SECOND_NS);
+    CHECK(world, put(host, "/bucket/later", 20, LARGE));
+    for (unsigned i = 0; i <= KEEP; i++)
+        back_up(host);
+    CHECK(world, on(host, list_backups, &list) == OK && list.count == 2 * KEEP);
+    CHECK(world, on(host, read_view, &view) == OK && backup_problem(&view) != NULL);
+    CHECK(world, strstr(view.status.failure.cause, parcel.entry.name) != NULL);
+    destroy_all_replicas(world);
+    CHECK(world, on(host, restore, NULL) == ERR_INVALID);
+    CHECK(world, on(host, restore, view.status.last.name) == OK);
+    start(host);
+    CHECK(world, has(host, "/bucket/later", 20, LARGE));
+}
+
 static const struct story stories[] = {
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
     STORY(scheduled_backups_survive_power_cuts, 3, 1),
     STORY(an_old_replica_is_fenced_after_a_restore, 3, 1),
     STORY(an_interrupted_restore_can_be_repeated, 1, 2),
+    STORY(the_backups_of_a_repeated_restore_are_the_newest, 1, 1),
+    STORY(backups_of_an_abandoned_recovery_displace_no_others, 1, 1),
 };
 
 int main(int argc, char **argv)

@@ -133,6 +133,7 @@ struct meta_restore_options {
     bool dry_run;               /* only make the checks */
     struct meta_snapshot_info snapshot;
     uint64_t backup_ms;
+    uint64_t term_max; /* the highest term of any backup, which may be of an abandoned restore */
     /* Supplies the snapshot's rows, like meta_snapshot_next. */
     enum err (*next)(struct io *io, void *context, struct bytes *out_rows, bool *out_ended);
     const struct meta_catalog *catalog; /* newer than the snapshot, or NULL */

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/features.h"
+#include "meta/recovery.h"
 #include "meta/settings.h"
 
 #include <inttypes.h>
@@ -245,13 +246,14 @@ static void note_cause(struct run *run, enum err err)
     (void)snprintf(run->failure.cause, sizeof run->failure.cause, "%s", cause); /* it fits */
 }
 
-/* Until a restore is accepted, the operator may need an older backup to repeat it. */
+/* Until a restore or a forced recovery is accepted, the operator may need an older backup. */
 static void prune(struct io *io, struct run *run)
 {
-    enum err err = run->view.restored
-                       ? OK
-                       : backup_store_prune(io, run->store, run->runner->identity->cluster_id,
-                                            run->view.config.keep, run->success.name);
+    struct meta_recovery recovery;
+    enum err err = meta_recovery_find(io, run->runner->options.meta, &recovery);
+    if (err == OK && !recovery.holds)
+        err = backup_store_prune(io, run->store, run->runner->identity->cluster_id,
+                                 run->view.config.keep, run->success.name);
     if (err == OK || err == ERR_CANCELED)
         return;
     note_cause(run, err);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
+#include "meta/recovery.h"
 #include "meta/settings.h"
 
 #include <assert.h>
@@ -123,12 +124,16 @@ static enum err report_if_newer(struct io *io, struct storage *storage,
 }
 
 /* ERR_PRECONDITION: the catalogs must stay as they are. */
-static enum err check_restore(struct io *io, struct storage *storage)
+static enum err check_hold(struct io *io, struct storage *storage)
 {
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, storage->meta, &recovery));
+    if (!recovery.holds)
+        return OK;
     struct meta_restored restored;
     enum err err = meta_restored_find(io, storage->meta, &restored);
     if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
+        return err == ERR_NOT_FOUND ? ERR_PRECONDITION : err;
     if (!storage->catalog.compared)
         TRY(report_if_newer(io, storage, &restored));
     storage->catalog.compared = true;
@@ -168,7 +173,7 @@ static enum err refresh(struct io *io, struct storage *storage, const struct dri
         return OK;
     if (err != ERR_EXISTS)
         TRY(err);
-    TRY(check_restore(io, storage));
+    TRY(check_hold(io, storage));
     if (err == ERR_EXISTS)
         return OK;
     progress->rest_until_ns = io_now_ns(io) + catalog.rows.bytes / BYTES_PER_MS * IO_NS_PER_MS;

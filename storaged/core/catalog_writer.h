@@ -3,7 +3,7 @@
 #include "storage.h"
 
 /* Call this after deciding that the volume map has superseded records on `drive`, and before
- * punching them. On any error they must stay for now. ERR_PRECONDITION: the loss of a restore has
+ * punching them. On any error they must stay for now. ERR_PRECONDITION: the loss of a recovery has
  * not been accepted. */
 enum err catalog_secure(struct io *io, struct storage *storage, struct drive *drive);
 

@@ -471,6 +471,37 @@ static void backups_of_an_abandoned_recovery_displace_no_others(struct world *wo
     CHECK(world, has(host, "/bucket/later", 20, LARGE));
 }
 
+/* They are the remedy if the recovered replica has missed a move. */
+static void a_forced_recovery_keeps_catalogs_and_backups_until_accepted(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct backup_view original;
+    struct meta_position before, after;
+    AUTO_VALUE(backup_list) list = {0};
+    enable_backups(world, 0);
+    pass_time(world, 3 * SECOND_NS);
+    CHECK(world, on(first, read_view, &original) == OK);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        cut_power(&world->hosts[i]);
+    CHECK(world, on(first, find_catalog, &before) == OK && on(first, recover, NULL) == OK);
+    start_all(world);
+    wait_until(world, is_united, world);
+    for (unsigned i = 0; i < KEEP; i++)
+        back_up(first);
+    pass_time(world, 3 * SECOND_NS);
+    CHECK(world, on(first, find_catalog, &after) == OK && !meta_position_before(before, after));
+    struct parcel parcel = {.content = {.max = BACKUP_READ_BYTES_MAX}};
+    memcpy(parcel.entry.name, original.status.last.name, sizeof parcel.entry.name);
+    CHECK(world, on(first, pick_up, &parcel) == OK);
+    bytes_deinit(&parcel.content);
+
+    accept_restore(first);
+    back_up(first);
+    pass_time(world, 3 * SECOND_NS);
+    CHECK(world, on(first, find_catalog, &after) == OK && meta_position_before(before, after));
+    CHECK(world, on(first, list_backups, &list) == OK && list.count == KEEP);
+}
+
 static const struct story stories[] = {
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
@@ -479,6 +510,7 @@ static const struct story stories[] = {
     STORY(an_interrupted_restore_can_be_repeated, 1, 2),
     STORY(the_backups_of_a_repeated_restore_are_the_newest, 1, 1),
     STORY(backups_of_an_abandoned_recovery_displace_no_others, 1, 1),
+    STORY(a_forced_recovery_keeps_catalogs_and_backups_until_accepted, 3, 1),
 };
 
 int main(int argc, char **argv)

@@ -257,6 +257,7 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
     uint64_t incarnation = 0;
     char time[S3_DATE_EXTENDED_CHARS + 1];
     TRY(choose_map(io, restore, &with.catalog));
+    with.lacks_catalog = restore->catalog.position.index == 0;
     TRY(explain(restore, meta_restore(io, &with, &incarnation)));
     s3_date_format_extended(with.backup_ms, time);
     (void)say(restore, OK,

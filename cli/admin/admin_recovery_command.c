@@ -43,7 +43,7 @@ static int show(const json_t *answer, FILE *out)
               out);
     if (holds)
         fputs("hold: the space of data written before the recovery is not reclaimed; save what you "
-              "need with `shale extract --metadata`, then run `shale admin recovery accept`\n",
+              "need with `shale extract`, then run `shale admin recovery accept`\n",
               out);
     return holds || conflict ? ADMIN_CARE : 0;
 }

@@ -149,6 +149,13 @@ static void append_record(const struct restore *restore, struct bytes *rows)
     restored_encode(&record, &restore->record);
     bytes_row_encode(&value, bytes_slice(&record));
     rows_append(rows, row_key_slice(&key), bytes_slice(&value));
+    if (!restore->options->lacks_catalog)
+        return;
+    static const uint8_t no_position[] = {0, 0};
+    key = row_key_2(TABLE_SETTING, SETTING_NEWER_CATALOG, META_CATALOG_MISSING_ID);
+    bytes_clear(&value);
+    bytes_row_encode(&value, slice_of(no_position, sizeof no_position));
+    rows_append(rows, row_key_slice(&key), bytes_slice(&value));
 }
 
 static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)

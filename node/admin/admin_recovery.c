@@ -5,6 +5,8 @@
 #include "admin_json.h"
 #include "backup_runner.h"
 #include "base/mem.h"
+#include "cluster/cluster.h"
+#include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 
@@ -30,13 +32,48 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
                      "set_aside", replicas);
 }
 
-/* ERR_STALE: a host has a newer catalog, and accepting could delete the only copy of its data. */
-static enum err accept_loss(struct io *io, struct meta_client *meta,
-                            const struct meta_recovery *record, bool forced)
+static bool has_offline_host(const struct node *node)
 {
+    const struct cluster *cluster = node_cluster(node);
+    struct host_state hosts[CLUSTER_HOSTS_MAX];
+    uint32_t count = cluster != NULL ? connections_show(cluster_connections(cluster), hosts) : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!hosts[i].here)
+            return true;
+    }
+    return false;
+}
+
+/* NULL, or why accepting could delete the only copy of data that was moved. Below format version 7
+ * there are no catalogs, so an offline host has none to report. */
+static const char *find_objection(const struct node *node, const struct setting_page *newer,
+                                  uint32_t level)
+{
+    if (newer->count > 1 || (newer->count == 1 && newer->settings[0].id != META_CATALOG_MISSING_ID))
+        return "a host has a newer catalog, so data may have moved to places that the metadata "
+               "does "
+               "not know, and would be deleted; see docs/recovery.md, or";
+    if (newer->count == 1)
+        return "the restore found no catalog, so data that was moved after the backup would be "
+               "deleted; scrub all hosts, save what `shale admin unreadable` lists with `shale "
+               "extract --no-metadata`, and then";
+    if (level >= FEATURE_LEVEL_7 && has_offline_host(node))
+        return "a host is offline, and may be the only one that knows where data was moved; start "
+               "it, or if it is gone for good,";
+    return NULL;
+}
+
+/* Changes nothing if it sets *out_objection. */
+static enum err accept_loss(struct io *io, struct node *node, const struct meta_recovery *record,
+                            bool forced, const char **out_objection)
+{
+    struct meta_client *meta = node_meta_client(node);
     AUTO(setting_page) newer = NULL;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
     TRY(meta_setting_list(io, meta, SETTING_NEWER_CATALOG, 0, &newer));
-    if (record->holds && newer->count > 0 && !forced)
+    *out_objection = record->holds && !forced ? find_objection(node, newer, level) : NULL;
+    if (*out_objection != NULL)
         return ERR_STALE;
     TRY(meta_recovery_accept(io, meta, record));
     for (uint32_t i = 0; i < newer->count; i++)
@@ -48,23 +85,22 @@ static enum err accept_loss(struct io *io, struct meta_client *meta,
 static void respond(struct io *io, struct node *node, struct exchange *exchange, bool accepts)
 {
     struct meta_recovery record;
+    const char *objection = NULL;
     struct slice query = slice_skip(exchange->head.target, slice_find(exchange->head.target, '?'));
     struct meta_client *meta = node_meta_client(node);
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
     enum err err = meta_recovery_find(io, meta, &record);
     if (err == OK && accepts)
-        err = accept_loss(io, meta, &record, slice_equal_text(query, "?force=true"));
+        err = accept_loss(io, node, &record, slice_equal_text(query, "?force=true"), &objection);
     if (err == OK && accepts)
         err = meta_recovery_find(io, meta, &record);
     (void)io_set_deadline(io, former_ns);
     if (err == OK) {
         admin_respond_json(io, exchange, 200, describe(io, node, &record));
-    } else if (err == ERR_STALE) {
-        admin_respond_error(
-            io, exchange, 409,
-            "cannot accept the recovery: a host has a newer catalog, so data may have moved to "
-            "places that the metadata does not know, and would be deleted; see docs/recovery.md, "
-            "or run `shale admin recovery accept force`");
+    } else if (objection != NULL) {
+        AUTO_STRING text = mem_format(
+            "cannot accept the recovery: %s run `shale admin recovery accept force`", objection);
+        admin_respond_error(io, exchange, 409, text);
     } else if (err == ERR_PRECONDITION) {
         admin_respond_error(io, exchange, 409,
                             "cannot accept the recovery: its record has just changed; review it "

@@ -95,6 +95,7 @@ def test_a_host_is_restored_from_a_directory(new_server, tmp_path):
     seal_key = (server.directories[0] / "seal-key").read_bytes()[12:44]
     assert not [text for text in (seal_key, b"small/1", objects["small/1"], PASSPHRASE.encode()) if text in stored]
 
+    assert eventually((server.directories[0] / "catalog").exists)
     delete(server, ["large/0", "small/0"])
     later = write(server, "later", 1)
     admin(server, "user", "remove", "ann")
@@ -244,6 +245,33 @@ def test_a_recovery_that_missed_a_move_deletes_nothing_and_is_not_accepted(new_s
     admin(server, "recovery", "accept", "force")
     assert eventually(lambda: punched(server), 60)
     assert_readable(server, objects)
+
+
+@pytest.mark.full
+def test_a_restore_without_a_catalog_is_accepted_only_by_force(new_server, tmp_path):
+    server, backups = with_bucket(new_server()), folder(tmp_path)
+    admin(server, "backup", "schedule", backups, "manual")
+    destroy_replicas(server)
+    (server.directories[0] / "catalog").unlink(missing_ok=True)
+    assert "have no catalog" in restore(server, backups, "--accept-loss")
+    server.start()
+    assert "found no catalog" in admin(server, "recovery", "accept", status=1)
+    assert "hold:" in admin(server, "recovery", status=1)
+    assert "hold:" not in admin(server, "recovery", "accept", "force")
+
+
+@pytest.mark.full
+def test_a_recovery_is_accepted_only_by_force_while_a_host_is_offline(new_cluster):
+    cluster = new_cluster(3, 1).start()
+    host = cluster.hosts[0]
+    assert eventually(lambda: host.metrics()["shale_feature_level"] >= 7, 60)
+    cluster.kill9()
+    shale("meta", "recover", "--accept-loss", *host.directories)
+    host.start()
+    assert "a host is offline" in admin(host, "recovery", "accept", status=1)
+    assert "hold:" in admin(host, "recovery", status=1)
+    assert "hold:" not in admin(host, "recovery", "accept", "force")
+    admin(host, "recovery", "accept")  # without a hold there is nothing to refuse
 
 
 @pytest.fixture(params=["directory", "s3"])

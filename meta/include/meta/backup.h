@@ -125,6 +125,10 @@ struct meta_restored {
 enum err meta_restored_find(struct io *io, struct meta_client *client,
                             struct meta_restored *out_restored);
 
+/* In place of a host in SETTING_NEWER_CATALOG: the restore found no catalog, so any data may have
+ * moved since the backup. */
+enum { META_CATALOG_MISSING_ID = 1 };
+
 struct meta_restore_options {
     const char *const *directories; /* DIR/meta of each drive of a stopped host */
     uint32_t count;
@@ -137,6 +141,7 @@ struct meta_restore_options {
     /* Supplies the snapshot's rows, like meta_snapshot_next. */
     enum err (*next)(struct io *io, void *context, struct bytes *out_rows, bool *out_ended);
     const struct meta_catalog *catalog; /* newer than the snapshot, or NULL */
+    bool lacks_catalog;                 /* the drives have no intact one, of any age */
     /* For the simulator, whose stores do not move with their directory; otherwise NULL. */
     enum err (*copy_store)(struct io *io, void *context, const char *from, const char *to);
     void *context;

@@ -20,7 +20,7 @@ struct restore {
     struct backup_store *store;
     char name[BACKUP_NAME_BYTES];
     struct backup_header header;
-    uint8_t seal_key[BACKUP_KEY_BYTES];
+    struct backup_keys keys;
     struct backup_reader reader;
     struct meta_catalog catalog;
 };
@@ -31,7 +31,7 @@ static void restore_deinit(struct restore *restore)
     backup_reader_deinit(&restore->reader);
     backup_store_free(restore->store);
     lane_free(restore->lane);
-    OPENSSL_cleanse(restore->seal_key, sizeof restore->seal_key);
+    backup_keys_deinit(&restore->keys);
 }
 
 /* Reports an error unless `err` is OK, and returns it. */
@@ -127,7 +127,7 @@ static enum err verify(struct io *io, struct restore *restore, const uint8_t *cl
         return say(restore, ERR_MISMATCH,
                    "cannot restore %s: it is a backup of another cluster than these drives",
                    restore->name);
-    enum err err = backup_key_unwrap(restore->options->passphrase, &header->key, restore->seal_key);
+    enum err err = backup_key_unwrap(restore->options->passphrase, &header->key, &restore->keys);
     if (err != OK)
         return say(restore, err, "cannot decrypt %s: %s", restore->name,
                    err == ERR_MISMATCH ? "the passphrase is wrong; use the one that was set when "
@@ -135,7 +135,7 @@ static enum err verify(struct io *io, struct restore *restore, const uint8_t *cl
                                        : "out of memory");
     struct meta_census census;
     char time[S3_DATE_EXTENDED_CHARS + 1];
-    backup_reader_unlock(&restore->reader, restore->seal_key);
+    backup_reader_unlock(&restore->reader, restore->keys.backup);
     TRY(check_store(restore, backup_reader_verify(io, &restore->reader, NULL, NULL, &census)));
     s3_date_format_extended(header->created_ms, time);
     return say(restore, OK,
@@ -227,11 +227,11 @@ static enum err write_replica(struct io *io, struct restore *restore,
     TRY(open_reader(io, restore));
     if (memcmp(restore->reader.header.salt, restore->header.salt, BACKUP_SALT_BYTES) != 0)
         return say(restore, ERR_STALE, "cannot restore: %s was replaced meanwhile", restore->name);
-    backup_reader_unlock(&restore->reader, restore->seal_key);
+    backup_reader_unlock(&restore->reader, restore->keys.backup);
     with->dry_run = false;
     /* The key first: a server that started on the replica without it would create another. */
     enum err err =
-        seal_key_spread(io, options->directories, options->directory_count, restore->seal_key);
+        seal_key_spread(io, options->directories, options->directory_count, restore->keys.seal);
     return explain(restore, err == OK ? meta_restore(io, with, out_incarnation) : err);
 }
 

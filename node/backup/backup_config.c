@@ -11,6 +11,14 @@ enum { VERSION = 1, UPDATE_ATTEMPTS_MAX = 16 };
 
 /* --- credentials --- */
 
+void backup_config_keys(const struct backup_config *config,
+                        const uint8_t seal_key[BACKUP_KEY_BYTES], struct backup_keys *out_keys)
+{
+    backup_derive_key(seal_key, slice_of(config->key_seed, sizeof config->key_seed),
+                      out_keys->backup);
+    memcpy(out_keys->seal, seal_key, sizeof out_keys->seal);
+}
+
 static void walk_credentials(struct codec *codec, struct backup_destination *destination)
 {
     codec_text(codec, destination->region, sizeof destination->region);
@@ -71,6 +79,7 @@ static void walk_config(struct codec *codec, struct backup_config *config)
     CODEC_NUMBER(codec, config->keep, BACKUP_KEEP_MAX);
     codec_text(codec, config->location, sizeof config->location);
     backup_key_walk(codec, &config->key);
+    codec_raw(codec, config->key_seed, sizeof config->key_seed);
     CODEC_NUMBER(codec, config->credentials_bytes, sizeof config->credentials);
     codec_raw(codec, config->credentials, config->credentials_bytes);
 }

@@ -17,10 +17,14 @@ struct backup_config {
     uint32_t keep;
     char location[BACKUP_LOCATION_BYTES];
     struct backup_wrapped_key key;
+    uint8_t key_seed[BACKUP_KEY_BYTES]; /* random; leaves the metadata only inside backups */
     /* The rest of the destination, encrypted under the seal key. */
     uint8_t credentials[BACKUP_CREDENTIALS_BYTES_MAX];
     uint32_t credentials_bytes;
 };
+/* The keys that `config->key` wraps, as the server derives them without the passphrase. */
+void backup_config_keys(const struct backup_config *config,
+                        const uint8_t seal_key[BACKUP_KEY_BYTES], struct backup_keys *out_keys);
 /* Set the location and the credentials. `nonce` is random. */
 void backup_config_seal(struct backup_config *config, const struct backup_destination *destination,
                         const uint8_t seal_key[BACKUP_KEY_BYTES],

@@ -92,7 +92,7 @@ static enum err check_destination(struct io *io, struct backup_runner *runner,
 
 struct wrap_job {
     struct slice passphrase;
-    const uint8_t *seal_key;
+    const struct backup_keys *keys;
     struct backup_wrapped_key *key;
     enum err err;
 };
@@ -101,7 +101,7 @@ static void wrap_on_lane(struct lane *lane, void *argument)
 {
     (void)lane;
     struct wrap_job *job = argument;
-    job->err = backup_key_wrap(job->passphrase, job->seal_key, job->key);
+    job->err = backup_key_wrap(job->passphrase, job->keys, job->key);
 }
 
 static enum err require_level(struct io *io, struct meta_client *meta)
@@ -135,10 +135,12 @@ enum err backup_runner_configure(struct io *io, struct backup_runner *runner,
     uint8_t nonce[BACKUP_NONCE_BYTES];
     io_random(io, &config.id, sizeof config.id);
     io_random(io, config.key.salt, sizeof config.key.salt);
+    io_random(io, config.key_seed, sizeof config.key_seed);
     io_random(io, nonce, sizeof nonce);
     config.id |= 1; /* never 0 */
-    struct wrap_job job = {
-        .passphrase = plan->passphrase, .seal_key = runner->options.seal_key, .key = &config.key};
+    AUTO_VALUE(backup_keys) keys = {0};
+    backup_config_keys(&config, runner->options.seal_key, &keys);
+    struct wrap_job job = {.passphrase = plan->passphrase, .keys = &keys, .key = &config.key};
     TRY(lane_run(io, runner->lane, wrap_on_lane, &job));
     TRY(job.err);
     backup_config_seal(&config, &plan->destination, runner->options.seal_key, nonce);

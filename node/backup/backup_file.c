@@ -99,25 +99,31 @@ static enum err stretch(struct slice passphrase, const struct backup_wrapped_key
     return OK;
 }
 
-enum err backup_key_wrap(struct slice passphrase, const uint8_t seal_key[BACKUP_KEY_BYTES],
+void backup_keys_deinit(struct backup_keys *keys)
+{
+    OPENSSL_cleanse(keys, sizeof *keys);
+}
+
+enum err backup_key_wrap(struct slice passphrase, const struct backup_keys *keys,
                          struct backup_wrapped_key *wrapped)
 {
     uint8_t key[BACKUP_KEY_BYTES];
     AUTO_VALUE(bytes) box = {.max = sizeof wrapped->box};
     TRY(stretch(passphrase, wrapped, key));
     /* The salt makes this key unique, so it can serve as the nonce too. */
-    backup_box_seal(key, wrapped->salt, slice_of(seal_key, BACKUP_KEY_BYTES), &box);
+    backup_box_seal(key, wrapped->salt, slice_of(keys, sizeof *keys), &box);
     OPENSSL_cleanse(key, sizeof key);
     memcpy(wrapped->box, box.data, sizeof wrapped->box);
     return OK;
 }
 
 enum err backup_key_unwrap(struct slice passphrase, const struct backup_wrapped_key *wrapped,
-                           uint8_t out_seal_key[BACKUP_KEY_BYTES])
+                           struct backup_keys *out_keys)
 {
     uint8_t key[BACKUP_KEY_BYTES];
     TRY(stretch(passphrase, wrapped, key));
-    enum err err = backup_box_open(key, slice_of(wrapped->box, sizeof wrapped->box), out_seal_key);
+    enum err err =
+        backup_box_open(key, slice_of(wrapped->box, sizeof wrapped->box), (uint8_t *)out_keys);
     OPENSSL_cleanse(key, sizeof key);
     return err;
 }
@@ -192,11 +198,11 @@ enum err backup_header_decode(struct slice file, struct backup_header *out_heade
 
 /* --- frames --- */
 
-void backup_cipher_init(struct backup_cipher *cipher, const uint8_t seal_key[BACKUP_KEY_BYTES],
+void backup_cipher_init(struct backup_cipher *cipher, const uint8_t backup_key[BACKUP_KEY_BYTES],
                         struct slice encoded_header)
 {
     cipher->frame = 0;
-    backup_derive_key(seal_key, encoded_header, cipher->key);
+    backup_derive_key(backup_key, encoded_header, cipher->key);
 }
 
 void backup_cipher_deinit(struct backup_cipher *cipher)

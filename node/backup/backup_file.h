@@ -2,9 +2,9 @@
  *
  *     | header | frame | frame | ... | last frame |
  *
- * The header describes the snapshot, and holds the seal key encrypted under the operator's
+ * The header describes the snapshot, and holds the keys encrypted under the operator's
  * passphrase. Each frame is one batch of rows, encrypted and authenticated with a key derived from
- * the seal key and the header. Frames are numbered and the last one is marked, so a file that was
+ * the backup key and the header. Frames are numbered and the last one is marked, so a file that was
  * altered, reordered or truncated never reads as complete. */
 #pragma once
 #include "base/codec.h"
@@ -33,19 +33,28 @@ enum err backup_box_open(const uint8_t key[BACKUP_KEY_BYTES], struct slice box, 
 void backup_derive_key(const uint8_t key[BACKUP_KEY_BYTES], struct slice purpose,
                        uint8_t out_key[BACKUP_KEY_BYTES]);
 
-/* The seal key under a passphrase. */
+struct backup_keys {
+    /* Encrypts the backups. Each configuration has its own, so an older backup and its passphrase
+     * do not open the later ones. */
+    uint8_t backup[BACKUP_KEY_BYTES];
+    uint8_t seal[BACKUP_KEY_BYTES]; /* the cluster's seal key, which a restore brings back */
+};
+/* Wipes the keys. */
+void backup_keys_deinit(struct backup_keys *keys);
+
+/* The keys under a passphrase. */
 struct backup_wrapped_key {
     uint8_t cost_log2;
     uint8_t salt[BACKUP_SALT_BYTES];
-    uint8_t box[BACKUP_KEY_BYTES + BACKUP_BOX_OVERHEAD_BYTES];
+    uint8_t box[sizeof(struct backup_keys) + BACKUP_BOX_OVERHEAD_BYTES];
 };
 /* Fill wrapped->box; the caller has set the cost and a random salt. Takes a fraction of a second
  * and 32 MiB, as does the next one. ERR_BUSY: out of memory. */
-enum err backup_key_wrap(struct slice passphrase, const uint8_t seal_key[BACKUP_KEY_BYTES],
+enum err backup_key_wrap(struct slice passphrase, const struct backup_keys *keys,
                          struct backup_wrapped_key *wrapped);
 /* ERR_MISMATCH: the passphrase is wrong. */
 enum err backup_key_unwrap(struct slice passphrase, const struct backup_wrapped_key *wrapped,
-                           uint8_t out_seal_key[BACKUP_KEY_BYTES]);
+                           struct backup_keys *out_keys);
 /* Encode or decode the fields. */
 void backup_key_walk(struct codec *codec, struct backup_wrapped_key *wrapped);
 
@@ -70,7 +79,7 @@ struct backup_cipher {
     uint8_t key[BACKUP_KEY_BYTES];
     uint64_t frame;
 };
-void backup_cipher_init(struct backup_cipher *cipher, const uint8_t seal_key[BACKUP_KEY_BYTES],
+void backup_cipher_init(struct backup_cipher *cipher, const uint8_t backup_key[BACKUP_KEY_BYTES],
                         struct slice encoded_header);
 /* Wipes the key. */
 void backup_cipher_deinit(struct backup_cipher *cipher);

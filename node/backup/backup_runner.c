@@ -118,6 +118,7 @@ struct run {
     struct backup_runner *runner;
     struct backup_view view; /* that made it due */
     struct backup_store *store;
+    struct backup_keys keys;
     struct backup_run claim;
     uint64_t request; /* the last one that it serves */
     struct backup_success success;
@@ -199,7 +200,7 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
     struct backup_header header = {.format_version = FEATURE_LEVEL_LATEST,
                                    .key = run->view.config.key};
     struct backup_source source = {
-        .header = &header, .seal_key = options->seal_key, .progress = pace, .context = run};
+        .header = &header, .backup_key = run->keys.backup, .progress = pace, .context = run};
     enum err err = ERR_NOT_LEADER;
     for (unsigned i = 0; i < METADATA_ATTEMPTS_MAX && meta_err_passes(err); i++) {
         TRY(io_sleep_ms(io, i == 0 ? 0 : RETRY_MS));
@@ -222,10 +223,11 @@ static enum err take_backup(struct io *io, struct run *run)
     struct backup_entry entry;
     struct meta_census census;
     AUTO_VALUE(backup_reader) reader = {0};
+    backup_config_keys(&run->view.config, run->runner->options.seal_key, &run->keys);
     TRY(write_backup(io, run, &entry));
     enum err err = backup_reader_open(io, &reader, run->store, entry.name);
     if (err == OK) {
-        backup_reader_unlock(&reader, run->runner->options.seal_key);
+        backup_reader_unlock(&reader, run->keys.backup);
         err = backup_reader_verify(io, &reader, pace, run, &census);
     }
     if (err == ERR_CORRUPT || err == ERR_INVALID)                  /* a restore would choose it */
@@ -321,6 +323,7 @@ static void work(struct io *io, void *argument)
             backup_runner_wake(io, runner);
         }
     }
+    backup_keys_deinit(&run->keys);
     backup_store_free(run->store);
     mem_free(run);
     runner->worker = NULL;

@@ -12,7 +12,7 @@ static enum err write_frames(struct io *io, struct backup_store *store,
     AUTO_VALUE(bytes) out = {.max = BACKUP_HEADER_BYTES_MAX + BACKUP_FRAME_BYTES_MAX};
     AUTO_VALUE(backup_cipher) cipher = {0};
     backup_header_encode(source->header, &out);
-    backup_cipher_init(&cipher, source->seal_key, bytes_slice(&out));
+    backup_cipher_init(&cipher, source->backup_key, bytes_slice(&out));
     for (bool ended = false; !ended;) {
         enum err err = meta_snapshot_next(io, source->snapshot, &rows, &ended);
         if (err != OK)
@@ -73,9 +73,9 @@ enum err backup_reader_open(struct io *io, struct backup_reader *reader, struct 
     return OK;
 }
 
-void backup_reader_unlock(struct backup_reader *reader, const uint8_t seal_key[BACKUP_KEY_BYTES])
+void backup_reader_unlock(struct backup_reader *reader, const uint8_t backup_key[BACKUP_KEY_BYTES])
 {
-    backup_cipher_init(&reader->cipher, seal_key,
+    backup_cipher_init(&reader->cipher, backup_key,
                        slice_first(bytes_slice(&reader->buffer), reader->header_bytes));
     bytes_consume(&reader->buffer, reader->header_bytes);
     reader->header_bytes = 0;

@@ -10,7 +10,7 @@ typedef enum err backup_progress_fn(struct io *io, void *context, size_t bytes);
 struct backup_source {
     struct meta_snapshot *snapshot;
     const struct backup_header *header;
-    const uint8_t *seal_key;
+    const uint8_t *backup_key;
     backup_progress_fn *progress;
     void *context;
 };
@@ -33,7 +33,7 @@ struct backup_reader {
 enum err backup_reader_open(struct io *io, struct backup_reader *reader, struct backup_store *store,
                             const char *name);
 /* Once, before the first batch. */
-void backup_reader_unlock(struct backup_reader *reader, const uint8_t seal_key[BACKUP_KEY_BYTES]);
+void backup_reader_unlock(struct backup_reader *reader, const uint8_t backup_key[BACKUP_KEY_BYTES]);
 /* As meta_snapshot_next. ERR_CORRUPT: the file is damaged, truncated or too long. */
 enum err backup_reader_next(struct io *io, struct backup_reader *reader, struct bytes *out_rows,
                             bool *out_ended);

@@ -2,6 +2,7 @@
  *
  * sim_backup [FIRST_SEED [SEEDS [STORY]]] */
 #include "backup_runner.h"
+#include "backup_transfer.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/recovery.h"
@@ -25,7 +26,7 @@ static enum err configure(struct io *io, struct host *host, void *interval_s)
                                .interval_s = *(uint32_t *)interval_s,
                                .keep = KEEP,
                                .cost_log2 = 1};
-    TRY(io_make_directory(io, BACKUPS));
+    (void)io_make_directory(io, BACKUPS); /* an earlier schedule has made it */
     TRY(io_sync_parent(io, BACKUPS));
     return backup_runner_configure(io, node_backup(host->node), &plan, cause);
 }
@@ -502,6 +503,37 @@ static void a_forced_recovery_keeps_catalogs_and_backups_until_accepted(struct w
     CHECK(world, on(first, list_backups, &list) == OK && list.count == KEEP);
 }
 
+/* Reads the newest backup with `keys`. If they are zeros, the passphrase first supplies them. */
+static enum err decrypt_newest(struct io *io, struct host *host, void *argument)
+{
+    static const struct backup_keys none;
+    struct backup_keys *keys = argument;
+    struct meta_census census;
+    AUTO(backup_store) store = store_directory_new(BACKUPS);
+    AUTO_VALUE(backup_list) list = {0};
+    AUTO_VALUE(backup_reader) reader = {0};
+    TRY(list_backups(io, host, &list));
+    TRY(backup_reader_open(io, &reader, store, list.entries[list.count - 1].name));
+    if (memcmp(keys, &none, sizeof none) == 0)
+        TRY(backup_key_unwrap(SLICE_LITERAL(PASSPHRASE), &reader.header.key, keys));
+    backup_reader_unlock(&reader, keys->backup);
+    return backup_reader_verify(io, &reader, NULL, NULL, &census);
+}
+
+static void a_new_schedule_has_a_key_of_its_own(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    struct backup_keys old = {0};
+    struct backup_keys current = {0};
+    enable_backups(world, 0);
+    CHECK(world, on(host, decrypt_newest, &old) == OK);
+    enable_backups(world, 0);
+    CHECK(world, on(host, decrypt_newest, &current) == OK);
+    CHECK(world, on(host, decrypt_newest, &old) == ERR_CORRUPT);
+    memcpy(old.backup, old.seal, sizeof old.backup);
+    CHECK(world, on(host, decrypt_newest, &old) == ERR_CORRUPT);
+}
+
 static const struct story stories[] = {
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
@@ -511,6 +543,7 @@ static const struct story stories[] = {
     STORY(the_backups_of_a_repeated_restore_are_the_newest, 1, 1),
     STORY(backups_of_an_abandoned_recovery_displace_no_others, 1, 1),
     STORY(a_forced_recovery_keeps_catalogs_and_backups_until_accepted, 3, 1),
+    STORY(a_new_schedule_has_a_key_of_its_own, 1, 1),
 };
 
 int main(int argc, char **argv)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-static const uint8_t seal_key[BACKUP_KEY_BYTES] = {7, 7, 7};
+static const struct backup_keys keys = {.backup = {5, 5, 5}, .seal = {7, 7, 7}};
 #define PASSPHRASE SLICE_LITERAL("correct horse battery")
 
 /* --- the file --- */
@@ -17,10 +17,10 @@ static size_t write_file(struct bytes *file)
 {
     struct backup_header header = {.format_version = 7, .key = {.cost_log2 = 1, .salt = {9}}};
     AUTO_VALUE(backup_cipher) cipher = {0};
-    assert_int_equal(backup_key_wrap(PASSPHRASE, seal_key, &header.key), OK);
+    assert_int_equal(backup_key_wrap(PASSPHRASE, &keys, &header.key), OK);
     backup_header_encode(&header, file);
     size_t header_bytes = file->bytes;
-    backup_cipher_init(&cipher, seal_key, bytes_slice(file));
+    backup_cipher_init(&cipher, keys.backup, bytes_slice(file));
     backup_frame_seal(&cipher, SLICE_LITERAL("ab"), false, file);
     backup_frame_seal(&cipher, SLICE_LITERAL("cd"), false, file);
     backup_frame_seal(&cipher, SLICE_LITERAL("ef"), true, file);
@@ -31,12 +31,13 @@ static enum err read_file(struct slice file, struct slice passphrase)
 {
     struct backup_header header;
     struct slice encoded;
-    uint8_t key[BACKUP_KEY_BYTES];
+    struct backup_keys unwrapped;
     AUTO_VALUE(backup_cipher) cipher = {0};
     AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
     TRY(backup_header_decode(file, &header, &encoded));
-    TRY(backup_key_unwrap(passphrase, &header.key, key));
-    backup_cipher_init(&cipher, key, encoded);
+    TRY(backup_key_unwrap(passphrase, &header.key, &unwrapped));
+    assert_memory_equal(&unwrapped, &keys, sizeof keys);
+    backup_cipher_init(&cipher, unwrapped.backup, encoded);
     file = slice_skip(file, encoded.bytes);
     for (bool last = false; !last;)
         TRY(backup_frame_open(&cipher, &file, &rows, &last));

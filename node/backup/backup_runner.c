@@ -317,6 +317,7 @@ static void work(struct io *io, void *argument)
             .host = runner->identity->node_id, .started_ms = now_ms, .renewed_ms = now_ms};
         io_random(io, &run->claim.id, sizeof run->claim.id);
         run->claim.id |= 1; /* never 0 */
+        runner->run_id = run->claim.id;
         runner->unreachable_since_ns = 0;
         if (update(io, run, edit_claim) == OK) {
             execute(io, run);
@@ -362,6 +363,29 @@ static enum err maintain_holds(struct io *io, struct backup_runner *runner,
     return meta_holds_release(io, meta, UINT64_MAX);
 }
 
+static enum err edit_keep_lease(struct backup_status *status, void *context)
+{
+    const struct backup_run *renewed = context;
+    if (status->run.id != renewed->id)
+        return ERR_STALE;
+    status->run.renewed_ms = renewed->renewed_ms;
+    return OK;
+}
+
+/* At a destination that hangs, the worker's operations time out one after another, which can take
+ * longer than its lease. Hosts would then take the run from each other for ever, and none could
+ * record the failure. */
+static void keep_lease(struct io *io, struct backup_runner *runner, const struct backup_view *view)
+{
+    struct backup_run run = view->status.run;
+    if (runner->worker == NULL || run.id == 0 || run.id != runner->run_id ||
+        view->now_ms - run.renewed_ms < BACKUP_RUN_LEASE_MS / 3)
+        return;
+    run.renewed_ms = view->now_ms;
+    (void)backup_status_update(io, runner->options.meta, view->config.id, edit_keep_lease,
+                               &run); /* tried again at the next look */
+}
+
 /* Returns how long to wait for the next look. */
 static uint64_t look(struct io *io, struct backup_runner *runner)
 {
@@ -369,6 +393,7 @@ static uint64_t look(struct io *io, struct backup_runner *runner)
     bool was_idle = runner->worker == NULL; /* otherwise the view may predate the end of its run */
     if (backup_runner_view(io, runner, &view) != OK)
         return POLL_NS;
+    keep_lease(io, runner, &view);
     enum backup_space space = view.holds.blocks > 0 ? find_space(io, runner) : BACKUP_SPACE_AMPLE;
     bool runs_elsewhere =
         backup_is_running(&view) && view.status.run.host != runner->identity->node_id;

@@ -11,6 +11,7 @@ struct backup_runner {
     struct fiber *watcher, *worker;
     struct signal wake;
     bool woken;
+    uint64_t run_id;               /* that the worker has claimed last */
     uint64_t unreachable_since_ns; /* a backup is due, but the directory is not here; 0: not so */
     const char *problem;
     struct gauge *configured, *last_success, *overdue, *failures, *unprotected, *held_bytes;

@@ -534,6 +534,39 @@ static void a_new_schedule_has_a_key_of_its_own(struct world *world)
     CHECK(world, on(host, decrypt_newest, &old) == ERR_CORRUPT);
 }
 
+/* All hosts have the directory and can read its marker, but every access to a backup hangs. */
+static void a_destination_that_hangs_fails_the_backup(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct backup_view view = {0};
+    uint32_t manual = 0;
+    uint64_t number = 0;
+    char prefix[BACKUP_NAME_BYTES];
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], configure, &manual) == OK);
+    back_up(first);
+    backup_marker_name(storage_identity_of(node_storage(first->node))->cluster_id, prefix);
+    *strchr(prefix, '.') = '\0';
+    AUTO_STRING backups = mem_format(BACKUPS "/%s-", prefix);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        sim_set_fault(world->hosts[i].machine,
+                      &(struct sim_fault){.prefix = backups, .latency_ns = 400 * SECOND_NS});
+    CHECK(world, on(first, request, &number) == OK);
+    for (unsigned seconds = 0; view.status.failure.count == 0; seconds += 10) {
+        CHECK(world, seconds < 300);
+        pass_time(world, 10 * SECOND_NS);
+        CHECK(world, on(first, read_view, &view) == OK);
+    }
+    CHECK(world, view.status.served == number && backup_problem(&view) != NULL);
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        cut_power(&world->hosts[i]);
+        sim_clear_faults(world->hosts[i].machine);
+    }
+    start_all(world);
+    wait_until(world, is_united, world);
+    back_up(first);
+}
+
 static const struct story stories[] = {
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
@@ -544,6 +577,7 @@ static const struct story stories[] = {
     STORY(backups_of_an_abandoned_recovery_displace_no_others, 1, 1),
     STORY(a_forced_recovery_keeps_catalogs_and_backups_until_accepted, 3, 1),
     STORY(a_new_schedule_has_a_key_of_its_own, 1, 1),
+    STORY(a_destination_that_hangs_fails_the_backup, 3, 1),
 };
 
 int main(int argc, char **argv)

@@ -98,8 +98,9 @@ enum err backup_store_list(struct io *io, struct backup_store *store, const uint
  * entry, and otherwise NULL. The list is not empty. */
 const struct backup_entry *backup_list_rival(const struct backup_list *list);
 /* Keep `newest`, which was just taken, and the `keep` - 1 backups before it; remove the earlier
- * ones, and sweep. Backups that sort after it are never removed, because this host cannot tell which
- * history was given up. ERR_MISMATCH: the rest is done, but some of these would mislead a restore. */
+ * ones, and sweep. Backups that sort after it are never removed, because this host cannot tell
+ * which history was given up. ERR_MISMATCH: the rest is done, but some of these would mislead a
+ * restore. */
 enum err backup_store_prune(struct io *io, struct backup_store *store, const uint8_t cluster_id[16],
                             uint32_t keep, const char *newest);
 

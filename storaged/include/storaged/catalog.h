@@ -8,8 +8,8 @@
  * records were collected under a map which the recovered metadata may lack.
  *
  * After a restore or a forced recovery the catalogs stay as they are until the operator accepts the
- * loss, so that a restore can still use them. A host whose catalog is newer than the map that was restored says so in
- * SETTING_NEWER_CATALOG. */
+ * loss, so that a restore can still use them. A host whose catalog is newer than the map that was
+ * restored says so in SETTING_NEWER_CATALOG. */
 #pragma once
 #include "meta/backup.h"
 

@@ -77,7 +77,12 @@ static int complain_refused(json_t *answer, const struct bytes *text, unsigned s
     AUTO_STRING body = slice_to_text(bytes_slice(text));
     const char *error = json_string_value(json_object_get(answer, "error"));
     fprintf(stderr, "shale: ");
-    if (error != NULL)
+    /* Every release lists its routes in response to one that it does not know. */
+    if (status == 404 && strncmp(body, "/health/live, ", strlen("/health/live, ")) == 0)
+        fputs("cannot run the command: this host runs a release that does not have it; finish the "
+              "upgrade, or choose an upgraded host with --address",
+              stderr);
+    else if (error != NULL)
         admin_print_text(stderr, error);
     else
         admin_print_text(stderr, body[0] != '\0' ? body : "no reason given");

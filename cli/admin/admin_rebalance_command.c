@@ -184,10 +184,11 @@ int admin_rebalance_limit(struct admin_run *run)
     return post(run, target, show_limit);
 }
 
-/* Restarts and elections are waited out, but a wrong address or password is not. */
+/* Restarts, elections and older hosts behind a load balancer are waited out, but a wrong address
+ * or password is not. */
 static bool may_pass(unsigned http_status, bool was_reached)
 {
-    return http_status == 503 || (http_status == 0 && was_reached);
+    return http_status == 503 || ((http_status == 0 || http_status == 404) && was_reached);
 }
 
 int admin_rebalance_wait(struct admin_run *run)

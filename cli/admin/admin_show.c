@@ -93,7 +93,8 @@ static bool is_below_target(const json_t *assessment)
     return assessment != NULL && strcmp(text_of(assessment, "state"), "ok") != 0;
 }
 
-int admin_show_repair(const json_t *answer, FILE *out)
+/* `is_stopped`: the rebalance is paused or blocked, so that no estimate holds. */
+static int show_repair(const json_t *answer, bool is_stopped, FILE *out)
 {
     const json_t *data = json_object_get(answer, "data");
     char duration[TABLE_SIZE_BYTES];
@@ -117,10 +118,15 @@ int admin_show_repair(const json_t *answer, FILE *out)
     if (unreadable > 0)
         fprintf(out, "; %" PRIu64 " block%s unreadable: reattach the missing drives", unreadable,
                 plural(unreadable));
-    if (seconds > 0)
+    if (seconds > 0 && !is_stopped)
         fprintf(out, "; about %s remaining", table_duration(seconds, duration));
     fputc('\n', out);
     return 1;
+}
+
+int admin_show_repair(const json_t *answer, FILE *out)
+{
+    return show_repair(answer, false, out);
 }
 
 /* The lines "data", if wanted, and "meta". */
@@ -142,6 +148,17 @@ static void show_next_steps(const json_t *answer, FILE *out)
 {
     admin_show_next_step(assessment_in(answer, "metadata"), "next    ", out);
     admin_show_next_step(assessment_in(answer, "data"), "next    ", out);
+}
+
+/* The data's step may be to wait, which does not help while nothing moves. */
+static void show_rebalance_step(const json_t *cluster, const json_t *rebalance, FILE *out)
+{
+    if (text_of(assessment_in(cluster, "data"), "next_step")[0] == '\0')
+        return;
+    if (strcmp(text_of(rebalance, "state"), "paused") == 0)
+        fputs("next    first resume the rebalance (shale admin rebalance resume)\n", out);
+    else if (strcmp(text_of(rebalance, "state"), "blocked") == 0)
+        fputs("next    first unblock the rebalance, as the line \"moves\" describes\n", out);
 }
 
 /* --- drives --- */
@@ -244,7 +261,9 @@ int admin_show_status(const json_t *answer, FILE *out)
     bool assessed = assessment_in(cluster, "data") != NULL;
     status |= show_assessments(cluster, true, out);
     fprintf(out, "repair  ");
-    int repair = admin_show_repair(cluster, out);
+    const char *moves = text_of(json_object_get(answer, "rebalance"), "state");
+    int repair =
+        show_repair(cluster, strcmp(moves, "paused") == 0 || strcmp(moves, "blocked") == 0, out);
     /* Moving an empty or intact volume needs no attention; a block that lacks shards does. */
     if (!assessed || number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0)
         status |= repair;
@@ -258,6 +277,7 @@ int admin_show_status(const json_t *answer, FILE *out)
         fputc('\n', out);
     }
     status |= show_actions(cluster, out);
+    show_rebalance_step(cluster, json_object_get(answer, "rebalance"), out);
     show_next_steps(cluster, out);
     return sum.ok == sum.count ? status : 1;
 }

@@ -2,6 +2,7 @@
 #include "admin_show_estimate.h"
 
 #include "admin_show.h"
+#include "base/mem.h"
 #include "table.h"
 #include <inttypes.h>
 #include <stdbool.h>
@@ -37,11 +38,22 @@ static void add_sizes(struct table *table, const char *label, struct sides sides
     table_add(table, "%s", table_size(number_of(sides.after, name), size));
 }
 
+static void add_failures(struct table *table, const char *subject, struct sides sides,
+                         const char *name)
+{
+    static const char *const kinds[] = {"drives", "hosts", "zones"};
+    struct sides failures = {json_object_get(sides.before, name),
+                             json_object_get(sides.after, name)};
+    bool has_zones = number_of(failures.before, "zones") + number_of(failures.after, "zones") > 0;
+    for (unsigned i = 0; i < (has_zones ? 3 : 2); i++) {
+        AUTO_STRING label = mem_format("%s: %s that can fail", subject, kinds[i]);
+        add_counts(table, label, failures, kinds[i]);
+    }
+}
+
 int admin_show_estimate(const json_t *estimate, FILE *out)
 {
     struct sides sides = {json_object_get(estimate, "before"), json_object_get(estimate, "after")};
-    struct sides failures = {json_object_get(sides.before, "tolerates"),
-                             json_object_get(sides.after, "tolerates")};
     AUTO_VALUE(table) table = {.columns = 3};
     table_add(&table, "%s", "");
     table_add(&table, "BEFORE");
@@ -51,10 +63,10 @@ int admin_show_estimate(const json_t *estimate, FILE *out)
     table_add(&table, "profile");
     table_add(&table, "%s", text_of(sides.before, "profile"));
     table_add(&table, "%s", text_of(sides.after, "profile"));
-    add_counts(&table, "drive failures tolerated", failures, "drives");
-    add_counts(&table, "host failures tolerated", failures, "hosts");
-    if (number_of(failures.before, "zones") + number_of(failures.after, "zones") > 0)
-        add_counts(&table, "zone failures tolerated", failures, "zones");
+    add_failures(&table, "data", sides, "tolerates");
+    add_failures(&table, "metadata", sides, "metadata_tolerates");
+    if (number_of(sides.before, "full_drives") > 0)
+        add_counts(&table, "full drives", sides, "full_drives");
     add_sizes(&table, "raw capacity", sides, "capacity_bytes");
     add_sizes(&table, "raw space used", sides, "stored_bytes");
     add_sizes(&table, "usable capacity", sides, "usable_bytes");
@@ -65,6 +77,11 @@ int admin_show_estimate(const json_t *estimate, FILE *out)
     fprintf(out, "\n%s to move, %s to re-encode\n",
             table_size(number_of(estimate, "move_bytes"), moved),
             table_size(number_of(estimate, "reencode_bytes"), reencoded));
+    if (text_of(estimate, "warning")[0] != '\0') {
+        fputs("warning: ", out);
+        admin_print_text(out, text_of(estimate, "warning"));
+        fputc('\n', out);
+    }
     const char *refusal = text_of(estimate, "refusal");
     if (refusal[0] == '\0')
         return 0;

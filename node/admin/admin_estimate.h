@@ -4,5 +4,5 @@
 #include <jansson.h>
 
 /* The object that responses carry as "estimate": {"before", "after", "move_bytes",
- * "reencode_bytes", "verdict", "refusal"}. The caller owns it. */
+ * "reencode_bytes", "verdict", "refusal", "warning"}. The caller owns it. */
 json_t *admin_estimate_json(const struct storage_estimate *estimate);

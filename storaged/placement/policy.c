@@ -236,6 +236,30 @@ struct storage_policy policy_derive_class(const struct layout *layout, uint8_t s
     return policy;
 }
 
+/* --- the metadata --- */
+
+struct tolerance policy_metadata_tolerance(const struct layout *layout)
+{
+    struct layout remaining = layout_remaining(layout);
+    uint32_t members = remaining.host_count;
+    uint32_t drives_min = STORAGE_DRIVES_MAX;
+    remaining.host_count = 0;
+    for (uint32_t i = 0; i < members; i++) {
+        drives_min = smaller(drives_min, remaining.hosts[i].drives);
+        if (remaining.hosts[i].drives > 0)
+            remaining.hosts[remaining.host_count++] = remaining.hosts[i];
+    }
+    if (remaining.host_count == 0)
+        return (struct tolerance){0};
+    if (members < 3) /* up to five voters, on the drives of one host */
+        return (struct tolerance){.drives = drives_min >= 5 ? 2 : drives_min >= 3};
+    uint32_t voters = members >= 5 ? 5 : 3;
+    uint32_t running = smaller(voters, remaining.host_count);
+    int32_t spare = (int32_t)(running - smaller(running, voters / 2 + 1));
+    return (struct tolerance){spare, spare,
+                              running == voters && protected_domain(&remaining) != DOMAIN_NONE};
+}
+
 /* --- flags that are not in effect --- */
 
 static bool is_same_profile(struct redundancy a, struct redundancy b)

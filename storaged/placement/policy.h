@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "meta/storage_class.h"
 #include "spread.h"
+#include "storaged/tolerance.h"
 
 /* What a host publishes about itself (SETTING_HOST). */
 struct host_flags {
@@ -46,6 +47,10 @@ struct storage_policy policy_derive(const struct layout *layout);
 
 /* The same for the volumes of one storage class; policy_derive is that of class 0. */
 struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class);
+
+/* What the metadata tolerates once its voters are spread over the hosts that remain. A host without
+ * drives counts as failed. Of two hosts either may hold the voters, so the worse case applies. */
+struct tolerance policy_metadata_tolerance(const struct layout *layout);
 
 /* The profile that an operator has set for the class or for class 0. {0, 0}: there is none. */
 struct redundancy layout_profile(const struct layout *layout, uint8_t storage_class);

@@ -50,10 +50,13 @@ static void review_running(struct planner *planner)
             plan->remaining[WORK_BALANCE].bytes += shard_bytes(job.bytes, job.placement.profile) *
                                                    (unsigned)__builtin_popcount(job.slots);
         }
-        if (!must_cancel(planner, &job))
+        if (!must_cancel(planner, &job)) {
             planner_account(planner, &job);
-        else if (plan->cancel_count < PLAN_JOBS_MAX)
+            uint64_t *remaining = &plan->remaining[job.reason].bytes;
+            *remaining -= job.written_bytes < *remaining ? job.written_bytes : *remaining;
+        } else if (plan->cancel_count < PLAN_JOBS_MAX) {
             plan->cancels[plan->cancel_count++] = i;
+        }
         diagnosis->has_job = true;
     }
 }

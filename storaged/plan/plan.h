@@ -19,6 +19,7 @@ enum {
     PLAN_DRIVES_MAX = 1024,
     PLAN_SITES_MAX = 64, /* hosts, zones and racks are numbered below this */
     PLAN_JOBS_MAX = 256, /* started, and cancelled, in one round */
+    PLAN_NAME_BYTES = 128,
     PLAN_NO_DRIVE = UINT16_MAX,
 };
 
@@ -29,6 +30,7 @@ struct plan_drive {
     bool may_return; /* it was given up, but its host is offline and cannot confirm the loss */
     uint64_t capacity_bytes;
     uint64_t room_bytes; /* free above its reserve */
+    const char *name;    /* for messages; may be NULL */
 };
 
 /* A profile, and for each slot an index into the cluster's drives. */
@@ -56,6 +58,8 @@ struct plan_target {
     /* The data shards that the profile would have if no drive had been given up. No volume is
      * narrowed below this, so that an outage alone never costs space and two rewrites. */
     uint8_t data_shards_min;
+    bool is_set;      /* an operator has set the profile, so no removal lowers its parity */
+    const char *name; /* of the class, for refusals; NULL: STANDARD */
 };
 
 enum plan_action {
@@ -72,6 +76,7 @@ struct plan_job {
     uint32_t slots;                  /* that are written, a bit each */
     uint64_t bytes;                  /* of the blocks, before encoding */
     uint64_t bytes_max;              /* PLAN_REENCODE: the most that the drives have room for */
+    uint64_t written_bytes;          /* of shards, by a running job */
     bool stalled;                    /* running, but without progress: it occupies no drive */
 };
 
@@ -119,11 +124,12 @@ enum plan_obstacle_kind {
 struct plan_obstacle {
     enum plan_obstacle_kind kind;
     enum work_reason reason;
-    uint64_t volume;           /* id */
-    struct redundancy profile; /* that was to be placed; OBSTACLE_NARROWER: that would fit */
-    uint32_t drives;           /* needed */
-    uint32_t drives_with_room; /* OBSTACLE_SPACE: of the drives that could take a slot */
-    uint64_t room_bytes;       /* OBSTACLE_SPACE: needed on each */
+    uint64_t volume;               /* id */
+    struct redundancy profile;     /* that was to be placed; OBSTACLE_NARROWER: that would fit */
+    uint32_t drives;               /* needed */
+    uint32_t drives_with_room;     /* OBSTACLE_SPACE: of the drives that could take a slot */
+    uint64_t room_bytes;           /* OBSTACLE_SPACE: needed on each */
+    char fullest[PLAN_NAME_BYTES]; /* OBSTACLE_SPACE: a drive that lacks it; may be empty */
 };
 
 struct plan {

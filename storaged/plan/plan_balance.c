@@ -70,6 +70,11 @@ static bool is_worthwhile(const struct planner *planner, enum plan_stage stage, 
     /* A slot of twice the leveling bytes would only make the drives change places. */
     double leveling = leveling_bytes(planner, from, to);
     bool slot_helps = slot_bytes < 1.5 * leveling;
+    /* Where large blocks cause the difference, every small write would be moved, and in vain. */
+    double small = planner->loads[from].small;
+    if (slot_bytes < noise_bytes(planner) && small < noise_bytes(planner) && 4 * small < leveling &&
+        leveling > 2 * noise_bytes(planner))
+        return false;
     if (stage == BALANCE_DIRECT)
         return slot_helps && excess_of(planner, from) >= slot_bytes / 2 &&
                -excess_of(planner, to) >= slot_bytes / 2 &&
@@ -234,6 +239,18 @@ static double sum_excess(const struct planner *planner)
     return bytes;
 }
 
+static void sum_small_slots(struct planner *planner)
+{
+    for (uint32_t i = 0; i < planner->cluster->volume_count; i++) {
+        const struct plan_volume *volume = &planner->cluster->volumes[i];
+        double bytes = (double)shard_bytes(volume->bytes, volume->placement.profile);
+        if (bytes >= noise_bytes(planner))
+            continue;
+        for (unsigned slot = 0; slot < plan_width(volume->placement.profile); slot++)
+            planner->loads[volume->placement.drives[slot]].small += bytes;
+    }
+}
+
 void balance_plan(struct planner *planner, bool may_start)
 {
     const struct plan_cluster *cluster = planner->cluster;
@@ -247,6 +264,7 @@ void balance_plan(struct planner *planner, bool may_start)
     if (!any_is_off(planner, cluster->stage == BALANCE_IDLE ? START_PERCENT : STOP_PERCENT))
         return;
 
+    sum_small_slots(planner);
     /* A cheaper stage may have more to do once the running jobs release their volumes. */
     enum plan_stage last = !is_running                      ? BALANCE_SPLIT
                            : cluster->stage == BALANCE_IDLE ? BALANCE_DIRECT

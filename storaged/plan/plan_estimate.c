@@ -14,13 +14,29 @@ struct side {
     double capacities[PLAN_DRIVES_MAX]; /* what Shale stores on a drive plus what it still may */
 };
 
+/* An offline drive does not report its free space. It is expected back, with the same part of its
+ * size available as the online drives have. */
 static struct side *side_new(const struct plan_cluster *cluster)
 {
     struct side *side = mem_new(struct side);
     side->planner = planner_new(cluster, &side->plan);
-    for (uint32_t i = 0; i < cluster->drive_count; i++)
-        side->capacities[i] =
-            side->planner->loads[i].stored + (double)cluster->drives[i].room_bytes;
+    double available = 0;
+    double size = 0;
+    for (uint32_t i = 0; i < cluster->drive_count; i++) {
+        const struct plan_drive *drive = &cluster->drives[i];
+        side->capacities[i] = side->planner->loads[i].stored;
+        if (!drive->online)
+            continue;
+        side->capacities[i] += (double)drive->room_bytes;
+        available += side->capacities[i];
+        size += (double)drive->capacity_bytes;
+    }
+    double part = available < size ? available / size : 1;
+    for (uint32_t i = 0; i < cluster->drive_count; i++) {
+        double expected = (double)cluster->drives[i].capacity_bytes * part;
+        if (!cluster->drives[i].online && expected > side->capacities[i])
+            side->capacities[i] = expected;
+    }
     return side;
 }
 
@@ -71,6 +87,7 @@ static struct storage_outlook outlook_of(const struct side *side, uint8_t storag
             continue;
         hosts |= UINT64_C(1) << cluster->drives[i].site.host;
         outlook.drives++;
+        outlook.full_drives += cluster->drives[i].online && cluster->drives[i].room_bytes == 0;
         outlook.capacity_bytes += (uint64_t)side->capacities[i];
     }
     outlook.hosts = (uint32_t)__builtin_popcountll(hosts);
@@ -80,30 +97,64 @@ static struct storage_outlook outlook_of(const struct side *side, uint8_t storag
 
 /* --- refusals; every text fits --- */
 
+static const char *name_of(const struct plan_target *target)
+{
+    return target->name != NULL ? target->name : "STANDARD";
+}
+
+/* The change names a profile, and only a narrower one fits. */
+static void refuse_width(const struct plan_target *target, struct redundancy wanted,
+                         struct redundancy widest, struct storage_estimate *estimate)
+{
+    static const char *const domains[] = {
+        [DOMAIN_NONE] = "", [DOMAIN_RACK] = " or of a rack", [DOMAIN_ZONE] = " or of a zone"};
+    char *text = estimate->refusal;
+    int used = snprintf(text, ESTIMATE_TEXT_BYTES,
+                        "%u+%u needs %u drives, and there are %u drives on %u hosts",
+                        wanted.data_shards, wanted.parity_shards, plan_width(wanted),
+                        estimate->after.drives, estimate->after.hosts);
+    if (estimate->after.drives >= plan_width(wanted))
+        used += snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used,
+                         ", but the loss of %u host%s%s would take more than %u of its shards",
+                         target->rule.host_failures, target->rule.host_failures == 1 ? "" : "s",
+                         domains[target->rule.domain], wanted.parity_shards);
+    used += snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used,
+                     "; add drives or hosts, or choose a narrower profile");
+    if (widest.data_shards > 0)
+        (void)snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used, " such as %u+%u",
+                       widest.data_shards, widest.parity_shards);
+}
+
 static void check_profile(const struct side *after, const struct storage_change *change,
                           uint8_t storage_class, struct storage_estimate *estimate)
 {
+    const struct plan_target *target = &after->planner->cluster->targets[storage_class];
     struct redundancy goal = planner_goal(after->planner, storage_class)->profile;
-    struct redundancy wanted = after->planner->cluster->targets[storage_class].profile;
     bool is_named = change->sets_profile && change->storage_class == storage_class &&
                     change->profile.data_shards > 0;
     if (is_named ? profile_equal(goal, change->profile) : goal.data_shards > 0)
         return;
-    wanted = is_named ? change->profile : wanted;
-    uint8_t parity = after->planner->cluster->targets[storage_class].parity_min;
     estimate->verdict = ESTIMATE_TOO_FEW_DRIVES;
-    if (wanted.data_shards == 0 || !is_named)
-        (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
-                       "%u parity shards need at least %u drives in enough failure domains, and %u "
-                       "drives on %u hosts would remain; add drives or hosts, or lower the parity "
-                       "with --allow-lower-parity",
-                       parity, parity + 1u, estimate->after.drives, estimate->after.hosts);
-    else
-        (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
-                       "%u+%u needs %u drives in enough failure domains, and there are %u drives "
-                       "on %u hosts; add drives or hosts, or choose a narrower profile",
-                       wanted.data_shards, wanted.parity_shards, plan_width(wanted),
-                       estimate->after.drives, estimate->after.hosts);
+    if (is_named) {
+        refuse_width(target, change->profile, goal, estimate);
+        return;
+    }
+    char *text = estimate->refusal;
+    int used = snprintf(text, ESTIMATE_TEXT_BYTES,
+                        "the %u parity shards of class %s need at least %u drives in enough "
+                        "failure domains, and %u drives on %u hosts would remain; add drives or "
+                        "hosts",
+                        target->parity_min, name_of(target), target->parity_min + 1u,
+                        estimate->after.drives, estimate->after.hosts);
+    bool is_default = storage_class == STORAGE_CLASS_STANDARD || change->sets_profile;
+    if (target->is_set)
+        (void)snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used,
+                       ", or first set a profile with less parity (shale admin %s%s K+M)",
+                       is_default ? "redundancy set" : "classes set ",
+                       is_default ? "" : name_of(target));
+    else if (!change->allows_lower_parity)
+        (void)snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used,
+                       ", or lower the parity with --allow-lower-parity");
 }
 
 static void check_tolerance(const struct side *before, const struct side *after,
@@ -139,19 +190,36 @@ static void check_tolerance(const struct side *before, const struct side *after,
                            : is.zones);
 }
 
-static void check_space(const struct side *after, struct storage_estimate *estimate)
+/* A profile that takes less space in total can still need a drive that is full. */
+static bool exceeds_new_profile(const struct side *before, const struct side *after,
+                                const struct storage_estimate *estimate)
+{
+    const struct plan_cluster *cluster = after->planner->cluster;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < cluster->volume_count; i++) {
+        uint8_t storage_class = cluster->volumes[i].storage_class;
+        if (!profile_equal(planner_goal(before->planner, storage_class)->profile,
+                           planner_goal(after->planner, storage_class)->profile))
+            bytes += cluster->volumes[i].bytes;
+    }
+    return bytes > estimate->after.usable_bytes;
+}
+
+static void check_space(const struct side *before, const struct side *after,
+                        struct storage_estimate *estimate)
 {
     const struct planner *planner = after->planner;
     double held = shares_capacity(planner->cluster, after->capacities, &planner->limits);
     bool takes_space = estimate->after.stored_bytes > estimate->before.stored_bytes ||
-                       estimate->after.drives < estimate->before.drives;
+                       estimate->after.drives < estimate->before.drives ||
+                       exceeds_new_profile(before, after, estimate);
     if (!takes_space || held >= planner->final_bytes * (1 - 1e-6))
         return;
     char sizes[3][PLANNER_TEXT_BYTES];
     estimate->verdict = ESTIMATE_NO_SPACE;
     (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
                    "the data would take %s with %u+%u, of which %u drives on %u hosts can hold %s; "
-                   "delete objects, or add at least %s of drives",
+                   "delete objects, or provide at least %s more above the drives' reserves",
                    explain_size(planner->final_bytes, sizes[0]),
                    estimate->after.profile.data_shards, estimate->after.profile.parity_shards,
                    estimate->after.drives, estimate->after.hosts, explain_size(held, sizes[1]),
@@ -183,5 +251,5 @@ void plan_estimate(const struct plan_cluster *before, const struct plan_cluster 
             check_tolerance(old, new, storage_class, out_estimate);
     }
     if (out_estimate->verdict == ESTIMATE_OK)
-        check_space(new, out_estimate);
+        check_space(old, new, out_estimate);
 }

@@ -56,14 +56,15 @@ static void explain_cause(const struct plan_obstacle *obstacle, char *out, size_
                        k, m, obstacle->drives);
     else
         (void)snprintf(out, bytes,
-                       "%u+%u needs %s above the reserve on %u drive%s, and %u %s that much%s; "
+                       "%u+%u needs %s above the reserve on %u drive%s, and %u %s that much%s%s%s; "
                        "delete objects, free space or add drives",
                        k, m, explain_size((double)obstacle->room_bytes, size), obstacle->drives,
                        plural(obstacle->drives), obstacle->drives_with_room,
                        obstacle->drives_with_room == 1 ? "has" : "have",
                        obstacle->drives_with_room >= obstacle->drives
                            ? ", but in too few failure domains"
-                           : "");
+                           : "",
+                       obstacle->fullest[0] != '\0' ? "; the fullest is " : "", obstacle->fullest);
 }
 
 void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TEXT_BYTES])

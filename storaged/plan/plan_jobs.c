@@ -3,6 +3,7 @@
 
 #include "open_set.h"
 #include <assert.h>
+#include <stdio.h>
 
 enum {
     RECORD_OVERHEAD_BYTES = 4096, /* the header and the padding of a shard */
@@ -71,13 +72,20 @@ static void note_no_space(struct task *task, const struct demand *demand, struct
     obstacle.drives = drives;
     obstacle.drives_with_room = 0;
     uint64_t capacity = 0;
+    const struct plan_drive *fullest = NULL;
     for (uint32_t i = 0; i < cluster->drive_count; i++) {
         bool has_room = place_accepts(task->planner, demand, i);
         obstacle.drives_with_room += has_room;
-        if (!has_room && drive_is_usable(&cluster->drives[i]) &&
-            cluster->drives[i].capacity_bytes > capacity)
-            capacity = cluster->drives[i].capacity_bytes;
+        const struct plan_drive *drive = &cluster->drives[i];
+        if (has_room || !drive_is_usable(drive))
+            continue;
+        capacity = drive->capacity_bytes > capacity ? drive->capacity_bytes : capacity;
+        if ((demand->avoided == NULL || !place_uses(demand->avoided, i)) &&
+            (fullest == NULL || drive->room_bytes < fullest->room_bytes))
+            fullest = drive;
     }
+    (void)snprintf(obstacle.fullest, sizeof obstacle.fullest, "%s", /* the end may be cut off */
+                   fullest != NULL && fullest->name != NULL ? fullest->name : "");
     obstacle.room_bytes = demand->room_bytes + capacity / 100 * demand->margin_percent;
     if (task->obstacle->kind != OBSTACLE_SPACE || obstacle.room_bytes < task->obstacle->room_bytes)
         *task->obstacle = obstacle;

@@ -118,11 +118,22 @@ static bool should_reencode(struct planner *planner, const struct plan_volume *v
            (goal.data_shards >= now.data_shards || goal.data_shards >= target->data_shards_min);
 }
 
+/* Nobody waits for an offline drive that is being removed, so its shards are as good as lost. */
+static bool drains_offline(const struct planner *planner, const struct plan_placement *placement)
+{
+    for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
+        const struct plan_drive *drive = &planner->cluster->drives[placement->drives[slot]];
+        if (drive->standing == DRIVE_DRAINING && !drive->online)
+            return planner->cluster->scope == PLAN_EVERYTHING;
+    }
+    return false;
+}
+
 static enum work_reason find_reason(struct planner *planner, const struct plan_volume *volume,
                                     struct survival survives, bool reencodes)
 {
     const struct plan_placement *placement = &volume->placement;
-    if (planner_slots(planner, placement, DRIVE_LOST) != 0)
+    if (planner_slots(planner, placement, DRIVE_LOST) != 0 || drains_offline(planner, placement))
         return WORK_REBUILD;
     if (reencodes && placement->profile.parity_shards <
                          planner_goal(planner, volume->storage_class)->profile.parity_shards)

@@ -40,6 +40,7 @@ enum tier { TIER_REBUILD, TIER_OTHER, TIERS };
 struct drive_load {
     double stored; /* bytes once the running and planned jobs are done */
     double kept;   /* the same without the volumes that will be re-encoded */
+    double small;  /* in slots below the noise level of balancing */
     double share;  /* what it would store in a balanced cluster */
     uint64_t room_bytes;
     uint32_t jobs[TIERS];

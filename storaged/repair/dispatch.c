@@ -109,6 +109,7 @@ enum err dispatch_review(struct io *io, struct storage *storage, struct dispatch
     for (uint32_t i = 0; i < snapshot->cluster.running_count; i++) {
         struct job_progress job = jobs_progress(io, storage, snapshot->job_rows[i]);
         snapshot->running[i].stalled = job.state == JOB_RETRYING;
+        snapshot->running[i].written_bytes = job.bytes;
         bool is_surplus = job.state == JOB_RETRYING && ++stalled > STALLED_JOBS_MAX;
         if (job.state != JOB_FAILED && job.state != JOB_SILENT && !is_surplus)
             continue;

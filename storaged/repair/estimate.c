@@ -2,6 +2,7 @@
 #include "storaged/estimate.h"
 
 #include "base/mem.h"
+#include "meta/class_names.h"
 #include "placement.h"
 #include "snapshot.h"
 #include <assert.h>
@@ -41,23 +42,15 @@ static void apply_change(const struct storage *storage, const struct snapshot *s
     snapshot_targets(storage, snapshot, &out->layout, out->drives, out->cluster.targets);
 }
 
-/* An offline drive does not report its free space. Unless it was given up it is expected back, with
- * as much room as it would have if Shale were its only user. */
-static void assume_room(struct snapshot *snapshot)
+static struct tolerance metadata_tolerance(const struct snapshot *snapshot, struct layout layout)
 {
-    for (uint32_t i = 0; i < snapshot->cluster.drive_count; i++) {
-        if (!snapshot->drives[i].online)
-            snapshot->drives[i].room_bytes = snapshot->drives[i].capacity_bytes;
+    for (uint32_t i = 0; i < layout.host_count; i++) {
+        layout.hosts[i].drives = 0;
+        for (uint32_t j = 0; j < snapshot->records->count; j++)
+            layout.hosts[i].drives += snapshot->records->drives[j].node_id == layout.hosts[i].id &&
+                                      snapshot->drives[j].standing == DRIVE_IN_SERVICE;
     }
-    for (uint32_t i = 0; i < snapshot->cluster.volume_count; i++) {
-        const struct plan_placement *placement = &snapshot->volumes[i].placement;
-        uint64_t bytes = snapshot->volumes[i].bytes / placement->profile.data_shards;
-        for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
-            struct plan_drive *drive = &snapshot->drives[placement->drives[slot]];
-            if (!drive->online)
-                drive->room_bytes -= bytes < drive->room_bytes ? bytes : drive->room_bytes;
-        }
-    }
+    return policy_metadata_tolerance(&layout);
 }
 
 enum err storage_estimate(struct io *io, struct storage *storage,
@@ -72,10 +65,15 @@ enum err storage_estimate(struct io *io, struct storage *storage,
     AUTO_VALUE(size_cache) sizes = {0};
     AUTO(snapshot) snapshot = NULL;
     TRY(snapshot_take(io, storage, TAKE(records), &sizes, &snapshot));
-    assume_room(snapshot);
+    struct class_names names;
+    TRY(meta_class_names(io, storage->meta, &names));
     struct variant *variant = mem_new(struct variant);
     apply_change(storage, snapshot, change, variant);
+    for (unsigned id = 1; id < STORAGE_CLASS_COUNT; id++)
+        variant->cluster.targets[id].name = class_name(&names, (uint8_t)id);
     plan_estimate(&snapshot->cluster, &variant->cluster, change, out_estimate);
+    out_estimate->before.metadata_tolerates = metadata_tolerance(snapshot, snapshot->layout);
+    out_estimate->after.metadata_tolerates = metadata_tolerance(snapshot, variant->layout);
     mem_free(variant);
     return OK;
 }

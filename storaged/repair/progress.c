@@ -37,27 +37,24 @@ static void explain_stall(const struct job_progress *job, char out[BACKLOG_TEXT_
                               : "check the log of the host that runs the job"); /* it fits */
 }
 
-/* Returns the bytes that the jobs have written. *out_active: one of them is making progress. */
-static uint64_t add_jobs(struct io *io, struct storage *storage, struct rebalance_status *status,
-                         bool *out_active)
+/* True if one of the jobs is making progress. */
+static bool add_jobs(struct io *io, struct storage *storage, struct rebalance_status *status)
 {
     AUTO(volume_list) rows = volumes_list(storage, VOLUMES_JOBS);
-    uint64_t bytes = 0;
-    *out_active = false;
+    bool active = false;
     for (uint32_t i = 0; i < rows->count; i++) {
         struct job_progress job = jobs_progress(io, storage, &rows->entries[i]->volume);
         /* Its worker's report may predate the change of the setting. */
         if (job.state == JOB_PAUSED && !status->settings.paused)
             job.state = JOB_QUEUED;
-        bytes += job.bytes;
         if (job.failures >= STALLED_FAILURES && status->backlog.blocked[0] == '\0')
             explain_stall(&job, status->backlog.blocked);
         if (job.failures < STALLED_FAILURES && job.state != JOB_PAUSED)
-            *out_active = true;
+            active = true;
         if (status->job_count < REBALANCE_JOBS_MAX)
             status->jobs[status->job_count++] = job;
     }
-    return bytes;
+    return active;
 }
 
 static enum rebalance_state state_of(const struct rebalance_status *status, bool active)
@@ -77,13 +74,10 @@ static enum rebalance_state state_of(const struct rebalance_status *status, bool
 /* From its backlog; the rest is zero. */
 static void complete(struct io *io, struct storage *storage, struct rebalance_status *status)
 {
-    bool active = false;
-    uint64_t total = 0;
     status->settings = storage->repair->settings;
-    uint64_t written = status->backlog.settled ? 0 : add_jobs(io, storage, status, &active);
+    bool active = !status->backlog.settled && add_jobs(io, storage, status);
     for (unsigned reason = 0; reason < WORK_REASONS; reason++)
-        total += status->backlog.remaining[reason].bytes;
-    status->bytes_left = total > written ? total - written : 0;
+        status->bytes_left += status->backlog.remaining[reason].bytes;
     status->state = state_of(status, active);
     if (status->state != REBALANCE_RUNNING)
         return;

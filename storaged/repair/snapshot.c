@@ -7,6 +7,7 @@
 #include "meta/recovery.h"
 #include "open_set.h"
 #include <assert.h>
+#include <stdio.h>
 
 enum { YIELD_VOLUMES = 2048 };
 
@@ -92,12 +93,17 @@ static void take_drives(struct io *io, const struct storage *storage, struct sna
         const struct target *target = targets_find(storage, &record->id);
         /* A file system can be resized while the server runs. */
         uint64_t total = target != NULL ? atomic_load(&target->health->total_bytes) : 0;
+        if (target != NULL)
+            (void)snprintf(snapshot->names[i], PLAN_NAME_BYTES, "%s%s%s", /* may be cut off */
+                           target->name, target->drive == NULL ? " " : "",
+                           target->drive == NULL ? target->directory : "");
         snapshot->drives[i] =
             (struct plan_drive){.site = site_of(snapshot, record->node_id),
                                 .standing = record->standing,
                                 .online = target_is_ok(target),
                                 .capacity_bytes = total > 0 ? total : record->capacity_bytes,
-                                .room_bytes = room_of(target)};
+                                .room_bytes = room_of(target),
+                                .name = target != NULL ? snapshot->names[i] : NULL};
         snapshot->drive_slots[probe(snapshot, &record->id)] = (uint16_t)(i + 1);
     }
     for (uint32_t i = 0; i < count; i++)

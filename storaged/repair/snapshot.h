@@ -11,6 +11,7 @@ struct snapshot {
     struct plan_cluster cluster;
     /* drives[i] is records->drives[i]. One more, which is lost, stands for unknown drives. */
     struct drive_page *records;
+    char names[PLAN_DRIVES_MAX][PLAN_NAME_BYTES]; /* of the drives */
     struct plan_drive drives[PLAN_DRIVES_MAX];
     uint16_t drive_slots[SNAPSHOT_DRIVE_SLOTS]; /* a hash table by id; index + 1, or 0 */
     uint64_t hosts[PLAN_SITES_MAX];             /* node ids, by the number in a site */

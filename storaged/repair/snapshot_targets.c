@@ -70,6 +70,7 @@ void snapshot_targets(const struct storage *storage, const struct snapshot *snap
         out_targets[id] = (struct plan_target){
             .profile = policy.profile,
             .rule = policy_rule(policy),
+            .is_set = stored.data_shards > 0,
             .parity_min = stored.data_shards > 0 ? stored.parity_shards : layout->parity_committed,
             .data_shards_min =
                 any_lost ? policy_of(storage, &intended, id).profile.data_shards : 0};

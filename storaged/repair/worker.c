@@ -195,17 +195,17 @@ static void take_jobs(struct io *io, struct storage *storage, const struct volum
 
 /* --- urgency --- */
 
-static bool is_lost(const struct drive_page *drives, const struct drive_id *id)
+static bool is_abandoned(const struct drive_page *drives, const struct drive_id *id)
 {
     for (uint32_t i = 0; i < drives->count; i++) {
         if (drive_id_equal(&drives->drives[i].id, id))
-            return drives->drives[i].standing == DRIVE_LOST;
+            return drives->drives[i].standing != DRIVE_IN_SERVICE;
     }
     return true;
 }
 
-/* A drive that is merely offline makes no job urgent: hosts are restarted during a pause. The list
- * of drives is read into *drives when it is first needed. */
+/* An offline drive makes a job urgent only if it is lost or draining, because hosts are restarted
+ * during a pause. The list of drives is read into *drives when it is first needed. */
 static enum err assess(struct io *io, struct task *task, struct drive_page **drives)
 {
     struct storage *storage = task->run.storage;
@@ -218,7 +218,7 @@ static enum err assess(struct io *io, struct task *task, struct drive_page **dri
         if (*drives == NULL)
             TRY(meta_drive_list(io, storage->meta, drives));
         spare--;
-        urgent = urgent || is_lost(*drives, &source->slots[slot]);
+        urgent = urgent || is_abandoned(*drives, &source->slots[slot]);
     }
     task->run.spare = spare;
     task->run.urgent = urgent;

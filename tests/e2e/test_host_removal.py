@@ -142,6 +142,11 @@ def test_six_hosts_shrink_to_four_under_load_and_grow_again(tmp_path):
     dead.kill9()
     assert eventually(lambda: listed(first)[address_of(dead)]["state"] == "away", 30)
     assert_refused(remove(first, [first]), "4 of the 5 remaining hosts are online")
+    preview = remove(rest[0], [first, dead], "--dry-run")
+    rows = [" ".join(line.split()) for line in preview.stdout.splitlines()]
+    assert preview.returncode == 0 and "data: hosts that can fail 2 2" in rows, preview
+    assert "metadata: hosts that can fail 2 1" in rows
+    assert "host failures that the metadata tolerates falls from 2 to 1" in preview.stdout
     assert_removes(rest[0], [first, dead])
     wait_until_healthy(rest)
     for client in clients:

@@ -8,6 +8,7 @@ export interface Outlook {
   /** "4+2"; "0+0" if none fits. */
   profile: string;
   tolerates: Tolerance;
+  metadata_tolerates: Tolerance;
   capacity_bytes: number;
   stored_bytes: number;
   usable_bytes: number;
@@ -21,6 +22,8 @@ export interface Estimate {
   verdict: "ok" | "too_few_drives" | "lower_parity" | "no_space";
   /** Empty if the verdict is "ok". */
   refusal: string;
+  /** Empty unless the metadata would tolerate fewer failures. */
+  warning: string;
 }
 
 export interface ChangeOptions {

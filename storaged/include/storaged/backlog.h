@@ -27,7 +27,7 @@ static inline const char *work_reason_text(enum work_reason reason)
 
 struct work_amount {
     uint64_t volumes;
-    uint64_t bytes; /* of shards to write; a running job counts in full until it is done */
+    uint64_t bytes; /* of shards that remain to be written */
 };
 
 struct storage_backlog {

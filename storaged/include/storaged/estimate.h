@@ -19,8 +19,10 @@ struct storage_change {
 /* The cluster once all background work is done, for the class that the change names. */
 struct storage_outlook {
     uint32_t hosts, drives;
+    uint32_t full_drives; /* online, with no space above the reserve */
     struct redundancy profile;
-    struct tolerance tolerates;
+    struct tolerance tolerates; /* the data */
+    struct tolerance metadata_tolerates;
     uint64_t capacity_bytes; /* of the drives: what Shale stores plus what it still may */
     uint64_t stored_bytes;   /* shards of all classes, parity included */
     uint64_t usable_bytes;   /* object data that the drives hold in all with `profile` */

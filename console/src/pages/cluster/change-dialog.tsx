@@ -16,15 +16,18 @@ const ROWS: [string, (outlook: Outlook) => string | number][] = [
   ["Hosts", (one) => one.hosts],
   ["Drives", (one) => one.drives],
   ["Data + parity shards", (one) => (one.profile === "0+0" ? "None fits" : one.profile)],
-  ["Drive failures tolerated", (one) => one.tolerates.drives],
-  ["Host failures tolerated", (one) => one.tolerates.hosts],
-  ["Zone failures tolerated", (one) => one.tolerates.zones],
+  ["Drive failures tolerated by data", (one) => one.tolerates.drives],
+  ["Host failures tolerated by data", (one) => one.tolerates.hosts],
+  ["Zone failures tolerated by data", (one) => one.tolerates.zones],
+  ["Drive failures tolerated by metadata", (one) => one.metadata_tolerates.drives],
+  ["Host failures tolerated by metadata", (one) => one.metadata_tolerates.hosts],
+  ["Zone failures tolerated by metadata", (one) => one.metadata_tolerates.zones],
   ["Raw space used", (one) => formatBytes(one.stored_bytes)],
   ["Usable capacity", (one) => formatBytes(one.usable_bytes)],
 ];
 
 function EstimateView({ estimate }: { estimate: Estimate }) {
-  const { before, after, refusal } = estimate;
+  const { before, after, refusal, warning } = estimate;
   const hasZones = before.tolerates.zones + after.tolerates.zones > 0;
   return (
     <>
@@ -38,6 +41,7 @@ function EstimateView({ estimate }: { estimate: Estimate }) {
           { title: "After", kind: "number", cell: ([, value]) => value(after) },
         ]}
       />
+      {warning && <Notice tone="warn">{sentence(warning)}.</Notice>}
       {refusal ? (
         <Notice tone="bad">
           {sentence(

@@ -274,6 +274,28 @@ static void lost_drives_do_not_lower_the_committed_parity(void **state)
     expect(&layout, "0+0", "too few drives");
 }
 
+static void the_metadata_tolerates_a_minority_of_its_voters(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *drives, *zones;
+        struct tolerance tolerates;
+    } cases[] = {
+        {"2", NULL, {0, 0, 0}},        {"4", NULL, {1, 0, 0}},          {"6", NULL, {2, 0, 0}},
+        {"44", NULL, {1, 0, 0}},       {"111", NULL, {1, 1, 0}},        {"440", NULL, {0, 0, 0}},
+        {"4444", NULL, {1, 1, 0}},     {"111111", NULL, {2, 2, 0}},     {"11110", NULL, {1, 1, 0}},
+        {"11111", "aabbc", {2, 2, 1}}, {"111111", "aaaabc", {2, 2, 0}},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct layout layout = layout_of(cases[i].drives, cases[i].zones, NULL);
+        struct tolerance tolerates = policy_metadata_tolerance(&layout);
+        assert_memory_equal(&tolerates, &cases[i].tolerates, sizeof tolerates);
+    }
+    struct layout layout = layout_of("111111", NULL, NULL);
+    layout.hosts[0].leaving = layout.hosts[5].leaving = true;
+    assert_int_equal(policy_metadata_tolerance(&layout).hosts, 1);
+}
+
 static void host_flags_survive_encoding_and_truncation_is_detected(void **state)
 {
     (void)state;
@@ -477,6 +499,7 @@ int main(void)
         cmocka_unit_test(the_profile_follows_the_layout),
         cmocka_unit_test(a_flag_is_applied_or_reported),
         cmocka_unit_test(lost_drives_do_not_lower_the_committed_parity),
+        cmocka_unit_test(the_metadata_tolerates_a_minority_of_its_voters),
         cmocka_unit_test(host_flags_survive_encoding_and_truncation_is_detected),
         cmocka_unit_test(writes_continue_and_survive_every_promised_failure),
         cmocka_unit_test(shards_are_spread_further_than_the_rule_demands),

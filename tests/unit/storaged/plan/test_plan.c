@@ -413,6 +413,33 @@ static void shrinking_narrows_with_equal_parity(void **state)
     assert_balanced(model);
 }
 
+static void removing_an_offline_host_is_a_rebuild(void **state)
+{
+    (void)state;
+    for (uint8_t hosts = 6; hosts <= 7; hosts++) { /* by re-encoding, and by moving */
+        AUTO(model) model = settled_cluster(1, hosts, 10, GIB);
+        model->cluster.is_stable = false;
+        model_set_host(model, 1, DRIVE_DRAINING, false);
+        model_run(model);
+        assert_int_equal(model_host_bytes(model, 1), 0);
+        assert_int_equal(model->written[WORK_REBUILD], model_written(model));
+        assert_all_have(model, hosts == 6 ? 3 : 4, 2);
+    }
+}
+
+static void small_writes_are_not_moved_to_offset_a_large_block(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 7, 2, TIB, 0);
+    model_write(model, 1, 64 * MIB, false);
+    model->volumes[0].blocks = 1;
+    model_write(model, 10, MIB / 4, false);
+    model_run(model);
+    assert_int_equal(model->jobs, 0);
+    assert_true(plan_is_finished(&model->plan));
+}
+
 /* --- little space --- */
 
 static void a_nearly_full_cluster_proceeds_in_small_ranges(void **state)
@@ -615,6 +642,84 @@ static void a_removal_is_refused_with_the_arithmetic(void **state)
         strstr(estimate.refusal, "host failures that data tolerates would fall from 2 to 1"));
 }
 
+static void a_refusal_names_the_class_whose_setting_does_not_fit(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 4, 1, GIB);
+    model->volumes[0].storage_class = STORAGE_CLASS_GLACIER;
+    model->cluster.targets[STORAGE_CLASS_GLACIER] =
+        (struct plan_target){.profile = {1, 3}, .parity_min = 3, .is_set = true, .name = "GLACIER"};
+    struct storage_estimate estimate = estimate_removal(model, 1, true);
+    assert_int_equal(estimate.verdict, ESTIMATE_TOO_FEW_DRIVES);
+    assert_non_null(strstr(estimate.refusal, "shale admin classes set GLACIER K+M"));
+    assert_null(strstr(estimate.refusal, "--allow-lower-parity"));
+}
+
+static struct storage_estimate estimate_profile(struct model *model, struct redundancy profile)
+{
+    struct plan_cluster after = model->cluster;
+    after.targets[0].profile = profile;
+    after.targets[0].parity_min = profile.parity_shards;
+    struct storage_change change = {
+        .sets_profile = true, .profile = profile, .allows_lower_parity = true};
+    struct storage_estimate estimate;
+    plan_estimate(&model->cluster, &after, &change, &estimate);
+    return estimate;
+}
+
+static void a_smaller_profile_that_needs_a_full_drive_is_refused(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 3, 4, GIB);
+    model_add_hosts(model, 1, 1, TIB, 0);
+    model->drives[3].room_bytes = 0;
+    model->drives[3].name = "/mnt/full";
+    struct storage_estimate estimate = estimate_profile(model, (struct redundancy){3, 1});
+    assert_int_equal(estimate.verdict, ESTIMATE_NO_SPACE);
+    assert_int_equal(estimate.after.full_drives, 1);
+    assert_int_equal(estimate_profile(model, (struct redundancy){2, 1}).verdict, ESTIMATE_OK);
+    model->cluster.targets[0].profile = (struct redundancy){3, 1};
+    model->cluster.targets[0].parity_min = 1;
+    plan_round(&model->cluster, &model->plan);
+    assert_blocked(model, "the fullest is /mnt/full");
+}
+
+static void a_profile_that_cannot_be_spread_is_refused_with_the_limit(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 3, 4, TIB, 0);
+    assert_string_equal(estimate_profile(model, (struct redundancy){8, 2}).refusal,
+                        "8+2 needs 10 drives, and there are 12 drives on 3 hosts, but the loss of "
+                        "1 host would take more than 2 of its shards; add drives or hosts, or "
+                        "choose a narrower profile such as 4+2");
+}
+
+static void an_offline_drive_does_not_inflate_the_capacity(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 4, 1, 4 * GIB, 0);
+    for (unsigned i = 0; i < 3; i++)
+        model->drives[i].room_bytes = GIB; /* other programs use the rest */
+    model->drives[3].online = false;
+    model->drives[3].room_bytes = 0;
+    assert_int_equal(estimate_profile(model, (struct redundancy){2, 2}).before.capacity_bytes,
+                     4 * GIB);
+}
+
+static void the_remaining_work_excludes_what_jobs_have_written(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 3, 4, GIB);
+    model_add_hosts(model, 1, 1, 16 * TIB, 0);
+    model_round(model);
+    uint64_t total = model->plan.remaining[WORK_TOLERANCE].bytes;
+    model->running[0].written_bytes = MIB;
+    model_round(model);
+    assert_int_equal(model->plan.remaining[WORK_TOLERANCE].bytes, total - MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -636,6 +741,8 @@ int main(void)
         cmocka_unit_test(a_stalled_reencoding_gives_way_to_a_rebuild),
         cmocka_unit_test(only_redundancy_is_restored_until_a_recovery_is_accepted),
         cmocka_unit_test(shrinking_narrows_with_equal_parity),
+        cmocka_unit_test(removing_an_offline_host_is_a_rebuild),
+        cmocka_unit_test(small_writes_are_not_moved_to_offset_a_large_block),
         cmocka_unit_test(a_nearly_full_cluster_proceeds_in_small_ranges),
         cmocka_unit_test(full_drives_are_relieved_before_their_data_is_reencoded),
         cmocka_unit_test(a_cluster_without_space_says_what_it_needs),
@@ -644,6 +751,11 @@ int main(void)
         cmocka_unit_test(a_round_over_100000_volumes_starts_a_bounded_number_of_jobs),
         cmocka_unit_test(the_estimate_of_a_removal_comes_true),
         cmocka_unit_test(a_removal_is_refused_with_the_arithmetic),
+        cmocka_unit_test(a_refusal_names_the_class_whose_setting_does_not_fit),
+        cmocka_unit_test(a_smaller_profile_that_needs_a_full_drive_is_refused),
+        cmocka_unit_test(a_profile_that_cannot_be_spread_is_refused_with_the_limit),
+        cmocka_unit_test(an_offline_drive_does_not_inflate_the_capacity),
+        cmocka_unit_test(the_remaining_work_excludes_what_jobs_have_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

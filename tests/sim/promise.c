@@ -1,6 +1,8 @@
 /* See promise.h. */
 #include "promise.h"
 
+#include <assert.h>
+
 static unsigned least(unsigned a, unsigned b)
 {
     return a < b ? a : b;
@@ -82,6 +84,7 @@ struct promised_profile promised_profile(const struct site *site, unsigned parit
     unsigned parity = drives == 1 ? 0 : usual_parity(site);
     if (site->data_shards == 0 && parity < parity_min)
         parity = least(parity_min, drives - 1);
+    assert(parity < drives);
     unsigned failures = least(least(parity, site->host_count - 1), site->host_count >= 5 ? 2 : 1);
     unsigned data = least(site->data_shards > 0 ? site->data_shards : 4, drives - parity);
     while (data > 1 && shards_at_risk(site, data + parity, failures) > parity)

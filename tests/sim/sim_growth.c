@@ -275,6 +275,15 @@ static void restart(struct growth *growth, unsigned host)
     room_start(&growth->room, host);
 }
 
+/* The profiles that are set keep their parity on these hosts. */
+static bool can_shrink_to(const struct growth *growth, uint32_t hosts, unsigned hosts_min)
+{
+    bool fits = count_of(hosts) >= hosts_min;
+    for (unsigned class = 0; class < CLASSES; class ++)
+        fits = fits && drives_of(growth, hosts) > growth->settings[class].parity_shards;
+    return fits;
+}
+
 static uint32_t add_machines(struct growth *growth, unsigned count)
 {
     uint32_t added = 0;
@@ -286,6 +295,10 @@ static uint32_t add_machines(struct growth *growth, unsigned count)
         growth->stores[host->number] =
             observer_wrap(growth->oracle->observer, kv_memory_provider(host->stores));
         added |= host_bit(host->number);
+        /* A replacement makes up for the drives that a profile needs. */
+        while (host->drive_count < DRIVES_MAX &&
+               !can_shrink_to(growth, growth->room.members | added, 1))
+            host->drive_count++;
     }
     growth->room.members |= added;
     return added;
@@ -381,15 +394,6 @@ static bool change_redundancy(struct growth *growth)
 static bool change_class(struct growth *growth)
 {
     return growth->room.workload.uses_cold_class && change_profile(growth, CLASS_COLD);
-}
-
-/* The profiles that are set keep their parity on these hosts. */
-static bool can_shrink_to(const struct growth *growth, uint32_t hosts, unsigned hosts_min)
-{
-    bool fits = count_of(hosts) >= hosts_min;
-    for (unsigned class = 0; class < CLASSES; class ++)
-        fits = fits && drives_of(growth, hosts) > growth->settings[class].parity_shards;
-    return fits;
 }
 
 /* True if it took consent, which `consents` gives at once. */

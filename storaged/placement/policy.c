@@ -236,6 +236,17 @@ struct storage_policy policy_derive_class(const struct layout *layout, uint8_t s
     return policy;
 }
 
+uint8_t policy_parity_after_removal(struct layout layout, const struct drive_record *drives,
+                                    uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct layout_host *host = layout_find(&layout, drives[i].node_id);
+        if (host != NULL && drives[i].standing == DRIVE_LOST && host->drives < STORAGE_DRIVES_MAX)
+            layout.hosts[host - layout.hosts].drives++;
+    }
+    return policy_derive(&layout).profile.parity_shards;
+}
+
 /* --- the metadata --- */
 
 struct tolerance policy_metadata_tolerance(const struct layout *layout)

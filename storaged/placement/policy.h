@@ -48,6 +48,11 @@ struct storage_policy policy_derive(const struct layout *layout);
 /* The same for the volumes of one storage class; policy_derive is that of class 0. */
 struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class);
 
+/* The parity that a removal asks for. Drives that were lost on the other hosts count as present,
+ * because the operator has accepted only the loss of the leaving ones (I57). */
+uint8_t policy_parity_after_removal(struct layout layout, const struct drive_record *drives,
+                                    uint32_t count);
+
 /* What the metadata tolerates once its voters are spread over the hosts that remain. A host without
  * drives counts as failed. Of two hosts either may hold the voters, so the worse case applies. */
 struct tolerance policy_metadata_tolerance(const struct layout *layout);

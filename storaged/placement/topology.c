@@ -146,19 +146,6 @@ bool topology_expects_hosts(const struct storage *storage)
 
 /* --- the committed parity --- */
 
-/* The parity that a removal asks for. Drives that were lost on the other hosts count as present,
- * because the operator has accepted only the loss of the leaving ones (I57). */
-static uint8_t parity_after_removal(struct layout layout, const struct drive_page *drives)
-{
-    for (uint32_t i = 0; i < drives->count; i++) {
-        const struct layout_host *host = layout_find(&layout, drives->drives[i].node_id);
-        if (host != NULL && drives->drives[i].standing == DRIVE_LOST &&
-            host->drives < STORAGE_DRIVES_MAX)
-            layout.hosts[host - layout.hosts].drives++;
-    }
-    return policy_derive(&layout).profile.parity_shards;
-}
-
 /* The parity only rises, so that neither lost drives nor a restart with other flags weaken new
  * objects unnoticed. --accept-loss, or a removal with --allow-lower-parity, lowers it to what the
  * layout asks for. */
@@ -178,7 +165,7 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
     layout->parity_committed = 0;
     uint8_t parity = policy_derive(layout).profile.parity_shards;
     if (removal_lowers && !storage->options.accepts_loss && parity < committed) {
-        parity = parity_after_removal(*layout, drives);
+        parity = policy_parity_after_removal(*layout, drives->drives, drives->count);
         parity = parity < committed ? parity : committed;
     }
     layout->parity_committed = committed;

@@ -274,6 +274,18 @@ static void lost_drives_do_not_lower_the_committed_parity(void **state)
     expect(&layout, "0+0", "too few drives");
 }
 
+static void a_drive_lost_during_a_removal_lowers_the_parity_no_further(void **state)
+{
+    (void)state;
+    struct layout layout = layout_of("01111", NULL, NULL);
+    layout.hosts[4].leaving = true;
+    assert_int_equal(policy_derive(&layout).profile.parity_shards, 1);
+    struct drive_record lost = {.node_id = 1, .standing = DRIVE_LOST};
+    assert_int_equal(policy_parity_after_removal(layout, &lost, 1), 2);
+    layout.hosts[0].leaving = true; /* now the operator has accepted its loss too */
+    assert_int_equal(policy_parity_after_removal(layout, &lost, 1), 1);
+}
+
 static void the_metadata_tolerates_a_minority_of_its_voters(void **state)
 {
     (void)state;
@@ -499,6 +511,7 @@ int main(void)
         cmocka_unit_test(the_profile_follows_the_layout),
         cmocka_unit_test(a_flag_is_applied_or_reported),
         cmocka_unit_test(lost_drives_do_not_lower_the_committed_parity),
+        cmocka_unit_test(a_drive_lost_during_a_removal_lowers_the_parity_no_further),
         cmocka_unit_test(the_metadata_tolerates_a_minority_of_its_voters),
         cmocka_unit_test(host_flags_survive_encoding_and_truncation_is_detected),
         cmocka_unit_test(writes_continue_and_survive_every_promised_failure),

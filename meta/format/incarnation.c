@@ -108,6 +108,8 @@ enum err meta_incarnation_decode(struct slice encoded, struct meta_incarnation *
     struct codec codec = codec_reader(encoded);
     if (encoded.bytes > 0)
         walk(&codec, &incarnation);
+    if (encoded.bytes > 0 && incarnation.number == 0)
+        codec_fail(&codec); /* incarnation 0 has no bytes */
     TRY(codec_finish(&codec, "incarnation"));
     *out_incarnation = incarnation;
     return OK;

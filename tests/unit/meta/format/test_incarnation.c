@@ -105,6 +105,7 @@ static void epochs_last_for_hundreds_of_recoveries_and_never_wrap(void **state)
         current = next;
     }
     assert_true(current.number > 500);
+    assert_int_equal(meta_incarnation_decode(slice_of("", 1), &current), ERR_CORRUPT);
 }
 
 /* --- the state machine --- */

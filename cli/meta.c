@@ -118,7 +118,10 @@ static enum err change_replicas(struct io *io, struct meta_run *run)
     if (err != OK)
         fprintf(stderr, "shale: cannot %s the metadata: %s\n", recovers ? "recover" : "set aside",
                 recovers && err == ERR_EXISTS ? "it has a quorum; start the server"
-                                              : err_text(err));
+                : recovers && err == ERR_NOT_FOUND
+                    ? "these drives have no usable replica; try another host, or run `shale meta "
+                      "restore` if there is a backup"
+                    : err_text(err));
     return err;
 }
 

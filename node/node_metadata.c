@@ -169,7 +169,7 @@ static enum err clear_early_end(struct io *io, const struct group_drives *list,
 {
     if (traces->marker || traces->segment) {
         log_error("node: the metadata in %s is missing; objects cannot be located without it; "
-                  "restore the directory",
+                  "put the directory back, or run `shale meta restore` if there is a backup",
                   list->paths[0]);
         return ERR_CORRUPT;
     }

@@ -3,6 +3,7 @@
 
 #include "base/crc.h"
 #include "base/encode.h"
+#include "base/log.h"
 #include "storaged/drive_file.h"
 
 #include <assert.h>
@@ -80,12 +81,17 @@ enum err seal_key_establish(struct io *io, struct meta_client *meta, const char 
     assert(root != NULL); /* its size is reckoned with */
     meta_client_seal(meta, key);
     enum err err = find_key(io, meta, directories, count, root, key);
+    bool creates = err == ERR_NOT_FOUND || (err == ERR_MISMATCH && renews);
+    if (creates)
+        io_random(io, key, META_SEAL_KEY_BYTES);
+    if (creates && meta_identity_root(io, meta, root) == ERR_MISMATCH)
+        log_error(
+            "node: cannot decrypt the stored credentials: no drive has their seal-key file; "
+            "put it back, restore a backup (docs/recovery.md), or create the access keys again");
     OPENSSL_secure_clear_free(root, sizeof *root);
     if (err == ERR_MISMATCH && !renews)
         return OK; /* whoever reads the identity says so */
-    if (err == ERR_NOT_FOUND || err == ERR_MISMATCH)
-        io_random(io, key, META_SEAL_KEY_BYTES);
-    else
+    if (!creates)
         TRY(err);
     return seal_key_spread(io, directories, count, key);
 }

@@ -366,7 +366,8 @@ static enum err set_aside(struct io *io, struct recovery *recovery)
     }
     for (uint32_t i = 0; i < recovery->survey.count; i++)
         TRY(set_one_aside(io, recovery, &recovery->survey.replicas[i]));
-    report(recovery, "done: the next start takes the metadata from the other drives or hosts");
+    report(recovery, "done: the next start takes the metadata from the other drives or hosts; "
+                     "if none has a replica, run `shale meta restore` first");
     return OK;
 }
 

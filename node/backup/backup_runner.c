@@ -107,7 +107,8 @@ enum err backup_runner_open(struct io *io, struct backup_runner *runner,
     }
     (void)snprintf(out_cause, BACKUP_CAUSE_BYTES, "%s",
                    store != NULL         ? store->cause
-                   : err == ERR_MISMATCH ? "the seal key has changed; set the schedule again"
+                   : err == ERR_MISMATCH ? "the seal key has changed; restore a backup to get the "
+                                           "old one back, or set the schedule again"
                                          : err_text(err)); /* it fits */
     return err;
 }

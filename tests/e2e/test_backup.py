@@ -105,6 +105,7 @@ def test_a_host_is_restored_from_a_directory(new_server, tmp_path):
     assert "have a metadata replica" in restore(server, backups, "--accept-loss", status=1)
 
     destroy_replicas(server)
+    assert "shale meta restore" in shale("meta", "recover", *server.directories, status=1)
     before = files_of(server)
     wrong = {"SHALE_BACKUP_PASSPHRASE": PASSPHRASE + "!"}
     assert "passphrase is wrong" in restore(server, backups, "--accept-loss", status=1, **wrong)
@@ -258,6 +259,24 @@ def test_a_restore_without_a_catalog_is_accepted_only_by_force(new_server, tmp_p
     assert "found no catalog" in admin(server, "recovery", "accept", status=1)
     assert "hold:" in admin(server, "recovery", status=1)
     assert "hold:" not in admin(server, "recovery", "accept", "force")
+
+
+@pytest.mark.full
+def test_a_lost_seal_key_is_reported_and_comes_back_with_a_restore(new_server, tmp_path):
+    server, backups = new_server().start(), folder(tmp_path)
+    admin(server, "backup", "schedule", backups, "manual")
+    server.stop()
+    path = server.directories[0] / "seal-key"
+    key = path.read_bytes()
+    path.unlink()
+    assert "seal-key" not in server.log()
+    assert "no drive has their seal-key file" in server.start().log()
+    assert "restore a backup" in admin(server, "backup", "now", status=1)
+    server.stop()
+    assert "shale meta restore" in shale("meta", "set-aside", *server.directories)
+    restore(server, backups, "--accept-loss")
+    assert path.read_bytes() == key
+    admin(server.start(), "backup", "now")
 
 
 @pytest.mark.full

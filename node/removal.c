@@ -223,15 +223,16 @@ static enum err check_storage(struct io *io, struct node *node, bool allows_lowe
 static enum err add_leaving(struct host_removals *removals, const struct departing_host *host,
                             bool lowers_parity, char out_text[REMOVAL_TEXT_BYTES])
 {
-    const struct leaving_host *known = host_removals_find(removals, host->id);
-    if (known != NULL)
-        removals->of[known - removals->of].lowers_parity |= lowers_parity;
-    else if (removals->count == META_LEAVING_MAX)
+    /* The operator consents to the outcome, which includes the hosts that are already leaving. */
+    for (uint32_t i = 0; i < removals->count; i++)
+        removals->of[i].lowers_parity |= lowers_parity;
+    if (host_removals_find(removals, host->id) != NULL)
+        return OK;
+    if (removals->count == META_LEAVING_MAX)
         return refuse(ERR_INVALID, out_text, "at most %d hosts can leave at once; name fewer",
                       META_LEAVING_MAX);
-    else
-        removals->of[removals->count++] =
-            (struct leaving_host){.host = *host, .lowers_parity = lowers_parity};
+    removals->of[removals->count++] =
+        (struct leaving_host){.host = *host, .lowers_parity = lowers_parity};
     return OK;
 }
 

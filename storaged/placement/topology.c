@@ -111,17 +111,33 @@ static enum err load_layout(struct io *io, const struct storage *storage,
     return OK;
 }
 
-/* *out_lowers_parity: a removal in progress allows less parity than is committed. */
+static void mark_removed(void *context, const struct host_tombstone *tombstone)
+{
+    struct layout *layout = context;
+    for (uint32_t i = 0; i < layout->host_count; i++)
+        layout->hosts[i].leaving |= layout->hosts[i].id == tombstone->host.id;
+}
+
+/* *out_consented has a bit for each host of the layout whose departure may lower the parity, or is
+ * 0 if no removal in progress allows that. */
 static enum err mark_leaving(struct io *io, const struct storage *storage, struct layout *layout,
-                             bool *out_lowers_parity)
+                             uint32_t *out_consented)
 {
     struct host_removals removals;
     TRY(meta_removals_find(io, storage->meta, &removals));
-    for (uint32_t i = 0; i < layout->host_count; i++)
-        layout->hosts[i].leaving = host_removals_find(&removals, layout->hosts[i].id) != NULL;
-    *out_lowers_parity = false;
-    for (uint32_t i = 0; i < removals.count; i++)
-        *out_lowers_parity |= removals.of[i].lowers_parity;
+    /* The member table drops a removed host only later. If the host counted again until then, the
+     * committed parity would rise to one that the remaining hosts cannot hold. */
+    if (removals.removed_count > 0)
+        TRY(meta_tombstones_visit(io, storage->meta, mark_removed, layout));
+    uint32_t removed = 0;
+    *out_consented = 0;
+    for (uint32_t i = 0; i < layout->host_count; i++) {
+        const struct leaving_host *leaving = host_removals_find(&removals, layout->hosts[i].id);
+        removed |= (uint32_t)layout->hosts[i].leaving << i;
+        layout->hosts[i].leaving |= leaving != NULL;
+        *out_consented |= (uint32_t)(leaving != NULL && leaving->lowers_parity) << i;
+    }
+    *out_consented |= *out_consented != 0 ? removed : 0;
     return OK;
 }
 
@@ -150,8 +166,9 @@ bool topology_expects_hosts(const struct storage *storage)
  * objects unnoticed. --accept-loss, or a removal with --allow-lower-parity, lowers it to what the
  * layout asks for. */
 static enum err commit_parity(struct io *io, struct storage *storage, struct layout *layout,
-                              const struct drive_page *drives, bool removal_lowers)
+                              const struct drive_page *drives, uint32_t consented)
 {
+    bool removal_lowers = consented != 0;
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
     enum err err = meta_setting_find(io, storage->meta, SETTING_PARITY, 0, &stored);
     if (err != OK && err != ERR_NOT_FOUND)
@@ -165,7 +182,11 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
     layout->parity_committed = 0;
     uint8_t parity = policy_derive(layout).profile.parity_shards;
     if (removal_lowers && !storage->options.accepts_loss && parity < committed) {
-        parity = policy_parity_after_removal(*layout, drives->drives, drives->count);
+        /* The consent does not extend to removals that were requested later without it. */
+        struct layout allowed = *layout;
+        for (uint32_t i = 0; i < allowed.host_count; i++)
+            allowed.hosts[i].leaving = (consented >> i & 1) != 0;
+        parity = policy_parity_after_removal(allowed, drives->drives, drives->count);
         parity = parity < committed ? parity : committed;
     }
     layout->parity_committed = committed;
@@ -261,9 +282,9 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     struct topology *topology = storage->topology;
     struct layout layout;
     TRY(load_layout(io, storage, drives, &layout));
-    bool removal_lowers = false;
-    TRY(mark_leaving(io, storage, &layout, &removal_lowers));
-    TRY(commit_parity(io, storage, &layout, drives, removal_lowers));
+    uint32_t consented = 0;
+    TRY(mark_leaving(io, storage, &layout, &consented));
+    TRY(commit_parity(io, storage, &layout, drives, consented));
     struct storage_policy policy = policy_derive(&layout);
     struct storage_policy class_policies[STORAGE_CLASS_COUNT];
     for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++)

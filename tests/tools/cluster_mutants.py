@@ -125,6 +125,10 @@ MUTANTS = (
     Mutant("lost-drives-lower-the-flag", "storaged/placement/policy.c",
            "flag.parity_shards <= layout->parity_committed;",
            "false;", ("test_spread",)),
+    Mutant("removed-host-raises-the-parity", "storaged/placement/topology.c", "if (removals.removed_count > 0)",
+           "if (false)", ("test_committed_parity",)),
+    Mutant("consent-covers-later-removals", "storaged/placement/topology.c",
+           "allowed.hosts[i].leaving = (consented >> i & 1) != 0;", ";", ("test_committed_parity",)),
     # Broken promises, which the oracle must find by itself.
     Mutant("promise-recovery-fences", "cluster/cluster.c",
            "if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))", "if (true)",

@@ -29,3 +29,4 @@ shale_unit_test(audit_sample USES base erasure PRIVATE storaged SOURCES fake_met
 shale_unit_test(collector USES base erasure PRIVATE storaged SOURCES fake_meta.c)
 shale_unit_test(reencode SEEDED USES base erasure PRIVATE storaged meta SOURCES state_meta.c)
 shale_unit_test(worker USES base erasure PRIVATE storaged meta SOURCES state_meta.c)
+shale_unit_test(committed_parity USES base erasure PRIVATE storaged meta SOURCES state_meta.c)

@@ -326,6 +326,14 @@ enum err meta_removals_find(struct io *io, struct meta_client *client,
     return OK;
 }
 
+enum err meta_tombstones_visit(struct io *io, struct meta_client *client,
+                               void (*visit)(void *context, const struct host_tombstone *tombstone),
+                               void *context)
+{
+    (void)io, (void)client, (void)visit, (void)context;
+    return OK;
+}
+
 const struct leaving_host *host_removals_find(const struct host_removals *removals, uint64_t host)
 {
     (void)host;

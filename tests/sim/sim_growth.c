@@ -553,6 +553,7 @@ static void collect_fiber(struct io *io, void *argument)
         return;
     fiber_group_enter(&host->requests[0]);
     (void)storage_collect(io, node_storage(host->node)); /* the oracle sees the result */
+    (void)storage_scrub(io, node_storage(host->node));
     fiber_group_leave(io, &host->requests[0]);
 }
 
@@ -566,7 +567,8 @@ static void collect_orphans(struct growth *growth)
 }
 
 /* Superseded records go within seconds. Only a fault can leave some to the pass over all records,
- * which runs every ten minutes and is therefore started here. */
+ * or to the scrub if a delayed write duplicates a shard that repair has already written. Both run
+ * rarely and are therefore started here. */
 static void await_collection(struct growth *growth)
 {
     for (unsigned seconds = 0;; seconds++, room_wait_ms(&growth->room, 1000)) {

@@ -26,7 +26,7 @@ def run_isolated(folder, commands):
         (folder / name).mkdir()
     (folder / "bin/shale").symlink_to(BINARY.resolve())
     (folder / "examples.sh").write_text(
-        f"set -euo pipefail\nmount --bind {folder}/srv /srv\nip link set lo up\n{LEAVE_DISKS}\n"
+        f"set -euo pipefail\n{LEAVE_DISKS}\nmount --bind {folder}/srv /srv\nip link set lo up\n"
         f"trap 'kill -9 $(jobs -p) 2> /dev/null || true' EXIT\nset -x\n{commands}"
     )
     environment = {

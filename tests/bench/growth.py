@@ -7,7 +7,7 @@ unequal  3 hosts of different capacity grow to 6: the balance by capacity. Needs
 latency  p99 of a mixed load on 4 hosts, in alternating runs with re-encoding paused and running.
 memory   the peak memory that re-encoding adds to one host, for two amounts of data.
 
-Run it with the Python of build/venv, on an idle machine. It takes about five minutes and 8 GiB of disk.
+Run it with the Python of build/venv, on an idle machine. It takes five to ten minutes and 8 GiB of disk.
 """
 
 import argparse

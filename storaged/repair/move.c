@@ -140,6 +140,36 @@ static enum err note_unreadable(struct io *io, struct pass *pass, const struct r
     return OK;
 }
 
+/* The planner judges the new layout by its slots. For a block that was acknowledged without some
+ * shards, it is only as safe as the old one once those exist (I57), so the job writes them where it
+ * can. The repair list keeps the block until mend.c has verified them. */
+static enum err write_unwritten(struct io *io, struct pass *pass, const struct block_ref *ref)
+{
+    const struct volume *volume = pass->volume;
+    struct rebuild rebuild = {.storage = pass->storage,
+                              .entry = pass->entry,
+                              .ref = ref,
+                              .pool = pass->storage->repair->pool};
+    for (unsigned slot = 0; slot < volume_slots(pass->entry); slot++) {
+        struct target *target = pass->entry->targets[slot];
+        struct shard_wanted wanted = volume_wants(volume, ref, slot);
+        struct shard_state state;
+        if (((ref->missing & ~volume->repair.slots) >> slot & 1) == 0 || !target_is_ok(target) ||
+            target_find(io, target, &wanted, &state) != ERR_NOT_FOUND)
+            continue;
+        rebuild.wanted |= 1u << slot;
+        rebuild.targets[slot].target = target;
+        rebuild.targets[slot].epoch = volume->slot_epochs[slot];
+    }
+    if (rebuild.wanted == 0)
+        return OK;
+    rebuild.avoid = rebuild.wanted;
+    enum err err = rebuild_block(io, &rebuild);
+    counter_add(pass->storage->repair->bytes, rebuild.bytes);
+    /* A full or failing drive outside the move must not hold up a drain or a rebuild. */
+    return err == ERR_BUSY || err == ERR_CANCELED ? err : OK;
+}
+
 static enum err move_block(struct io *io, void *context, const struct block_ref *ref,
                            uint64_t *out_bytes)
 {
@@ -156,6 +186,7 @@ static enum err move_block(struct io *io, void *context, const struct block_ref 
     if ((err == ERR_CORRUPT || err == ERR_FENCED) && !rebuild.target_failed)
         return note_unreadable(io, pass, &rebuild);
     TRY(err);
+    TRY(write_unwritten(io, pass, ref));
     repair_note_unreadable(pass->storage, ref->id, false);
     counter_add(repair->bytes, rebuild.bytes);
     counter_add(repair->blocks, wanted != 0);

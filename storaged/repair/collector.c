@@ -211,13 +211,34 @@ static enum err judge_claim(struct io *io, struct drive *drive, const struct ind
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* What the shard's row was taken away from goes when the metadata wants the block no more. */
-static enum err is_never(struct io *io, struct storage *storage, const struct index_record *record,
-                         bool *out_never)
+static enum err find_recovery_hold(struct io *io, struct storage *storage, bool *out_holds)
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, storage->meta, &recovery));
+    *out_holds = recovery.holds;
+    return OK;
+}
+
+/* A record whose shard has no row any more is garbage if its block is, or if its slot has left the
+ * drive. The map is read after the record was found, and a slot that returns gets new records. */
+static enum err is_garbage(struct io *io, struct storage *storage, const struct drive *drive,
+                           const struct shard_key *key, bool *out_garbage)
 {
     enum block_status status = BLOCK_UNKNOWN;
-    TRY(meta_block_status(io, storage->meta, &record->key.block, 1, &status));
-    *out_never = status == BLOCK_NEVER;
+    TRY(meta_block_status(io, storage->meta, &key->block, 1, &status));
+    *out_garbage = status == BLOCK_NEVER;
+    if (status != BLOCK_LIVE)
+        return OK;
+    bool holds = false;
+    TRY(volumes_refresh(io, storage));
+    TRY(find_recovery_hold(io, storage, &holds));
+    AUTO(volume_entry) entry = volumes_peek(storage, key->block.volume);
+    if (holds || entry == NULL || key->slot >= volume_slots(entry))
+        return OK;
+    const struct volume *volume = &entry->volume;
+    bool is_moving = (volume->repair.slots >> key->slot & 1) != 0;
+    *out_garbage =
+        !is_moving && !drive_id_equal(&volume->slots[key->slot], &drive->superblock->drive);
     return OK;
 }
 
@@ -230,7 +251,7 @@ enum err collector_sweep(struct io *io, struct storage *storage, struct drive *d
         TRY(judge_claim(io, drive, &records[i], &claim));
         bool goes = claim == CLAIM_STALE;
         if (claim == CLAIM_NONE)
-            TRY(is_never(io, storage, &records[i], &goes));
+            TRY(is_garbage(io, storage, drive, &records[i].key, &goes));
         if (claim == CLAIM_NONE && goes)
             goes = catalog_secure(io, storage, drive) == OK;
         if (goes)
@@ -439,14 +460,6 @@ static enum err judge_key(struct io *io, struct storage *storage, struct drive *
             return err;
         *out_punch = false;
     }
-    return OK;
-}
-
-static enum err find_recovery_hold(struct io *io, struct storage *storage, bool *out_holds)
-{
-    struct meta_recovery recovery;
-    TRY(meta_recovery_find(io, storage->meta, &recovery));
-    *out_holds = recovery.holds;
     return OK;
 }
 

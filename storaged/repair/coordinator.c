@@ -11,6 +11,7 @@
 #include <string.h>
 
 enum {
+    RESTART_NOTICE_S = 3, /* hosts are polled once a second */
     TICK_MS = 1000,
     SETTLED_S = 10, /* between rounds; the volumes' sizes change without a change of the map */
     REST_NS_PER_VOLUME = 20000, /* between rounds, which keeps their cost to a few percent */
@@ -118,13 +119,28 @@ static uint64_t count_repairing(const struct plan *plan)
            (spreads ? plan->remaining[WORK_SPREAD].volumes : 0);
 }
 
+/* A host that has just restarted looks offline here until it has been polled, and so does a drive
+ * that it has brought. A plan without that drive may be finished, but the rebalance is not. */
+static bool may_miss_drives(struct io *io, const struct storage *storage,
+                            const struct snapshot *snapshot)
+{
+    uint64_t changed_ns = storage->repair->coordinator->drives_changed_ns;
+    if (io_now_ns(io) - changed_ns >= RESTART_NOTICE_S * IO_NS_PER_S)
+        return false;
+    for (uint32_t i = 0; i < snapshot->cluster.drive_count; i++) {
+        if (!snapshot->drives[i].online && snapshot->drives[i].standing == DRIVE_IN_SERVICE)
+            return true;
+    }
+    return false;
+}
+
 static void publish(struct io *io, struct storage *storage, const struct snapshot *snapshot,
                     uint32_t started)
 {
     struct coordinator *coordinator = storage->repair->coordinator;
     const struct plan *plan = &coordinator->plan;
     struct storage_backlog backlog = {
-        .settled = plan_is_finished(plan),
+        .settled = plan_is_finished(plan) && !may_miss_drives(io, storage, snapshot),
         .jobs = snapshot->cluster.running_count - plan->cancel_count + started,
         .wait_s = plan->awaits_stability ? seconds_until_stable(io, storage) : 0};
     memcpy(backlog.remaining, plan->remaining, sizeof backlog.remaining);

@@ -50,9 +50,9 @@ shale_sim_seeds(cluster_versions "quick;full" 1001 sim_cluster --versions --faul
 foreach(seed 41000371 41000799 51000638)
     shale_sim_test(cluster_${seed} full sim_cluster --seeds 1 --base ${seed})
 endforeach()
-# A record that stayed after its slot had left a drive twice, and a drain that put two shards on one
-# host while the block still lacked a third.
-foreach(seed 400619 400662)
+# A record that stayed after its slot had left a drive twice, a drain that put two shards on one
+# host while the block still lacked a third, and a rebalance that overlooked a new drive.
+foreach(seed 400619 400662 400787)
     shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
 endforeach()
 shale_sim_test(fencing "quick;full" sim_fencing)

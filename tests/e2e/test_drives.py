@@ -435,7 +435,7 @@ def fail_full(disk):
         os.posix_fallocate(filler.fileno(), 0, free.f_bavail * free.f_frsize - (1 << 20))
 
 
-@pytest.mark.parametrize("fail", [fail_with_errors, fail_read_only, fail_full])
+@pytest.mark.parametrize("fail", [fail_with_errors, pytest.param(fail_read_only, marks=pytest.mark.full), fail_full])
 def test_a_disk_fails_while_running(new_server, six_disks, fail):
     server = new_server([disk.mount_point for disk in six_disks])
     crowd = begin(server)

@@ -189,7 +189,7 @@ def starts(server):
     return True
 
 
-@pytest.mark.parametrize("kind", ["ext4", "btrfs"])
+@pytest.mark.parametrize("kind", ["ext4", pytest.param("btrfs", marks=pytest.mark.full)])
 def test_a_start_on_a_disk_that_somebody_else_filled(loop_disk, new_server, kind):
     disk = loop_disk(1536, kind)
     drive = disk.mount_point / "drive"

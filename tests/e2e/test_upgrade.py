@@ -97,7 +97,7 @@ def test_a_server_goes_on_with_it(old, tmp_path):
 
 @pytest.mark.parametrize(
     "old",
-    [pytest.param(name, marks=[] if name in (ARCHIVES[0], ARCHIVES[-1]) else pytest.mark.full) for name in ARCHIVES],
+    [pytest.param(name, marks=[] if name == "version-4-one-drive" else pytest.mark.full) for name in ARCHIVES],
     indirect=True,
 )
 def test_it_becomes_the_first_host_of_a_cluster(old, tmp_path):

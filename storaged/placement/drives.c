@@ -135,7 +135,7 @@ enum err drives_write_tables(struct io *io, struct storage *storage)
     struct superblock *table = mem_new(struct superblock);
     storage->table_version++;
     fill_table(storage, table);
-    enum err worst = ERR_FENCED;
+    enum err worst = io_canceled(io) ? ERR_CANCELED : ERR_FENCED; /* if no drive is tried */
     bool written = false;
     uint32_t count = atomic_load(&storage->drive_count);
     uint64_t deadline_ns = io_deadline(io);

@@ -16,8 +16,8 @@ from wire import eventually
 
 from cluster import Client
 
-REVISIONS = {4: "e58dd16", 5: "035c804"}  # by format version
-LATEST = 7
+REVISIONS = {4: "e58dd16", 5: "035c804", 7: "921546f"}  # by format version
+LATEST = 8
 SECONDS_MAX = 60
 
 pytestmark = pytest.mark.full  # it builds the earlier releases
@@ -86,10 +86,12 @@ def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
         done = clients[0].requests
         assert eventually(lambda done=done: clients[0].requests > done + 20, SECONDS_MAX)
         assert wrapper or level(host) == version
-    assert (report(first, "old")["state"], report(first, "old")["usage"]) == ("upgrade_pending", None)
-    assert set_quota(first, "old", bytes=1)[0] == 409
-    assert metrics_of(first, "old") == {"usage_ready": 0}
-    check_classes_wait_for_the_upgrade(first, second)
+    if version < 6:
+        assert (report(first, "old")["state"], report(first, "old")["usage"]) == ("upgrade_pending", None)
+        assert set_quota(first, "old", bytes=1)[0] == 409
+        assert metrics_of(first, "old") == {"usage_ready": 0}
+    if version < 7:
+        check_classes_wait_for_the_upgrade(first, second)
     switch(second, [])
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
 

@@ -194,8 +194,12 @@ enum bucket_config_kind {
     BUCKET_CONFIG_OWNERSHIP = 8,
     BUCKET_CONFIG_ACL = 9,    /* of the bucket itself */
     BUCKET_CONFIG_CLASS = 10, /* one byte: the default storage class, never 0; feature level 7 */
+    /* feature level 8 */
+    BUCKET_CONFIG_ENCRYPTION = 11,
+    BUCKET_CONFIG_NOTIFICATION = 12,
+    BUCKET_CONFIG_WEBSITE = 13,
 };
-enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_CLASS };
+enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_WEBSITE };
 
 /* What new versions of a bucket with object lock get. */
 struct lock_default {

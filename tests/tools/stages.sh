@@ -15,6 +15,7 @@ full_stages=(
     "mutants-sync     each sync removed from the source in turn; a test must catch each"
     "mutants-cluster  deliberate bugs in the cluster code; a test must catch each"
     "e2e-full         the end-to-end tests that are marked full"
+    "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
     "no-io-uring      the unit and end-to-end tests with io_uring blocked by seccomp"
     "fuzz             libFuzzer, 30 s per target"
     "soak-drive       1,000 simulator seeds of a host with one drive"
@@ -220,9 +221,24 @@ stage_mutants_cluster() { tests/tools/cluster_mutants.py; }
 stage_e2e_full() {
     local status=0
     build
-    e2e_parallel full || status=1
-    e2e_alone full || status=1
+    e2e_parallel "full and not apps" || status=1
+    e2e_alone "full and not apps" || status=1
     return $status
+}
+
+# Debian does not package these programs, so they come from conda-forge.
+install_programs() {
+    local stamp=build/programs/.requirements
+    cmp -s tests/e2e/programs.txt $stamp && return
+    has micromamba || { echo "dev: this stage needs micromamba" >&2 && return 1; }
+    micromamba create -y -q -p "$PWD/build/programs" -c conda-forge -f tests/e2e/programs.txt
+    cp tests/e2e/programs.txt $stamp
+}
+
+stage_apps() {
+    build
+    install_programs
+    e2e_parallel apps
 }
 
 # A unit test that does not link the kernel's engine runs in the simulator only, and cannot notice.

@@ -1,0 +1,14 @@
+"""The large programs of programs.txt, which `./dev full apps` installs from conda-forge."""
+
+import pytest
+from server import ROOT
+
+PREFIX = ROOT / "build/programs"
+
+
+def program(name):
+    """The path of an installed program. A missing one fails the test, because a skip would look like a pass."""
+    path = PREFIX / "bin" / name
+    if not path.exists():
+        pytest.fail(f"{name} is not installed; run ./dev full apps")
+    return str(path)

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/secret_file.h"
 #include "base/slice.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
@@ -15,6 +16,7 @@
 
 #include <assert.h>
 #include <openssl/crypto.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -475,6 +477,7 @@ const struct flag server_flags[] = {
     {.heading = "Variables without a flag"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(root_user),
+     .has_file = true,
      .takes_empty = true,
      .help = "Root access key, 3 to 128 characters. Without it and SHALE_ROOT_PASSWORD, the first "
              "start generates random credentials and prints the path of their file."},
@@ -483,6 +486,13 @@ const struct flag server_flags[] = {
      .secret = true,
      .takes_empty = true,
      .help = "Root secret key, 8 to 128 characters."},
+    {.variable = "MINIO_ROOT_USER",
+     .has_file = true,
+     .help = "Root access key at the first start, if SHALE_ROOT_USER is not set."},
+    {.variable = "MINIO_ROOT_PASSWORD",
+     .secret = true,
+     .help =
+         "Secret key for MINIO_ROOT_USER. MinIO's older `MINIO_SECRET_KEY` only draws a warning."},
     {.variable = "SHALE_CLUSTER_SECRET",
      .set = set_cluster_secret,
      .secret = true,
@@ -591,8 +601,27 @@ static enum err check_console(const struct server_options *options, const struct
     return OK;
 }
 
+/* A file that cannot be read is no usage error, because only a first start needs it. */
+static void read_minio_variables(struct initial_credentials *out)
+{
+    char *problem = NULL;
+    struct flag_value user = {0};
+    struct flag_value password = {0};
+    if (secret_variable("MINIO_ROOT_USER", &user.text, &problem) != OK ||
+        secret_variable("MINIO_ROOT_PASSWORD", &password.text, &problem) != OK)
+        out->problem = problem;
+    if (user.text != NULL && user.text[0] != '\0')
+        out->user = user.text;
+    if (password.text != NULL && password.text[0] != '\0')
+        out->password = take_secret(&password);
+    if (getenv("MINIO_SECRET_KEY") != NULL)
+        command_warn("MINIO_ACCESS_KEY and MINIO_SECRET_KEY have no effect; set SHALE_ROOT_USER "
+                     "and SHALE_ROOT_PASSWORD");
+}
+
 enum err server_options_complete(struct server_options *options, const struct command_line *line)
 {
+    read_minio_variables(&options->initial_root);
     TRY(add_directories(options, line));
     TRY(check_proxies(options, line));
     TRY(check_console(options, line->command));

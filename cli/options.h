@@ -6,6 +6,7 @@
 #include "command.h"
 #include "gateway/forwarded.h"
 #include "gateway/gateway.h"
+#include "node/credentials.h"
 #include "runtime/runtime.h"
 #include "storaged/server.h"
 #include <stdbool.h>
@@ -32,6 +33,7 @@ struct server_options {
     struct trusted_proxies proxies;
     const char *root_user;
     const char *root_password;
+    struct initial_credentials initial_root;
     const char *region;
     const char *domains[OPTIONS_DOMAINS_MAX];
     uint32_t domain_count;

@@ -97,6 +97,7 @@ static void register_metrics(struct server *server)
 static void announce(const struct server *server, const struct http_server *s3,
                      const struct http_server *admin, const struct node *node)
 {
+    const char *minio_password = server->options->initial_root.password;
     printf("s3: %s://%s\nadmin: %s://%s\naccess key: %s\n",
            server->options->tls_cert != NULL ? "https" : "http", http_server_address(s3),
            server->options->admin_tls_cert != NULL ? "https" : "http", http_server_address(admin),
@@ -107,6 +108,10 @@ static void announce(const struct server *server, const struct http_server *s3,
              (strcmp(server->options->root_user, node_root_user(node)) != 0 ||
               strcmp(server->options->root_password, node_root_password(node)) != 0))
         printf("secret key: as set by another host; SHALE_ROOT_PASSWORD was not applied\n");
+    else if (server->options->root_user == NULL && minio_password != NULL)
+        puts(strcmp(minio_password, node_root_password(node)) == 0
+                 ? "secret key: as given by MINIO_ROOT_PASSWORD"
+                 : "secret key: as set earlier; MINIO_ROOT_PASSWORD was not applied");
     else
         printf("secret key: as given by SHALE_ROOT_PASSWORD\n");
     console_listener_announce(&server->console, server->options, admin);
@@ -234,6 +239,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .metrics = server->metrics,
         .root_user = options->root_user,
         .root_password = options->root_password,
+        .initial_root = &options->initial_root,
         .s3 = {.domains = options->domains,
                .domain_count = options->domain_count,
                .region = options->region,

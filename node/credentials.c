@@ -39,25 +39,34 @@ bool credentials_are_valid(const char *user, const char *password)
     return is_key(user) && is_word(password, SECRET_KEY_CHARACTERS_MIN);
 }
 
-enum err credentials_check(const char *user, const char *password)
+/* `prefix` is that of the variables that the messages name. */
+static enum err check_variables(const char *prefix, const char *user, const char *password)
 {
     if ((user == NULL) != (password == NULL)) {
-        log_error("credentials: set both SHALE_ROOT_USER and SHALE_ROOT_PASSWORD, or neither");
+        log_error("credentials: set both %s_ROOT_USER and %s_ROOT_PASSWORD, or neither", prefix,
+                  prefix);
         return ERR_INVALID;
     }
     if (user == NULL)
         return OK;
     if (!is_key(user)) {
-        log_error("credentials: SHALE_ROOT_USER must be 3 to 128 printable characters without "
-                  "spaces, '/', ',' and '='");
+        log_error("credentials: %s_ROOT_USER must be 3 to 128 printable characters without "
+                  "spaces, '/', ',' and '='",
+                  prefix);
         return ERR_INVALID;
     }
     if (!is_word(password, SECRET_KEY_CHARACTERS_MIN)) {
-        log_error("credentials: SHALE_ROOT_PASSWORD must be 8 to 128 printable characters without "
-                  "spaces");
+        log_error("credentials: %s_ROOT_PASSWORD must be 8 to 128 printable characters without "
+                  "spaces",
+                  prefix);
         return ERR_INVALID;
     }
     return OK;
+}
+
+enum err credentials_check(const char *user, const char *password)
+{
+    return check_variables("SHALE", user, password);
 }
 
 void credentials_make(struct io *io, struct identity *identity)
@@ -156,4 +165,56 @@ enum err credentials_establish(struct io *io, struct meta_client *meta,
     return credentials_are_generated(out_identity)
                ? keep_copy(io, directories, count, out_identity, out_path)
                : credentials_remove_copies(io, directories, count);
+}
+
+/* --- MinIO's variables --- */
+
+static bool were_given(const struct initial_credentials *initial)
+{
+    return initial->user != NULL || initial->password != NULL || initial->problem != NULL;
+}
+
+static enum err seed(struct io *io, struct meta_client *meta,
+                     const struct initial_credentials *initial, struct identity *root)
+{
+    enum err err = meta_identity_root(io, meta, root);
+    if (err != ERR_NOT_FOUND)
+        return err == ERR_MISMATCH ? OK : err; /* credentials_establish explains a mismatch */
+    if (initial->problem != NULL) {
+        log_error("credentials: %s", initial->problem);
+        return ERR_INVALID;
+    }
+    TRY(check_variables("MINIO", initial->user, initial->password));
+    return take_given(io, meta, initial->user, initial->password, false, root);
+}
+
+enum err credentials_seed(struct io *io, struct meta_client *meta,
+                          const struct initial_credentials *initial)
+{
+    if (!were_given(initial))
+        return OK;
+    struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
+    assert(root != NULL); /* the secure heap is sized for it */
+    enum err err = seed(io, meta, initial, root);
+    OPENSSL_secure_clear_free(root, sizeof *root);
+    return err;
+}
+
+void credentials_report_initial(const struct initial_credentials *initial,
+                                const struct identity *root, bool overridden)
+{
+    if (!were_given(initial))
+        return;
+    if (overridden)
+        log_warn("credentials: MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are not used: "
+                 "SHALE_ROOT_USER and SHALE_ROOT_PASSWORD take precedence");
+    else if (initial->user != NULL && initial->password != NULL &&
+             credentials_equal(root, initial->user, initial->password))
+        log_info("credentials: the root credentials are those of MINIO_ROOT_USER and "
+                 "MINIO_ROOT_PASSWORD");
+    else
+        log_warn("credentials: MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are not used: they apply "
+                 "only to the first start; to change the root credentials, set SHALE_ROOT_USER and "
+                 "SHALE_ROOT_PASSWORD access_key=%s",
+                 root->access_key);
 }

@@ -257,6 +257,8 @@ static enum err establish_root(struct io *io, const struct node_options *options
     spread_key(node); /* to drives that came meanwhile */
     if (node->cluster.cluster != NULL)
         TRY(examine_root(io, options, node));
+    if (options->root_user == NULL && options->initial_root != NULL)
+        TRY(credentials_seed(io, node->meta_client, options->initial_root));
     bool outdated = node->root_sync.outdated;
     if (options->root_user != NULL && !outdated)
         TRY(root_sync_revoke(io, node->meta_client, secrets->seal_key, options->root_user,
@@ -356,6 +358,9 @@ static enum err services_start(struct io *io, const struct node_options *options
     }
     node->storage_client = storage_client_new(node->storage);
     TRY(establish_root_in_time(io, options, node));
+    if (options->initial_root != NULL)
+        credentials_report_initial(options->initial_root, &node->secrets->root,
+                                   options->root_user != NULL);
     if (node->cluster.cluster != NULL) {
         readiness_begin_step(node->readiness, "waiting for the hosts' metadata replicas");
         cluster_settle(node->cluster.cluster); /* others may join, and are waited for */

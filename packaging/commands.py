@@ -23,6 +23,7 @@ class Flag:
     default_text: str = ""
     choices: str = ""
     needs: str = ""
+    has_file: bool = False
     range: list[int] | None = None
 
     def spelling(self) -> str:
@@ -40,6 +41,8 @@ class Flag:
         sentences = [self.help]
         if self.needs:
             sentences.append(f"Requires --{self.needs}.")
+        if self.has_file:
+            sentences.append(f"{self.variable}_FILE reads it from a file.")
         if self.range:
             sentences.append(f"Range: {self.range[0]} to {self.range[1]}.")
         return " ".join(sentences)

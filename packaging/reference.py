@@ -23,6 +23,8 @@ the manual pages (`man shale-server`) contain the same information as this page.
 - Flags cannot be abbreviated. If a flag is repeated, the last value applies, unless its description says otherwise.
 - A flag overrides its variable, and the variable overrides the default.
 - Secrets have no flags, because other users can see a process's arguments.
+- Every secret variable `NAME` has a form `NAME_FILE`, which names a file that holds the value. A final line break is
+  ignored. A relative path that does not exist is also tried in `/run/secrets`. Setting both forms is an error.
 - A range such as `'/mnt/d{1...6}'` stands for several directories. Leading zeros set the width: `{01...12}`.
 """
 

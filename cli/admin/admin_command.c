@@ -466,6 +466,7 @@ static const struct flag flags[] = {
     {.heading = "Environment"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(connect.user),
+     .has_file = true,
      .takes_empty = true,
      .help = "Access key of root, or of a user with admin rights."},
     {.variable = "SHALE_ROOT_PASSWORD",

@@ -1,7 +1,9 @@
 /* See backup_secrets.h. */
 #include "backup_secrets.h"
 
-#include <errno.h>
+#include "base/mem.h"
+#include "base/secret_file.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -30,40 +32,29 @@ static bool copy_variable(const char *name, const char *fallback, char *out, siz
     return value != NULL && copy_text(name, value, out, size);
 }
 
-static bool read_passphrase(const char *path, struct backup_secrets *secrets)
+/* Afterwards the variable `name` has the content of the file that NAME_FILE names, if any. */
+static bool load_file_of(const char *name)
 {
-    char *text = secrets->passphrase;
-    FILE *file = fopen(path, "re");
-    size_t bytes = file != NULL ? fread(text, 1, sizeof secrets->passphrase - 1, file) : 0;
-    const char *fault = file == NULL || ferror(file) ? strerror(errno) : NULL;
-    if (file != NULL)
-        (void)fclose(file); /* it was only read */
-    if (fault == NULL && strlen(text) != bytes)
-        fault = "it must be text";
-    if (bytes > 0 && text[bytes - 1] == '\n')
-        text[--bytes] = '\0';
-    if (bytes > 0 && text[bytes - 1] == '\r')
-        text[--bytes] = '\0';
-    if (fault == NULL && bytes > BACKUP_PASSPHRASE_BYTES_MAX)
-        fault = "it exceeds 1024 bytes";
-    if (fault != NULL)
-        fprintf(stderr, "shale: cannot read the passphrase from %s: %s\n", path, fault);
-    return fault == NULL;
+    AUTO_STRING problem = NULL;
+    const char *value = NULL;
+    if (secret_variable(name, &value, &problem) != OK)
+        fprintf(stderr, "shale: %s\n", problem);
+    return problem == NULL;
 }
 
 static bool load_passphrase(struct backup_secrets *secrets)
 {
+    if (!load_file_of("SHALE_BACKUP_PASSPHRASE"))
+        return false;
     const char *text = variable("SHALE_BACKUP_PASSPHRASE");
-    const char *path = variable("SHALE_BACKUP_PASSPHRASE_FILE");
-    if ((text == NULL) == (path == NULL)) {
+    if (text == NULL) {
         fputs("shale: cannot get the passphrase of the backups; set either "
               "SHALE_BACKUP_PASSPHRASE or SHALE_BACKUP_PASSPHRASE_FILE\n",
               stderr);
         return false;
     }
-    return path != NULL ? read_passphrase(path, secrets)
-                        : copy_text("SHALE_BACKUP_PASSPHRASE", text, secrets->passphrase,
-                                    BACKUP_PASSPHRASE_BYTES_MAX + 1);
+    return copy_text("SHALE_BACKUP_PASSPHRASE", text, secrets->passphrase,
+                     sizeof secrets->passphrase);
 }
 
 bool backup_secrets_load(const char *location, struct backup_secrets *out_secrets)
@@ -73,7 +64,8 @@ bool backup_secrets_load(const char *location, struct backup_secrets *out_secret
         !load_passphrase(out_secrets))
         return false;
     return backup_is_directory(location) ||
-           (copy_variable("SHALE_BACKUP_ACCESS_KEY", NULL, to->access_key, sizeof to->access_key) &&
+           (load_file_of("SHALE_BACKUP_ACCESS_KEY") && load_file_of("SHALE_BACKUP_SECRET_KEY") &&
+            copy_variable("SHALE_BACKUP_ACCESS_KEY", NULL, to->access_key, sizeof to->access_key) &&
             copy_variable("SHALE_BACKUP_SECRET_KEY", NULL, to->secret_key, sizeof to->secret_key) &&
             copy_variable("SHALE_BACKUP_REGION", BACKUP_DEFAULT_REGION, to->region,
                           sizeof to->region) &&

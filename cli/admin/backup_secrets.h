@@ -9,9 +9,8 @@
 #define BACKUP_VARIABLES                                                                           \
     {.variable = "SHALE_BACKUP_PASSPHRASE", .secret = true,                                        \
      .help = "The passphrase of the backups, of at least 12 bytes."},                              \
-    {.variable = "SHALE_BACKUP_PASSPHRASE_FILE",                                                   \
-     .help = "A file that holds the passphrase. A final line break is ignored."},                  \
-    {.variable = "SHALE_BACKUP_ACCESS_KEY", .help = "Access key of the backups' S3 service."},     \
+    {.variable = "SHALE_BACKUP_ACCESS_KEY", .has_file = true,                                      \
+     .help = "Access key of the backups' S3 service."},                                            \
     {.variable = "SHALE_BACKUP_SECRET_KEY", .secret = true,                                        \
      .help = "Secret key for SHALE_BACKUP_ACCESS_KEY."},                                           \
     {.variable = "SHALE_BACKUP_REGION", .default_text = BACKUP_DEFAULT_REGION,                     \
@@ -22,7 +21,7 @@
 
 struct backup_secrets {
     struct backup_destination destination;
-    char passphrase[BACKUP_PASSPHRASE_BYTES_MAX + 3];
+    char passphrase[BACKUP_PASSPHRASE_BYTES_MAX + 1];
 };
 /* Fill zeroed secrets for the directory or URL `location`. False after a line on standard error. */
 bool backup_secrets_load(const char *location, struct backup_secrets *out_secrets);

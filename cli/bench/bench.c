@@ -353,6 +353,7 @@ static const struct flag flags[] = {
     {.variable = "AWS_ACCESS_KEY_ID",
      .fallback_variable = "SHALE_ROOT_USER",
      FIELD(access_key),
+     .has_file = true,
      .help = "Access key that signs the requests."},
     {.variable = "AWS_SECRET_ACCESS_KEY",
      .fallback_variable = "SHALE_ROOT_PASSWORD",

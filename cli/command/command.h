@@ -55,7 +55,10 @@ struct flag {
     const char *needs;             /* a flag without which this one is an error */
     const char *ignored_without;   /* a flag without which this one draws a warning */
     uint64_t min, max;             /* of a number */
-    bool secret;                   /* the value is never printed */
+    /* The value is never printed, and VARIABLE_FILE can name a file that holds it. If the row only
+     * documents the variable, read it with secret_variable (base/secret_file.h). */
+    bool secret;
+    bool has_file; /* VARIABLE_FILE works as for a secret: access keys, which come with one */
     /* An empty text is stored, not refused. An empty variable counts as unset, unless this is set
      * in a row without a flag. */
     bool takes_empty;

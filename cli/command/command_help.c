@@ -92,6 +92,8 @@ static void print_flag(FILE *out, const struct flag *flag)
     bytes_append_text(&text, flag->help);
     if (flag->max != 0 && flag->max != UINT64_MAX)
         bytes_append_format(&text, " Range: %" PRIu64 " to %" PRIu64 ".", flag->min, flag->max);
+    if (flag_has_file(flag))
+        bytes_append_format(&text, " %s_FILE reads it from a file.", flag->variable);
     append_default(&text, flag);
     char letter[] = {'-', flag->letter, ',', ' ', '\0'};
     AUTO_STRING term =

@@ -12,11 +12,12 @@ static json_t *describe_flag(const struct command *command, const struct flag *f
     char letter[] = {flag->letter, '\0'};
     bool bounded = flag->max != 0 && flag->max != UINT64_MAX;
     return json_pack(
-        "{s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}", "heading",
+        "{s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:b, s:o*}", "heading",
         flag->heading, "name", flag->name, "letter", flag->letter != 0 ? letter : NULL, "value",
         flag->value, "help", flag->help, "variable", flag_variable(command, flag, buffer),
         "fallback_variable", flag->fallback_variable, "default_value", flag->default_value,
-        "default_text", flag->default_text, "choices", flag->choices, "needs", flag->needs, "range",
+        "default_text", flag->default_text, "choices", flag->choices, "needs", flag->needs,
+        "has_file", flag_has_file(flag), "range",
         bounded ? json_pack("[I, I]", (json_int_t)flag->min, (json_int_t)flag->max) : NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/secret_file.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -112,15 +113,27 @@ static bool means_off(const char *text)
     return false;
 }
 
+static enum err look_up(const struct flag *flag, const char *name, const char **out_text)
+{
+    AUTO_STRING problem = NULL;
+    bool only_documents = flag->storage == FLAG_STORE_NONE && flag->set == NULL;
+    if (!flag_has_file(flag) || only_documents) {
+        *out_text = getenv(name);
+        return OK;
+    }
+    if (secret_variable(name, out_text, &problem) == OK)
+        return OK;
+    fprintf(stderr, "shale: %s\n", problem);
+    return ERR_INVALID;
+}
+
 static enum err read_variable(struct parser *parser, const struct flag *flag)
 {
     char buffer[COMMAND_NAME_BYTES];
     const char *names[] = {flag_variable(parser->command, flag, buffer), flag->fallback_variable};
     for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
-        struct flag_value value = {.flag = flag,
-                                   .text = getenv(names[i]),
-                                   .origin = FLAG_FROM_VARIABLE,
-                                   .source = names[i]};
+        struct flag_value value = {.flag = flag, .origin = FLAG_FROM_VARIABLE, .source = names[i]};
+        TRY(look_up(flag, names[i], &value.text));
         bool keeps_empty = flag->name == NULL && flag->takes_empty;
         if (value.text == NULL || (value.text[0] == '\0' && !keeps_empty))
             continue;
@@ -144,8 +157,11 @@ static void warn_if_misspelled(const struct parser *parser, const char *prefix, 
         const char *variable = flag_variable(parser->command, flag, buffer);
         if (variable == NULL || strncmp(variable, prefix, strlen(prefix)) != 0)
             continue;
-        if (slice_equal_text(name, variable))
+        AUTO_STRING file_variable = flag_has_file(flag) ? mem_format("%s_FILE", variable) : NULL;
+        if (slice_equal_text(name, variable) || slice_equal_text(name, file_variable))
             return;
+        if (file_variable != NULL)
+            suggestion_consider(&suggestion, slice_of_text(file_variable + strlen(prefix)));
         suggestion_consider(&suggestion, slice_of_text(variable + strlen(prefix)));
     }
     AUTO_STRING quoted = command_quote(name);

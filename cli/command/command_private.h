@@ -22,6 +22,8 @@ const struct flag *command_find_argument(const struct command *command, const ch
 /* The flag's variable, or NULL. A derived name is written to `buffer`. */
 const char *flag_variable(const struct command *command, const struct flag *flag,
                           char buffer[COMMAND_NAME_BYTES]);
+/* Whether the flag's variables have a _FILE form. */
+bool flag_has_file(const struct flag *flag);
 /* Whether this is the empty row that ends a flag table. */
 bool flag_is_end(const struct flag *flag);
 /* Whether this is the empty row that ends an action table. */

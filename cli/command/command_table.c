@@ -74,6 +74,11 @@ const char *flag_variable(const struct command *command, const struct flag *flag
     return buffer;
 }
 
+bool flag_has_file(const struct flag *flag)
+{
+    return flag->variable != NULL && (flag->secret || flag->has_file);
+}
+
 bool flag_is_end(const struct flag *flag)
 {
     return flag->name == NULL && flag->variable == NULL && flag->heading == NULL;

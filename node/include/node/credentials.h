@@ -5,6 +5,13 @@
 
 enum { CREDENTIALS_PATH_BYTES_MAX = IO_PATH_BYTES_MAX };
 
+/* MINIO_ROOT_USER and MINIO_ROOT_PASSWORD. They apply only to a first start, because earlier
+ * releases ignored them: neither their values nor their faults may affect an existing server. */
+struct initial_credentials {
+    const char *user, *password; /* NULL: not set */
+    const char *problem;         /* why they could not be read, or NULL */
+};
+
 /* Make the stored root identity what `user` and `password` say, or, when they are NULL, keep
  * it, or make a random one when there is none. A random one is written to `root-credentials`
  * (0600) in the first of `directories`, which are those of drives that serve; again when the file
@@ -17,6 +24,14 @@ enum { CREDENTIALS_PATH_BYTES_MAX = IO_PATH_BYTES_MAX };
 enum err credentials_establish(struct io *io, struct meta_client *meta,
                                const char *const *directories, uint32_t count, const char *user,
                                const char *password, struct identity *out_identity, char *out_path);
+/* Store the `initial` credentials if there is no root identity yet. ERR_INVALID, with a log line:
+ * they are needed but unusable. */
+enum err credentials_seed(struct io *io, struct meta_client *meta,
+                          const struct initial_credentials *initial);
+/* Log whether the `initial` credentials, if any were given, are those of `root`, and if not, why.
+ * overridden  SHALE_ROOT_USER is set. */
+void credentials_report_initial(const struct initial_credentials *initial,
+                                const struct identity *root, bool overridden);
 /* Remove the file `root-credentials` from all of `directories`. */
 enum err credentials_remove_copies(struct io *io, const char *const *directories, uint32_t count);
 /* Whether the pair has the form of one from credentials_make. */

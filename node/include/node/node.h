@@ -12,6 +12,7 @@
 struct backup_runner;
 struct cluster;
 struct host_list;
+struct initial_credentials;
 struct node;
 
 struct node_cluster_options {
@@ -30,6 +31,7 @@ struct node_options {
      * start random ones. */
     const char *root_user;
     const char *root_password;
+    const struct initial_credentials *initial_root; /* in place of random ones; may be NULL */
     struct s3_config s3;
     uint64_t day_ms; /* of lifecycle rules; 0: a day */
     struct web_identity_options web_identity;

@@ -351,7 +351,7 @@ static void help_is_generated_from_the_table(void **state)
         "  --key FILE-WITH-A-VERY-LONG-NAME\n"
         "                              Its key.\n"
         "\nEnvironment:\n"
-        "  T_API_TOKEN                 A token.\n"
+        "  T_API_TOKEN                 A token. T_API_TOKEN_FILE reads it from a file.\n"
         "  T_USER                      A user.\n"
         "\nLast.\n"
         "\nExit status:\n"

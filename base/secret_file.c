@@ -1,0 +1,97 @@
+/* See base/secret_file.h. */
+#include "base/secret_file.h"
+
+#include "base/mem.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Room for a line break, and for one byte that shows that the file is too long. */
+enum { READ_BYTES_MAX = SECRET_FILE_BYTES_MAX + 3 };
+
+/* Without stdio, whose buffer would keep a copy. Returns the cause of a failure, or NULL. */
+static const char *read_text(const char *path, char text[READ_BYTES_MAX], size_t *out_bytes)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return strerror(errno);
+    size_t bytes = 0;
+    ssize_t count = 1;
+    while (bytes < READ_BYTES_MAX && (count = read(fd, text + bytes, READ_BYTES_MAX - bytes)) > 0)
+        bytes += (size_t)count;
+    const char *cause = count < 0 ? strerror(errno) : NULL;
+    close(fd);
+    *out_bytes = bytes;
+    return cause;
+}
+
+enum err secret_file_read(const char *path, char **out_secret, const char **out_cause)
+{
+    char text[READ_BYTES_MAX];
+    size_t bytes = 0;
+    const char *cause = read_text(path, text, &bytes);
+    if (bytes > 0 && text[bytes - 1] == '\n')
+        bytes--;
+    if (bytes > 0 && text[bytes - 1] == '\r')
+        bytes--;
+    static_assert(SECRET_FILE_BYTES_MAX == 16384, "the message names the limit");
+    if (cause == NULL && bytes == 0)
+        cause = "the file is empty";
+    else if (cause == NULL && bytes > SECRET_FILE_BYTES_MAX)
+        cause = "the file exceeds 16 KiB";
+    else if (cause == NULL && memchr(text, '\0', bytes) != NULL)
+        cause = "the file contains a NUL byte; save it as UTF-8 text";
+    if (cause == NULL)
+        *out_secret = mem_copy(text, bytes);
+    else
+        *out_cause = cause;
+    explicit_bzero(text, sizeof text);
+    return cause == NULL ? OK : ERR_INVALID;
+}
+
+void secret_free(char *secret)
+{
+    if (secret != NULL)
+        explicit_bzero(secret, strlen(secret));
+    mem_free(secret);
+}
+
+static enum err move_file_to_variable(const char *name, const char *file_variable, const char *path,
+                                      char **out_problem)
+{
+    AUTO_STRING mounted = mem_format("/run/secrets/%s", path);
+    if (path[0] != '/' && access(path, F_OK) != 0 && access(mounted, F_OK) == 0)
+        path = mounted;
+    char *secret = NULL;
+    const char *cause = NULL;
+    if (secret_file_read(path, &secret, &cause) != OK) {
+        /* The path is left out, because it might be the secret in the wrong variable. */
+        *out_problem = mem_format("cannot read the file named by %s: %s", file_variable, cause);
+        return ERR_INVALID;
+    }
+    bool moved = setenv(name, secret, 1) == 0 && unsetenv(file_variable) == 0;
+    assert(moved); /* the names are valid, so only memory can run out */
+    secret_free(secret);
+    return OK;
+}
+
+enum err secret_variable(const char *name, const char **out_value, char **out_problem)
+{
+    AUTO_STRING file_variable = mem_format("%s_FILE", name);
+    const char *path = getenv(file_variable);
+    const char *value = getenv(name);
+    if (path != NULL && path[0] != '\0') {
+        if (value != NULL && value[0] != '\0') {
+            *out_problem = mem_format("cannot use both %s and %s; unset one", name, file_variable);
+            return ERR_INVALID;
+        }
+        TRY(move_file_to_variable(name, file_variable, path, out_problem));
+    }
+    *out_value = getenv(name);
+    return OK;
+}

@@ -2,11 +2,13 @@
 #include "blocks.h"
 
 enum { BLOCKS = 10, BLOCK_BYTES = 1 << 20, SEEDS = 12, FIRST_RECORD_OFFSET = 8192 };
+enum { SMALL_BYTES = 20000 };
 
 struct story {
     struct node node; /* first */
     struct known_block blocks[BLOCKS];
     uint64_t free_bytes;
+    bool is_acknowledged;
 };
 
 static struct story *story_of(struct node *node)
@@ -65,6 +67,52 @@ static void a_formatted_drive_stays_formatted(void **state)
         node_run(&story->node, format);
         cut(&story->node);
         node_run(&story->node, require_shale);
+        story_free(story);
+    }
+}
+
+/* --- a new segment --- */
+
+/* A small record is one durable write, which makes nothing else in its file durable. The node runs
+ * until the power is cut, because a stop would seal the segment. */
+static void write_small_block(struct io *io, void *argument)
+{
+    struct node *node = argument;
+    struct known_block *block = &story_of(node)->blocks[0];
+    struct lease lease;
+    format(io, node);
+    assert_int_equal(node_start(io, node), OK);
+    block->seed = 1;
+    enum err err = write_block(io, node->client, block->seed, SMALL_BYTES, SMALL_BYTES, true,
+                               &block->ref, &lease);
+    assert_int_equal(err, OK);
+    assert_true(fake_meta_commit(node->server, &block->ref, &lease));
+    story_of(node)->is_acknowledged = true;
+    assert_int_not_equal(io_sleep_ms(io, 1000), OK);
+    node_stop(io, node);
+}
+
+static bool is_acknowledged(void *story)
+{
+    return ((struct story *)story)->is_acknowledged;
+}
+
+static void require_small_block(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(check_block(io, node->client, &story_of(node)->blocks[0], node->pool), OK);
+    node_stop(io, node);
+}
+
+static void the_first_record_of_a_segment_survives_a_power_cut(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct story *story = story_new(seed);
+        assert_int_equal(sim_spawn(story->node.machine, 0, write_small_block, &story->node), OK);
+        assert_true(sim_run(story->node.sim, is_acknowledged, story, 60 * IO_NS_PER_S));
+        cut(&story->node);
+        node_run(&story->node, require_small_block);
         story_free(story);
     }
 }
@@ -165,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_formatted_drive_stays_formatted),
+        cmocka_unit_test(the_first_record_of_a_segment_survives_a_power_cut),
         cmocka_unit_test(collected_space_does_not_come_back),
         cmocka_unit_test(an_orderly_end_leaves_an_index_that_needs_no_scan),
     };

@@ -147,7 +147,7 @@ static void report_hold(struct planner *planner)
 {
     struct plan *plan = planner->plan;
     balance_plan(planner, false);
-    for (enum work_reason reason = WORK_SPREAD; reason < WORK_REASONS; reason++) {
+    for (enum work_reason reason = WORK_DRAIN; reason < WORK_REASONS; reason++) {
         if (plan->remaining[reason].volumes == 0 || planner->jobs[reason] > 0)
             continue;
         plan->blocked_reasons |= 1u << reason;
@@ -165,7 +165,7 @@ void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
     bool proceeds = false;
     /* Below feature level 7, relocations and drains go on during a hold, as they always have. */
     bool is_held = cluster->is_held && cluster->scope == PLAN_EVERYTHING;
-    enum work_reason last = is_held ? WORK_TOLERANCE : WORK_DRAIN;
+    enum work_reason last = is_held ? WORK_SPREAD : WORK_DRAIN;
     for (enum work_reason reason = WORK_REBUILD; reason <= last; reason++) {
         if (out_plan->remaining[reason].volumes > 0)
             proceeds |= plan_reason(planner, reason);

@@ -392,6 +392,24 @@ static void only_redundancy_is_restored_until_a_recovery_is_accepted(void **stat
     assert_balanced(model);
 }
 
+/* A rebuild leaves this placement behind if it runs while the other hosts are away. */
+static void shards_on_one_host_are_spread_before_a_recovery_is_accepted(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 3, 8, 16 * TIB, 0);
+    model_write(model, 1, 16 * MIB, false);
+    struct plan_placement *placement = &model->volumes[0].placement;
+    assert_int_equal(model_tolerance(model, placement).hosts, 1);
+    for (unsigned slot = 0; slot < plan_width(placement->profile); slot++)
+        placement->drives[slot] = (uint16_t)slot;
+    assert_int_equal(model_tolerance(model, placement).hosts, 0);
+    model->cluster.is_held = true;
+    model_refresh(model);
+    model_run(model);
+    assert_int_equal(model_tolerance(model, placement).hosts, 1);
+}
+
 /* --- shrinking --- */
 
 static void shrinking_narrows_with_equal_parity(void **state)
@@ -740,6 +758,7 @@ int main(void)
         cmocka_unit_test(unreadable_volumes_wait_for_their_host_or_get_few_jobs),
         cmocka_unit_test(a_stalled_reencoding_gives_way_to_a_rebuild),
         cmocka_unit_test(only_redundancy_is_restored_until_a_recovery_is_accepted),
+        cmocka_unit_test(shards_on_one_host_are_spread_before_a_recovery_is_accepted),
         cmocka_unit_test(shrinking_narrows_with_equal_parity),
         cmocka_unit_test(removing_an_offline_host_is_a_rebuild),
         cmocka_unit_test(small_writes_are_not_moved_to_offset_a_large_block),

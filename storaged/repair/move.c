@@ -25,6 +25,7 @@ struct pass {
     struct volume_entry *entry; /* as the slots are now */
     uint64_t blocks;            /* complete in the new place */
     bool incomplete;            /* a block was left that may be had later */
+    bool warned_of_unwritten;
     bool knows_gone;
     uint32_t gone; /* gone_slots, asked for when the first block of a pass is unreadable */
 };
@@ -166,8 +167,15 @@ static enum err write_unwritten(struct io *io, struct pass *pass, const struct b
     rebuild.avoid = rebuild.wanted;
     enum err err = rebuild_block(io, &rebuild);
     counter_add(pass->storage->repair->bytes, rebuild.bytes);
+    if (err == OK || err == ERR_BUSY || err == ERR_CANCELED)
+        return err;
     /* A full or failing drive outside the move must not hold up a drain or a rebuild. */
-    return err == ERR_BUSY || err == ERR_CANCELED ? err : OK;
+    if (!pass->warned_of_unwritten)
+        log_warn("repair: moving a block without its missing shards, which cannot be written yet "
+                 "volume=%" PRIu64 " cause=%s",
+                 volume->id, err_text(err));
+    pass->warned_of_unwritten = true;
+    return OK;
 }
 
 static enum err move_block(struct io *io, void *context, const struct block_ref *ref,

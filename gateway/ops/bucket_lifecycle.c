@@ -105,9 +105,20 @@ static enum s3_error check_targets(struct io *io, struct context *context,
     return S3_OK;
 }
 
-/* Check the classes that the rules name, and set their minimum object size from the request. */
-static enum s3_error prepare_transitions(struct io *io, struct context *context,
-                                         struct lifecycle *lifecycle)
+/* Older hosts cannot read such a rule. */
+static enum s3_error check_version_limit(struct context *context, const struct lifecycle_rule *rule,
+                                         uint32_t level)
+{
+    if (rule->newer_noncurrent != 0 && rule->noncurrent_days == 0 && level < FEATURE_LEVEL_8)
+        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
+                           "NewerNoncurrentVersions without NoncurrentDays needs format version 8; "
+                           "finish the upgrade first.");
+    return S3_OK;
+}
+
+/* Check the rules against the cluster, and set their minimum object size from the request. */
+static enum s3_error prepare_rules(struct io *io, struct context *context,
+                                   struct lifecycle *lifecycle)
 {
     struct slice minimum = s3_request_header(context->request, MINIMUM_HEADER);
     bool varies = slice_equal_text(minimum, minimum_name(true));
@@ -119,6 +130,7 @@ static enum s3_error prepare_transitions(struct io *io, struct context *context,
     TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
                       "feature level"));
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
+        TRY(check_version_limit(context, &lifecycle->rules[i], level));
         TRY(check_targets(io, context, &lifecycle->rules[i].transitions, level));
         TRY(check_targets(io, context, &lifecycle->rules[i].noncurrent_transitions, level));
     }
@@ -135,7 +147,7 @@ enum s3_error op_put_bucket_lifecycle(struct io *io, struct context *context)
     struct slice text;
     TRY(text_body_read(io, context, LIFECYCLE_BYTES_MAX, S3_MALFORMED_XML, &body, &text));
     TRY(lifecycle_parse(text, &context->failure, &lifecycle));
-    TRY(prepare_transitions(io, context, lifecycle));
+    TRY(prepare_rules(io, context, lifecycle));
     AUTO_VALUE(bytes) rules = {.max = LIFECYCLE_BYTES_MAX + lifecycle->minimum_varies};
     lifecycle_store(lifecycle, &rules);
     if (rules.overflow)

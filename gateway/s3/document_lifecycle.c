@@ -297,8 +297,9 @@ static void end_rule(struct body_parser *parser, struct lifecycle_rule *rule)
 {
     rule->is_old = body_has_seen(parser, RULE_PREFIX);
     body_require(parser, STATUS, "Rule without Status");
-    if (rule->is_old == body_has_seen(parser, FILTER))
-        body_malformed(parser, "Rule needs exactly one of Filter and Prefix");
+    /* A rule with neither applies to all objects, and is stored with an empty Filter. */
+    if (rule->is_old && body_has_seen(parser, FILTER))
+        body_malformed(parser, "Rule cannot have both Filter and Prefix");
     if (parser->error == S3_OK)
         body_check(parser, check_rule(parser, rule));
 }
@@ -317,8 +318,11 @@ static void end(struct body_parser *parser, unsigned node)
     case EXPIRATION:
         return end_expiration(parser, last_rule(parser));
     case NONCURRENT:
-        return body_require(parser, NONCURRENT_DAYS,
-                            "NoncurrentVersionExpiration without NoncurrentDays");
+        if (body_has_seen(parser, NEWER))
+            return;
+        return body_require(
+            parser, NONCURRENT_DAYS,
+            "NoncurrentVersionExpiration without NoncurrentDays or NewerNoncurrentVersions");
     case UPLOADS:
         return body_require(parser, UPLOAD_DAYS,
                             "AbortIncompleteMultipartUpload without DaysAfterInitiation");
@@ -327,7 +331,10 @@ static void end(struct body_parser *parser, unsigned node)
             return body_malformed(parser, "Transition needs exactly one of Days and Date");
         return body_require(parser, MOVE_CLASS, "Transition without StorageClass");
     case OLD_MOVE:
-        body_require(parser, OLD_MOVE_DAYS, "NoncurrentVersionTransition without NoncurrentDays");
+        if (!body_has_seen(parser, OLD_MOVE_NEWER))
+            body_require(
+                parser, OLD_MOVE_DAYS,
+                "NoncurrentVersionTransition without NoncurrentDays or NewerNoncurrentVersions");
         return body_require(parser, OLD_MOVE_CLASS,
                             "NoncurrentVersionTransition without StorageClass");
     default: /* the table has no other containers */

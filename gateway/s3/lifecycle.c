@@ -66,9 +66,11 @@ bool lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
 {
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        if (rule->noncurrent_days != 0 && newer >= rule->newer_noncurrent &&
-            lifecycle_rule_matches(rule, object) &&
-            lifecycle_due_ms(since_ms, rule->noncurrent_days, day_ms) <= now_ms)
+        /* NewerNoncurrentVersions alone limits the number of versions, whatever their age. */
+        bool is_due = rule->noncurrent_days != 0
+                          ? lifecycle_due_ms(since_ms, rule->noncurrent_days, day_ms) <= now_ms
+                          : rule->newer_noncurrent != 0;
+        if (is_due && newer >= rule->newer_noncurrent && lifecycle_rule_matches(rule, object))
             return true;
     }
     return false;

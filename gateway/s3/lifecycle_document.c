@@ -193,9 +193,10 @@ static void write_actions(struct xml_writer *xml, const struct lifecycle_rule *r
             xml_element_bool(xml, "ExpiredObjectDeleteMarker", rule->lone_markers);
         xml_close(xml);
     }
-    if (rule->noncurrent_days != 0) {
+    if (rule->noncurrent_days != 0 || rule->newer_noncurrent != 0) {
         xml_open(xml, "NoncurrentVersionExpiration");
-        xml_element_u64(xml, "NoncurrentDays", rule->noncurrent_days);
+        if (rule->noncurrent_days != 0)
+            xml_element_u64(xml, "NoncurrentDays", rule->noncurrent_days);
         if (rule->newer_noncurrent != 0)
             xml_element_u64(xml, "NewerNoncurrentVersions", rule->newer_noncurrent);
         xml_close(xml);

@@ -104,6 +104,17 @@ def test_versions_markers_and_uploads(s3, bucket):
     assert eventually(lambda: "Uploads" not in s3.list_multipart_uploads(Bucket=bucket), PASS_SECONDS_MAX)
 
 
+def test_a_rule_with_only_a_version_limit_keeps_that_many(s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    for size in range(6):
+        s3.put_object(Bucket=bucket, Key="k", Body=bytes(size))
+    rule = {"ID": "limit", "Status": "Enabled", "NoncurrentVersionExpiration": {"NewerNoncurrentVersions": 2}}
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
+    assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"] == [rule | {"Filter": {"Prefix": ""}}]
+    assert eventually(lambda: versions(s3, bucket) == (3, 0), PASS_SECONDS_MAX)
+    assert [one["Size"] for one in s3.list_object_versions(Bucket=bucket)["Versions"]] == [5, 4, 3]
+
+
 def test_locked_versions_stay_and_others_end(s3):
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
     s3.put_object(Bucket="locked", Key="a", Body=b"kept", ObjectLockLegalHoldStatus="ON")

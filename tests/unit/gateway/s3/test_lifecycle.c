@@ -71,6 +71,39 @@ static void what_is_read_is_written(void **state)
     }
 }
 
+/* The stored form is the one that every earlier release reads. */
+static void omitted_defaults_are_stored_explicitly(void **state)
+{
+    (void)state;
+#define KEEP_TWO_MOVE(days)                                                                        \
+    "<NoncurrentVersionTransition>" days                                                           \
+    "<NewerNoncurrentVersions>2</NewerNoncurrentVersions><StorageClass>GLACIER</StorageClass></"   \
+    "NoncurrentVersionTransition>"
+    AUTO(lifecycle) brief = parse(RULES(RULE(AFTER("1") KEEP_TWO_MOVE(""))));
+    AUTO(lifecycle) full =
+        parse(RULES(RULE(ALL AFTER("1") KEEP_TWO_MOVE("<NoncurrentDays>0</NoncurrentDays>"))));
+    AUTO_VALUE(bytes) brief_text = {.max = LIFECYCLE_BYTES_MAX};
+    AUTO_VALUE(bytes) full_text = {.max = LIFECYCLE_BYTES_MAX};
+    lifecycle_store(brief, &brief_text);
+    lifecycle_store(full, &full_text);
+    assert_true(slice_equal(bytes_slice(&brief_text), bytes_slice(&full_text)));
+}
+
+static void a_version_limit_alone_ignores_age(void **state)
+{
+    (void)state;
+    AUTO(lifecycle) limit = parse(
+        RULES(RULE("<Prefix>a</Prefix><NoncurrentVersionExpiration><NewerNoncurrentVersions>2</"
+                   "NewerNoncurrentVersions></NoncurrentVersionExpiration>")));
+    AUTO(lifecycle) other = parse(RULES(RULE(AFTER("1"))));
+    struct lifecycle_object inside = {.key = SLICE_LITERAL("a")};
+    struct lifecycle_object outside = {.key = SLICE_LITERAL("b")};
+    assert_true(lifecycle_ends_noncurrent(limit, &inside, NOON, 2, DAY, NOON));
+    assert_false(lifecycle_ends_noncurrent(limit, &inside, NOON, 1, DAY, UINT64_MAX));
+    assert_false(lifecycle_ends_noncurrent(limit, &outside, NOON, 2, DAY, UINT64_MAX));
+    assert_false(lifecycle_ends_noncurrent(other, &inside, NOON, 2, DAY, UINT64_MAX));
+}
+
 static void malformed_rules_are_refused(void **state)
 {
     (void)state;
@@ -86,7 +119,7 @@ static void malformed_rules_are_refused(void **state)
          S3_MALFORMED_XML},
         {RULES("<Rule>" ALL AFTER("1") "</Rule>"), S3_MALFORMED_XML},
         {RULES("<Rule><Status>enabled</Status>" ALL AFTER("1") "</Rule>"), S3_MALFORMED_XML},
-        {RULES(RULE(AFTER("1"))), S3_MALFORMED_XML},
+        {RULES(RULE("<filter><Prefix>a</Prefix></filter>" AFTER("1"))), S3_MALFORMED_XML},
         {RULES(RULE(ALL "<Prefix/>" AFTER("1"))), S3_MALFORMED_XML},
         {RULES(RULE(ALL ALL AFTER("1"))), S3_MALFORMED_XML},
         {RULES(RULE(ALL)), S3_INVALID_REQUEST},
@@ -119,7 +152,8 @@ static void malformed_rules_are_refused(void **state)
          S3_NOT_IMPLEMENTED},
         {RULES(RULE("<ID>a</ID>" ALL AFTER("1")) RULE("<ID>a</ID>" ALL AFTER("2"))),
          S3_INVALID_ARGUMENT},
-        {RULES(RULE(ALL "<NoncurrentVersionExpiration><NewerNoncurrentVersions>1"
+        {RULES(RULE(ALL "<NoncurrentVersionExpiration/>")), S3_MALFORMED_XML},
+        {RULES(RULE(ALL "<NoncurrentVersionExpiration><NewerNoncurrentVersions>0"
                         "</NewerNoncurrentVersions></NoncurrentVersionExpiration>")),
          S3_MALFORMED_XML},
     };
@@ -324,6 +358,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_read_is_written),
+        cmocka_unit_test(omitted_defaults_are_stored_explicitly),
+        cmocka_unit_test(a_version_limit_alone_ignores_age),
         cmocka_unit_test(malformed_rules_are_refused),
         cmocka_unit_test(objects_expire_at_midnight),
         cmocka_unit_test(old_versions_end_beyond_those_to_keep),

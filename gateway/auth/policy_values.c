@@ -215,6 +215,7 @@ static const char *auth_type(const struct context *context)
 {
     switch (s3_request_credential(context->request)->kind) {
     case S3_AUTH_V4_HEADER:
+    case S3_AUTH_V2_HEADER:
         return "REST-HEADER";
     case S3_AUTH_V4_QUERY:
     case S3_AUTH_V2_QUERY:
@@ -233,7 +234,7 @@ static const char *signature_version(const struct context *context)
     enum s3_auth_kind kind = s3_request_credential(context->request)->kind;
     if (kind == S3_AUTH_ANONYMOUS)
         return NULL;
-    return kind == S3_AUTH_V2_QUERY || kind == S3_AUTH_V2_FORM ? "AWS" : "AWS4-HMAC-SHA256";
+    return s3_auth_is_v2(kind) ? "AWS" : "AWS4-HMAC-SHA256";
 }
 
 static const char *principal_type(const struct context *context)

@@ -145,7 +145,8 @@ static void append_headers_v2(const struct s3_request *request, struct bytes *ou
     }
 }
 
-static void append_resource_v2(const struct s3_request *request, struct bytes *out)
+static void append_resource_v2(const struct s3_request *request, enum v2_path path,
+                               struct bytes *out)
 {
     struct encoded_pair pairs[S3_QUERY_PAIRS_MAX];
     uint32_t count = 0;
@@ -153,7 +154,14 @@ static void append_resource_v2(const struct s3_request *request, struct bytes *o
         bytes_append_byte(out, '/');
         bytes_append(out, request->bucket);
     }
-    s3_uri_encode(out, request->path, true);
+    if (path == V2_PATH_ENCODED)
+        s3_uri_encode(out, request->path, true);
+    else
+        bytes_append(out, request->raw_path);
+    bool is_bare_bucket =
+        request->key.bytes == 0 && request->path.data[request->path.bytes - 1] != '/';
+    if (path == V2_PATH_BUCKET_SLASH && is_bare_bucket)
+        bytes_append_byte(out, '/');
     for (uint32_t i = 0; i < request->query_count; i++) {
         const struct s3_pair *pair = &request->query[i];
         if (canonical_v2_signs(pair->name))
@@ -177,15 +185,17 @@ static void append_line(const struct s3_request *request, const char *name, stru
     bytes_append_byte(out, '\n');
 }
 
-void canonical_v2(const struct s3_request *request, struct bytes *out)
+void canonical_v2(const struct s3_request *request, enum v2_path path, struct bytes *out)
 {
     bytes_append(out, request->head->method);
     bytes_append_byte(out, '\n');
     append_line(request, "content-md5", out);
     append_line(request, "content-type", out);
-    bytes_append(out, request->claim.date);
+    /* x-amz-date is signed with the other x-amz-* headers, and leaves this line empty. */
+    if (request->credential.kind == S3_AUTH_V2_QUERY || view_find(request, "x-amz-date") == NULL)
+        bytes_append(out, request->claim.date);
     bytes_append_byte(out, '\n');
     append_headers_v2(request, out);
-    append_resource_v2(request, out);
+    append_resource_v2(request, path, out);
     assert(!out->overflow);
 }

@@ -4,6 +4,7 @@
 #include "s3/checksum.h"
 #include "s3/date.h"
 #include "s3/name.h"
+#include <assert.h>
 
 static const char *const one_mechanism =
     "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query "
@@ -24,11 +25,11 @@ struct scope_parts {
     struct slice access_key, date, region, service, terminal;
 };
 
-/* Cut the part behind the last '/' off `text`. */
-static bool cut_last(struct slice *text, struct slice *out_part)
+/* Cut the part behind the last `separator` off `text`. */
+static bool cut_last(struct slice *text, uint8_t separator, struct slice *out_part)
 {
     for (size_t i = text->bytes; i > 0; i--) {
-        if (text->data[i - 1] != '/')
+        if (text->data[i - 1] != separator)
             continue;
         *out_part = slice_skip(*text, i);
         *text = slice_first(*text, i - 1);
@@ -112,9 +113,10 @@ static enum s3_error parse_scope(struct s3_request *request, const struct wordin
                                  struct slice text, struct s3_failure *failure)
 {
     struct scope_parts parts = {.access_key = text};
-    if (!cut_last(&parts.access_key, &parts.terminal) ||
-        !cut_last(&parts.access_key, &parts.service) ||
-        !cut_last(&parts.access_key, &parts.region) || !cut_last(&parts.access_key, &parts.date))
+    if (!cut_last(&parts.access_key, '/', &parts.terminal) ||
+        !cut_last(&parts.access_key, '/', &parts.service) ||
+        !cut_last(&parts.access_key, '/', &parts.region) ||
+        !cut_last(&parts.access_key, '/', &parts.date))
         return malformed_scope(wording, failure);
     /* Slashes in the key, or parts too many? Only a scope with the right end tells. */
     if (slice_find(parts.access_key, '/') < parts.access_key.bytes &&
@@ -135,6 +137,18 @@ static bool day_matches(const struct s3_request *request)
     return slice_equal(request->credential.date, slice_of(basic, 8));
 }
 
+/* Proxies such as nginx respond to Expect themselves and remove it, although some SDKs sign it. It
+ * has only one defined value (RFC 9110 §10.1.1) and no effect on the operation. */
+static struct view_header *restore_expect(struct s3_request *request)
+{
+    assert(request->header_count <= S3_HEADERS_MAX);
+    struct view_header *header = &request->headers[request->header_count++];
+    *header = (struct view_header){.name = SLICE_LITERAL("expect"),
+                                   .value = SLICE_LITERAL("100-continue"),
+                                   .is_ignored = true};
+    return header;
+}
+
 /* SignedHeaders: lower-case names, none twice, each present in the head. */
 static enum s3_error mark_signed(struct s3_request *request, const struct wording *wording,
                                  struct s3_failure *failure)
@@ -151,6 +165,8 @@ static enum s3_error mark_signed(struct s3_request *request, const struct wordin
         if (name.bytes == 0 || (found != NULL && found->is_signed))
             return S3_FAIL_SAY(failure, wording->error,
                                "%sSignedHeaders is not a list of distinct names.", wording->prefix);
+        if (found == NULL && slice_equal_text(name, "expect"))
+            found = restore_expect(request);
         /* A header that is not there and one with an empty value would sign alike. */
         if (found == NULL)
             return S3_FAIL(S3_SIGNATURE_DOES_NOT_MATCH, "a signed header is absent");
@@ -290,6 +306,42 @@ static enum s3_error parse_v4_header(struct s3_request *request, struct slice re
     return mark_signed(request, &header_wording, failure);
 }
 
+/* In version 2 all x-amz-* headers, Content-Type and Content-MD5 are part of the string to sign. */
+static void mark_signed_v2(struct s3_request *request)
+{
+    for (uint32_t i = 0; i < request->header_count; i++) {
+        struct view_header *header = &request->headers[i];
+        header->is_signed |= slice_starts_with(header->name, SLICE_LITERAL("x-amz-"));
+    }
+}
+
+/* Amazon's message, with `detail` as the explanation. */
+static enum s3_error refuse_mechanism(struct s3_failure *failure, const char *detail)
+{
+    enum s3_error error = S3_FAIL_SAY(failure, S3_INVALID_REQUEST, "%s", detail);
+    s3_failure_summarize(failure, SLICE_LITERAL(UNSUPPORTED_MECHANISM));
+    return error;
+}
+
+/* "AWS KEY:SIGNATURE"; `rest` follows the space. */
+static enum s3_error parse_v2_header(struct s3_request *request, struct slice rest,
+                                     struct s3_failure *failure)
+{
+    struct slice access_key = rest;
+    request->credential.kind = S3_AUTH_V2_HEADER;
+    if (!cut_last(&access_key, ':', &request->claim.signature) || access_key.bytes == 0)
+        return refuse_mechanism(failure,
+                                "A version 2 header must have the form AWS KEY:SIGNATURE.");
+    /* Whoever saw such a request could replace its action and policy, and obtain credentials. */
+    if (is_token_request(request))
+        return refuse_mechanism(failure, "Version 2 does not sign the body of an STS request.");
+    if (access_key.bytes > S3_ACCESS_KEY_BYTES_MAX)
+        return S3_FAIL(S3_INVALID_ACCESS_KEY_ID, "access key bytes=%zu", access_key.bytes);
+    request->credential.access_key = access_key;
+    mark_signed_v2(request);
+    return parse_header_date(request, failure);
+}
+
 static enum s3_error parse_authorization(struct s3_request *request, struct slice value,
                                          struct s3_failure *failure)
 {
@@ -301,10 +353,10 @@ static enum s3_error parse_authorization(struct s3_request *request, struct slic
             "Authorization header is invalid -- one and only one ' ' (space) required.");
     if (slice_equal_text(scheme, "AWS4-HMAC-SHA256"))
         return parse_v4_header(request, slice_skip(value, space + 1), failure);
-    if (slice_equal_text(scheme, "AWS") || slice_equal_text(scheme, "AWS4-ECDSA-P256-SHA256"))
-        return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
-                           "The authorization mechanism you have provided is not supported. "
-                           "Please use AWS4-HMAC-SHA256.");
+    if (slice_equal_text(scheme, "AWS"))
+        return parse_v2_header(request, slice_skip(value, space + 1), failure);
+    if (slice_equal_text(scheme, "AWS4-ECDSA-P256-SHA256"))
+        return S3_FAIL_SAY(failure, S3_INVALID_REQUEST, UNSUPPORTED_MECHANISM);
     return s3_fail_argument(failure, "Authorization", scheme, "Unsupported Authorization Type");
 }
 
@@ -365,15 +417,6 @@ static enum s3_error parse_v4_query(struct s3_request *request, struct slice alg
                            SLICE_PRINT(slice_first(claim->date, 8)));
     TRY(mark_signed(request, &query_wording, failure));
     return hoist(request, failure);
-}
-
-/* In version 2 all x-amz-* headers, Content-Type and Content-MD5 are part of the string to sign. */
-static void mark_signed_v2(struct s3_request *request)
-{
-    for (uint32_t i = 0; i < request->header_count; i++) {
-        struct view_header *header = &request->headers[i];
-        header->is_signed |= slice_starts_with(header->name, SLICE_LITERAL("x-amz-"));
-    }
 }
 
 static enum s3_error parse_v2_query(struct s3_request *request, struct s3_failure *failure)

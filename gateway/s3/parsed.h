@@ -5,6 +5,9 @@
 #include "s3/request.h"
 #include "s3/sigv4.h"
 
+#define UNSUPPORTED_MECHANISM                                                                      \
+    "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256."
+
 /* All headers of one name. Signatures are computed from this table and handlers read from it, so
  * the two cannot see different requests. */
 struct view_header {
@@ -36,13 +39,15 @@ struct s3_request {
     struct bytes path_bytes;
     struct bytes query_bytes;
     struct bytes header_bytes;
-    struct slice path; /* decoded, starts with '/' */
+    struct slice path;     /* decoded, starts with '/' */
+    struct slice raw_path; /* as sent */
     struct slice bucket;
     bool bucket_from_host; /* virtual-host style */
     struct slice key;
     struct s3_pair query[S3_QUERY_PAIRS_MAX]; /* names are distinct */
     uint32_t query_count;
-    struct view_header headers[S3_HEADERS_MAX + S3_QUERY_PAIRS_MAX]; /* names are distinct */
+    struct view_header
+        headers[S3_HEADERS_MAX + S3_QUERY_PAIRS_MAX + 1]; /* distinct names; Expect */
     uint32_t header_count;
     struct s3_credential credential;
     struct claim claim;

@@ -70,6 +70,9 @@ enum s3_error payload_parse(struct s3_request *request, struct s3_failure *failu
     if (is_chunked(payload.mode) && (kind == S3_AUTH_V4_QUERY || kind == S3_AUTH_V2_QUERY))
         return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
                            "A presigned URL cannot be used with an aws-chunked payload.");
+    if (is_chunked(payload.mode) && kind == S3_AUTH_V2_HEADER)
+        return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
+                           "Signature Version 2 cannot be used with an aws-chunked payload.");
     TRY(parse_decoded_length(request, &payload));
     bool has_trailer = payload.mode == S3_PAYLOAD_CHUNKS_SIGNED_TRAILER ||
                        payload.mode == S3_PAYLOAD_CHUNKS_UNSIGNED_TRAILER;

@@ -129,6 +129,7 @@ static enum s3_error parse_target(struct s3_request *request, struct s3_failure 
     TRY(origin_form(request->head, &target));
     struct slice raw_path = slice_first(target, slice_find(target, '?'));
     struct slice raw_query = slice_skip(target, raw_path.bytes + 1);
+    request->raw_path = raw_path;
     reserve(&request->path_bytes, raw_path.bytes);
     reserve(&request->query_bytes, raw_query.bytes);
     TRY(s3_uri_decode(&request->path_bytes, raw_path, false));

@@ -99,7 +99,8 @@ static enum s3_error check_time(const struct s3_request *request, uint64_t now_m
 {
     const struct claim *claim = &request->claim;
     uint64_t expires_ms = claim->expires_seconds * 1000;
-    if (request->credential.kind == S3_AUTH_V4_HEADER)
+    if (request->credential.kind == S3_AUTH_V4_HEADER ||
+        request->credential.kind == S3_AUTH_V2_HEADER)
         return check_skew(request, now_ms, failure);
     if (request->credential.kind == S3_AUTH_V2_QUERY)
         return now_ms > expires_ms ? expired(request, failure, expires_ms, now_ms) : S3_OK;
@@ -147,6 +148,19 @@ static enum s3_error check_coverage_v4(const struct s3_request *request, struct 
     return names.bytes > 0 ? not_signed(failure, bytes_slice(&names)) : S3_OK;
 }
 
+/* Version 2 signs parameters unescaped, so `a=1&versionId=2` has the signature of a single
+ * parameter whose value is "1&versionId=2". Such a merge would remove the second one. */
+static bool hides_signed_parameter(struct slice text)
+{
+    for (size_t at = slice_find(text, '&'); at < text.bytes; at = slice_find(text, '&')) {
+        text = slice_skip(text, at + 1);
+        struct slice pair = slice_first(text, slice_find(text, '&'));
+        if (canonical_v2_signs(slice_first(pair, slice_find(pair, '='))))
+            return true;
+    }
+    return false;
+}
+
 /* Version 2 leaves most of the query unsigned. Parameters of listings may be, as with S3; what
  * selects another operation may not. */
 static enum s3_error check_coverage_v2(const struct s3_request *request, struct s3_failure *failure)
@@ -166,6 +180,8 @@ static enum s3_error check_coverage_v2(const struct s3_request *request, struct 
         "key-marker",
         "fetch-owner",
         "max-uploads",
+        "max-buckets",
+        "bucket-region",
         "upload-id-marker",
         "max-parts",
         "content-md5",
@@ -179,6 +195,9 @@ static enum s3_error check_coverage_v2(const struct s3_request *request, struct 
                        slice_equal_nocase(slice_first(name, 2), SLICE_LITERAL("x-"));
         for (size_t j = 0; j < sizeof unsigned_names / sizeof unsigned_names[0]; j++)
             allowed |= slice_equal_text(name, unsigned_names[j]);
+        if (canonical_v2_signs(name) &&
+            (hides_signed_parameter(name) || hides_signed_parameter(request->query[i].value)))
+            allowed = false;
         if (!allowed)
             return S3_FAIL_SAY(failure, S3_ACCESS_DENIED,
                                "A query parameter of the request cannot be signed with version "
@@ -282,12 +301,18 @@ static enum s3_error verify_v2(struct s3_request *request, struct slice secret, 
     uint8_t provided[20] = {0};
     size_t provided_bytes = 0;
     TRY(check_coverage_v2(request, failure));
-    canonical_v2(request, &text);
-    hmac_sha1(secret, bytes_slice(&text), expected);
     bool is_base64 = text_parse_base64(request->claim.signature, provided, sizeof provided,
                                        &provided_bytes) == OK &&
                      provided_bytes == sizeof provided;
-    bool equal = CRYPTO_memcmp(expected, provided, sizeof expected) == 0;
+    /* The last is the specified one, which a mismatch reports. */
+    static const enum v2_path paths[] = {V2_PATH_ENCODED, V2_PATH_BUCKET_SLASH, V2_PATH_AS_SENT};
+    bool equal = false;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0] && !equal; i++) {
+        bytes_clear(&text);
+        canonical_v2(request, paths[i], &text);
+        hmac_sha1(secret, bytes_slice(&text), expected);
+        equal = CRYPTO_memcmp(expected, provided, sizeof expected) == 0;
+    }
     if (!known)
         return unknown_key(request, failure);
     if (!is_base64 || !equal)
@@ -348,12 +373,8 @@ static enum s3_error check_unsigned_payload(const struct s3_request *request,
 
 static enum s3_error check_version(const struct s3_request *request, struct s3_failure *failure)
 {
-    enum s3_auth_kind kind = request->credential.kind;
-    bool is_v2 = kind == S3_AUTH_V2_QUERY || kind == S3_AUTH_V2_FORM;
-    if (is_v2 && request->config->refuse_signature_v2)
-        return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
-                           "The authorization mechanism you have provided is not supported. "
-                           "Please use AWS4-HMAC-SHA256.");
+    if (s3_auth_is_v2(request->credential.kind) && request->config->refuse_signature_v2)
+        return S3_FAIL_SAY(failure, S3_INVALID_REQUEST, UNSUPPORTED_MECHANISM);
     return S3_OK;
 }
 
@@ -372,7 +393,7 @@ enum s3_error s3_auth_verify(struct s3_request *request, struct slice secret,
     TRY(check_time(request, now_ms, failure));
     if (request->form != NULL)
         TRY(verify_form(request, secret, known, cache, failure));
-    else if (request->credential.kind == S3_AUTH_V2_QUERY)
+    else if (s3_auth_is_v2(request->credential.kind))
         TRY(verify_v2(request, secret, known, failure));
     else
         TRY(verify_v4(request, secret, known, cache, failure));

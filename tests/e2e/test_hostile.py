@@ -299,9 +299,7 @@ def test_malformed_chunks(hostile, case):
 def test_malformed_transfer_coding(hostile, body):
     headers = {"transfer-encoding": "chunked", "x-amz-trailer": CRC, "x-amz-decoded-content-length": "3"}
     with Connection(hostile) as connection:
-        head, _ = connection.signed_head(
-            "PUT", encode_path("bucket", "k"), (), headers, wire.CHUNKS_UNSIGNED_TRAILER
-        )
+        head, _ = connection.signed_head("PUT", encode_path("bucket", "k"), (), headers, wire.CHUNKS_UNSIGNED_TRAILER)
         connection.send(head + body)
         connection.socket.shutdown(1)
         answer = connection.read_answer_if_any("PUT")
@@ -490,7 +488,7 @@ def test_an_unsigned_amz_header_is_refused(hostile):
 AUTHORIZATIONS = {
     "no scheme": ("nonsense", 400),
     "unknown scheme": ("Bearer abcdef", 400),
-    "version 2": ("AWS key:signature", 400),
+    "version 2 without a signature": ("AWS key", 400),
     "no components": ("AWS4-HMAC-SHA256 ", 400),
     "no signature": ("AWS4-HMAC-SHA256 Credential=a/20200101/us-east-1/s3/aws4_request, SignedHeaders=host", 400),
     "bad scope": ("AWS4-HMAC-SHA256 Credential=a/b, SignedHeaders=host, Signature=00", 400),

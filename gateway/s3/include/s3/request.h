@@ -32,7 +32,7 @@ struct s3_config {
     const char *region;           /* NULL: any region in a signature is accepted */
     bool refuse_unsigned_payload; /* UNSIGNED-PAYLOAD on plain HTTP is refused */
     bool refuse_small_chunks;     /* of aws-chunked bodies: Amazon's least is 8 KiB */
-    bool refuse_signature_v2;     /* URLs and forms signed with version 2 are refused */
+    bool refuse_signature_v2;     /* requests signed with version 2 are refused */
 };
 
 enum s3_method {
@@ -51,7 +51,14 @@ enum s3_auth_kind {
     S3_AUTH_V2_QUERY,
     S3_AUTH_V4_FORM, /* fields of a browser's upload; what is signed is their policy */
     S3_AUTH_V2_FORM,
+    S3_AUTH_V2_HEADER,
 };
+
+/* Whether `kind` is a form of Signature Version 2. */
+static inline bool s3_auth_is_v2(enum s3_auth_kind kind)
+{
+    return kind == S3_AUTH_V2_HEADER || kind == S3_AUTH_V2_QUERY || kind == S3_AUTH_V2_FORM;
+}
 
 /* Who claims to have signed. Not verified; for the look-up of the secret. */
 struct s3_credential {

@@ -2,8 +2,7 @@
  *
  * Sources: S3 API Reference, "Authenticating Requests (AWS Signature Version 4)": "Using an
  * Authorization Header", "Using Query Parameters", "Signature Calculations for the Authorization
- * Header"; User Guide, "Signing and authenticating REST requests (AWS signature version 2)", query
- * form only.
+ * Header"; User Guide, "Signing and authenticating REST requests (AWS signature version 2)".
  *
  * The canonical request is made from the same parse that handlers read: path and query are decoded
  * once and encoded again. Signatures compare in constant time; an unknown access key costs the same

@@ -273,7 +273,10 @@ static const struct {
     {"other payload hash", "x-amz-content-sha256", EMPTY, S3_SIGNATURE_DOES_NOT_MATCH, NULL},
     {"other host", "host", "g", S3_SIGNATURE_DOES_NOT_MATCH, NULL},
     {"no host", "host", NULL, S3_SIGNATURE_DOES_NOT_MATCH, NULL},
-    {"version 2", "Authorization", "AWS " KEY ":frJIUN8DYpKDtOLCwo//yllqDzg=", S3_INVALID_REQUEST,
+    {"version 2", "Authorization",
+     "AWS " KEY ":frJIUN8DYpKDtOLCwo//yllqDzg=", S3_SIGNATURE_DOES_NOT_MATCH, NULL},
+    {"version 2 without a colon", "Authorization", "AWS " KEY, S3_INVALID_REQUEST, NULL},
+    {"version 4A", "Authorization", "AWS4-ECDSA-P256-SHA256 Credential=a", S3_INVALID_REQUEST,
      "The authorization mechanism you have provided is not supported. Please use "
      "AWS4-HMAC-SHA256."},
     {"bearer", "Authorization", "Bearer token", S3_INVALID_ARGUMENT,
@@ -643,6 +646,12 @@ static const struct {
     {"PUT /abc/k?partNumber=1&uploadId=u HTTP/1.1\nhost: h\n", "/abc/k?partNumber=1&uploadId=u",
      S3_OK},
     {"GET /abc?acl HTTP/1.1\nhost: h\n", "/abc?acl", S3_OK},
+    {"GET /abc?acl HTTP/1.1\nhost: h\n", "/abc/?acl", S3_OK},
+    {"GET /abc/k HTTP/1.1\nhost: h\n", "/abc/k/", S3_SIGNATURE_DOES_NOT_MATCH},
+    {"GET /abc/(%7e) HTTP/1.1\nhost: h\n", "/abc/(%7e)", S3_OK},
+    {"GET /abc/(%7e) HTTP/1.1\nhost: h\n", "/abc/%28~%29", S3_OK},
+    {"GET /abc/k?response-expires=0%26versionId%3Dv HTTP/1.1\nhost: h\n",
+     "/abc/k?response-expires=0&versionId=v", S3_ACCESS_DENIED},
     {"GET /abc?prefix=a HTTP/1.1\nhost: h\n", "/abc", S3_OK},
     {"GET /abc?encryption HTTP/1.1\nhost: h\n", "/abc", S3_ACCESS_DENIED},
     {"GET /abc?acl HTTP/1.1\nhost: h\n", "/abc", S3_SIGNATURE_DOES_NOT_MATCH},
@@ -671,11 +680,41 @@ static void version_2_signs_resource_and_amz_headers(void **state)
     }
 }
 
+/* "Signing and Authenticating REST Requests", the example of an object GET. */
+static void a_version_2_header_verifies_within_its_limits(void **state)
+{
+    (void)state;
+    const uint64_t signed_ms = UINT64_C(1175024202000);
+    struct s3_config strict = config;
+    struct head_text text;
+    strict.refuse_signature_v2 = true;
+    head_text_init(&text, "GET /photos/puppy.jpg HTTP/1.1\nHost: johnsmith.s3.amazonaws.com\n"
+                          "Date: Tue, 27 Mar 2007 19:36:42 +0000\n"
+                          "Authorization: AWS " KEY ":bWq2s1WEIj+Ydj0vQ697zp+IXMU=\n");
+    assert_int_equal(verify_head(&text.head, &config, SECRET, signed_ms, NULL, NULL), S3_OK);
+    assert_int_equal(verify_head(&text.head, &config, NULL, signed_ms, NULL, NULL),
+                     S3_INVALID_ACCESS_KEY_ID);
+    assert_int_equal(verify_head(&text.head, &strict, SECRET, signed_ms, NULL, NULL),
+                     S3_INVALID_REQUEST);
+    uint64_t late_ms = signed_ms + S3_SKEW_MS_MAX + 1;
+    assert_int_equal(verify_head(&text.head, &config, SECRET, late_ms, NULL, NULL),
+                     S3_REQUEST_TIME_TOO_SKEWED);
+    /* A fresh x-amz-date does not renew an old signature. */
+    add_header(&text, "x-amz-date", SLICE_LITERAL("Tue, 27 Mar 2007 19:51:42 +0000"));
+    assert_int_equal(verify_head(&text.head, &config, SECRET, late_ms, NULL, NULL),
+                     S3_SIGNATURE_DOES_NOT_MATCH);
+    /* Signed chunks need the key of version 4. */
+    add_header(&text, "x-amz-content-sha256", SLICE_LITERAL("STREAMING-AWS4-HMAC-SHA256-PAYLOAD"));
+    assert_int_equal(verify_head(&text.head, &config, SECRET, signed_ms, NULL, NULL),
+                     S3_INVALID_REQUEST);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_examples_of_aws_verify),
         cmocka_unit_test(the_chunk_chain_starts_at_the_signature),
+        cmocka_unit_test(a_version_2_header_verifies_within_its_limits),
         cmocka_unit_test(what_our_signer_signs_verifies),
         cmocka_unit_test(the_date_header_may_stand_for_x_amz_date_and_the_region_be_empty),
         cmocka_unit_test(a_repeated_signed_header_counts_as_one),

@@ -1,0 +1,114 @@
+"""What applications send at their default settings, and the flags that accommodate them."""
+
+import base64
+import email.utils
+import hmac
+import http.client
+import json
+
+import pytest
+import wire
+from conftest import DOMAIN
+from proxies import Endpoint, nginx, reserved_port
+from server import ACCESS_KEY, SECRET_KEY
+from test_clients import S3cmd
+
+
+def send(endpoint, method, target, headers=None, body=None):
+    connection = http.client.HTTPConnection("127.0.0.1", endpoint.port, timeout=60)
+    try:
+        connection.request(method, target, body, headers or {})
+        response = connection.getresponse()
+        return wire.Answer(response, response.read())
+    finally:
+        connection.close()
+
+
+# --- Signature Version 2 in the Authorization header ---
+
+
+def sign_v2(method, resource, headers=None):
+    headers = {"date": email.utils.formatdate(usegmt=True)} | (headers or {})
+    lines = [method, *(headers.get(name, "") for name in ("content-md5", "content-type", "date"))]
+    lines += [f"{name}:{headers[name]}" for name in sorted(headers) if name.startswith("x-amz-")]
+    signature = hmac.digest(SECRET_KEY.encode(), "\n".join([*lines, resource]).encode(), "sha1")
+    return headers | {"authorization": f"AWS {ACCESS_KEY}:{base64.b64encode(signature).decode()}"}
+
+
+def test_botocore_works_with_signature_v2(server):
+    s3, bucket, key = server.client(signature_version="s3"), "signed-with-v2", "a b+ü~/(c)"
+    s3.create_bucket(Bucket=bucket)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    first = s3.put_object(Bucket=bucket, Key=key, Body=b"one", ContentType="text/plain", Metadata={"a": "b  c"})
+    upload = {"Bucket": bucket, "Key": key}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    etag = s3.upload_part(**upload, PartNumber=1, Body=b"two")["ETag"]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    assert s3.get_object(Bucket=bucket, Key=key)["Body"].read() == b"two"
+    old = s3.get_object(Bucket=bucket, Key=key, VersionId=first["VersionId"], ResponseContentType="a/b; c=d&e")
+    assert (old["Body"].read(), old["ContentType"], old["Metadata"]) == (b"one", "a/b; c=d&e", {"a": "b  c"})
+    assert [one["Key"] for one in s3.list_objects_v2(Bucket=bucket, Prefix="a ")["Contents"]] == [key]
+    assert [one["Name"] for one in s3.list_buckets(Prefix=bucket, MaxBuckets=5)["Buckets"]] == [bucket]
+    assert len(s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key}]})["Deleted"]) == 1
+
+
+@pytest.mark.full
+def test_s3cmd_works_with_signature_v2(server, s3, bucket, tmp_path):
+    s3cmd, file = S3cmd(server, tmp_path), tmp_path / "file"
+    file.write_bytes(b"content")
+    s3cmd.run("--signature-v2", "put", file, f"s3://{bucket}/a b+ü")
+    assert "a b+ü" in s3cmd.run("--signature-v2", "ls", f"s3://{bucket}").decode()
+    assert s3.get_object(Bucket=bucket, Key="a b+ü")["Body"].read() == b"content"
+
+
+def test_unsigned_parts_of_a_v2_request_have_no_authority(server, s3, bucket):
+    path = f"/{bucket}/k"
+    s3.put_object(Bucket=bucket, Key="k", Body=b"original")
+    put, get = sign_v2("PUT", path), sign_v2("GET", path)
+    assert send(server, "GET", path, get).body == b"original"
+    assert send(server, "GET", "/k", get | {"host": f"{bucket}.{DOMAIN}"}).body == b"original"
+    for method, target, headers, code in [
+        ("PUT", path, put | {"x-amz-acl": "private"}, "SignatureDoesNotMatch"),
+        ("PUT", path, put | {"content-type": "text/html"}, "SignatureDoesNotMatch"),
+        ("PUT", f"{path}?tagging", put, "SignatureDoesNotMatch"),
+        ("PUT", f"{path}?legal-hold", put, "AccessDenied"),
+        ("GET", f"{path}?attributes", get, "AccessDenied"),
+        ("GET", path, get | {"host": f"other.{DOMAIN}"}, "SignatureDoesNotMatch"),
+        ("PUT", f"/{bucket}?publicAccessBlock", sign_v2("PUT", f"/{bucket}"), "AccessDenied"),
+    ]:
+        assert send(server, method, target, headers).code == code, (target, headers)
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"original"
+    # Only a presigned URL has parameters that stand for headers.
+    assert send(server, "PUT", f"{path}?x-amz-meta-a=b", put, b"new").status == 200
+    assert s3.head_object(Bucket=bucket, Key="k")["Metadata"] == {}
+    # The action of an STS request is in its body, which version 2 does not sign.
+    form = sign_v2("POST", "/", {"content-type": "application/x-www-form-urlencoded"})
+    refused = send(server, "POST", "/", form, b"Action=GetSessionToken&Version=2011-06-15")
+    assert (refused.status, b"AWS4-HMAC-SHA256" in refused.body) == (400, True)
+
+
+def test_a_policy_can_deny_v2_headers(server, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"x")
+    condition = {"StringEquals": {"s3:signatureversion": "AWS", "s3:authType": "REST-HEADER"}}
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [deny | {"Condition": condition}]}))
+    assert send(server, "GET", f"/{bucket}/k", sign_v2("GET", f"/{bucket}/k")).code == "AccessDenied"
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"x"
+
+
+# --- Expect ---
+
+
+def test_a_signed_expect_header_survives_nginx(server, s3, bucket, tmp_path):
+    with reserved_port() as port:
+        location = f"proxy_pass {server.url}; proxy_http_version 1.1; proxy_set_header Host $http_host;"
+        with nginx(tmp_path, f"server {{ listen 127.0.0.1:{port}; location / {{ {location} }} }}", port):
+            path = f"/{bucket}/k"
+            headers = {"host": f"127.0.0.1:{port}", "expect": "100-continue"}
+            signed = server.signer.sign("PUT", path, (), headers, wire.UNSIGNED)
+            assert "SignedHeaders=expect;" in signed["authorization"]
+            assert send(Endpoint(port), "PUT", path, signed, b"through nginx").status == 200
+            # nginx also removes Keep-Alive, whose value cannot be inferred.
+            signed = server.signer.sign("PUT", path, (), headers | {"keep-alive": "100-continue"}, wire.UNSIGNED)
+            assert send(Endpoint(port), "PUT", path, signed, b"other").code == "SignatureDoesNotMatch"
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"through nginx"

@@ -6,6 +6,7 @@ shale_headers(gateway_headers
 
 # From the lowest layer to the highest.
 add_subdirectory(s3)
+add_subdirectory(cipher)
 add_subdirectory(exchange)
 add_subdirectory(http)
 add_subdirectory(client)

@@ -124,7 +124,6 @@ static enum err write_copy(struct io *io, struct transition *transition,
                          &command->intent));
     transition->renewed_ns = io_now_ns(io);
     command->blocks[command->block_count++] = copy.id;
-    transition->offset += copy.bytes;
     return OK;
 }
 
@@ -140,7 +139,9 @@ static enum err copy_guarded(struct io *io, struct transition *transition, struc
         return FAIL(ERR_CORRUPT, "extents have a gap");
     *extent = page->extents[0];
     read_guard_narrow(guard, extent, 1);
-    return write_copy(io, transition, &extent->ref);
+    TRY(write_copy(io, transition, &extent->ref));
+    transition->offset += extent->bytes;
+    return OK;
 }
 
 /* --- the version --- */

@@ -160,7 +160,7 @@ enum err meta_bucket_create(struct io *io, struct meta_client *client, struct sl
 struct bucket_find {
     struct slice name;
     struct bucket_row row;
-    bool has_policy, has_lifecycle, has_quota;
+    bool has_policy, has_lifecycle, has_quota, has_encryption;
     uint8_t default_class;
 };
 
@@ -195,6 +195,7 @@ static enum err bucket_find_read(struct lane *lane, struct state *state, void *a
     uint64_t id = find->row.bucket.id;
     TRY(find_kind(lane, state, id, BUCKET_CONFIG_POLICY, &find->has_policy));
     TRY(state_bucket_has_quota(lane, state, id, &find->has_quota));
+    TRY(find_kind(lane, state, id, BUCKET_CONFIG_ENCRYPTION, &find->has_encryption));
     TRY(find_default_class(lane, state, id, &find->default_class));
     return find_kind(lane, state, id, BUCKET_CONFIG_LIFECYCLE, &find->has_lifecycle);
 }
@@ -215,6 +216,7 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
             out_bucket->has_policy = find.has_policy;
             out_bucket->has_lifecycle = find.has_lifecycle;
             out_bucket->has_quota = find.has_quota;
+            out_bucket->has_encryption = find.has_encryption;
             out_bucket->default_class = find.default_class;
             return OK;
         case BUCKET_DELETING: {

@@ -1,6 +1,7 @@
 /* Typed calls: objects and multipart uploads. */
 #include "apply.h"
 #include "calls.h"
+#include "meta/chunks.h"
 #include "meta/features.h"
 #include <assert.h>
 
@@ -51,7 +52,9 @@ static enum err check_put(const struct object_put *put)
     TRY(check_acl(put->protection.acl));
     TRY(check_sums(&put->etag, &put->checksum));
     TRY(check_conditions(&put->conditions));
-    if (put->inline_bytes.bytes > META_INLINE_BYTES_MAX)
+    size_t inline_max =
+        put->encryption.bytes > 0 ? META_INLINE_ENCRYPTED_BYTES_MAX : META_INLINE_BYTES_MAX;
+    if (put->inline_bytes.bytes > inline_max)
         return FAIL(ERR_LIMIT, "inline data too large bytes=%zu", put->inline_bytes.bytes);
     if (put->block_count > META_OBJECT_BLOCKS_MAX)
         return FAIL(ERR_LIMIT, "blocks=%u", put->block_count);
@@ -71,6 +74,21 @@ static enum err set_class(struct io *io, struct meta_client *client, uint8_t sto
     TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     command->type = type;
     *out_class = storage_class;
+    return OK;
+}
+
+/* Likewise for an envelope. Call it after set_class: `type` has a storage class, too. */
+static enum err set_encryption(struct io *io, struct meta_client *client, struct slice encryption,
+                               enum command_type type, struct command *command,
+                               struct slice *out_encryption)
+{
+    if (encryption.bytes == 0)
+        return OK;
+    if (encryption.bytes > META_ENCRYPTION_BYTES_MAX)
+        return FAIL(ERR_LIMIT, "envelope too large bytes=%zu", encryption.bytes);
+    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
+    command->type = type;
+    *out_encryption = encryption;
     return OK;
 }
 
@@ -111,6 +129,7 @@ static struct command put_command(enum command_type type, const struct object_pu
                 .etag = put->etag,
                 .checksum = put->checksum,
                 .inline_bytes = put->inline_bytes,
+                .encrypted = put->encryption.bytes > 0,
                 .intent = put->intent},
     };
 }
@@ -128,6 +147,8 @@ enum err meta_object_put(struct io *io, struct meta_client *client, const struct
     command.put.tags = put->tags;
     TRY(set_class(io, client, put->storage_class, COMMAND_OBJECT_PUT_CLASS, &command,
                   &command.put.storage_class));
+    TRY(set_encryption(io, client, put->encryption, COMMAND_OBJECT_PUT_ENCRYPTED, &command,
+                       &command.put.encryption));
     return propose_put(io, client, &command, put, out_written);
 }
 
@@ -299,22 +320,6 @@ static enum err object_parts_read(struct lane *lane, struct state *state, void *
     return state_object_parts(lane, state, pages->object, pages->after, pages->max, &pages->parts);
 }
 
-/* The object has its blocks with it. */
-static struct extent_page *extents_of_blocks(const struct object *object, uint64_t offset,
-                                             uint32_t max)
-{
-    struct extent_page *page = mem_new(struct extent_page);
-    page->extents = mem_alloc_array(object->block_count, sizeof *page->extents);
-    uint64_t at = 0;
-    for (uint32_t i = 0; i < object->block_count && page->count < max; i++) {
-        struct extent extent = {.offset = at, .ref = object->blocks[i]};
-        at += extent.ref.bytes;
-        if (at > offset)
-            page->extents[page->count++] = extent;
-    }
-    return page;
-}
-
 enum err meta_object_extents(struct io *io, struct meta_client *client, const struct object *object,
                              uint64_t offset, uint32_t max, struct extent_page **out_page)
 {
@@ -407,6 +412,8 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
     };
     TRY(set_class(io, client, create->storage_class, COMMAND_UPLOAD_CREATE_CLASS, &command,
                   &command.upload.storage_class));
+    TRY(set_encryption(io, client, create->encryption, COMMAND_UPLOAD_CREATE_ENCRYPTED, &command,
+                       &command.upload.encryption));
     struct object_written written;
     TRY(propose_written(io, client, &command, &written));
     *out_upload_id = written.stamp;
@@ -439,6 +446,8 @@ enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t uploa
     struct command command = put_command(COMMAND_PART_PUT, put);
     command.put.upload_id = upload_id;
     command.put.part_number = part_number;
+    TRY(set_encryption(io, client, put->encryption, COMMAND_PART_PUT_ENCRYPTED, &command,
+                       &command.put.encryption));
     return propose_put(io, client, &command, put, out_written);
 }
 

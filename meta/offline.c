@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "entry.h"
 #include "log_files.h"
+#include "meta/chunks.h"
 #include "offline_log.h"
 #include "raft/raft.h"
 #include "read.h"
@@ -373,20 +374,6 @@ static enum err list_extents(struct lane *lane, struct meta_offline *offline, vo
                                 &query->extents);
 }
 
-static struct extent_page *extents_of_blocks(const struct object *object, uint64_t offset)
-{
-    struct extent_page *page = mem_new(struct extent_page);
-    page->extents = mem_alloc_array(object->block_count + (size_t)1, sizeof *page->extents);
-    uint64_t at = 0;
-    for (uint32_t i = 0; i < object->block_count; i++) {
-        struct extent extent = {.offset = at, .ref = object->blocks[i]};
-        at += extent.ref.bytes;
-        if (at > offset)
-            page->extents[page->count++] = extent;
-    }
-    return page;
-}
-
 static enum err locate_block(struct range_view *view, struct block_ref *ref)
 {
     uint64_t origin = ref->id.volume;
@@ -412,7 +399,7 @@ enum err meta_offline_extents(struct io *io, struct meta_offline *offline,
     assert(object->layout != LAYOUT_INLINE);
     AUTO(extent_page) page = NULL;
     if (object->layout == LAYOUT_BLOCKS) {
-        page = extents_of_blocks(object, offset);
+        page = extents_of_blocks(object, offset, UINT32_MAX);
     } else {
         struct object_query query = {.object = object, .offset = offset};
         enum err err = on_lane(io, offline, list_extents, &query);

@@ -300,7 +300,7 @@ static void tell_object(struct fsck *fsck, const struct bucket *bucket, struct s
     report_text(&line, "object", bytes_slice(&name));
     if (extent != NULL) {
         report_number(&line, "offset", extent->offset);
-        report_number(&line, "bytes", extent->ref.bytes);
+        report_number(&line, "bytes", extent->bytes);
         report_block(&line, "block", extent->ref.id);
     }
     report_text(&line, "what", slice_of_text(why));
@@ -337,7 +337,7 @@ static enum err check_extents(struct fsck *fsck, const struct bucket *bucket,
             return FAIL(ERR_CORRUPT, "object ends at offset=%" PRIu64, offset);
         for (uint32_t i = 0; i < page->count; i++) {
             const struct extent *extent = &page->extents[i];
-            offset = extent->offset + extent->ref.bytes;
+            offset = extent->offset + extent->bytes;
             check_extent(fsck, bucket, object->key, extent, verdict);
         }
     }

@@ -109,6 +109,13 @@ void codec_storage_class(struct codec *codec, uint8_t *storage_class)
         codec_fail(codec);
 }
 
+void codec_encryption(struct codec *codec, struct slice *encryption)
+{
+    codec_slice(codec, encryption, META_ENCRYPTION_BYTES_MAX);
+    if (encryption->bytes == 0)
+        codec_fail(codec);
+}
+
 void block_ref_store(uint8_t *at, const struct block_ref *ref)
 {
     store_u64(at, ref->id.volume);

@@ -11,6 +11,8 @@ void codec_checksum(struct codec *codec, struct object_checksum *checksum);
 void codec_lock(struct codec *codec, struct object_lock *lock);
 /* A storage class other than STANDARD, which is stored by omission. */
 void codec_storage_class(struct codec *codec, uint8_t *storage_class);
+/* The envelope of an encrypted version or upload, which is never empty. */
+void codec_encryption(struct codec *codec, struct slice *encryption);
 void codec_volume(struct codec *codec, struct volume *volume);
 
 enum { BLOCK_REF_BYTES = 40 };

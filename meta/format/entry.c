@@ -1,5 +1,6 @@
 /* Encoding of entries, commands and results. */
 #include "entry.h"
+#include "meta/chunks.h"
 #include "meta/settings.h"
 #include "meta/storage_class.h"
 #include "usage_rows.h"
@@ -98,7 +99,8 @@ static void walk_put(struct codec *codec, struct command *command)
     codec_checksum(codec, &put->checksum);
     codec_slice(codec, &put->attributes, META_ATTRIBUTES_BYTES_MAX);
     codec_slice(codec, &put->tags, META_TAGS_BYTES_MAX);
-    codec_slice(codec, &put->inline_bytes, META_INLINE_BYTES_MAX);
+    codec_slice(codec, &put->inline_bytes,
+                put->encrypted ? META_INLINE_ENCRYPTED_BYTES_MAX : META_INLINE_BYTES_MAX);
     codec_number(codec, &put->intent, UINT64_MAX);
     codec_number(codec, &put->upload_id, UINT64_MAX);
     CODEC_NUMBER(codec, put->part_number, META_PARTS_MAX);
@@ -460,6 +462,23 @@ static void walk_fields(struct codec *codec, struct command *command)
         walk_protection(codec, &command->put.protection);
         if (command->type == COMMAND_OBJECT_PUT_CLASS)
             codec_storage_class(codec, &command->put.storage_class);
+        return;
+    case COMMAND_PART_PUT_ENCRYPTED:
+        command->put.encrypted = true;
+        walk_put(codec, command);
+        return;
+    case COMMAND_OBJECT_PUT_ENCRYPTED:
+        command->put.encrypted = true;
+        walk_put(codec, command);
+        walk_protection(codec, &command->put.protection);
+        CODEC_NUMBER(codec, command->put.storage_class, STORAGE_CLASS_COUNT - 1);
+        codec_encryption(codec, &command->put.encryption);
+        return;
+    case COMMAND_UPLOAD_CREATE_ENCRYPTED:
+        walk_upload(codec, &command->upload);
+        walk_protection(codec, &command->upload.protection);
+        CODEC_NUMBER(codec, command->upload.storage_class, STORAGE_CLASS_COUNT - 1);
+        codec_encryption(codec, &command->upload.encryption);
         return;
     case COMMAND_OBJECT_COPY:
         walk_copy(codec, &command->copy);

@@ -111,6 +111,10 @@ enum command_type {
     COMMAND_UPLOAD_CREATE_CLASS = 100,
     COMMAND_RELOCATE = 101,     /* feature level 7 */
     COMMAND_VOLUME_COUNT = 102, /* a bounded step; feature level 7 */
+    /* 94, 100 and 70 for encrypted data; feature level 8 */
+    COMMAND_OBJECT_PUT_ENCRYPTED = 103,
+    COMMAND_UPLOAD_CREATE_ENCRYPTED = 104,
+    COMMAND_PART_PUT_ENCRYPTED = 105,
 };
 
 struct command_session {
@@ -181,6 +185,8 @@ struct command_put {
     uint32_t part_number;
     struct object_protection protection; /* COMMAND_OBJECT_PUT_PROTECTED */
     uint8_t storage_class;               /* COMMAND_OBJECT_PUT_CLASS */
+    bool encrypted;                      /* implied by the command's type */
+    struct slice encryption;             /* COMMAND_OBJECT_PUT_ENCRYPTED */
 };
 struct command_copy {
     uint64_t source_bucket_id;
@@ -212,6 +218,7 @@ struct command_upload {
     uint8_t checksum_algorithm, checksum_type;
     struct object_protection protection; /* COMMAND_UPLOAD_CREATE_PROTECTED */
     uint8_t storage_class;               /* COMMAND_UPLOAD_CREATE_CLASS */
+    struct slice encryption;             /* COMMAND_UPLOAD_CREATE_ENCRYPTED */
 };
 struct command_tag {
     uint64_t bucket_id;

@@ -300,7 +300,8 @@ static void walk_upload_row(struct codec *codec, struct upload_row *row)
     codec_slice(codec, &row->tags, META_TAGS_BYTES_MAX);
     /* The optional fields end with the last one that is set. */
     struct object_protection *protection = &row->protection;
-    bool has_class = row->storage_class != 0;
+    bool is_encrypted = row->encryption.bytes > 0;
+    bool has_class = row->storage_class != 0 || is_encrypted;
     if (!continues(codec, object_is_protected(protection) || has_class))
         return;
     codec_lock(codec, &protection->lock);
@@ -310,9 +311,15 @@ static void walk_upload_row(struct codec *codec, struct upload_row *row)
         return;
     }
     codec_slice(codec, &protection->acl, META_ACL_BYTES_MAX);
-    if (continues(codec, has_class))
-        codec_storage_class(codec, &row->storage_class);
-    else if (protection->acl.bytes == 0)
+    if (!continues(codec, has_class)) {
+        if (protection->acl.bytes == 0)
+            codec_fail(codec);
+        return;
+    }
+    CODEC_NUMBER(codec, row->storage_class, STORAGE_CLASS_COUNT - 1);
+    if (continues(codec, is_encrypted))
+        codec_encryption(codec, &row->encryption);
+    else if (row->storage_class == STORAGE_CLASS_STANDARD)
         codec_fail(codec);
 }
 
@@ -391,8 +398,9 @@ enum {
     FLAG_IS_MARKER = 2,
     FLAG_HAS_LOCK = 4,
     FLAG_HAS_ACL = 8,
-    FLAG_HAS_CLASS = 16, /* feature level 7 */
-    FLAGS_MAX = 31,
+    FLAG_HAS_CLASS = 16,    /* feature level 7 */
+    FLAG_IS_ENCRYPTED = 32, /* feature level 8 */
+    FLAGS_MAX = 63,
 };
 
 static void walk_version_flags(struct codec *codec, struct version_row *row)
@@ -400,7 +408,8 @@ static void walk_version_flags(struct codec *codec, struct version_row *row)
     uint64_t flags = (row->has_id ? FLAG_HAS_ID : 0u) | (row->is_marker ? FLAG_IS_MARKER : 0u) |
                      (is_lock(&row->lock) ? FLAG_HAS_LOCK : 0u) |
                      (row->acl.bytes > 0 ? FLAG_HAS_ACL : 0u) |
-                     (row->storage_class != 0 ? FLAG_HAS_CLASS : 0u);
+                     (row->storage_class != 0 ? FLAG_HAS_CLASS : 0u) |
+                     (row->encryption.bytes > 0 ? FLAG_IS_ENCRYPTED : 0u);
     bool has_flags = codec_reading(codec)
                          ? codec->in.rest.bytes > 0 && codec->in.rest.data[0] == ROW_VERSION_KEPT
                          : flags != 0;
@@ -418,6 +427,8 @@ static void walk_version_flags(struct codec *codec, struct version_row *row)
         walk_acl(codec, &row->acl);
     if ((flags & FLAG_HAS_CLASS) != 0)
         codec_storage_class(codec, &row->storage_class);
+    if ((flags & FLAG_IS_ENCRYPTED) != 0)
+        codec_encryption(codec, &row->encryption);
 }
 
 void version_row_encode(struct bytes *out, const struct version_row *row)

@@ -202,7 +202,8 @@ struct version_row {
     uint64_t manifest;                        /* LAYOUT_PARTS: upload whose parts it has */
     struct block_id write_id;
     struct slice attributes, tags, acl;
-    struct slice blocks; /* LAYOUT_BLOCKS: BLOCK_REF_BYTES each */
+    struct slice encryption; /* as in struct object */
+    struct slice blocks;     /* LAYOUT_BLOCKS: BLOCK_REF_BYTES each */
 };
 /* False for an inline or empty version, whose storage class is only a name. */
 static inline bool version_row_has_blocks(const struct version_row *row)
@@ -224,6 +225,7 @@ struct upload_row {
     struct slice attributes, tags;
     struct object_protection protection; /* what the version gets */
     uint8_t storage_class;
+    struct slice encryption;
 };
 struct part_row {
     struct part part;

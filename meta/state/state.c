@@ -262,6 +262,7 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     case COMMAND_OBJECT_PUT:
     case COMMAND_OBJECT_PUT_PROTECTED:
     case COMMAND_OBJECT_PUT_CLASS:
+    case COMMAND_OBJECT_PUT_ENCRYPTED:
         return apply_object_put(change, &command->put, result);
     case COMMAND_OBJECT_COPY:
     case COMMAND_OBJECT_COPY_ETAG:
@@ -274,8 +275,10 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     case COMMAND_UPLOAD_CREATE_LOCK:
     case COMMAND_UPLOAD_CREATE_PROTECTED:
     case COMMAND_UPLOAD_CREATE_CLASS:
+    case COMMAND_UPLOAD_CREATE_ENCRYPTED:
         return apply_upload_create(change, &command->upload, result);
     case COMMAND_PART_PUT:
+    case COMMAND_PART_PUT_ENCRYPTED:
         return apply_part_put(change, &command->put, result);
     case COMMAND_UPLOAD_COMPLETE:
         return apply_upload_complete(change, &command->complete, result);

@@ -8,6 +8,7 @@
  * once the object role refuses the lease it never will (I23). */
 #include "apply.h"
 #include "base/hash.h"
+#include "meta/chunks.h"
 #include "state_backup.h"
 #include "state_recovery.h"
 #include "state_volume.h"
@@ -231,12 +232,15 @@ enum err put_check(const struct command_put *command)
         const struct block_ref *ref = &command->uses[i].ref;
         if (ref->bytes == 0 || ref->bytes > META_BLOCK_BYTES_MAX)
             return FAIL(ERR_INVALID, "invalid block bytes=%u", ref->bytes);
+        if (command->encrypted && i + 1 < command->use_count && ref->bytes % CHUNK_BYTES != 0)
+            return FAIL(ERR_INVALID, "block ends inside a chunk bytes=%u", ref->bytes);
         bytes += ref->bytes;
         for (uint32_t j = 0; j < i; j++)
             if (block_id_equal(ref->id, command->uses[j].ref.id))
                 return FAIL(ERR_INVALID, "block named twice");
     }
-    if (bytes != command->bytes)
+    uint64_t expected = command->encrypted ? chunks_stored_bytes(command->bytes) : command->bytes;
+    if (bytes != expected || command->bytes > bytes)
         return FAIL(ERR_INVALID, "put size mismatch bytes=%" PRIu64 " has=%" PRIu64, command->bytes,
                     bytes);
     return OK;

@@ -142,6 +142,7 @@ static enum err put_version(struct change *change, const struct command_put *com
                               .checksum = command->checksum,
                               .attributes = command->attributes,
                               .tags = command->tags,
+                              .encryption = command->encryption,
                               .storage_class = command->storage_class,
                               .acl = command->protection.acl};
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};

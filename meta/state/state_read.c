@@ -1,5 +1,6 @@
 /* Reads of single things, and of what belongs to one object. */
 #include "bucket_cache.h"
+#include "meta/chunks.h"
 #include "read.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -112,13 +113,13 @@ static struct object *object_build(uint64_t bucket_id, struct slice key,
     size_t block_bytes = count * sizeof(struct block_ref);
     struct object *object =
         mem_alloc(sizeof *object + block_bytes + key.bytes + row->attributes.bytes +
-                  row->tags.bytes + row->acl.bytes + inline_bytes.bytes);
+                  row->tags.bytes + row->acl.bytes + row->encryption.bytes + inline_bytes.bytes);
     struct block_ref *blocks = (struct block_ref *)(object + 1);
     for (uint32_t i = 0; i < count; i++)
         blocks[i] = row_block(row->blocks, i);
     uint8_t *at = (uint8_t *)(blocks + count);
-    struct slice *texts[] = {&object->key, &object->attributes, &object->tags, &object->acl,
-                             &object->inline_bytes};
+    struct slice *texts[] = {&object->key, &object->attributes, &object->tags,
+                             &object->acl, &object->encryption, &object->inline_bytes};
     *object = (struct object){
         .bucket_id = bucket_id,
         .key = key,
@@ -133,6 +134,7 @@ static struct object *object_build(uint64_t bucket_id, struct slice key,
         .attributes = row->attributes,
         .tags = row->tags,
         .acl = row->acl,
+        .encryption = row->encryption,
         .storage_class = row->storage_class,
         .layout = row->layout,
         .block_count = count,
@@ -233,9 +235,10 @@ static enum err object_read(struct lane *lane, struct state *state, uint64_t buc
         if (err != OK)
             return err == ERR_NOT_FOUND ? ERR_STALE : err;
         TRY(bytes_row_decode(bytes_slice(&inline_value), &inline_bytes));
-        if (inline_bytes.bytes != row.bytes)
+        uint64_t expected = row.encryption.bytes > 0 ? chunks_stored_bytes(row.bytes) : row.bytes;
+        if (inline_bytes.bytes != expected)
             return FAIL(ERR_CORRUPT, "inline data size mismatch bytes=%zu expected=%" PRIu64,
-                        inline_bytes.bytes, row.bytes);
+                        inline_bytes.bytes, expected);
     }
     enum err shows_id =
         row.has_id ? OK : state_bucket_has(lane, state, bucket_id, BUCKET_CONFIG_VERSIONING);
@@ -275,8 +278,9 @@ enum err state_upload_find(struct lane *lane, struct state *state, uint64_t buck
     struct upload_row row;
     TRY(read_row(lane, state, &row_key, &value));
     TRY(upload_row_decode(bytes_slice(&value), &row));
-    struct upload *upload = mem_alloc(sizeof *upload + key.bytes + row.attributes.bytes +
-                                      row.tags.bytes + row.protection.acl.bytes);
+    struct upload *upload =
+        mem_alloc(sizeof *upload + key.bytes + row.attributes.bytes + row.tags.bytes +
+                  row.protection.acl.bytes + row.encryption.bytes);
     uint8_t *at = (uint8_t *)(upload + 1);
     memcpy(at, key.data, key.bytes);
     if (row.attributes.bytes > 0)
@@ -287,6 +291,9 @@ enum err state_upload_find(struct lane *lane, struct state *state, uint64_t buck
     uint8_t *acl = tags + row.tags.bytes;
     if (row.protection.acl.bytes > 0)
         memcpy(acl, row.protection.acl.data, row.protection.acl.bytes);
+    uint8_t *encryption = acl + row.protection.acl.bytes;
+    if (row.encryption.bytes > 0)
+        memcpy(encryption, row.encryption.data, row.encryption.bytes);
     *upload = (struct upload){
         .bucket_id = bucket_id,
         .key = slice_of(at, key.bytes),
@@ -297,6 +304,7 @@ enum err state_upload_find(struct lane *lane, struct state *state, uint64_t buck
         .storage_class = row.storage_class,
         .attributes = slice_of(at + key.bytes, row.attributes.bytes),
         .tags = slice_of(tags, row.tags.bytes),
+        .encryption = slice_of(encryption, row.encryption.bytes),
         .protection = {.lock = row.protection.lock, .acl = slice_of(acl, row.protection.acl.bytes)},
     };
     *out_upload = upload;
@@ -318,6 +326,7 @@ static enum err manifest_check(struct lane *lane, struct state *state, const str
 struct extent_builder {
     uint64_t offset; /* where the extents begin */
     uint32_t max, capacity;
+    bool encrypted;
     struct extent_page *page;
 };
 
@@ -333,11 +342,12 @@ static enum err extents_of_part(struct lane *lane, struct state *state, uint64_t
     if (row.part.id != part->id)
         return FAIL(ERR_CORRUPT, "manifest names another part number=%u", part->number);
     struct extent_page *page = builder->page;
-    uint64_t at = part_offset;
-    for (uint32_t i = 0; i < row_block_count(row.blocks) && page->count < builder->max; i++) {
-        struct extent extent = {.offset = at, .ref = row_block(row.blocks, i)};
-        at += extent.ref.bytes;
-        if (at <= builder->offset)
+    uint32_t count = row_block_count(row.blocks);
+    struct extent extent = {.offset = part_offset, .part_number = (uint16_t)part->number};
+    for (uint32_t i = 0; i < count && page->count < builder->max; i++) {
+        extent =
+            extent_after(&extent, row_block(row.blocks, i), builder->encrypted, i + 1 == count);
+        if (extent.offset + extent.bytes <= builder->offset)
             continue;
         READ_GROW(page->extents, page->count, builder->capacity);
         page->extents[page->count++] = extent;
@@ -383,7 +393,8 @@ enum err state_object_extents(struct lane *lane, struct state *state, const stru
 {
     assert(object->layout == LAYOUT_PARTS);
     AUTO(extent_page) page = mem_new(struct extent_page);
-    struct extent_builder builder = {.offset = offset, .max = max, .page = page};
+    struct extent_builder builder = {
+        .offset = offset, .max = max, .encrypted = object->encryption.bytes > 0, .page = page};
     enum err err = extents_read(lane, state, object->manifest, &builder);
     if (err == OK || err == ERR_NOT_FOUND)
         TRY(manifest_check(lane, state, object));

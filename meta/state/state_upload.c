@@ -27,6 +27,7 @@ enum err apply_upload_create(struct change *change, const struct command_upload 
                              .checksum_type = command->checksum_type,
                              .attributes = command->attributes,
                              .tags = command->tags,
+                             .encryption = command->encryption,
                              .storage_class = command->storage_class,
                              .protection = command->protection};
     struct row_key key = row_key_upload(command->bucket_id, command->key, id);
@@ -75,6 +76,8 @@ enum err apply_part_put(struct change *change, const struct command_put *command
     struct upload_row upload;
     TRY(upload_read(change, command->bucket_id, command->key, command->upload_id, &upload_value,
                     &upload));
+    if (command->encrypted != (upload.encryption.bytes > 0))
+        return FAIL(ERR_INVALID, "part is not encrypted like its upload");
     struct row_key key = row_key_part(command->upload_id, command->part_number);
     AUTO_VALUE(bytes) old_value = {.max = ROW_VALUE_BYTES_MAX};
     struct part_row old;
@@ -201,6 +204,7 @@ static enum err complete_version(struct change *change, const struct command_com
                               .write_id = completion.write_id,
                               .attributes = upload->attributes,
                               .tags = upload->tags,
+                              .encryption = upload->encryption,
                               .storage_class = upload->storage_class,
                               .acl = upload->protection.acl};
     struct row_key referrer = row_key_2(TABLE_MANIFEST_REFERRER, row.manifest, row.stamp);

@@ -49,7 +49,7 @@ enum err admin_assess_object(struct io *io, struct node *node, const struct audi
             assessment_merge(&worst, &block.assessment);
             if (fn != NULL)
                 fn(context, extent, &block);
-            offset = extent->offset + extent->ref.bytes;
+            offset = extent->offset + extent->bytes;
         }
     }
     *out_worst = worst;

@@ -47,7 +47,7 @@ static void look_at_block(void *context, const struct extent *extent,
     (void)json_array_append_new(
         looked->shown,
         json_pack("{s:o, s:o, s:i, s:i, s:o}", "offset", admin_json_number(extent->offset), "bytes",
-                  admin_json_number(extent->ref.bytes), "data_shards", data, "parity_shards",
+                  admin_json_number(extent->bytes), "data_shards", data, "parity_shards",
                   (int)block->profile.parity_shards, "shards", shards));
 }
 

@@ -69,6 +69,9 @@ struct object_put {
     struct slice tags;
     struct object_protection protection;
     uint8_t storage_class; /* other than 0: ERR_UNSUPPORTED below FEATURE_LEVEL_7 */
+    /* As in struct object. If set, the stored bytes below add up to chunks_stored_bytes(bytes);
+     * ERR_UNSUPPORTED below FEATURE_LEVEL_8. For a part, it only tells that it is encrypted. */
+    struct slice encryption;
     /* Either the bytes themselves (bytes <= META_INLINE_BYTES_MAX, block_count 0) ... */
     struct slice inline_bytes;
     /* ... or blocks, in order, their lengths adding up to `bytes`. */
@@ -106,8 +109,8 @@ struct object_copy {
     /* Of the copy, as in struct object_put. ERR_STALE if the source has blocks in another. */
     uint8_t storage_class;
 };
-/* Copy within the group without moving bytes: blocks get another referrer. Same errors as
- * meta_object_put. */
+/* Copy within the group without moving bytes: blocks get another referrer, and the copy has the
+ * source's `encryption`. Same errors as meta_object_put. */
 enum err meta_object_copy(struct io *io, struct meta_client *client, const struct object_copy *copy,
                           struct object_written *out_written);
 
@@ -193,6 +196,7 @@ struct upload_create {
     uint8_t checksum_algorithm, checksum_type; /* as in struct upload */
     struct object_protection protection;       /* likewise */
     uint8_t storage_class;                     /* as in struct object_put */
+    struct slice encryption;                   /* likewise */
 };
 /* Begin a multipart upload. ERR_NOT_FOUND: the bucket is gone. */
 enum err meta_upload_create(struct io *io, struct meta_client *client,

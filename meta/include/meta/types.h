@@ -13,6 +13,7 @@ enum {
     META_ATTRIBUTES_BYTES_MAX = 16 << 10,
     META_TAGS_BYTES_MAX = 16 << 10,
     META_ACL_BYTES_MAX = 16 << 10,
+    META_ENCRYPTION_BYTES_MAX = 4 << 10,
     META_BUCKET_CONFIG_BYTES_MAX = (64 << 10) - 16, /* fits a row */
     META_BLOCK_BYTES_MAX = 64 << 20,
     META_OBJECT_BLOCKS_MAX = 256, /* of one PUT or part: 5 GiB, and blocks closed early */
@@ -139,6 +140,9 @@ struct object {
     struct slice tags;       /* likewise of its tags; they change without a new version, as */
     struct slice acl;        /* whom the owner let in; empty: nobody */
     uint8_t storage_class;   /* meta/storage_class.h */
+    /* The gateway's envelope of the data key; empty: not encrypted. Otherwise the blocks and the
+     * inline bytes are chunks (meta/chunks.h), and `bytes` is the size of the plaintext. */
+    struct slice encryption;
     enum object_layout layout;
     uint32_t block_count; /* LAYOUT_BLOCKS */
     const struct block_ref *blocks;
@@ -177,6 +181,7 @@ struct bucket {
     char owner[65];                            /* access key id of its creator */
     char region[65];                           /* LocationConstraint as given, may be empty */
     bool has_policy, has_lifecycle, has_quota; /* when it was found */
+    bool has_encryption;                       /* likewise */
     uint8_t default_class; /* likewise: of objects that are written without a storage class */
 };
 
@@ -303,14 +308,20 @@ struct upload {
     struct slice tags;
     struct object_protection protection; /* that the object will get */
     uint8_t storage_class;               /* likewise, and that of its parts */
+    struct slice encryption;             /* likewise */
 };
 void upload_free(struct upload *upload);
 DEFINE_AUTO(upload, upload_free)
 
-/* A piece of an object: bytes [offset, offset + ref.bytes) of it are the block's bytes. */
+/* A piece of an object: bytes [offset, offset + bytes) of it are stored in the block. */
 struct extent {
     uint64_t offset;
     struct block_ref ref;
+    uint32_t bytes; /* ref.bytes, less the trailers of the chunks if the object is encrypted */
+    /* The position that the block's chunks are authenticated for: */
+    uint32_t first_chunk; /* counted from the start of the part, or of an object without parts */
+    uint16_t part_number; /* 0: the object has no parts */
+    bool ends_part;       /* the last block of the part or object */
 };
 struct extent_page {
     struct extent *extents;

@@ -1,0 +1,229 @@
+/* See gateway/chunk_cipher.h. libcrypto fails here only for lack of memory, hence the asserts. */
+#include "gateway/chunk_cipher.h"
+
+#include "base/encode.h"
+#include "base/mem.h"
+
+#include <assert.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+
+enum {
+    FLAG_BYTES = 1,
+    TAG_BYTES = 16,
+    NONCE_BYTES = 12,
+    /* The first byte of what a key is derived from. */
+    LABEL_CHUNKS = 1,
+    LABEL_CHECKSUM = 2,
+};
+static_assert(FLAG_BYTES + CHUNK_SALT_BYTES + TAG_BYTES == CHUNK_TRAILER_BYTES);
+
+struct chunk_encryptor {
+    EVP_CIPHER_CTX *cipher;
+    uint8_t salt[CHUNK_SALT_BYTES];
+    uint32_t part_number;
+    uint32_t chunk_number; /* of the open chunk */
+    size_t chunk_bytes;    /* of plaintext in it */
+};
+
+struct chunk_decryptor {
+    EVP_CIPHER_CTX *cipher;
+    uint8_t data_key[CHUNK_KEY_BYTES];
+    bool has_write; /* `cipher` has the key of the write that the next two fields name */
+    uint32_t part_number;
+    uint8_t salt[CHUNK_SALT_BYTES];
+};
+
+static EVP_CIPHER_CTX *cipher_new(bool encrypts)
+{
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    assert(cipher != NULL);
+    int done = EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), NULL, NULL, NULL, encrypts);
+    assert(done == 1);
+    return cipher;
+}
+
+static void set_key(EVP_CIPHER_CTX *cipher, const uint8_t *data_key, const uint8_t *salt)
+{
+    uint8_t input[1 + CHUNK_SALT_BYTES] = {LABEL_CHUNKS};
+    uint8_t key[CHUNK_KEY_BYTES];
+    memcpy(input + 1, salt, CHUNK_SALT_BYTES);
+    int done =
+        HMAC(EVP_sha256(), data_key, CHUNK_KEY_BYTES, input, sizeof input, key, NULL) != NULL;
+    done &= EVP_CipherInit_ex(cipher, NULL, NULL, key, NULL, -1);
+    OPENSSL_cleanse(key, sizeof key);
+    assert(done == 1);
+}
+
+static void begin_chunk(EVP_CIPHER_CTX *cipher, uint32_t part_number, uint32_t chunk_number)
+{
+    uint8_t nonce[NONCE_BYTES];
+    store_u32(nonce, part_number);
+    store_u64(nonce + 4, chunk_number);
+    int done = EVP_CipherInit_ex(cipher, NULL, NULL, NULL, nonce, -1);
+    assert(done == 1);
+}
+
+static void transform(EVP_CIPHER_CTX *cipher, const uint8_t *in, size_t bytes, uint8_t *out)
+{
+    int written = 0;
+    int done = EVP_CipherUpdate(cipher, out, &written, in, (int)bytes);
+    assert(done == 1);
+    assert((size_t)written == bytes);
+}
+
+/* --- encryption --- */
+
+struct chunk_encryptor *chunk_encryptor_new(const uint8_t data_key[CHUNK_KEY_BYTES],
+                                            const uint8_t salt[CHUNK_SALT_BYTES],
+                                            uint32_t part_number)
+{
+    struct chunk_encryptor *encryptor = mem_new(struct chunk_encryptor);
+    encryptor->cipher = cipher_new(true);
+    encryptor->part_number = part_number;
+    memcpy(encryptor->salt, salt, CHUNK_SALT_BYTES);
+    set_key(encryptor->cipher, data_key, salt);
+    return encryptor;
+}
+
+void chunk_encryptor_free(struct chunk_encryptor *encryptor)
+{
+    if (encryptor == NULL)
+        return;
+    EVP_CIPHER_CTX_free(encryptor->cipher);
+    mem_free(encryptor);
+}
+
+static void end_chunk(struct chunk_encryptor *encryptor, bool is_last, uint8_t *trailer)
+{
+    uint8_t flag = is_last;
+    uint8_t *tag = trailer + FLAG_BYTES + CHUNK_SALT_BYTES;
+    int none = 0;
+    transform(encryptor->cipher, &flag, FLAG_BYTES, trailer);
+    memcpy(trailer + FLAG_BYTES, encryptor->salt, CHUNK_SALT_BYTES);
+    int done = EVP_EncryptFinal_ex(encryptor->cipher, tag, &none);
+    done &= EVP_CIPHER_CTX_ctrl(encryptor->cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, tag);
+    assert(done == 1);
+    encryptor->chunk_number++;
+    encryptor->chunk_bytes = 0;
+}
+
+size_t chunk_encrypt(struct chunk_encryptor *encryptor, struct slice *plain, uint8_t *out,
+                     size_t room)
+{
+    size_t written = 0;
+    while (plain->bytes > 0 && written < room) {
+        /* A full chunk stays open until more data shows that it is not the last. */
+        if (encryptor->chunk_bytes == CHUNK_PLAIN_BYTES) {
+            if (room - written < CHUNK_TRAILER_BYTES)
+                break;
+            end_chunk(encryptor, false, out + written);
+            written += CHUNK_TRAILER_BYTES;
+            continue;
+        }
+        if (encryptor->chunk_bytes == 0)
+            begin_chunk(encryptor->cipher, encryptor->part_number, encryptor->chunk_number);
+        struct slice piece = slice_first(*plain, CHUNK_PLAIN_BYTES - encryptor->chunk_bytes);
+        piece = slice_first(piece, room - written);
+        transform(encryptor->cipher, piece.data, piece.bytes, out + written);
+        encryptor->chunk_bytes += piece.bytes;
+        written += piece.bytes;
+        *plain = slice_skip(*plain, piece.bytes);
+    }
+    return written;
+}
+
+void chunk_encrypt_finish(struct chunk_encryptor *encryptor, uint8_t out[CHUNK_TRAILER_BYTES])
+{
+    assert(encryptor->chunk_bytes > 0);
+    end_chunk(encryptor, true, out);
+}
+
+/* --- decryption --- */
+
+struct chunk_decryptor *chunk_decryptor_new(const uint8_t data_key[CHUNK_KEY_BYTES])
+{
+    struct chunk_decryptor *decryptor = mem_new(struct chunk_decryptor);
+    decryptor->cipher = cipher_new(false);
+    memcpy(decryptor->data_key, data_key, CHUNK_KEY_BYTES);
+    return decryptor;
+}
+
+void chunk_decryptor_free(struct chunk_decryptor *decryptor)
+{
+    if (decryptor == NULL)
+        return;
+    EVP_CIPHER_CTX_free(decryptor->cipher);
+    OPENSSL_cleanse(decryptor, sizeof *decryptor);
+    mem_free(decryptor);
+}
+
+static enum err decrypt_chunk(struct chunk_decryptor *decryptor, uint32_t part_number,
+                              uint32_t chunk_number, bool is_last, uint8_t *chunk, size_t bytes)
+{
+    if (bytes <= CHUNK_TRAILER_BYTES)
+        return FAIL(ERR_CORRUPT, "encrypted chunk is too short bytes=%zu", bytes);
+    size_t plain_bytes = bytes - CHUNK_TRAILER_BYTES;
+    uint8_t *salt = chunk + plain_bytes + FLAG_BYTES;
+    uint8_t *tag = salt + CHUNK_SALT_BYTES;
+    bool same_part = decryptor->has_write && decryptor->part_number == part_number;
+    if (same_part && memcmp(salt, decryptor->salt, CHUNK_SALT_BYTES) != 0)
+        return FAIL(ERR_CORRUPT, "encrypted chunk belongs to another write part=%u chunk=%u",
+                    part_number, chunk_number);
+    if (!same_part)
+        set_key(decryptor->cipher, decryptor->data_key, salt);
+    decryptor->has_write = false;
+    begin_chunk(decryptor->cipher, part_number, chunk_number);
+    transform(decryptor->cipher, chunk, plain_bytes + FLAG_BYTES, chunk);
+    int none = 0;
+    int done = EVP_CIPHER_CTX_ctrl(decryptor->cipher, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag);
+    assert(done == 1);
+    if (EVP_DecryptFinal_ex(decryptor->cipher, tag, &none) != 1 || chunk[plain_bytes] != is_last)
+        return FAIL(ERR_CORRUPT, "encrypted chunk failed authentication part=%u chunk=%u",
+                    part_number, chunk_number);
+    decryptor->has_write = true;
+    decryptor->part_number = part_number;
+    memcpy(decryptor->salt, salt, CHUNK_SALT_BYTES);
+    return OK;
+}
+
+enum err chunk_decrypt(struct chunk_decryptor *decryptor, const struct extent *extent,
+                       uint32_t offset, uint8_t *data, size_t bytes)
+{
+    assert(offset % CHUNK_BYTES == 0);
+    assert(offset + bytes <= extent->ref.bytes);
+    assert(bytes % CHUNK_BYTES == 0 || offset + bytes == extent->ref.bytes);
+    for (size_t at = 0, plain = 0; at < bytes; at += CHUNK_BYTES, plain += CHUNK_PLAIN_BYTES) {
+        size_t chunk_bytes = bytes - at < CHUNK_BYTES ? bytes - at : CHUNK_BYTES;
+        uint32_t number = extent->first_chunk + (uint32_t)((offset + at) / CHUNK_BYTES);
+        bool is_last = extent->ends_part && offset + at + chunk_bytes == extent->ref.bytes;
+        enum err err =
+            decrypt_chunk(decryptor, extent->part_number, number, is_last, data + at, chunk_bytes);
+        if (err != OK) {
+            OPENSSL_cleanse(data, bytes);
+            return err;
+        }
+        /* Closing the gap while the chunk is in the processor's cache saves a second buffer. */
+        if (plain != at)
+            memmove(data + plain, data + at, chunk_bytes - CHUNK_TRAILER_BYTES);
+    }
+    return OK;
+}
+
+/* --- checksums --- */
+
+void checksum_mask(const uint8_t data_key[CHUNK_KEY_BYTES], const struct object_etag *etag,
+                   struct object_checksum *checksum)
+{
+    uint8_t input[3 + 4 + sizeof etag->md5] = {LABEL_CHECKSUM, checksum->algorithm, checksum->type};
+    uint8_t mask[EVP_MAX_MD_SIZE];
+    unsigned mask_bytes = 0;
+    store_u32(input + 3, etag->part_count);
+    memcpy(input + 7, etag->md5, sizeof etag->md5);
+    HMAC(EVP_sha512(), data_key, CHUNK_KEY_BYTES, input, sizeof input, mask, &mask_bytes);
+    assert(mask_bytes == META_CHECKSUM_BYTES_MAX);
+    for (size_t i = 0; i < checksum->bytes; i++)
+        checksum->value[i] ^= mask[i];
+    OPENSSL_cleanse(mask, sizeof mask);
+}

@@ -1,0 +1,41 @@
+/* See meta/chunks.h. */
+#include "meta/chunks.h"
+#include "base/mem.h"
+#include <assert.h>
+
+static_assert(META_BLOCK_BYTES_MAX % CHUNK_BYTES == 0);
+static_assert(META_PARTS_MAX <= UINT16_MAX);
+
+struct extent extent_after(const struct extent *previous, struct block_ref ref, bool encrypted,
+                           bool ends_part)
+{
+    return (struct extent){
+        .offset = previous->offset + previous->bytes,
+        .bytes = encrypted ? (uint32_t)chunks_plain_bytes(ref.bytes) : ref.bytes,
+        .ref = ref,
+        .first_chunk = previous->first_chunk + previous->ref.bytes / CHUNK_BYTES,
+        .part_number = previous->part_number,
+        .ends_part = ends_part,
+    };
+}
+
+struct extent_page *extents_of_blocks(const struct object *object, uint64_t offset, uint32_t max)
+{
+    struct extent_page *page = mem_new(struct extent_page);
+    page->extents = mem_alloc_array(object->block_count + (size_t)1, sizeof *page->extents);
+    struct extent extent = {.offset = 0};
+    for (uint32_t i = 0; i < object->block_count && page->count < max; i++) {
+        extent = extent_after(&extent, object->blocks[i], object->encryption.bytes > 0,
+                              i + 1 == object->block_count);
+        if (extent.offset + extent.bytes > offset)
+            page->extents[page->count++] = extent;
+    }
+    return page;
+}
+
+struct extent extent_of_inline(const struct object *object)
+{
+    assert(object->layout == LAYOUT_INLINE);
+    struct block_ref ref = {.bytes = (uint32_t)object->inline_bytes.bytes};
+    return extent_after(&(struct extent){.offset = 0}, ref, object->encryption.bytes > 0, true);
+}

@@ -1,0 +1,40 @@
+/* The sizes of encrypted data, and where its blocks lie in an object.
+ *
+ * The gateway encrypts each object or part as a sequence of chunks (gateway/chunk_cipher.h). A
+ * stored chunk is as large as a cell, so blocks, stripes and reads all consist of whole chunks. The
+ * metadata records plaintext sizes and offsets; only `struct block_ref` counts stored bytes. */
+#pragma once
+#include "meta/types.h"
+
+enum {
+    CHUNK_BYTES = 64 << 10, /* stored; only the last chunk of an object or part is shorter */
+    CHUNK_TRAILER_BYTES = 32,
+    CHUNK_PLAIN_BYTES = CHUNK_BYTES - CHUNK_TRAILER_BYTES,
+    META_INLINE_ENCRYPTED_BYTES_MAX = META_INLINE_BYTES_MAX + CHUNK_TRAILER_BYTES,
+};
+
+/* The stored size of an encrypted object or part. An empty one has no chunk. */
+static inline uint64_t chunks_stored_bytes(uint64_t plain_bytes)
+{
+    uint64_t count = plain_bytes / CHUNK_PLAIN_BYTES + (plain_bytes % CHUNK_PLAIN_BYTES != 0);
+    return plain_bytes + count * CHUNK_TRAILER_BYTES;
+}
+
+/* The inverse of chunks_stored_bytes. An incomplete trailer counts as no plaintext. */
+static inline uint64_t chunks_plain_bytes(uint64_t stored_bytes)
+{
+    uint64_t rest = stored_bytes % CHUNK_BYTES;
+    return stored_bytes / CHUNK_BYTES * CHUNK_PLAIN_BYTES +
+           (rest > CHUNK_TRAILER_BYTES ? rest - CHUNK_TRAILER_BYTES : 0);
+}
+
+/* The extent of `ref`, the block that follows `previous` in the same object or part. Before the
+ * first block, `previous` has only an offset and a part number. */
+struct extent extent_after(const struct extent *previous, struct block_ref ref, bool encrypted,
+                           bool ends_part);
+
+/* Up to `max` extents of a version that is not LAYOUT_PARTS, from the one with byte `offset`. */
+struct extent_page *extents_of_blocks(const struct object *object, uint64_t offset, uint32_t max);
+
+/* The inline bytes of a version, described as if they were its only block. */
+struct extent extent_of_inline(const struct object *object);

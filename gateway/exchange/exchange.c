@@ -134,6 +134,7 @@ enum err exchange_begin(struct io *io, struct exchange *exchange, unsigned statu
 {
     assert(!exchange->responded);
     exchange->status = status;
+    assert(content_bytes != EXCHANGE_LENGTH_UNKNOWN || exchange_allows_unknown_length(exchange));
     exchange->content_bytes = content_bytes;
     exchange->responded = true;
     return exchange->transport->respond(io, exchange, slice_of(NULL, 0), true);
@@ -148,4 +149,22 @@ enum err exchange_send(struct io *io, struct exchange *exchange, struct slice by
     exchange->body_bytes_sent += bytes.bytes;
     assert(exchange->body_bytes_sent <= exchange->content_bytes);
     return exchange->transport->send(io, exchange, bytes);
+}
+
+bool exchange_allows_unknown_length(const struct exchange *exchange)
+{
+    return exchange->transport->end != NULL;
+}
+
+bool exchange_should_end(struct exchange *exchange)
+{
+    assert(exchange->content_bytes == EXCHANGE_LENGTH_UNKNOWN);
+    return exchange->transport->should_end(exchange);
+}
+
+enum err exchange_end(struct io *io, struct exchange *exchange)
+{
+    assert(exchange->content_bytes == EXCHANGE_LENGTH_UNKNOWN);
+    assert(exchange_has_content(exchange));
+    return exchange->transport->end(io, exchange);
 }

@@ -20,6 +20,8 @@ enum {
     REQUEST_ID_TEXT_BYTES = 17,
 };
 
+static_assert(EXCHANGE_LENGTH_UNKNOWN == MHD_SIZE_UNKNOWN, "the library then sends chunks");
+
 /* --- headers --- */
 
 static void format_request_id(const struct exchange *exchange, char out[REQUEST_ID_TEXT_BYTES])
@@ -79,6 +81,8 @@ static ssize_t on_content(void *context, uint64_t offset, char *block, size_t by
 {
     (void)offset;
     struct request *request = context;
+    if (request->stream_ended)
+        return MHD_CONTENT_READER_END_OF_STREAM;
     struct slice taken = slice_first(request->sending, bytes);
     request->starved = taken.bytes == 0;
     if (taken.bytes > 0)
@@ -154,7 +158,8 @@ static void format_head(const struct request *request, struct bytes *out)
     out->max = EXCHANGE_HEADER_BYTES_MAX + OWN_HEADERS_BYTES_MAX + REFUSAL_BYTES_MAX;
     bytes_append_format(out, "HTTP/1.1 %u %s\r\nDate: %s\r\n", exchange->status,
                         MHD_get_reason_phrase_for(exchange->status), date);
-    if (exchange->status != 204) /* RFC 9110 §8.6 */
+    /* RFC 9110 §8.6. Without a length, closing the connection ends the body. */
+    if (exchange->status != 204 && exchange->content_bytes != EXCHANGE_LENGTH_UNKNOWN)
         bytes_append_format(out, "Content-Length: %" PRIu64 "\r\n", exchange->content_bytes);
     (void)each_header(exchange, add_to_text, out); /* always true */
     bytes_append_text(out, "\r\n");
@@ -262,6 +267,19 @@ enum err http_send(struct io *io, struct exchange *exchange, struct slice bytes)
     request->sending = slice_of(NULL, 0);
     request->send_failed = err != OK;
     return err;
+}
+
+enum err http_end(struct io *io, struct exchange *exchange)
+{
+    struct request *request = http_request_of(exchange);
+    if (request->send_failed)
+        return ERR_CLOSED;
+    if (request->bypasses_library) {
+        request->sent = true;
+        return OK;
+    }
+    request->stream_ended = true;
+    return flush(io, request, slice_of(NULL, 0));
 }
 
 /* --- refusals --- */

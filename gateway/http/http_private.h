@@ -175,6 +175,7 @@ struct request {
     struct bytes deferred_body;
     struct slice sending; /* what the library has yet to take of a streamed piece */
     bool starved;         /* the library has sent all that it was given */
+    bool stream_ended;    /* by exchange_end */
     bool send_failed;
     bool sent; /* the kernel has the last byte */
 };
@@ -239,9 +240,10 @@ void http_serve(struct io *io, void *connection);
 
 /* --- http_answer.c --- */
 
-/* exchange_transport's respond and send. */
+/* exchange_transport's respond, send and end. */
 enum err http_respond(struct io *io, struct exchange *exchange, struct slice body, bool streamed);
 enum err http_send(struct io *io, struct exchange *exchange, struct slice bytes);
+enum err http_end(struct io *io, struct exchange *exchange);
 /* As http_respond, but never deferred until the request body has ended. */
 enum err http_send_response(struct io *io, struct request *request, struct slice body,
                             bool streamed);

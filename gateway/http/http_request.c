@@ -156,11 +156,19 @@ static bool http_endpoints(struct exchange *exchange, struct exchange_endpoints 
            getsockname(fd, (struct sockaddr *)&out_endpoints->server, &server_bytes) == 0;
 }
 
+static bool http_should_end(struct exchange *exchange)
+{
+    const struct connection *connection = http_request_of(exchange)->connection;
+    return connection->reactor->stopping || connection->half_closed;
+}
+
 static const struct exchange_transport http_transport = {
     .read = http_read,
     .respond = http_respond,
     .send = http_send,
     .endpoints = http_endpoints,
+    .end = http_end,
+    .should_end = http_should_end,
 };
 
 void http_request_begin(struct request *request)

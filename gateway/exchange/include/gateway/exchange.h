@@ -21,6 +21,9 @@ enum {
     EXCHANGE_SEND_BYTES_MAX = 1 << 20,
 };
 
+/* The `content_bytes` of a streamed response that lasts until exchange_end. */
+#define EXCHANGE_LENGTH_UNKNOWN UINT64_MAX
+
 struct exchange;
 
 /* The two ends of the TCP connection that carries an exchange. */
@@ -42,6 +45,9 @@ struct exchange_transport {
     enum err (*send)(struct io *io, struct exchange *exchange, struct slice bytes);
     /* See exchange_endpoints. NULL if the transport has no socket. */
     bool (*endpoints)(struct exchange *exchange, struct exchange_endpoints *out_endpoints);
+    /* See exchange_end and exchange_should_end. Both NULL if every response needs a length. */
+    enum err (*end)(struct io *io, struct exchange *exchange);
+    bool (*should_end)(struct exchange *exchange);
 };
 
 struct exchange {
@@ -88,6 +94,13 @@ enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned sta
 enum err exchange_begin(struct io *io, struct exchange *exchange, unsigned status,
                         uint64_t content_bytes);
 enum err exchange_send(struct io *io, struct exchange *exchange, struct slice bytes);
+/* Whether exchange_begin accepts EXCHANGE_LENGTH_UNKNOWN. */
+bool exchange_allows_unknown_length(const struct exchange *exchange);
+/* Whether a response of unknown length should end now: the server is stopping, or the client has
+ * closed its side of the connection. */
+bool exchange_should_end(struct exchange *exchange);
+/* Complete a response of unknown length. Without this call the client sees it as truncated. */
+enum err exchange_end(struct io *io, struct exchange *exchange);
 /* The connection's addresses as the kernel reports them now, regardless of proxies. False if there
  * is no socket, or the connection has been closed or reset. */
 bool exchange_endpoints(struct exchange *exchange, struct exchange_endpoints *out_endpoints);

@@ -174,6 +174,18 @@ static void serve_whole(struct io *io, struct server *server, struct exchange *e
     memset(buf->data, '#', bytes);
 }
 
+/* Sends one piece at once, and another when the response should end. */
+static void serve_feed(struct io *io, struct exchange *exchange)
+{
+    if (exchange_begin(io, exchange, 200, EXCHANGE_LENGTH_UNKNOWN) != OK ||
+        exchange_send(io, exchange, SLICE_LITERAL("first")) != OK)
+        return;
+    while (!exchange_should_end(exchange) && io_sleep_ms(io, 1) == OK)
+        ;
+    if (exchange_send(io, exchange, SLICE_LITERAL("last")) == OK)
+        (void)exchange_end(io, exchange); /* the client checks it */
+}
+
 /* Requests whose order counts. */
 static void serve_crowd(struct io *io, struct server *server, struct exchange *exchange)
 {
@@ -216,6 +228,8 @@ static void serve(struct io *io, void *context, struct exchange *exchange)
                      number_after(target, "/paused/"), 1);
     else if (is_route(exchange, "/crowd/"))
         serve_crowd(io, server, exchange);
+    else if (is_route(exchange, "/feed"))
+        serve_feed(io, exchange);
     else if (is_route(exchange, "/whole/"))
         serve_whole(io, server, exchange, number_after(target, "/whole/"));
     else if (is_route(exchange, "/sleep/")) {
@@ -1922,6 +1936,47 @@ static void stopping_finishes_what_runs(void **state)
     client_close(&reader);
 }
 
+static bool ends_with(const struct client *client, const char *text)
+{
+    size_t bytes = strlen(text);
+    return client->bytes >= bytes && memcmp(client->data + client->bytes - bytes, text, bytes) == 0;
+}
+
+static void a_response_without_length_ends_with_the_client_or_the_server(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *request, *start, *end;
+    } cases[] = {
+        {"GET /feed HTTP/1.1\r\nHost: a\r\n\r\n", "5\r\nfirst\r\n", "4\r\nlast\r\n0\r\n\r\n"},
+        {"GET /feed HTTP/1.0\r\nHost: a\r\n\r\n", "\r\n\r\nfirst", "firstlast"},
+        {"GET /feed HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n", "\r\n\r\nfirst",
+         "firstlast"},
+        {"GET /feed HTTP/1.1\r\nHost: a\r\n\r\n", "5\r\nfirst\r\n", NULL}, /* it leaves */
+    };
+    enum { STAYING = 3 };
+    struct server server = {0};
+    struct client clients[STAYING + 1];
+    start_server(&server);
+    for (unsigned i = 0; i <= STAYING; i++) {
+        client_open(&clients[i], &server);
+        send_text(&clients[i], cases[i].request);
+        while (!ends_with(&clients[i], cases[i].start))
+            assert_true(receive_more(&clients[i]));
+        assert_null(memmem(clients[i].data, clients[i].bytes, "Content-Length", 14));
+    }
+    client_close(&clients[STAYING]);
+    assert_true(EVENTUALLY(server.ended == 1));
+    server.stop = true;
+    for (unsigned i = 0; i < STAYING; i++) {
+        while (receive_more(&clients[i]))
+            ;
+        assert_true(ends_with(&clients[i], cases[i].end));
+        client_close(&clients[i]);
+    }
+    stop_server(&server);
+}
+
 static void stopping_cuts_what_does_not_end(void **state)
 {
     (void)state;
@@ -2468,6 +2523,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(clients_beyond_the_limit_wait_for_their_turn),
         cmocka_unit_test(clients_leave_descriptors_to_others),
         cmocka_unit_test(stopping_finishes_what_runs),
+        cmocka_unit_test(a_response_without_length_ends_with_the_client_or_the_server),
         cmocka_unit_test(stopping_cuts_what_does_not_end),
         cmocka_unit_test(reactors_share_the_port),
         cmocka_unit_test(a_few_clients_are_spread_evenly),

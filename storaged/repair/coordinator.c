@@ -15,6 +15,7 @@ enum {
     TICK_MS = 1000,
     SETTLED_S = 10, /* between rounds; the volumes' sizes change without a change of the map */
     REST_NS_PER_VOLUME = 20000, /* between rounds, which keeps their cost to a few percent */
+    QUIET_RESTS = 10,           /* between rounds while there is nothing to do */
     REFRESH_POLL_MS = 10,
 };
 
@@ -193,9 +194,12 @@ static bool round_is_due(struct io *io, struct storage *storage, uint64_t hash)
     if (coordinator->was_deferred)
         return false;
     uint64_t rest_ns = coordinator->rested_ns - coordinator->planned_ns;
-    return !coordinator->is_quiet || coordinator->requests != coordinator->requests_served ||
-           volumes_version(storage) != coordinator->planned_version ||
-           now_ns >= coordinator->planned_ns + SETTLED_S * (IO_NS_PER_S + 2 * rest_ns);
+    if (!coordinator->is_quiet || coordinator->requests != coordinator->requests_served)
+        return true;
+    /* Writes seal volumes all the time, which alone creates no urgent work. */
+    if (volumes_version(storage) != coordinator->planned_version)
+        return now_ns >= coordinator->planned_ns + QUIET_RESTS * rest_ns;
+    return now_ns >= coordinator->planned_ns + SETTLED_S * (IO_NS_PER_S + 2 * rest_ns);
 }
 
 static enum err tick(struct io *io, struct storage *storage, bool *out_again)

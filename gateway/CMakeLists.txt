@@ -2,7 +2,7 @@ shale_headers(gateway_headers
     HEADERS gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
             gateway/permissions.h gateway/policy_submit.h gateway/principal.h gateway/random_word.h
             gateway/traffic.h
-    EXPORTS exchange meta storaged s3 runtime base)
+    EXPORTS exchange kms meta storaged s3 runtime base)
 
 # From the lowest layer to the highest.
 add_subdirectory(s3)
@@ -10,6 +10,7 @@ add_subdirectory(cipher)
 add_subdirectory(exchange)
 add_subdirectory(http)
 add_subdirectory(client)
+add_subdirectory(kms)
 add_subdirectory(request)
 add_subdirectory(auth)
 add_subdirectory(object)

@@ -40,6 +40,7 @@ struct node {
     struct backup_runner *backup;
     struct meta_client *meta_client;
     struct storage_client *storage_client;
+    struct kms *kms;
     struct gateway *gateway;
     struct upgrade *upgrade;
     struct decommission *decommission; /* in a cluster */
@@ -336,6 +337,18 @@ static enum err start_backups(struct io *io, struct node *node)
     return backup_runner_start(io, &options, &node->backup);
 }
 
+static enum err start_kms(struct io *io, struct node *node)
+{
+    AUTO_VALUE(kms_secret) generated = {0};
+    node_derive_key(node, "kms master key", generated.bytes);
+    struct kms_options options = {.meta = node->meta_client,
+                                  .metrics = node->metrics,
+                                  .host_id = storage_identity_of(node->storage)->node_id,
+                                  .generated_key = &generated};
+    node->kms = kms_new(io, &options);
+    return OK;
+}
+
 static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
@@ -368,9 +381,11 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(root_sync_start(io, &node->root_sync));
         TRY(cluster_clock_settle(io, node->cluster.clock));
     }
+    TRY(start_kms(io, node));
     struct gateway_options gateway = {
         .meta = node->meta_client,
         .storage = node->storage_client,
+        .kms = node->kms,
         .metrics = options->metrics,
         .s3 = options->s3,
         .body_budget_bytes = options->body_budget_bytes,
@@ -570,6 +585,7 @@ void node_stop(struct io *io, struct node *node)
     node_cluster_stop(io, &node->cluster);
     /* Until now, abandoned reads and writes held its buffers, and other hosts read its traffic. */
     gateway_free(node->gateway);
+    kms_free(node->kms);
     upgrade_free(node->upgrade);
     readiness_free(node->readiness);
     OPENSSL_secure_clear_free(node->secrets, sizeof *node->secrets);

@@ -3,6 +3,7 @@
 #pragma once
 #include "base/buf.h"
 #include "gateway/exchange.h"
+#include "kms/kms.h"
 #include "meta/client.h"
 #include "runtime/metrics.h"
 #include "s3/request.h"
@@ -35,6 +36,7 @@ struct web_identity_options {
 struct gateway_options {
     struct meta_client *meta;
     struct storage_client *storage;
+    struct kms *kms;
     struct metrics *metrics;
     struct s3_config s3; /* borrowed strings */
     size_t

@@ -21,6 +21,11 @@ enum setting_kind {
     SETTING_RESTORED = 23,       /* id 0; meta/backup.h */
     SETTING_NEWER_CATALOG = 24,  /* id: node id; storaged/catalog.h */
     SETTING_UNREADABLE = 30,     /* id: row number; storaged/repair/losses.h */
+    SETTING_KMS_KEY = 40,        /* 40 to 44: kms/records.h */
+    SETTING_KMS_KEY_VERSION = 41,
+    SETTING_KMS_MASTER = 42,
+    SETTING_KMS_HOST = 43,
+    SETTING_KMS_REWRAP = 44,
 };
 
 enum {

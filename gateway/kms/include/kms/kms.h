@@ -1,0 +1,64 @@
+/* The key service of a host: it wraps and unwraps the data keys of objects.
+ *
+ * A master key wraps each version of a named key, which is stored in the metadata, and a named key
+ * wraps data keys (kms/envelope.h). Unwrapped named keys are cached for a bounded time, so most
+ * calls do not wait. No version of a named key is ever deleted. */
+#pragma once
+#include "kms/envelope.h"
+#include "meta/client.h"
+#include "runtime/metrics.h"
+
+struct kms;
+
+enum { KMS_MESSAGE_BYTES = 320 };
+
+/* Why a call failed, as "cannot X: cause; remedy". It contains no secret, path or address, so it
+ * can be sent to an S3 client. Empty for errors of the metadata service. */
+struct kms_failure {
+    char message[KMS_MESSAGE_BYTES];
+};
+
+struct kms_options {
+    struct meta_client *meta;
+    struct metrics *metrics;
+    uint64_t host_id;
+    const struct kms_secret *generated_key; /* the same on every host; copied */
+};
+
+/* `io` is the home reactor, which must keep running while any other one calls the service. */
+struct kms *kms_new(struct io *io, const struct kms_options *options);
+/* Accepts NULL. */
+void kms_free(struct kms *kms);
+
+/* The following calls work from every reactor. Their errors, beside those of meta/client.h:
+ *
+ * ERR_NOT_FOUND    there is no key of that name
+ * ERR_LOCKED       the key is disabled
+ * ERR_MISMATCH     this host lacks the master key, or Vault refuses; an operator must act
+ * ERR_CLOSED       Vault is unreachable or sealed; a retry may succeed
+ * ERR_CORRUPT      the envelope is damaged
+ * ERR_UNSUPPORTED  the cluster is below FEATURE_LEVEL_8 */
+
+/* Draw a data key and append its envelope to *out_envelope, as kms_wrap does. */
+enum err kms_new_data_key(struct io *io, struct kms *kms, const struct kms_envelope *fields,
+                          struct kms_secret *out_data_key, struct bytes *out_envelope,
+                          struct kms_failure *failure);
+
+/* Wrap `data_key` with the current version of the named key, and append the envelope to
+ * *out_envelope, which has room for KMS_ENVELOPE_BYTES_MAX. Of `fields`, the mode (S3 or KMS),
+ * key_name (empty: KMS_DEFAULT_KEY), context and extra are used. */
+enum err kms_wrap(struct io *io, struct kms *kms, const struct kms_envelope *fields,
+                  const struct kms_secret *data_key, struct bytes *out_envelope,
+                  struct kms_failure *failure);
+
+/* Unwrap the data key of a decoded envelope of mode S3 or KMS. */
+enum err kms_open(struct io *io, struct kms *kms, const struct kms_envelope *envelope,
+                  struct kms_secret *out_data_key, struct kms_failure *failure);
+
+/* OK if the named key exists and is enabled, or is the default key and not yet created. */
+enum err kms_key_check(struct io *io, struct kms *kms, struct slice name,
+                       struct kms_failure *failure);
+
+/* Create a named key. ERR_EXISTS; ERR_INVALID: the name is not valid; ERR_LIMIT: too many keys. */
+enum err kms_key_create(struct io *io, struct kms *kms, struct slice name,
+                        struct kms_failure *failure);

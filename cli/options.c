@@ -12,6 +12,7 @@
 #include "gateway/fetch.h"
 #include "gateway/key_document.h"
 #include "runtime/runtime.h"
+#include "s3/cors.h"
 #include "s3_endpoint.h"
 
 #include <assert.h>
@@ -85,6 +86,31 @@ static enum err set_domain(void *settings, const struct flag_value *value)
 {
     struct server_options *options = settings;
     return add_names(value, options->domains, &options->domain_count);
+}
+
+/* Like add_names, but each must be `expected`, and the flag replaces the variable. */
+static enum err set_names(const struct flag_value *value, bool (*is_valid)(struct slice),
+                          const char *expected, const char **names, uint32_t *count)
+{
+    while (!value->repeated && *count > 0)
+        mem_free((void *)(uintptr_t)names[--*count]);
+    TRY(add_names(value, names, count));
+    for (uint32_t i = 0; i < *count; i++) {
+        struct flag_value item = *value;
+        item.text = names[i];
+        if (!is_valid(slice_of_text(names[i])))
+            return flag_refuse(&item, expected);
+    }
+    return OK;
+}
+
+static enum err set_cors_origin(void *settings, const struct flag_value *value)
+{
+    struct server_options *options = settings;
+    return set_names(
+        value, cors_origin_pattern_valid,
+        "'*', or an origin in lower case and without a path, such as https://app.example.org",
+        options->cors_origins, &options->cors_origin_count);
 }
 
 static enum err set_admin_host(void *settings, const struct flag_value *value)
@@ -271,7 +297,19 @@ const struct flag server_flags[] = {
      .help = "Reject aws-chunked bodies with chunks smaller than 8 KiB, as Amazon S3 does."},
     {.name = "refuse-signature-v2",
      FIELD(refuse_signature_v2),
-     .help = "Reject presigned URLs and POST forms that use Signature Version 2."},
+     .help = "Reject requests, presigned URLs and POST forms that use Signature Version 2."},
+    {.name = "default-ownership",
+     .value = "SETTING",
+     FIELD(default_ownership),
+     .choices = "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter",
+     .default_value = "BucketOwnerEnforced",
+     .help = "Object ownership of new buckets whose request names none. `ObjectWriter` and "
+             "`BucketOwnerPreferred` allow ACLs such as public-read."},
+    {.name = "cors-origin",
+     .value = "ORIGIN",
+     .set = set_cors_origin,
+     .help = "Allow cross-origin requests from this origin to buckets without CORS rules. It can "
+             "contain one `*`. Repeat the flag or separate origins with commas."},
 
     {.heading = "Admin listener"},
     {.name = "admin-address",

@@ -57,6 +57,9 @@ struct server_options {
     bool refuse_unsigned_payload;
     bool refuse_small_chunks;
     bool refuse_signature_v2;
+    const char *default_ownership;
+    const char *cors_origins[OPTIONS_DOMAINS_MAX];
+    uint32_t cors_origin_count;
     struct host_list cluster; /* count 0: this host alone */
     const char *cluster_address;
     const char *cluster_secret;

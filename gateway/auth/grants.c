@@ -3,6 +3,9 @@
 
 #include "public_access.h"
 
+#define OWNERSHIP_REMEDY                                                                           \
+    "To allow ACLs in new buckets, start the server with --default-ownership ObjectWriter."
+
 /* Actions that an ACL can allow (Amazon S3 User Guide, "Mapping of ACL permissions and access
  * policy permissions"). Who may write into a bucket may also delete there, as S3 lets them. */
 static const struct mapping {
@@ -108,9 +111,18 @@ static enum s3_error require_acls(struct io *io, struct context *context)
 {
     enum ownership ownership = OWNERSHIP_ENFORCED;
     TRY(ownership_find(io, context, context->bucket.id, &ownership));
-    return ownership != OWNERSHIP_ENFORCED
-               ? S3_OK
-               : S3_FAIL(S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED, "bucket owner enforced");
+    if (ownership != OWNERSHIP_ENFORCED)
+        return S3_OK;
+    /* Applications show only the Message, so for an object it includes the remedy. */
+    const char *message = s3_error_message(S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED);
+    enum s3_error error =
+        S3_FAIL_SAY(&context->failure, S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED,
+                    "%s Set its object ownership to ObjectWriter (PutBucketOwnershipControls), or "
+                    "use a bucket policy instead of the ACL. " OWNERSHIP_REMEDY,
+                    message);
+    if (s3_request_key(context->request).bytes == 0)
+        s3_failure_summarize(&context->failure, slice_of_text(message));
+    return error;
 }
 
 /* Everybody whom it names exists, and the bucket may be as open as it says. */
@@ -151,8 +163,13 @@ enum s3_error grants_of_new_bucket(struct io *io, struct context *context, struc
     if (!grants_widen_access(context))
         return S3_OK;
     TRY(grants_parse_headers(context, true, owner, &context->failure, &acl));
-    if (ownership == OWNERSHIP_ENFORCED)
-        return S3_FAIL(S3_INVALID_BUCKET_ACL_WITH_OBJECT_OWNERSHIP, "grants=%u", acl.count);
+    if (ownership == OWNERSHIP_ENFORCED) {
+        enum s3_error error =
+            S3_FAIL_SAY(&context->failure, S3_INVALID_BUCKET_ACL_WITH_OBJECT_OWNERSHIP,
+                        "Send x-amz-object-ownership: ObjectWriter. " OWNERSHIP_REMEDY);
+        s3_failure_summarize(&context->failure, slice_of_text(s3_error_message(error)));
+        return error;
+    }
     TRY(check_users(io, context, &acl, owner));
     acl_encode(out, &acl, owner);
     return S3_OK;

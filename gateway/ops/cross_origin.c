@@ -7,21 +7,35 @@ struct slice cross_origin_of(const struct context *context)
     return header == NULL ? slice_of(NULL, 0) : header->value;
 }
 
-enum err cross_origin_rules(struct io *io, struct context *context, bool *out_exists,
-                            struct bytes *out_rules)
+static enum err find_bucket_rules(struct io *io, struct context *context, bool *out_exists,
+                                  struct bytes *out_rules)
 {
     struct meta_client *meta = context->gateway->options.meta;
     struct bucket bucket;
     *out_exists = false;
+    if (s3_request_bucket(context->request).bytes == 0)
+        return FAIL(ERR_NOT_FOUND, "cors: the request names no bucket");
     TRY(meta_bucket_find(io, meta, s3_request_bucket(context->request), &bucket));
     *out_exists = true;
     return meta_bucket_config_find(io, meta, bucket.id, BUCKET_CONFIG_CORS, out_rules);
 }
 
+enum err cross_origin_rules(struct io *io, struct context *context, bool *out_exists,
+                            struct bytes *out_rules)
+{
+    const struct s3_config *config = &context->gateway->options.s3;
+    enum err err = find_bucket_rules(io, context, out_exists, out_rules);
+    if (err != ERR_NOT_FOUND || config->cors_origin_count == 0)
+        return err;
+    cors_encode_open(out_rules, config->cors_origins, config->cors_origin_count);
+    assert(!out_rules->overflow);
+    return OK;
+}
+
 void cross_origin_prepare(struct io *io, struct context *context)
 {
     struct slice origin = cross_origin_of(context);
-    if (origin.data == NULL || s3_request_bucket(context->request).bytes == 0)
+    if (origin.data == NULL)
         return;
     bool exists;
     context->cors_rules.max = META_BUCKET_CONFIG_BYTES_MAX;

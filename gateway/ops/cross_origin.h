@@ -11,7 +11,8 @@ struct slice cross_origin_of(const struct context *context);
 void cross_origin_prepare(struct io *io, struct context *context);
 /* Add the headers of what was found to the answer; nothing without an Origin header. */
 void cross_origin_headers(struct context *context);
-/* The rules of a bucket; *out_rules is empty and has room for META_BUCKET_CONFIG_BYTES_MAX.
- * ERR_NOT_FOUND: no such bucket, *out_exists false, or it has none. */
+/* The rules of the request's bucket, or else those of --cors-origin. *out_rules is empty and has
+ * room for META_BUCKET_CONFIG_BYTES_MAX. ERR_NOT_FOUND: there are neither; *out_exists tells
+ * whether the bucket exists. */
 enum err cross_origin_rules(struct io *io, struct context *context, bool *out_exists,
                             struct bytes *out_rules);

@@ -24,6 +24,8 @@ static enum s3_error check_headers(struct io *io, struct context *context,
     struct slice value = s3_request_header(context->request, header);
     struct owner owner = owner_of_request(context);
     *out_ownership = OWNERSHIP_ENFORCED;
+    if (value.bytes == 0)
+        value = slice_of_text(context->gateway->options.s3.default_ownership);
     if (value.bytes > 0 && !ownership_parse(value, out_ownership)) {
         AUTO_STRING message = mem_format("Invalid x-amz-object-ownership header: %.*s",
                                          SLICE_PRINT(slice_first(value, SHOWN_BYTES_MAX)));

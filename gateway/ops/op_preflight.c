@@ -73,10 +73,8 @@ enum s3_error op_preflight(struct io *io, struct context *context)
         return S3_FAIL_SAY(&context->failure, S3_BAD_REQUEST,
                            "Insufficient information. Origin request header needed.");
     bool exists = false;
-    enum err err = ERR_NOT_FOUND;
     context->cors_rules.max = META_BUCKET_CONFIG_BYTES_MAX;
-    if (s3_request_bucket(context->request).bytes > 0)
-        err = cross_origin_rules(io, context, &exists, &context->cors_rules);
+    enum err err = cross_origin_rules(io, context, &exists, &context->cors_rules);
     if (err == ERR_NOT_FOUND && !exists)
         return refuse(context, question.method, "Bucket not found");
     TRY(check_method(context, question.method));

@@ -1,5 +1,6 @@
 /* See s3/cors.h. */
 #include "s3/cors.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "s3/name.h"
 #include <assert.h>
@@ -205,6 +206,51 @@ void cors_encode(struct bytes *out, const struct cors_field *fields, uint32_t fi
                 }
         from = end;
     }
+}
+
+bool cors_origin_pattern_valid(struct slice origin)
+{
+    if (slice_equal_text(origin, "*"))
+        return true;
+    size_t colon = slice_find(origin, ':');
+    struct slice host = slice_skip(origin, colon + 3);
+    for (size_t i = 0; i < origin.bytes; i++) {
+        uint8_t c = origin.data[i];
+        if (c <= ' ' || c >= 0x7f || (c >= 'A' && c <= 'Z') || c == '?' || c == '#')
+            return false;
+    }
+    return colon > 0 && slice_starts_with(slice_skip(origin, colon), SLICE_LITERAL("://")) &&
+           host.bytes > 0 && slice_find(host, '/') == host.bytes &&
+           origin.bytes <= CORS_ORIGIN_BYTES_MAX && !has_two_wildcards(origin);
+}
+
+void cors_encode_open(struct bytes *out, const char *const *origins, uint32_t origin_count)
+{
+    static const struct {
+        enum cors_field_kind kind;
+        const char *text;
+    } fixed[] = {
+        {CORS_RULE, ""},
+        {CORS_ALLOWED_HEADER, "*"},
+        {CORS_ALLOWED_METHOD, "GET"},
+        {CORS_ALLOWED_METHOD, "HEAD"},
+        {CORS_ALLOWED_METHOD, "PUT"},
+        {CORS_ALLOWED_METHOD, "POST"},
+        {CORS_ALLOWED_METHOD, "DELETE"},
+        /* Browsers honor the wildcard only in requests without cookies, so the names stay. */
+        {CORS_EXPOSE_HEADER,
+         "ETag, Location, Date, Accept-Ranges, Content-Range, Content-Encoding, "
+         "Content-Disposition, x-amz-version-id, x-amz-request-id, *"},
+        {CORS_MAX_AGE, "600"},
+    };
+    uint32_t count = sizeof fixed / sizeof fixed[0];
+    struct cors_field *fields = mem_alloc_array(count + origin_count, sizeof *fields);
+    for (uint32_t i = 0; i < count; i++)
+        fields[i] = (struct cors_field){fixed[i].kind, slice_of_text(fixed[i].text)};
+    for (uint32_t i = 0; i < origin_count; i++)
+        fields[count + i] = (struct cors_field){CORS_ALLOWED_ORIGIN, slice_of_text(origins[i])};
+    cors_encode(out, fields, count + origin_count);
+    mem_free(fields);
 }
 
 enum err cors_read(struct slice encoded, struct cors_reader *out_reader)

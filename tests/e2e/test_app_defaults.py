@@ -10,8 +10,11 @@ import pytest
 import wire
 from conftest import DOMAIN
 from proxies import Endpoint, nginx, reserved_port
-from server import ACCESS_KEY, SECRET_KEY
+from server import ACCESS_KEY, SECRET_KEY, NotStarted, Server
 from test_clients import S3cmd
+from test_operations import error_of
+
+APP = "https://app.example.org"
 
 
 def send(endpoint, method, target, headers=None, body=None):
@@ -112,3 +115,77 @@ def test_a_signed_expect_header_survives_nginx(server, s3, bucket, tmp_path):
             signed = server.signer.sign("PUT", path, (), headers | {"keep-alive": "100-continue"}, wire.UNSIGNED)
             assert send(Endpoint(port), "PUT", path, signed, b"other").code == "SignatureDoesNotMatch"
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"through nginx"
+
+
+# --- --default-ownership and --cors-origin ---
+
+
+@pytest.fixture(scope="module")
+def lenient(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("lenient")
+    flags = ["--default-ownership", "ObjectWriter", "--cors-origin", f"{APP}, http://*.test", "--refuse-signature-v2"]
+    server = Server(folder / "drive", folder / "server.log", flags)
+    server.environment = {"SHALE_CORS_ORIGIN": "https://replaced.example.org"}
+    yield server.start()
+    server.kill9()
+
+
+def test_the_flag_refuses_v2_headers(lenient):
+    assert send(lenient, "GET", "/", sign_v2("GET", "/")).code == "InvalidRequest"
+
+
+def test_a_rejected_acl_names_the_remedy(server, bucket):
+    public = {"x-amz-acl": "public-read"}
+    upload = wire.request(server, "PUT", bucket, "k", headers=public)
+    assert upload.code == "AccessControlListNotSupported"
+    assert "--default-ownership ObjectWriter" in upload.text("Message")
+    assert "--default-ownership ObjectWriter" in wire.request(server, "PUT", "public", headers=public).text("Detail")
+
+
+def test_public_read_works_in_new_buckets_with_a_default_ownership(lenient):
+    s3 = lenient.client()
+    s3.create_bucket(Bucket="media")
+    rules = s3.get_bucket_ownership_controls(Bucket="media")["OwnershipControls"]["Rules"]
+    assert rules == [{"ObjectOwnership": "ObjectWriter"}]
+    s3.put_object(Bucket="media", Key="public", Body=b"content", ACL="public-read")
+    s3.put_object(Bucket="media", Key="private", Body=b"content")
+    assert send(lenient, "GET", "/media/public").body == b"content"
+    assert [send(lenient, "GET", path).status for path in ("/media/private", "/media")] == [403, 403]
+    s3.create_bucket(Bucket="listable", ACL="public-read")
+    assert send(lenient, "GET", "/listable").status == 200
+    s3.create_bucket(Bucket="strict", ObjectOwnership="BucketOwnerEnforced")
+    assert error_of(s3.put_object, Bucket="strict", Key="k", ACL="public-read") == (
+        400,
+        "AccessControlListNotSupported",
+    )
+
+
+def test_cors_origin_applies_where_a_bucket_has_no_rules(lenient):
+    def allowed(origin, path="/uploads/k"):
+        question = {"Access-Control-Request-Method": "PUT", "Access-Control-Request-Headers": "x-amz-date"}
+        response = send(lenient, "OPTIONS", path, question | {"Origin": origin})
+        assert response.headers["Access-Control-Allow-Origin"] == (origin if response.status == 200 else None)
+        return response.status == 200
+
+    s3 = lenient.client()
+    s3.create_bucket(Bucket="uploads")
+    assert allowed(APP) and allowed("http://a.test") and allowed(APP, "/") and allowed(APP, "/not-yet-created")
+    assert not allowed(f"{APP}.other.test") and not allowed("https://replaced.example.org")
+    upload = wire.request(lenient, "PUT", "uploads", "k", headers={"origin": APP})
+    assert upload.headers["Access-Control-Allow-Origin"] == APP
+    assert "ETag" in upload.headers["Access-Control-Expose-Headers"].split(", ")
+    assert send(lenient, "GET", "/uploads/k", {"Origin": APP}).status == 403  # CORS authorizes nothing
+    assert error_of(s3.get_bucket_cors, Bucket="uploads") == (404, "NoSuchCORSConfiguration")
+    own = {"AllowedOrigins": ["https://own.example.org"], "AllowedMethods": ["PUT"], "AllowedHeaders": ["*"]}
+    s3.put_bucket_cors(Bucket="uploads", CORSConfiguration={"CORSRules": [own]})
+    assert allowed("https://own.example.org") and not allowed(APP)
+
+
+@pytest.mark.parametrize(
+    "flag, value",
+    [("--default-ownership", "public")]
+    + [("--cors-origin", origin) for origin in ("app.example.org", f"{APP}/", "https://*.*.org", "https://App.org")],
+)
+def test_a_value_that_could_never_match_is_refused(new_server, flag, value):
+    with pytest.raises(NotStarted, match=flag):
+        new_server(flags=[flag, value]).start()

@@ -53,6 +53,12 @@ enum s3_error cors_check(const struct cors_field *fields, uint32_t field_count,
 /* Append the rules, which passed cors_check; empty IDs and headers are left out. */
 void cors_encode(struct bytes *out, const struct cors_field *fields, uint32_t field_count);
 
+/* Whether `origin` is "*" or SCHEME://HOST[:PORT], as browsers send it, with at most one '*'. */
+bool cors_origin_pattern_valid(struct slice origin);
+/* Append one rule that allows every method and header to the origins, which are valid patterns,
+ * and exposes the response headers that SDKs read. */
+void cors_encode_open(struct bytes *out, const char *const *origins, uint32_t origin_count);
+
 /* The fields as stored. */
 struct cors_reader {
     struct decoder decoder;

@@ -29,10 +29,13 @@ struct s3_request;
 struct s3_config {
     const char *const *domains; /* bases of virtual-host style: "s3.example.com" */
     uint32_t domain_count;
-    const char *region;           /* NULL: any region in a signature is accepted */
-    bool refuse_unsigned_payload; /* UNSIGNED-PAYLOAD on plain HTTP is refused */
-    bool refuse_small_chunks;     /* of aws-chunked bodies: Amazon's least is 8 KiB */
-    bool refuse_signature_v2;     /* requests signed with version 2 are refused */
+    const char *region;              /* NULL: any region in a signature is accepted */
+    bool refuse_unsigned_payload;    /* UNSIGNED-PAYLOAD on plain HTTP is refused */
+    bool refuse_small_chunks;        /* of aws-chunked bodies: Amazon's least is 8 KiB */
+    bool refuse_signature_v2;        /* requests signed with version 2 are refused */
+    const char *default_ownership;   /* of new buckets: "ObjectWriter"; NULL: BucketOwnerEnforced */
+    const char *const *cors_origins; /* allowed where no CORS rules apply; see cors_encode_open */
+    uint32_t cors_origin_count;
 };
 
 enum s3_method {

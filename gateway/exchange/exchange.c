@@ -117,6 +117,19 @@ enum err exchange_read(struct io *io, struct exchange *exchange, uint8_t *dst, s
     return OK;
 }
 
+enum err exchange_read_all(struct io *io, struct exchange *exchange, struct bytes *out)
+{
+    uint8_t piece[4096];
+    for (size_t got = 1; got > 0;) {
+        TRY(exchange_read(io, exchange, piece, sizeof piece, &got));
+        bytes_append(out, slice_of(piece, got));
+        explicit_bzero(piece, got); /* it can hold a secret */
+        if (out->overflow)
+            return ERR_LIMIT;
+    }
+    return OK;
+}
+
 enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned status,
                           struct slice body)
 {

@@ -48,19 +48,6 @@ json_t *console_text_or_null(struct slice text)
 
 /* --- JSON bodies --- */
 
-static enum err read_all(struct io *io, struct exchange *exchange, struct bytes *out)
-{
-    uint8_t piece[4096];
-    for (size_t got = 1; got > 0;) {
-        TRY(exchange_read(io, exchange, piece, sizeof piece, &got));
-        bytes_append(out, slice_of(piece, got));
-        explicit_bzero(piece, got); /* a sign-in has a secret */
-        if (out->overflow)
-            return ERR_LIMIT;
-    }
-    return OK;
-}
-
 static void remove_nulls(json_t *object)
 {
     const char *name;
@@ -84,7 +71,7 @@ bool console_read_body(struct io *io, struct console_request *request, size_t by
                               "cannot read the request: send Content-Type: application/json");
     AUTO_VALUE(bytes) text = {.max = bytes_max};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + BODY_NS_MAX);
-    enum err err = read_all(io, request->exchange, &text);
+    enum err err = exchange_read_all(io, request->exchange, &text);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
     if (err == ERR_LIMIT)
         return console_refuse(io, request, 413, "cannot read the request: it exceeds %zu bytes",

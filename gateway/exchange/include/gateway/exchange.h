@@ -87,6 +87,8 @@ void exchange_reset_answer(struct exchange *exchange);
 
 enum err exchange_read(struct io *io, struct exchange *exchange, uint8_t *dst, size_t bytes,
                        size_t *out_bytes);
+/* Append the rest of the body to `out`. ERR_LIMIT: it exceeds out->max. */
+enum err exchange_read_all(struct io *io, struct exchange *exchange, struct bytes *out);
 /* Answer as a whole. For HEAD the body is not sent, only its length. */
 enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned status,
                           struct slice body);

@@ -1,7 +1,8 @@
 shale_headers(meta_headers
     HEADERS meta/availability.h meta/backup.h meta/chunks.h meta/class_names.h meta/client.h
             meta/expire.h
-            meta/features.h meta/group.h meta/incarnation.h meta/offline.h meta/quota.h
+            meta/features.h meta/group.h meta/incarnation.h meta/key_options.h
+            meta/offline.h meta/quota.h
             meta/recovery.h meta/reencode.h meta/relocate.h meta/removal.h meta/server.h
             meta/settings.h meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h
             meta/voters.h

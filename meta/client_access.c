@@ -2,9 +2,10 @@
 #include "base/encode.h"
 #include "calls.h"
 #include "meta/features.h"
+#include "meta/key_options.h"
 
-/* The record of a key: name of its user, 0, secret as it is stored; and unless both ids are 0: 0,
- * id u64, user id u64. */
+/* The record of a key: name of its user, 0, secret as it is stored; and unless both ids are 0 and
+ * there are no options: 0, id u64, user id u64, options. */
 
 static enum err check_record(enum access_kind kind, struct slice name, struct slice value)
 {
@@ -33,11 +34,10 @@ enum err meta_access_put(struct io *io, struct meta_client *client, enum access_
     return put(io, client, kind, name, value);
 }
 
-enum err meta_access_replace(struct io *io, struct meta_client *client, enum access_kind kind,
-                             struct slice name, struct slice expected, struct slice value)
+static enum err replace(struct io *io, struct meta_client *client, enum access_kind kind,
+                        struct slice name, struct slice expected, struct slice value)
 {
     uint32_t level = 0;
-    TRY(check_record(kind, name, value));
     TRY(meta_feature_level(io, client, &level));
     struct command command = {
         .type = level >= FEATURE_LEVEL_5 ? COMMAND_ACCESS_REPLACE : COMMAND_ACCESS_PUT,
@@ -46,24 +46,51 @@ enum err meta_access_replace(struct io *io, struct meta_client *client, enum acc
     return client_command(io, client, &command);
 }
 
-enum err meta_access_key_put(struct io *io, struct meta_client *client,
-                             const struct identity *identity)
+enum err meta_access_replace(struct io *io, struct meta_client *client, enum access_kind kind,
+                             struct slice name, struct slice expected, struct slice value)
+{
+    TRY(check_record(kind, name, value));
+    return replace(io, client, kind, name, expected, value);
+}
+
+static enum err encode_key(struct io *io, struct meta_client *client,
+                           const struct identity *identity, struct slice options,
+                           struct bytes *out_value)
 {
     char secret[META_SECRET_TEXT_BYTES] = {0};
     if (identity->access_key[0] == '\0' || identity->secret_key[0] == '\0' ||
         identity->user[0] == '\0')
         return FAIL(ERR_INVALID, "access key without secret or user");
     client_seal(io, client, identity, secret);
-    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    bytes_append_text(&value, identity->user);
-    bytes_append_byte(&value, 0);
-    bytes_append_text(&value, secret);
-    if (identity->id != 0 || identity->user_id != 0) {
-        bytes_append_byte(&value, 0);
-        encode_u64(&value, identity->id);
-        encode_u64(&value, identity->user_id);
+    bytes_append_text(out_value, identity->user);
+    bytes_append_byte(out_value, 0);
+    bytes_append_text(out_value, secret);
+    if (identity->id != 0 || identity->user_id != 0 || options.bytes > 0) {
+        bytes_append_byte(out_value, 0);
+        encode_u64(out_value, identity->id);
+        encode_u64(out_value, identity->user_id);
+        bytes_append(out_value, options);
     }
+    return out_value->overflow ? FAIL(ERR_LIMIT, "access key record too large") : OK;
+}
+
+enum err meta_access_key_put(struct io *io, struct meta_client *client,
+                             const struct identity *identity)
+{
+    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    TRY(encode_key(io, client, identity, slice_of(NULL, 0), &value));
     return put(io, client, ACCESS_KEY, slice_of_text(identity->access_key), bytes_slice(&value));
+}
+
+enum err meta_key_replace(struct io *io, struct meta_client *client, const struct identity *key,
+                          struct slice options, struct slice expected)
+{
+    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    if (options.bytes > 0)
+        TRY(client_require_level(io, client, FEATURE_LEVEL_8));
+    TRY(encode_key(io, client, key, options, &value));
+    return replace(io, client, ACCESS_KEY, slice_of_text(key->access_key), expected,
+                   bytes_slice(&value));
 }
 
 struct access_find {
@@ -85,28 +112,58 @@ enum err meta_access_find(struct io *io, struct meta_client *client, enum access
     return client_read(io, client, access_find_read, &find, true);
 }
 
+/* Borrows from the record. */
+struct key_record {
+    struct slice user, secret, options;
+    uint64_t id, user_id;
+};
+
+static enum err decode_key(struct slice record, struct key_record *out_key)
+{
+    enum { IDS_BYTES = 16 };
+    struct key_record key = {.user = slice_first(record, slice_find(record, '\0'))};
+    struct slice rest = slice_skip(record, key.user.bytes + 1);
+    key.secret = slice_first(rest, slice_find(rest, '\0'));
+    if (key.secret.bytes < rest.bytes) {
+        rest = slice_skip(rest, key.secret.bytes + 1);
+        struct decoder ids = decoder_of(slice_first(rest, IDS_BYTES));
+        key.id = decode_u64(&ids);
+        key.user_id = decode_u64(&ids);
+        TRY(decode_finish(&ids, "access key IDs"));
+        key.options = slice_skip(rest, IDS_BYTES);
+    }
+    *out_key = key;
+    return OK;
+}
+
 enum err client_access_key(struct io *io, struct meta_client *client, struct slice access_key,
                            struct identity *out_identity)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    *out_identity = (struct identity){0};
+    struct key_record key;
     TRY(meta_access_find(io, client, ACCESS_KEY, access_key, &value));
-    struct slice record = bytes_slice(&value);
-    struct slice user = slice_first(record, slice_find(record, '\0'));
-    struct slice rest = slice_skip(record, user.bytes + 1);
-    struct slice secret = slice_first(rest, slice_find(rest, '\0'));
-    if (secret.bytes < rest.bytes) {
-        struct decoder ids = decoder_of(slice_skip(rest, secret.bytes + 1));
-        out_identity->id = decode_u64(&ids);
-        out_identity->user_id = decode_u64(&ids);
-        TRY(decode_finish(&ids, "access key IDs"));
-    }
-    if (user.bytes >= sizeof out_identity->user || secret.bytes >= META_SECRET_TEXT_BYTES ||
+    TRY(decode_key(bytes_slice(&value), &key));
+    if (key.user.bytes >= sizeof out_identity->user || key.secret.bytes >= META_SECRET_TEXT_BYTES ||
         access_key.bytes >= sizeof out_identity->access_key)
         return FAIL(ERR_CORRUPT, "invalid access key record");
+    *out_identity = (struct identity){.id = key.id, .user_id = key.user_id};
     memcpy(out_identity->access_key, access_key.data, access_key.bytes);
-    memcpy(out_identity->secret_key, secret.data, secret.bytes);
-    memcpy(out_identity->user, user.data, user.bytes);
+    memcpy(out_identity->secret_key, key.secret.data, key.secret.bytes);
+    memcpy(out_identity->user, key.user.data, key.user.bytes);
+    return OK;
+}
+
+enum err meta_key_options_find(struct io *io, struct meta_client *client,
+                               const struct identity *key, struct bytes *out_record,
+                               struct slice *out_options)
+{
+    struct key_record stored;
+    bytes_clear(out_record);
+    TRY(meta_access_find(io, client, ACCESS_KEY, slice_of_text(key->access_key), out_record));
+    TRY(decode_key(bytes_slice(out_record), &stored));
+    if (stored.id != key->id || !slice_equal_text(stored.user, key->user))
+        return FAIL(ERR_NOT_FOUND, "the access key was replaced");
+    *out_options = stored.options;
     return OK;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "gateway/key_options.h"
 #include "gateway/permissions.h"
 #include "gateway/source_counts.h"
 #include "meta/settings.h"
@@ -25,6 +26,7 @@ enum {
 /* A look-up of an access key, found or not, good for IDENTITY_CACHE_NS. */
 struct cached_identity {
     struct identity identity;
+    struct key_limits limits;
     uint64_t valid_until_ns; /* 0: empty */
     uint32_t generation;
 };
@@ -87,8 +89,10 @@ void access_free(struct access *access)
     if (access == NULL)
         return;
     for (unsigned i = 0; i < access->reactor_count; i++) {
-        for (unsigned slot = 0; slot < IDENTITY_CACHE_SLOTS; slot++)
+        for (unsigned slot = 0; slot < IDENTITY_CACHE_SLOTS; slot++) {
+            key_limits_deinit(&access->reactors[i].identities[slot].limits);
             permissions_unref(access->reactors[i].permissions[slot].permissions);
+        }
         for (unsigned slot = 0; slot < POLICY_CACHE_SLOTS; slot++)
             s3_policy_unref(access->reactors[i].policies[slot]);
         for (unsigned slot = 0; slot < SESSION_CACHE_SLOTS; slot++)
@@ -125,9 +129,12 @@ static enum s3_error load_identity(struct io *io, struct context *context, struc
     };
     enum err err =
         meta_identity_find(io, context->gateway->options.meta, access_key, &loaded.identity);
+    if (err == OK)
+        err = key_limits_load(io, context->gateway->options.meta, &loaded.identity, &loaded.limits);
     *out_identity = NULL;
     if (err == OK) {
         struct cached_identity *slot = identity_slot(io, context, access_key);
+        key_limits_deinit(&slot->limits);
         *slot = loaded;
         *out_identity = &slot->identity;
     }
@@ -147,6 +154,25 @@ static enum s3_error find_identity(struct io *io, struct context *context, struc
         !slice_equal_text(access_key, slot->identity.access_key))
         return load_identity(io, context, access_key, out_identity);
     *out_identity = &slot->identity;
+    return S3_OK;
+}
+
+/* Enforce the options of `key`, which was just found and is proven to be the caller's. */
+static enum s3_error apply_key_limits(struct io *io, struct context *context,
+                                      const struct identity *key)
+{
+    const struct cached_identity *slot = identity_slot(io, context, slice_of_text(key->access_key));
+    const struct key_limits *limits = &slot->limits;
+    assert(key == &slot->identity);
+    context->key_expires = limits->expires_ms != 0;
+    if (limits->disabled || (context->key_expires && limits->expires_ms <= io_wall_ms(io)))
+        return S3_FAIL_SAY(&context->failure, S3_INVALID_ACCESS_KEY_ID, "The access key %s.",
+                           limits->disabled ? "is disabled" : "has expired");
+    if (limits->policy == NULL)
+        return S3_OK;
+    if (context->session_policy != NULL) /* session_issue refuses this combination */
+        return S3_FAIL(S3_INVALID_TOKEN, "the session's parent key has since been given a policy");
+    context->session_policy = s3_policy_ref(limits->policy);
     return S3_OK;
 }
 
@@ -318,7 +344,7 @@ static enum s3_error check_parent(struct io *io, struct context *context)
     if (parent != NULL && !is_parent(parent, context))
         TRY(load_identity(io, context, access_key, &parent));
     return is_parent(parent, context)
-               ? S3_OK
+               ? apply_key_limits(io, context, parent)
                : S3_FAIL(S3_INVALID_TOKEN, "the session's parent key was removed");
 }
 
@@ -362,6 +388,8 @@ enum s3_error access_authenticate(struct io *io, struct context *context)
     }
     TRY(s3_auth_verify(context->request, secret, &reactor_of(io, context)->signing, io_wall_ms(io),
                        &context->failure));
+    assert(identity != NULL); /* no signature matches an unknown key */
+    TRY(apply_key_limits(io, context, identity));
     context->is_root = is_root;
     memcpy(context->account, context->access_key, sizeof context->account);
     return context->user[0] == '\0' ? S3_OK : find_permissions(io, context);

@@ -34,6 +34,20 @@ struct slice permissions_built_in(struct slice name)
     return slice_of(NULL, 0);
 }
 
+const char *const PERMISSIONS_TEMPLATES[] = {"consoleAdmin", "diagnostics", NULL};
+
+struct slice permissions_template(struct slice name)
+{
+    static const char *const documents[] = {
+        BUILT_IN("\"admin:*\",\"s3:*\""),
+        BUILT_IN("\"admin:ServerInfo\",\"admin:Prometheus\""),
+    };
+    for (size_t i = 0; i < sizeof documents / sizeof documents[0]; i++)
+        if (slice_equal_text(name, PERMISSIONS_TEMPLATES[i]))
+            return slice_of_text(documents[i]);
+    return slice_of(NULL, 0);
+}
+
 struct permissions *permissions_ref(struct permissions *permissions)
 {
     permissions->reference_count++;
@@ -138,7 +152,9 @@ static enum err add_groups(struct io *io, struct meta_client *meta, const json_t
         if (!json_is_string(name))
             continue;
         TRY(read_record(io, meta, ACCESS_GROUP, slice_of_text(json_string_value(name)), &group));
-        enum err err = add_policies(io, meta, group, json_string_value(name), permissions);
+        enum err err = json_is_true(json_object_get(group, "disabled"))
+                           ? OK
+                           : add_policies(io, meta, group, json_string_value(name), permissions);
         json_decref(group);
         TRY(err);
     }

@@ -148,6 +148,11 @@ bool principal_is_root(const struct principal *principal)
     return principal->context.is_root;
 }
 
+bool principal_is_limited(const struct principal *principal)
+{
+    return principal->context.session_policy != NULL || principal->context.key_expires;
+}
+
 const char *principal_user(const struct principal *principal)
 {
     return principal->context.user;

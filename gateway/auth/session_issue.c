@@ -23,6 +23,9 @@ enum s3_error session_issue(struct io *io, struct context *context, struct sessi
                             struct issued_credentials *out_issued)
 {
     AUTO_VALUE(bytes) token = {.max = SESSION_TOKEN_BYTES_MAX};
+    if (context->session_policy != NULL && session->policy.bytes > 0)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "An access key that has a policy cannot request a session policy.");
     TRY(choose_token_version(io, context, session));
     random_word(io, out_issued->access_key, ACCESS_KEY_RANDOM_CHARACTERS);
     random_word(io, out_issued->secret_key, SECRET_KEY_RANDOM_CHARACTERS);

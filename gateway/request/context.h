@@ -70,7 +70,8 @@ struct context {
     bool is_root;
     char account[129];                /* root's access key when root asks; see owner.h */
     struct permissions *permissions;  /* of the user, else NULL */
-    struct s3_policy *session_policy; /* of temporary credentials: what they may at most; or NULL */
+    struct s3_policy *session_policy; /* of the session or the key, which it limits; or NULL */
+    bool key_expires; /* the access key that signed, or the session's parent, has an expiry */
     bool authorized_by_tags; /* a policy looked at the tags of an object; see authorize_found */
     struct bucket bucket;    /* filled by context_bucket */
     struct class_names *class_names; /* see context_class.h; NULL until they are needed */

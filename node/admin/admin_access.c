@@ -3,9 +3,11 @@
 #include "admin_audit.h"
 #include "admin_json.h"
 #include "base/mem.h"
+#include "gateway/key_options.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
 #include "meta/features.h"
+#include "meta/key_options.h"
 #include "node/credentials.h"
 #include "s3/policy.h"
 #include "s3/uri.h"
@@ -94,7 +96,8 @@ static struct slice parameter(const struct wish *wish, const char *name)
 static bool is_name(struct slice text)
 {
     for (size_t i = 0; i < text.bytes; i++)
-        if (!isalnum(text.data[i]) && strchr("._@+=-", text.data[i]) == NULL)
+        if (!isalnum(text.data[i]) &&
+            (text.data[i] == '\0' || strchr("._@+=-", text.data[i]) == NULL))
             return false;
     return text.bytes > 0 && text.bytes <= NAME_CHARACTERS_MAX;
 }
@@ -157,27 +160,85 @@ static void update_record(struct wish *wish, enum access_kind kind, edit_fn *edi
            SLICE_PRINT(name));
 }
 
-/* ?policies=a,b into the record, when it is given; each must be there. */
-static void set_names(struct wish *wish, json_t *record, const char *field, enum access_kind kind)
+/* Whether the policy or group exists. A template is stored so that it does. */
+static bool provide(struct wish *wish, enum access_kind kind, struct slice name)
 {
-    struct slice list = parameter(wish, field);
-    json_t *names = json_array();
-    bool given = list.data != NULL;
-    while (list.bytes > 0) {
-        struct slice name = slice_first(list, slice_find(list, ','));
-        list = slice_skip(list, name.bytes < list.bytes ? name.bytes + 1 : name.bytes);
+    struct slice document = kind == ACCESS_POLICY ? permissions_template(name) : slice_of(NULL, 0);
+    if (exists(wish, kind, name))
+        return true;
+    if (document.data == NULL || wish->status != 0)
+        return false;
+    enum err err =
+        meta_access_replace(wish->io, wish->meta, kind, name, slice_of(NULL, 0), document);
+    return err == ERR_PRECONDITION || worked(wish, err);
+}
+
+/* Remove the first of the comma-separated names from `list`, and return it. */
+static struct slice take_name(struct slice *list)
+{
+    struct slice name = slice_first(*list, slice_find(*list, ','));
+    *list = slice_skip(*list, name.bytes + 1);
+    return name;
+}
+
+static void refuse_unknown(struct wish *wish, enum access_kind kind, struct slice name)
+{
+    refuse(wish, 404, "%s '%.*s' does not exist",
+           kind == ACCESS_POLICY  ? "policy"
+           : kind == ACCESS_GROUP ? "group"
+                                  : "user",
+           SLICE_PRINT(slice_first(name, NAME_CHARACTERS_MAX)));
+}
+
+/* A list of names in a record, and the parameters that change it. */
+struct name_list {
+    const char *field; /* the parameter of this name replaces the list */
+    const char *add, *remove;
+    enum access_kind kind;
+};
+static const struct name_list POLICIES = {"policies", "attach", "detach", ACCESS_POLICY};
+static const struct name_list GROUPS = {"groups", "join", "leave", ACCESS_GROUP};
+
+static void add_names(struct wish *wish, const struct name_list *list, struct slice added,
+                      json_t *names)
+{
+    while (added.bytes > 0 && wish->status == 0) {
+        struct slice name = take_name(&added);
+        if (admin_json_index(names, name) < json_array_size(names))
+            continue;
         if (json_array_size(names) == NAMES_MAX)
-            refuse(wish, 400, "too many entries: at most %d %s are allowed", NAMES_MAX, field);
-        else if (!is_name(name) || !exists(wish, kind, name))
-            refuse(wish, 404, "%s '%.*s' does not exist",
-                   kind == ACCESS_POLICY ? "policy" : "group",
-                   SLICE_PRINT(slice_first(name, NAME_CHARACTERS_MAX)));
+            refuse(wish, 400, "too many entries: at most %d %s are allowed", NAMES_MAX,
+                   list->field);
+        else if (!is_name(name) || !provide(wish, list->kind, name))
+            refuse_unknown(wish, list->kind, name);
         else
             (void)json_array_append_new(names, json_stringn((const char *)name.data, name.bytes));
     }
-    if (given || json_object_get(record, field) == NULL)
-        (void)json_object_set(record, field, names);
-    json_decref(names);
+}
+
+/* A name that does not exist is refused: a misspelled one must not look like a revocation. */
+static void remove_names(struct wish *wish, const struct name_list *list, struct slice removed,
+                         json_t *names)
+{
+    while (removed.bytes > 0 && wish->status == 0) {
+        struct slice name = take_name(&removed);
+        bool is_known = list->kind == ACCESS_POLICY && permissions_template(name).data != NULL;
+        while (json_array_remove(names, admin_json_index(names, name)) == 0)
+            is_known = true;
+        if (!is_known && (!is_name(name) || !exists(wish, list->kind, name)))
+            refuse_unknown(wish, list->kind, name);
+    }
+}
+
+static void set_names(struct wish *wish, json_t *record, const struct name_list *list)
+{
+    struct slice replacement = parameter(wish, list->field);
+    if (replacement.data != NULL || json_object_get(record, list->field) == NULL)
+        (void)json_object_set_new(record, list->field, json_array());
+    json_t *names = json_object_get(record, list->field);
+    add_names(wish, list, replacement, names);
+    remove_names(wish, list, parameter(wish, list->remove), names);
+    add_names(wish, list, parameter(wish, list->add), names);
 }
 
 /* ?subjects=a,b: patterns of web identities, which need no record. */
@@ -254,19 +315,27 @@ static uint64_t find_user_id(struct wish *wish, struct slice name)
 
 /* --- routes --- */
 
+/* Whether ?NAME=true is given. */
+static bool flag_parameter(struct wish *wish, const char *name)
+{
+    struct slice value = parameter(wish, name);
+    if (value.data != NULL && !slice_equal_text(value, "true") && !slice_equal_text(value, "false"))
+        refuse(wish, 400, "invalid value: expected ?%s=true or ?%s=false", name, name);
+    return slice_equal_text(value, "true");
+}
+
 static json_t *edit_user(struct wish *wish, struct slice name)
 {
-    struct slice disabled = parameter(wish, "disabled");
-    bool disables = slice_equal_text(disabled, "true");
-    if (disabled.data != NULL && !disables && !slice_equal_text(disabled, "false")) {
-        refuse(wish, 400, "invalid value: expected ?disabled=true or ?disabled=false");
-        return json_object();
-    }
-    json_t *record = read_or_create_user(wish, name);
-    set_names(wish, record, "policies", ACCESS_POLICY);
-    set_names(wish, record, "groups", ACCESS_GROUP);
+    bool disables = flag_parameter(wish, "disabled");
+    bool must_exist = flag_parameter(wish, "existing");
+    json_t *record =
+        must_exist ? read_record(wish, ACCESS_USER, name) : read_or_create_user(wish, name);
+    if (must_exist && (json_object_size(record) == 0 || is_removed(record)))
+        refuse_unknown(wish, ACCESS_USER, name);
+    set_names(wish, record, &POLICIES);
+    set_names(wish, record, &GROUPS);
     set_subjects(wish, record);
-    if (disabled.data != NULL)
+    if (parameter(wish, "disabled").data != NULL)
         (void)json_object_set_new(record, "disabled", json_boolean(disables));
     return record;
 }
@@ -279,10 +348,26 @@ void admin_set_user(struct io *io, const struct admin *admin, struct exchange *e
     wish_end(&wish, admin, exchange, NULL);
 }
 
+/* Older hosts would go on applying the policies of a disabled group. */
+static void disable_group(struct wish *wish, json_t *record)
+{
+    uint32_t level = 0;
+    if (worked(wish, meta_feature_level(wish->io, wish->meta, &level)) && level < FEATURE_LEVEL_8)
+        refuse(wish, 409,
+               "cannot disable the group: this needs format version 8; finish the upgrade first");
+    (void)json_object_set_new(record, "disabled", json_true());
+}
+
 static json_t *edit_group(struct wish *wish, struct slice name)
 {
     json_t *record = read_record(wish, ACCESS_GROUP, name);
-    set_names(wish, record, "policies", ACCESS_POLICY);
+    if (flag_parameter(wish, "existing") && json_object_size(record) == 0)
+        refuse_unknown(wish, ACCESS_GROUP, name);
+    if (flag_parameter(wish, "disabled"))
+        disable_group(wish, record);
+    else if (parameter(wish, "disabled").data != NULL)
+        (void)json_object_del(record, "disabled"); /* it can be absent */
+    set_names(wish, record, &POLICIES);
     return record;
 }
 
@@ -297,17 +382,11 @@ void admin_set_group(struct io *io, const struct admin *admin, struct exchange *
 /* The body of the request, up to `out`->max bytes. */
 static void read_body(struct wish *wish, struct exchange *exchange, struct bytes *out)
 {
-    uint8_t piece[4096];
-    size_t got = 0;
-    do {
-        if (exchange_read(wish->io, exchange, piece, sizeof piece, &got) != OK) {
-            refuse(wish, 400, "cannot read the request body: it is incomplete");
-            return;
-        }
-        bytes_append(out, slice_of(piece, got));
-    } while (got > 0 && !out->overflow);
-    if (out->overflow)
+    enum err err = admin_read_body(wish->io, exchange, out);
+    if (err == ERR_LIMIT)
         refuse(wish, 413, "the request body exceeds %zu bytes", out->max);
+    else if (err != OK)
+        refuse(wish, 400, "cannot read the request body: it is incomplete");
 }
 
 void admin_set_policy(struct io *io, const struct admin *admin, struct exchange *exchange)
@@ -342,11 +421,11 @@ void admin_show_policy(struct io *io, const struct admin *admin, struct exchange
     struct slice document = permissions_built_in(name);
     if (wish.status == 0 && document.data == NULL) {
         enum err err = meta_access_find(io, wish.meta, ACCESS_POLICY, name, &text);
-        if (err == ERR_NOT_FOUND)
-            refuse(&wish, 404, "policy '%.*s' does not exist", SLICE_PRINT(name));
-        else
+        document = err == ERR_NOT_FOUND ? permissions_template(name) : bytes_slice(&text);
+        if (err != ERR_NOT_FOUND)
             (void)worked(&wish, err);
-        document = bytes_slice(&text);
+        else if (document.data == NULL)
+            refuse(&wish, 404, "policy '%.*s' does not exist", SLICE_PRINT(name));
     }
     wish_end(&wish, admin, exchange,
              wish.status == 0 ? json_loadb((const char *)document.data, document.bytes, 0, NULL)
@@ -355,65 +434,144 @@ void admin_show_policy(struct io *io, const struct admin *admin, struct exchange
 
 /* --- keys --- */
 
-static void take_pair(struct wish *wish, struct slice body, struct identity *identity)
+/* What POST /access/key asks for. */
+struct key_request {
+    struct identity key;
+    bool keeps_secret; /* the body names an existing key and no secret */
+    json_t *changes;   /* of the options */
+};
+
+static void refuse_pair(struct wish *wish)
 {
-    json_t *given = json_loadb((const char *)body.data, body.bytes, 0, NULL);
-    const char *access_key = json_string_value(json_object_get(given, "access_key"));
-    const char *secret_key = json_string_value(json_object_get(given, "secret_key"));
-    if (access_key == NULL || secret_key == NULL || !credentials_are_valid(access_key, secret_key))
-        refuse(wish, 400,
-               "invalid credentials: access_key must have 3 to 128 printable characters and "
-               "secret_key 8 to 128, without spaces; access_key must not contain '/', ',' or '='");
-    else {
-        memcpy(identity->access_key, access_key, strlen(access_key) + 1);
-        memcpy(identity->secret_key, secret_key, strlen(secret_key) + 1);
+    refuse(wish, 400,
+           "invalid credentials: access_key must have 3 to 128 printable characters and "
+           "secret_key 8 to 128, without spaces; access_key must not contain '/', ',' or '='");
+}
+
+/* `request->key` has a generated pair, which stays if the body has only options. */
+static void parse_key_request(struct wish *wish, struct slice body, struct key_request *request)
+{
+    json_t *given = json_loadb((const char *)body.data, body.bytes, JSON_REJECT_DUPLICATES, NULL);
+    const json_t *access_value = json_object_get(given, "access_key");
+    const json_t *secret_value = json_object_get(given, "secret_key");
+    struct identity *key = &request->key;
+    request->changes = given;
+    if (json_object_size(given) > 0 && access_value == NULL && secret_value == NULL)
+        return;
+    request->keeps_secret = secret_value == NULL;
+    const char *access_key = json_string_value(access_value);
+    const char *secret_key = json_string_value(secret_value);
+    if (access_key == NULL || (secret_key == NULL && !request->keeps_secret) ||
+        !credentials_are_valid(access_key, request->keeps_secret ? key->secret_key : secret_key)) {
+        refuse_pair(wish);
+        return;
     }
-    json_decref(given);
+    memcpy(key->access_key, access_key, strlen(access_key) + 1);
+    if (secret_key != NULL)
+        memcpy(key->secret_key, secret_key, strlen(secret_key) + 1);
+    (void)json_object_del(given, "access_key");
+    (void)json_object_del(given, "secret_key");
+    (void)json_object_del(given, "user"); /* the response of another server can be sent as it is */
 }
 
 /* A key of somebody else is never taken over. Adding the same pair again keeps its id, and so its
- * temporary credentials; a new secret revokes them. */
-static void check_free(struct wish *wish, struct identity *identity)
+ * temporary credentials; a new secret revokes them. Either way the key keeps its options, which are
+ * put in *out_options. ERR_PRECONDITION: the key has just changed. */
+static enum err inherit_key(struct wish *wish, struct key_request *request,
+                            const struct identity *found, json_t **out_options)
 {
-    struct identity *found = OPENSSL_secure_zalloc(sizeof *found);
-    enum err err =
-        meta_identity_find(wish->io, wish->meta, slice_of_text(identity->access_key), found);
-    if (err == OK && strcmp(found->user, identity->user) != 0)
+    struct identity *key = &request->key;
+    if (strcmp(found->user, key->user) != 0) {
         refuse(wish, 409, "the access key belongs to another user");
-    else if (err == OK && found->user_id == identity->user_id &&
-             strcmp(found->secret_key, identity->secret_key) == 0)
-        identity->id = found->id;
-    else if (err != OK && err != ERR_NOT_FOUND)
-        (void)worked(wish, err);
+        return OK;
+    }
+    enum err err = key_options_load(wish->io, wish->meta, found, &wish->record, out_options);
+    TRY(err == ERR_NOT_FOUND ? ERR_PRECONDITION : err);
+    if (found->user_id != key->user_id) { /* left over from a removed user */
+        json_decref(TAKE(*out_options));
+        return OK;
+    }
+    if (request->keeps_secret)
+        memcpy(key->secret_key, found->secret_key, sizeof key->secret_key);
+    if (strcmp(found->secret_key, key->secret_key) == 0)
+        key->id = found->id;
+    return OK;
+}
+
+/* One attempt. ERR_PRECONDITION: the key was changed concurrently. */
+static enum err store_key(struct wish *wish, struct key_request *request)
+{
+    AUTO_VALUE(s3_failure) failure = {0};
+    json_auto_t *options = NULL;
+    struct identity *found = OPENSSL_secure_zalloc(sizeof *found);
+    if (found == NULL)
+        return FAIL(ERR_BUSY, "the secure heap is full");
+    request->key.id = new_id(wish);
+    bytes_clear(&wish->record);
+    enum err err =
+        meta_identity_find(wish->io, wish->meta, slice_of_text(request->key.access_key), found);
+    if (err == OK)
+        err = inherit_key(wish, request, found, &options);
     OPENSSL_secure_clear_free(found, sizeof *found);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    if (flag_parameter(wish, "existing") && options == NULL)
+        refuse(wish, 404, "key '%s' does not exist", request->key.access_key);
+    if (options == NULL && request->keeps_secret)
+        refuse(wish, 400, "invalid credentials: a new access_key needs a secret_key");
+    if (options == NULL)
+        options = json_object();
+    enum s3_error error = key_options_change(options, request->changes, &failure);
+    if (error != S3_OK)
+        refuse(wish, 400, "cannot set the options of the key: %.*s",
+               SLICE_PRINT(s3_failure_message(&failure, error)));
+    if (wish->status != 0)
+        return OK;
+    AUTO_STRING text = json_object_size(options) > 0 ? json_dumps(options, JSON_COMPACT) : NULL;
+    return meta_key_replace(wish->io, wish->meta, &request->key, slice_of_text(text),
+                            bytes_slice(&wish->record));
+}
+
+static void update_key(struct wish *wish, struct key_request *request)
+{
+    enum err err = ERR_PRECONDITION;
+    for (unsigned attempt = 0; attempt < UPDATE_ATTEMPTS_MAX && err == ERR_PRECONDITION; attempt++)
+        err = store_key(wish, request);
+    if (err == ERR_PRECONDITION)
+        refuse(wish, 409, "cannot store the key: it is being modified concurrently; try again");
+    else if (err == ERR_UNSUPPORTED)
+        refuse(wish, 409,
+               "cannot store the key: options need format version 8; finish the upgrade first");
+    else
+        (void)worked(wish, err);
 }
 
 void admin_make_key(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
     struct wish wish;
-    AUTO_VALUE(bytes) body = {.max = 4096};
-    struct identity identity = {0};
+    AUTO_VALUE(bytes) body = {.max = S3_POLICY_BYTES_MAX + 4096};
+    struct key_request request = {0};
+    struct identity *key = &request.key;
     wish_begin(&wish, io, admin, exchange);
     struct slice user = name_parameter(&wish, "user");
     read_body(&wish, exchange, &body);
     if (wish.status == 0)
-        identity.user_id = find_user_id(&wish, user);
+        key->user_id = find_user_id(&wish, user);
     if (wish.status == 0) {
-        identity.id = new_id(&wish);
-        memcpy(identity.user, user.data, user.bytes);
-        credentials_make(io, &identity);
+        memcpy(key->user, user.data, user.bytes);
+        credentials_make(io, key);
         if (body.bytes > 0)
-            take_pair(&wish, bytes_slice(&body), &identity);
-        check_free(&wish, &identity);
+            parse_key_request(&wish, bytes_slice(&body), &request);
     }
     if (wish.status == 0)
-        (void)worked(&wish, meta_access_key_put(io, wish.meta, &identity));
+        update_key(&wish, &request);
     if (wish.status == 0)
-        admin_audit_key(exchange, &identity);
+        admin_audit_key(exchange, key);
     wish_end(&wish, admin, exchange,
-             json_pack("{s:s, s:s, s:s}", "user", identity.user, "access_key", identity.access_key,
-                       "secret_key", identity.secret_key));
-    OPENSSL_cleanse(&identity, sizeof identity);
+             json_pack("{s:s, s:s, s:s*}", "user", key->user, "access_key", key->access_key,
+                       "secret_key", request.keeps_secret ? NULL : key->secret_key));
+    json_decref(request.changes);
+    OPENSSL_cleanse(&request, sizeof request);
     if (body.bytes > 0)
         OPENSSL_cleanse(body.data, body.bytes);
 }

@@ -3,7 +3,16 @@
 
 #include "base/bytes.h"
 
-enum { ANSWER_BYTES_MAX = 256 << 10 };
+enum err admin_read_body(struct io *io, struct exchange *exchange, struct bytes *out)
+{
+    uint8_t piece[4096];
+    size_t got = 0;
+    do {
+        TRY(exchange_read(io, exchange, piece, sizeof piece, &got));
+        bytes_append(out, slice_of(piece, got));
+    } while (got > 0 && !out->overflow);
+    return out->overflow ? ERR_LIMIT : OK;
+}
 
 static int append_json(const char *text, size_t bytes, void *argument)
 {
@@ -13,7 +22,7 @@ static int append_json(const char *text, size_t bytes, void *argument)
 
 void admin_respond_json(struct io *io, struct exchange *exchange, unsigned status, json_t *body)
 {
-    AUTO_VALUE(bytes) text = {.max = ANSWER_BYTES_MAX};
+    AUTO_VALUE(bytes) text = {.max = EXCHANGE_BODY_BYTES_MAX};
     if (json_dump_callback(body, append_json, &text, JSON_INDENT(2)) != 0 || text.overflow)
         status = 500;
     bytes_append_text(&text, "\n");
@@ -39,4 +48,13 @@ json_t *admin_json_text(const char *text)
 json_t *admin_json_number(uint64_t number)
 {
     return json_integer((json_int_t)number);
+}
+
+size_t admin_json_index(const json_t *array, struct slice text)
+{
+    size_t index = 0;
+    while (index < json_array_size(array) &&
+           !slice_equal_text(text, json_string_value(json_array_get(array, index))))
+        index++;
+    return index;
 }

@@ -1,7 +1,11 @@
-/* Answers of the admin listener in JSON. */
+/* Request bodies and JSON responses of the admin API. */
 #pragma once
 #include "gateway/exchange.h"
 #include <jansson.h>
+
+/* Append the body of the request to `out`. ERR_LIMIT: it exceeds out->max. Other errors are those
+ * of exchange_read. */
+enum err admin_read_body(struct io *io, struct exchange *exchange, struct bytes *out);
 
 /* Takes `body`. */
 void admin_respond_json(struct io *io, struct exchange *exchange, unsigned status, json_t *body);
@@ -11,3 +15,5 @@ void admin_respond_error(struct io *io, struct exchange *exchange, unsigned stat
 /* A directory may have any bytes in its name; JSON has UTF-8. */
 json_t *admin_json_text(const char *text);
 json_t *admin_json_number(uint64_t number);
+/* The index of the string `text` in `array`, or the size of the array if it is absent. */
+size_t admin_json_index(const json_t *array, struct slice text);

@@ -2,9 +2,42 @@
 #include "admin_keys.h"
 
 #include "admin_json.h"
+#include "gateway/key_options.h"
 #include "s3/uri.h"
 
+#include <openssl/crypto.h>
+
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
+
+enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slice access_key,
+                            json_t **out_key)
+{
+    AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    if (access_key.bytes == 0 || access_key.bytes > META_ACCESS_NAME_BYTES_MAX)
+        return ERR_NOT_FOUND;
+    struct identity *key = OPENSSL_secure_zalloc(sizeof *key);
+    if (key == NULL)
+        return FAIL(ERR_BUSY, "the secure heap is full");
+    enum err err = meta_identity_find(io, meta, access_key, key);
+    if (err == OK)
+        err = key_options_load(io, meta, key, &record, out_key);
+    if (err == OK) {
+        (void)json_object_set_new(*out_key, "access_key", json_string(key->access_key));
+        (void)json_object_set_new(*out_key, "user", json_string(key->user));
+    }
+    OPENSSL_secure_clear_free(key, sizeof *key);
+    return err;
+}
+
+static enum err add_key(struct io *io, struct meta_client *meta, struct slice access_key,
+                        json_t *keys)
+{
+    json_t *key = NULL;
+    enum err err = admin_key_describe(io, meta, access_key, &key);
+    if (err == OK)
+        (void)json_array_append_new(keys, key);
+    return err == ERR_NOT_FOUND ? OK : err; /* removed since it was listed */
+}
 
 static enum err add_keys(struct io *io, struct meta_client *meta, struct slice user, json_t *keys)
 {
@@ -13,11 +46,8 @@ static enum err add_keys(struct io *io, struct meta_client *meta, struct slice u
         AUTO(access_page) page = NULL;
         TRY(meta_access_list(io, meta, ACCESS_KEY, bytes_slice(&after), &page));
         for (uint32_t i = 0; i < page->count; i++) {
-            struct slice name = page->records[i].name;
             if (slice_equal(page->records[i].value, user))
-                (void)json_array_append_new(
-                    keys, json_pack("{s:s%, s:s%}", "access_key", (const char *)name.data,
-                                    name.bytes, "user", (const char *)user.data, user.bytes));
+                TRY(add_key(io, meta, page->records[i].name, keys));
         }
         more = page->truncated && page->count > 0;
         bytes_clear(&after);

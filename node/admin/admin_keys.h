@@ -3,7 +3,11 @@
 #include "admin.h"
 #include <jansson.h>
 
-/* The array of {"access_key", "user"}, which the caller releases. Reads the keys of all users. */
+/* The object {"access_key", "user"} with the options of that key (gateway/key_options.h), which the
+ * caller releases. ERR_NOT_FOUND: no user has such a key. */
+enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slice access_key,
+                            json_t **out_key);
+/* The array of such objects, which the caller releases. Reads the keys of all users. */
 enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
                        json_t **out_keys);
 

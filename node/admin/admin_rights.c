@@ -57,6 +57,10 @@ static const struct rule {
     {"GET", "/access", NULL, NULL, ADMIN_LIST_USERS},
     {"POST", "/access/user", NULL, NULL, ADMIN_CREATE_USER},
     {"POST", "/access/user", "policies", NULL, ADMIN_ATTACH_POLICY},
+    {"POST", "/access/user", "attach", NULL, ADMIN_ATTACH_POLICY},
+    {"POST", "/access/user", "detach", NULL, ADMIN_ATTACH_POLICY},
+    {"POST", "/access/user", "join", NULL, ADMIN_ADD_USER_TO_GROUP},
+    {"POST", "/access/user", "leave", NULL, ADMIN_REMOVE_USER_FROM_GROUP},
     {"POST", "/access/user", "groups", NULL, ADMIN_ADD_USER_TO_GROUP},
     {"POST", "/access/user", "groups", NULL, ADMIN_REMOVE_USER_FROM_GROUP},
     {"POST", "/access/user", "disabled", "true", ADMIN_DISABLE_USER},
@@ -65,6 +69,9 @@ static const struct rule {
     {"POST", "/access/user", "subjects", NULL, ADMIN_CREATE_KEY},
     {"POST", "/access/group", NULL, NULL, ADMIN_ADD_USER_TO_GROUP},
     {"POST", "/access/group", "policies", NULL, ADMIN_ATTACH_POLICY},
+    {"POST", "/access/group", "attach", NULL, ADMIN_ATTACH_POLICY},
+    {"POST", "/access/group", "detach", NULL, ADMIN_ATTACH_POLICY},
+    {"POST", "/access/group", "disabled", NULL, ADMIN_ATTACH_POLICY},
     {"GET", "/access/policy", NULL, NULL, ADMIN_GET_POLICY},
     {"POST", "/access/policy", NULL, NULL, ADMIN_CREATE_POLICY},
     {"POST", "/access/remove", "user", NULL, ADMIN_DELETE_USER},
@@ -115,9 +122,11 @@ bool admin_action_is_for_own_keys(const char *action)
            strcmp(action, s3_admin_action_name(ADMIN_REMOVE_KEY)) == 0;
 }
 
-bool admin_allows_own_keys(const struct access_decision *decision, bool is_federated)
+bool admin_allows_own_keys(const struct principal *principal,
+                           const struct access_decision *decision, bool is_temporary)
 {
-    return decision->allowed || (!is_federated && decision->reason != ACCESS_EXPLICIT_DENY);
+    bool needs_allow = is_temporary || principal_is_limited(principal);
+    return decision->allowed || (!needs_allow && decision->reason != ACCESS_EXPLICIT_DENY);
 }
 
 /* ERR_PRECONDITION: the caller lacks the action. */
@@ -128,7 +137,8 @@ static enum err require(struct io *io, struct check *check, enum admin_action ac
     struct access_question question = {.action = s3_admin_action_name(action)};
     if (principal_decide(io, check->caller->principal, &question, &decision) != S3_OK)
         return ERR_TIMEOUT;
-    if (on_own_keys ? admin_allows_own_keys(&decision, check->caller->is_federated)
+    if (on_own_keys ? admin_allows_own_keys(check->caller->principal, &decision,
+                                            check->caller->is_federated)
                     : decision.allowed)
         return OK;
     check->missing = question.action;
@@ -230,7 +240,8 @@ static enum err authorize(struct io *io, struct check *check)
 bool admin_authorize(struct io *io, struct node *node, const struct admin_caller *caller,
                      struct exchange *exchange)
 {
-    if (caller->principal == NULL || principal_is_root(caller->principal))
+    if (caller->principal == NULL ||
+        (principal_is_root(caller->principal) && !principal_is_limited(caller->principal)))
         return true;
     struct slice target = exchange->head.target;
     AUTO_VALUE(check)

@@ -13,5 +13,7 @@ bool admin_authorize(struct io *io, struct node *node, const struct admin_caller
 /* Whether `action` is one of those with which users manage their own keys. */
 bool admin_action_is_for_own_keys(const char *action);
 /* Whether that decision lets a user manage their own keys. The holder of a key needs no Allow. A
- * federated user does, because a key would outlive their account at the identity provider. */
-bool admin_allows_own_keys(const struct access_decision *decision, bool is_federated);
+ * caller whose access `is_temporary`, such as a federated user, does, because a key would outlive
+ * it. So does a limited principal, because a new key would not have its limits. */
+bool admin_allows_own_keys(const struct principal *principal,
+                           const struct access_decision *decision, bool is_temporary);

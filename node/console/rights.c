@@ -81,9 +81,10 @@ static bool answer_all(struct io *io, const struct console_request *request, jso
         if (!read_question(io, request, json_array_get(questions, i), &question, NULL) ||
             !console_decide(io, request, request->principal, &question, &decision))
             return false;
-        bool allowed = admin_action_is_for_own_keys(question.action)
-                           ? admin_allows_own_keys(&decision, is_federated(request))
-                           : decision.allowed;
+        bool allowed =
+            admin_action_is_for_own_keys(question.action)
+                ? admin_allows_own_keys(request->principal, &decision, is_federated(request))
+                : decision.allowed;
         (void)json_array_append_new(answers, json_boolean(allowed));
         if (io_yield(io) != OK) /* large policies take long, and this reactor also runs Raft */
             return console_refuse_unavailable(io, request);

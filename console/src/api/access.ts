@@ -13,11 +13,16 @@ export interface User {
 export interface Group {
   name: string;
   policies: string[];
+  disabled?: boolean;
 }
 
 export interface AccessKey {
   access_key: string;
   user: string;
+  name?: string;
+  policy?: unknown;
+  expires?: string;
+  disabled?: boolean;
 }
 
 export interface Directory {

@@ -2,8 +2,8 @@
  *
  * Records in the metadata (meta_access_find) are JSON: of a user {"policies": [NAME...], "groups":
  * [NAME...], "subjects": [PATTERN...], "disabled": true, "id": NUMBER}, of a group {"policies":
- * [NAME...]}, of a policy the document. The id tells a user from earlier ones of the same name; it
- * is absent, and counts as 0, for users created below feature level 5. */
+ * [NAME...], "disabled": true}, of a policy the document. The id tells a user from earlier ones of
+ * the same name; it is absent, and counts as 0, for users created below feature level 5. */
 #pragma once
 #include "base/own.h"
 #include "meta/client.h"
@@ -48,3 +48,10 @@ bool permissions_policy_at(const struct permissions *permissions, uint32_t index
 /* The document of a policy that every cluster has: readonly, readwrite, writeonly; else data
  * NULL. */
 struct slice permissions_built_in(struct slice name);
+
+/* The names of the templates, followed by NULL. A template is a policy that MinIO has built in and
+ * that is stored as an ordinary policy when it is first attached. It is not built in here, because
+ * a cluster can already have a policy of that name. */
+extern const char *const PERMISSIONS_TEMPLATES[];
+/* The document of a template; data is NULL if there is none of that name. */
+struct slice permissions_template(struct slice name);

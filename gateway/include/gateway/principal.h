@@ -44,6 +44,8 @@ DEFINE_AUTO(principal, principal_free)
 
 /* Whether it is root, or a session of root. */
 bool principal_is_root(const struct principal *principal);
+/* Whether a policy of its session or key, or the key's expiry, gives it less than its user has. */
+bool principal_is_limited(const struct principal *principal);
 /* The user's name; empty for root and for anonymous clients. */
 const char *principal_user(const struct principal *principal);
 

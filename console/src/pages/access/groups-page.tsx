@@ -9,6 +9,7 @@ import { CheckboxGroup, TextField } from "../../ui/fields";
 import { Card, Page } from "../../ui/layout";
 import { Menu } from "../../ui/menu";
 import { NamedList } from "../../ui/named-list";
+import { Badge } from "../../ui/notice";
 import { Empty, Loaded } from "../../ui/states";
 import { Detailed } from "../../ui/table";
 import { checkUnused, findExisting, ifChanged, NAME_HINT, Names } from "./shared";
@@ -84,6 +85,12 @@ export function GroupsPage() {
       ]}
     />
   );
+  const policies = (group: Group) => (
+    <div class="row">
+      <Names names={group.policies} />
+      {group.disabled && <Badge tone="warn">Disabled</Badge>}
+    </div>
+  );
   const create = may.addToGroup && load.data && (
     <Button variant="primary" icon={mdiPlus} onClick={() => edit()}>
       Create group
@@ -110,7 +117,7 @@ export function GroupsPage() {
                     <Detailed detail={membersOf(directory, name).join(", ") || "No members"}>{name}</Detailed>
                   ),
                 },
-                { title: "Policies", cell: (group) => <Names names={group.policies} /> },
+                { title: "Policies", cell: policies },
                 { title: "Actions", kind: "control", cell: menu },
               ]}
             />

@@ -2,6 +2,7 @@
 import { mdiDeleteOutline, mdiKeyOutline, mdiPlus } from "@mdi/js";
 import { type AccessKey, createKey, listKeys, removeRecord } from "../../api/access";
 import { currentSession } from "../../api/session";
+import { formatTime } from "../../lib/format";
 import { useAction } from "../../lib/use-action";
 import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
@@ -47,10 +48,14 @@ export function KeysCard({ user }: { user: string }) {
       "Delete key",
       () => removeRecord("key", access_key).then(keys.reload),
     );
-  const name = ({ access_key }: AccessKey) => (
+  const name = (key: AccessKey) => (
     <div class="row">
-      <code>{access_key}</code>
-      {access_key === session.access_key && <Badge tone="info">This session</Badge>}
+      <code>{key.access_key}</code>
+      {key.name}
+      {key.access_key === session.access_key && <Badge tone="info">This session</Badge>}
+      {key.policy !== undefined && <Badge tone="info">Limited by its own policy</Badge>}
+      {key.expires && <Badge tone="info">Valid until {formatTime(new Date(key.expires))}</Badge>}
+      {key.disabled && <Badge tone="warn">Disabled</Badge>}
     </div>
   );
   const button = mayCreate && (
@@ -59,7 +64,7 @@ export function KeysCard({ user }: { user: string }) {
     </Button>
   );
   return (
-    <Card flush title="Access keys" description={`Each key has the permissions of ${user}.`} actions={button}>
+    <Card flush title="Access keys" description={`Keys have at most the permissions of ${user}.`} actions={button}>
       <ErrorNotice error={creation.error} />
       <Loaded of={keys}>
         {(list) =>

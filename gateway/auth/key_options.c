@@ -1,0 +1,123 @@
+/* See gateway/key_options.h. */
+#include "gateway/key_options.h"
+
+#include "base/mem.h"
+#include "meta/key_options.h"
+#include "s3/date.h"
+
+enum { NAME_BYTES_MAX = 128, DESCRIPTION_BYTES_MAX = 1024 };
+
+void key_limits_deinit(struct key_limits *limits)
+{
+    s3_policy_unref(TAKE(limits->policy));
+}
+
+static enum s3_error parse_policy(const json_t *document, struct s3_failure *failure,
+                                  struct s3_policy **out_policy)
+{
+    if (!json_is_object(document))
+        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "the policy must be a JSON object");
+    AUTO_STRING text = json_dumps(document, JSON_COMPACT);
+    return s3_policy_new(slice_of_text(text), slice_of(NULL, 0), failure, out_policy);
+}
+
+static bool parse_expiry(const json_t *time, uint64_t *out_ms)
+{
+    return s3_date_parse_extended(slice_of_text(json_string_value(time)), out_ms) && *out_ms > 0;
+}
+
+enum err key_options_load(struct io *io, struct meta_client *meta, const struct identity *key,
+                          struct bytes *out_record, json_t **out_options)
+{
+    struct slice text;
+    TRY(meta_key_options_find(io, meta, key, out_record, &text));
+    json_t *options =
+        text.bytes == 0 ? json_object() : json_loadb((const char *)text.data, text.bytes, 0, NULL);
+    if (!json_is_object(options)) {
+        json_decref(options);
+        return FAIL(ERR_CORRUPT, "cannot parse the options of a key access_key=%s",
+                    key->access_key);
+    }
+    *out_options = options;
+    return OK;
+}
+
+static enum err parse_limits(const json_t *options, struct key_limits *out_limits)
+{
+    const json_t *expires = json_object_get(options, "expires");
+    const json_t *policy = json_object_get(options, "policy");
+    struct key_limits limits = {.disabled = json_is_true(json_object_get(options, "disabled"))};
+    if ((expires != NULL && !parse_expiry(expires, &limits.expires_ms)) ||
+        (policy != NULL && parse_policy(policy, NULL, &limits.policy) != S3_OK))
+        return FAIL(ERR_CORRUPT, "cannot parse the expiry or the policy of a key");
+    *out_limits = limits;
+    return OK;
+}
+
+enum err key_limits_load(struct io *io, struct meta_client *meta, const struct identity *key,
+                         struct key_limits *out_limits)
+{
+    AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    json_t *options = NULL;
+    if (key->user[0] != '\0')
+        TRY(key_options_load(io, meta, key, &record, &options));
+    enum err err = parse_limits(options, out_limits);
+    json_decref(options);
+    return err;
+}
+
+static enum s3_error check_text(const char *field, const json_t *value, size_t bytes_max,
+                                struct s3_failure *failure)
+{
+    if (json_is_null(value) || (json_is_string(value) && json_string_length(value) <= bytes_max))
+        return S3_OK;
+    return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT, "the %s must be a text of at most %zu bytes",
+                       field, bytes_max);
+}
+
+static enum s3_error check_policy(const json_t *value, struct s3_failure *failure)
+{
+    AUTO(s3_policy) policy = NULL;
+    if (json_is_null(value))
+        return S3_OK;
+    TRY(parse_policy(value, failure, &policy));
+    return s3_policy_check_storable(policy, true, failure); /* options need a later level still */
+}
+
+static enum s3_error check_option(const char *field, const json_t *value,
+                                  struct s3_failure *failure)
+{
+    uint64_t expires_ms = 0;
+    if (strcmp(field, "policy") == 0)
+        return check_policy(value, failure);
+    if (strcmp(field, "name") == 0)
+        return check_text(field, value, NAME_BYTES_MAX, failure);
+    if (strcmp(field, "description") == 0)
+        return check_text(field, value, DESCRIPTION_BYTES_MAX, failure);
+    if (strcmp(field, "expires") == 0)
+        return json_is_null(value) || parse_expiry(value, &expires_ms)
+                   ? S3_OK
+                   : S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
+                                 "expires must be a time such as 2030-01-31T12:00:00Z");
+    if (strcmp(field, "disabled") == 0)
+        return json_is_null(value) || json_is_boolean(value)
+                   ? S3_OK
+                   : S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT, "disabled must be true or false");
+    return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
+                       "unknown option; use policy, expires, disabled, name or description");
+}
+
+enum s3_error key_options_change(json_t *options, json_t *changes, struct s3_failure *failure)
+{
+    const char *field = NULL;
+    json_t *value = NULL;
+    json_object_foreach(changes, field, value)
+    {
+        TRY(check_option(field, value, failure));
+        if (json_is_null(value) || json_is_false(value))
+            (void)json_object_del(options, field); /* it can be absent */
+        else
+            (void)json_object_set(options, field, value);
+    }
+    return S3_OK;
+}

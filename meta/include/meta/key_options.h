@@ -1,0 +1,17 @@
+/* The options of a user's access key, stored in the key's record from feature level 8 on. Their
+ * encoding is the gateway's (gateway/key_options.h). */
+#pragma once
+#include "meta/client.h"
+
+/* Read the record of `key`, a user's key from meta_identity_find.
+ * out_record   cleared first; has room for META_ACCESS_VALUE_BYTES_MAX.
+ * out_options  point into the record; empty if the key has none.
+ * ERR_NOT_FOUND: the key was removed or given another secret after it was found. */
+enum err meta_key_options_find(struct io *io, struct meta_client *client,
+                               const struct identity *key, struct bytes *out_record,
+                               struct slice *out_options);
+/* Store a user's key with `options`, which can be empty, if its record still is `expected` (empty:
+ * there is none). Below feature level 5 the condition is not checked.
+ * ERR_PRECONDITION: the record differs. ERR_UNSUPPORTED: options below feature level 8. */
+enum err meta_key_replace(struct io *io, struct meta_client *client, const struct identity *key,
+                          struct slice options, struct slice expected);

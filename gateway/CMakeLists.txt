@@ -1,5 +1,6 @@
 shale_headers(gateway_headers
     HEADERS gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
+            gateway/key_options.h
             gateway/permissions.h gateway/policy_submit.h gateway/principal.h gateway/random_word.h
             gateway/traffic.h
     EXPORTS exchange kms meta storaged s3 runtime base)

@@ -55,6 +55,7 @@ struct server_options {
     uint32_t source_connections_max; /* per reactor; 0 = the default */
     struct web_identity_options web_identity;
     bool refuse_unsigned_payload;
+    bool allow_sse_c_over_http;
     bool refuse_small_chunks;
     bool refuse_signature_v2;
     const char *default_ownership;

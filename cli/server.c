@@ -244,6 +244,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
                .domain_count = options->domain_count,
                .region = options->region,
                .refuse_unsigned_payload = options->refuse_unsigned_payload,
+               .allow_sse_c_over_http = options->allow_sse_c_over_http,
                .refuse_small_chunks = options->refuse_small_chunks,
                .refuse_signature_v2 = options->refuse_signature_v2,
                .default_ownership = options->default_ownership,

@@ -2,9 +2,11 @@
  * evade a Deny by sending the same thing in another way. */
 #include "policy_values.h"
 
+#include "bucket_region.h"
 #include "caller.h"
 #include "grants.h"
 #include "s3/uri.h"
+#include "sse_envelope.h"
 
 enum { ALIASES_BYTES_MAX = 64 << 10 }; /* two spellings each of 100 grants, or of a copy source */
 
@@ -120,6 +122,27 @@ static void add_etags(struct policy_values *values, struct slice name, struct by
     end_alias(out);
 }
 
+/* The forms of id that name the same key of SSE-KMS. */
+static void add_key_ids(struct policy_values *values, struct slice name, struct bytes *out)
+{
+    struct slice id;
+    struct slice key;
+    if (!policy_value(values, name, 0, &id) || kms_name_of_key_id(id, &key) != OK)
+        return;
+    const char *region = values->context->gateway->options.s3.region;
+    if (region == NULL)
+        region = bucket_region(values->bucket);
+    add(out, key);
+    bytes_append_text(out, "alias/");
+    add(out, key);
+    bytes_append_text(out, "arn:aws:kms:");
+    add(out, key);
+    bytes_append_format(out, "arn:aws:kms:%s:" S3_ACCOUNT_ID ":key/", region);
+    add(out, key);
+    bytes_append_format(out, "arn:aws:kms:%s:" S3_ACCOUNT_ID ":alias/", region);
+    add(out, key);
+}
+
 /* Requesting temporary credentials must not be a way out of a Deny of the user. */
 static void add_identities(const struct context *context, enum s3_key_source source,
                            struct bytes *out)
@@ -163,6 +186,8 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
         add_copy_sources(context, out);
     else if (source == S3_KEY_IF_MATCH)
         add_etags(values, name, out);
+    else if (strcmp(key->name, "s3:" SSE_KEY_ID_HEADER) == 0)
+        add_key_ids(values, name, out);
     else if (source == S3_KEY_PREFIX && !policy_value(values, name, 0, &value))
         add(out, SLICE_LITERAL(""));
     else if (source == S3_KEY_LOCATION_CONSTRAINT &&

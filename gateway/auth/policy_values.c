@@ -6,6 +6,7 @@
 #include "caller.h"
 #include "s3/date.h"
 #include "s3/tagging.h"
+#include "sse_envelope.h"
 #include "upload_text.h"
 #include "version_id.h"
 
@@ -338,8 +339,24 @@ static struct slice listing_parameter(const struct policy_values *values, const 
                                             : values->probe->max_keys;
 }
 
+/* The encryption header `name` as it was sent when the upload was created. */
+static struct slice encryption_header_of_upload(struct policy_values *values, const char *name)
+{
+    const struct upload *upload = policy_values_upload(values);
+    struct sse_settings settings;
+    if (upload == NULL ||
+        !was_found(values, sse_envelope_settings(upload->encryption, &settings), "envelope") ||
+        settings.by_default)
+        return ABSENT;
+    if (strcmp(name, SSE_HEADER) == 0)
+        return optional(sse_algorithm_name(settings.mode));
+    if (strcmp(name, SSE_KEY_ID_HEADER) == 0)
+        return settings.key_id.bytes > 0 ? settings.key_id : ABSENT;
+    return optional(settings.mode == SSE_CUSTOMER ? "AES256" : NULL);
+}
+
 /* A header that describes a new object counts when the upload is created, not on its parts. */
-static struct slice sent_header(const struct policy_values *values, const struct s3_policy_key *key)
+static struct slice sent_header(struct policy_values *values, const struct s3_policy_key *key)
 {
     const char *name = key->name + strlen("s3:");
     if (!policy_values_continue_upload(values) ||
@@ -347,6 +364,8 @@ static struct slice sent_header(const struct policy_values *values, const struct
         return header(values, name);
     if (key->source == S3_KEY_ACL)
         return optional(values->assumed_acl);
+    if (slice_starts_with(slice_of_text(name), SLICE_LITERAL(SSE_HEADER)))
+        return encryption_header_of_upload(values, name);
     return strcmp(name, "x-amz-storage-class") == 0 ? optional(values->assumed_storage_class)
                                                     : ABSENT;
 }

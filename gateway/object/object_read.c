@@ -2,6 +2,7 @@
 #include "object_read.h"
 
 #include "base/mem.h"
+#include "gateway/chunk_cipher.h"
 #include "runtime/sync.h"
 
 enum {
@@ -24,7 +25,8 @@ struct object_reader {
     struct object *reloaded; /* NULL, or `object`: the same version, looked up again */
     uint64_t offset;         /* of the next byte to read */
     uint64_t end;
-    struct read_guard *guard; /* NULL until it is open */
+    struct chunk_decryptor *decryptor; /* NULL: the object is not encrypted */
+    struct read_guard *guard;          /* NULL until it is open */
     struct extent *extents;
     uint32_t extent_count;
     uint32_t extent_index; /* of the extent where `offset` is, or before it */
@@ -36,6 +38,7 @@ struct object_reader {
 struct fetch {
     struct object_reader *reader;
     enum s3_error error;
+    uint32_t stored_offset, stored_bytes; /* what is read of the block */
     struct buf *buf;
     size_t offset;
     size_t bytes; /* 0: the range has ended */
@@ -54,6 +57,7 @@ void object_reader_free(struct object_reader *reader)
         return;
     if (reader->guard != NULL)
         read_guard_narrow(reader->guard, NULL, 0);
+    chunk_decryptor_free(reader->decryptor);
     object_free(reader->reloaded);
     drop_extents(reader);
     mem_free(reader);
@@ -72,10 +76,10 @@ static enum err load_page(struct io *io, struct object_reader *reader, uint64_t 
         mem_resize(reader->extents, (reader->extent_count + page->count) * sizeof(struct extent));
     for (uint32_t i = 0; i < page->count && *offset < reader->end; i++) {
         const struct extent *extent = &page->extents[i];
-        if (*offset < extent->offset || *offset >= extent->offset + extent->ref.bytes)
+        if (*offset < extent->offset || *offset >= extent->offset + extent->bytes)
             return FAIL(ERR_CORRUPT, "extents have a gap");
         reader->extents[reader->extent_count++] = *extent;
-        *offset = extent->offset + extent->ref.bytes;
+        *offset = extent->offset + extent->bytes;
     }
     return OK;
 }
@@ -140,7 +144,7 @@ static enum err find_extent(struct io *io, struct object_reader *reader, struct 
         if (reader->extent_index == reader->extent_count)
             TRY(load_more_extents(io, reader));
         const struct extent *extent = &reader->extents[reader->extent_index];
-        if (reader->offset < extent->offset + extent->ref.bytes) {
+        if (reader->offset < extent->offset + extent->bytes) {
             read_guard_narrow(reader->guard, extent, reader->extent_count - reader->extent_index);
             *out_extent = *extent;
             return OK;
@@ -149,14 +153,18 @@ static enum err find_extent(struct io *io, struct object_reader *reader, struct 
 }
 
 enum err object_reader_open(struct io *io, struct context *context, const struct object *object,
-                            struct range range, struct read_guard *guard,
-                            struct object_reader **out_reader)
+                            const struct encryption *encryption, struct range range,
+                            struct read_guard *guard, struct object_reader **out_reader)
 {
     assert(range.offset + range.bytes <= object->bytes);
     assert(!guard->narrowed);
     AUTO(object_reader) reader = mem_new(struct object_reader);
     reader->context = context;
     reader->object = object;
+    if (object->encryption.bytes > 0) {
+        assert(encryption->has_key);
+        reader->decryptor = chunk_decryptor_new(encryption->data_key.bytes);
+    }
     reader->offset = range.offset;
     reader->end = range.offset + range.bytes;
     /* Now, so that a version that is gone shows before anything was answered. */
@@ -168,15 +176,49 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
     return OK;
 }
 
+/* Reduce the stored bytes that were fetched to the plaintext that belongs to the range. */
+static enum err decode(const struct object_reader *reader, const struct extent *extent,
+                       struct fetch *fetch)
+{
+    uint64_t from = extent->offset + fetch->stored_offset;
+    uint64_t bytes = fetch->stored_bytes;
+    if (reader->decryptor != NULL) {
+        TRY(chunk_decrypt(reader->decryptor, extent, fetch->stored_offset,
+                          fetch->buf->data + fetch->offset, fetch->stored_bytes));
+        from = extent->offset + chunks_plain_bytes(fetch->stored_offset);
+        bytes = chunks_plain_bytes(fetch->stored_bytes);
+    }
+    uint64_t end = from + bytes < reader->end ? from + bytes : reader->end;
+    assert(from <= reader->offset && reader->offset < end);
+    fetch->offset += (size_t)(reader->offset - from);
+    fetch->bytes = (size_t)(end - reader->offset);
+    return OK;
+}
+
+/* The stored bytes that hold what is left of the range in this extent: whole chunks, if any. */
+static void locate(const struct object_reader *reader, const struct extent *extent,
+                   struct fetch *fetch)
+{
+    uint64_t from = reader->offset - extent->offset;
+    uint64_t end = reader->end - extent->offset;
+    if (reader->decryptor != NULL) {
+        from = from / CHUNK_PLAIN_BYTES * CHUNK_BYTES;
+        end = (end + CHUNK_PLAIN_BYTES - 1) / CHUNK_PLAIN_BYTES * CHUNK_BYTES;
+    }
+    fetch->stored_offset = (uint32_t)from;
+    fetch->stored_bytes = (uint32_t)((end < extent->ref.bytes ? end : extent->ref.bytes) - from);
+}
+
 static enum err read_block(struct io *io, struct object_reader *reader, const struct extent *extent,
                            struct fetch *fetch)
 {
     const struct gateway *gateway = reader->context->gateway;
     uint64_t until_ns = io_now_ns(io) + BUSY_WAIT_NS_MAX;
     for (;;) {
-        enum err err = block_read(
-            io, gateway->options.storage, &extent->ref, (uint32_t)(reader->offset - extent->offset),
-            (uint32_t)fetch->bytes, gateway->pool, &fetch->buf, &fetch->offset);
+        enum err err = block_read(io, gateway->options.storage, &extent->ref, fetch->stored_offset,
+                                  fetch->stored_bytes, gateway->pool, &fetch->buf, &fetch->offset);
+        if (err == OK)
+            return decode(reader, extent, fetch);
         if (err != ERR_BUSY || io_now_ns(io) >= until_ns)
             return err;
         TRY(io_sleep_ms(io, BUSY_WAIT_MS));
@@ -213,27 +255,27 @@ static enum err read_in_parallel(struct io *io, struct object_reader *reader,
 
 static enum s3_error fetch_inline(struct io *io, struct object_reader *reader, struct fetch *fetch)
 {
-    fetch->bytes = (size_t)(reader->end - reader->offset);
-    assert(reader->end <= reader->object->inline_bytes.bytes);
-    TRY(context_buf(io, reader->context, fetch->bytes, &fetch->buf));
-    memcpy(fetch->buf->data, reader->object->inline_bytes.data + reader->offset, fetch->bytes);
-    return S3_OK;
+    struct extent extent = extent_of_inline(reader->object);
+    assert(reader->end <= extent.bytes);
+    locate(reader, &extent, fetch);
+    TRY(context_buf(io, reader->context, fetch->stored_bytes, &fetch->buf));
+    memcpy(fetch->buf->data, reader->object->inline_bytes.data + fetch->stored_offset,
+           fetch->stored_bytes);
+    return s3_error_from(decode(reader, &extent, fetch), "object read");
 }
 
 static enum err fetch_block(struct io *io, struct object_reader *reader, struct fetch *fetch)
 {
     struct extent extent;
     TRY(find_extent(io, reader, &extent));
-    uint64_t extent_end = extent.offset + extent.ref.bytes;
-    uint64_t end = extent_end < reader->end ? extent_end : reader->end;
+    locate(reader, &extent, fetch);
     size_t bytes_max = context_piece_bytes(reader->context);
-    uint64_t rest = end - reader->offset;
     /* The first piece is a whole stripe: what is lost shows before anything was answered. */
     size_t streamed =
         reader->begun && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
     /* Pieces end where cells do, so that the next one starts on one. */
-    size_t misaligned = (size_t)((reader->offset - extent.offset) % streamed);
-    fetch->bytes = rest <= bytes_max ? (size_t)rest : streamed - misaligned;
+    if (fetch->stored_bytes > bytes_max)
+        fetch->stored_bytes = (uint32_t)(streamed - fetch->stored_offset % streamed);
     return read_in_parallel(io, reader, &extent, fetch);
 }
 
@@ -255,6 +297,8 @@ static void fetch_run(struct io *io, void *argument)
 {
     struct fetch *fetch = argument;
     fetch->error = fetch_next(io, fetch->reader, fetch);
+    if (fetch->error != S3_OK)
+        buf_unref(TAKE(fetch->buf));
 }
 
 static enum s3_error run_pieces(struct io *io, struct object_reader *reader, struct fetch current,

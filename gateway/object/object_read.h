@@ -6,6 +6,7 @@
  * reader narrows it to the blocks that it has yet to read. */
 #pragma once
 #include "context.h"
+#include "encryption.h"
 #include "s3/range.h"
 #include "storaged/client.h"
 
@@ -18,10 +19,11 @@ struct object_reader;
 
 /* Find out where bytes `range` of the object are (range.bytes may be 0). Object, context and guard
  * are borrowed for the reader's life; an inline object must have been looked up with its bytes.
+ * `encryption` was opened for the object's data; pieces are plaintext that was authenticated.
  * ERR_STALE: the version is gone, look it up again; the guard is unchanged. */
 enum err object_reader_open(struct io *io, struct context *context, const struct object *object,
-                            struct range range, struct read_guard *guard,
-                            struct object_reader **out_reader);
+                            const struct encryption *encryption, struct range range,
+                            struct read_guard *guard, struct object_reader **out_reader);
 void object_reader_free(struct object_reader *reader);
 DEFINE_AUTO(object_reader, object_reader_free)
 /* Give every piece of the range to `piece`; once. When it returns nothing is being read any more.

@@ -4,6 +4,8 @@
 #include "body.h"
 
 #include "base/mem.h"
+#include "encryption.h"
+#include "gateway/chunk_cipher.h"
 
 enum {
     BODY_PIECE_BYTES_MIN = 4 << 10,
@@ -17,8 +19,13 @@ struct object_writer {
     uint64_t upload_id;
     uint32_t part_number;
     uint8_t storage_class;
-    uint64_t expected_bytes; /* UINT64_MAX: unknown */
-    uint64_t bytes;
+    const struct encryption *encryption;
+    struct chunk_encryptor *encryptor; /* NULL: the bytes are stored as they are */
+    struct buf *chunks;                /* ciphertext that was not yet stored, or NULL */
+    size_t chunks_bytes;
+    uint64_t plain_bytes;    /* appended so far */
+    uint64_t expected_bytes; /* to be stored; UINT64_MAX: unknown */
+    uint64_t bytes;          /* stored so far */
     struct bytes inline_bytes;
     struct block_writer *block; /* open, or NULL */
     uint32_t block_bytes;       /* written to it */
@@ -35,9 +42,9 @@ struct object_writer {
 
 enum s3_error object_writer_new(struct io *io, struct context *context, struct slice key,
                                 uint64_t upload_id, uint32_t part_number, uint8_t storage_class,
-                                uint64_t bytes_expected, struct object_writer **out_writer)
+                                const struct encryption *encryption, uint64_t bytes_expected,
+                                struct object_writer **out_writer)
 {
-    (void)io;
     struct object_writer *writer = mem_new(struct object_writer);
     writer->context = context;
     writer->key = key;
@@ -46,6 +53,16 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
     writer->storage_class = storage_class;
     writer->expected_bytes = bytes_expected;
     writer->inline_bytes.max = META_INLINE_BYTES_MAX;
+    writer->encryption = encryption;
+    if (encryption->settings.mode != SSE_NONE) {
+        assert(encryption->has_key);
+        uint8_t salt[CHUNK_SALT_BYTES];
+        io_random(io, salt, sizeof salt);
+        writer->encryptor = chunk_encryptor_new(encryption->data_key.bytes, salt, part_number);
+        writer->inline_bytes.max = META_INLINE_ENCRYPTED_BYTES_MAX;
+        if (bytes_expected != UINT64_MAX)
+            writer->expected_bytes = chunks_stored_bytes(bytes_expected);
+    }
     *out_writer = writer;
     return S3_OK;
 }
@@ -60,6 +77,8 @@ void object_writer_free(struct object_writer *writer)
     block_writer_free(writer->block);
     block_writer_free(writer->finished);
     bytes_deinit(&writer->inline_bytes);
+    chunk_encryptor_free(writer->encryptor);
+    buf_unref(writer->chunks);
     mem_free(writer->blocks);
     mem_free(writer->leases);
     mem_free(writer);
@@ -172,12 +191,12 @@ static enum s3_error spill_inline(struct io *io, struct object_writer *writer)
     return append_to_blocks(io, writer, buf, 0, bytes);
 }
 
-enum s3_error object_writer_append(struct io *io, struct object_writer *writer, struct buf *buf,
-                                   size_t offset, size_t bytes)
+static enum s3_error store(struct io *io, struct object_writer *writer, struct buf *buf,
+                           size_t offset, size_t bytes)
 {
     /* Parts are never inline: they are joined without moving a byte. */
     bool in_blocks = writer->upload_id != 0 || writer->block != NULL || writer->block_count > 0;
-    if (!in_blocks && writer->bytes + bytes <= META_INLINE_BYTES_MAX) {
+    if (!in_blocks && writer->bytes + bytes <= writer->inline_bytes.max) {
         bytes_append(&writer->inline_bytes, buf_slice(buf, offset, bytes));
         writer->bytes += bytes;
         return S3_OK;
@@ -185,29 +204,6 @@ enum s3_error object_writer_append(struct io *io, struct object_writer *writer, 
     if (!in_blocks)
         TRY(spill_inline(io, writer));
     return append_to_blocks(io, writer, buf, offset, bytes);
-}
-
-enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
-                                   struct object_put *put)
-{
-    if (writer->block != NULL)
-        TRY(block_finish(io, writer));
-    put->bucket_id = writer->context->bucket.id;
-    put->key = writer->key;
-    put->bytes = writer->bytes;
-    put->inline_bytes = bytes_slice(&writer->inline_bytes);
-    put->blocks = writer->blocks;
-    put->leases = writer->leases;
-    put->block_count = writer->block_count;
-    put->intent = writer->intent;
-    put->storage_class = writer->storage_class;
-    return S3_OK;
-}
-
-void object_writer_committed(struct object_writer *writer)
-{
-    writer->intent = 0;
-    block_writer_free(TAKE(writer->finished));
 }
 
 /* Pieces as large as what is left, so that a small body takes little of the budget. */
@@ -220,12 +216,88 @@ static size_t piece_bytes(const struct context *context, uint64_t expected, uint
     return rest < BODY_PIECE_BYTES_MIN ? BODY_PIECE_BYTES_MIN : (size_t)rest;
 }
 
+static enum s3_error store_chunks(struct io *io, struct object_writer *writer)
+{
+    AUTO(buf) chunks = TAKE(writer->chunks);
+    size_t bytes = writer->chunks_bytes;
+    writer->chunks_bytes = 0;
+    return chunks == NULL ? S3_OK : store(io, writer, chunks, 0, bytes);
+}
+
+/* For at least a trailer. Only full buffers are stored, so that the writes stay aligned. */
+static enum s3_error make_room(struct io *io, struct object_writer *writer)
+{
+    if (writer->chunks != NULL &&
+        writer->chunks->capacity - writer->chunks_bytes >= CHUNK_TRAILER_BYTES)
+        return S3_OK;
+    TRY(store_chunks(io, writer));
+    size_t bytes = piece_bytes(writer->context, writer->expected_bytes, writer->bytes);
+    return context_buf(io, writer->context, bytes, &writer->chunks);
+}
+
+enum s3_error object_writer_append(struct io *io, struct object_writer *writer, struct buf *buf,
+                                   size_t offset, size_t bytes)
+{
+    writer->plain_bytes += bytes;
+    if (writer->encryptor == NULL)
+        return store(io, writer, buf, offset, bytes);
+    /* Not in place: the plaintext is still being hashed. */
+    for (struct slice plain = buf_slice(buf, offset, bytes); plain.bytes > 0;) {
+        TRY(make_room(io, writer));
+        writer->chunks_bytes +=
+            chunk_encrypt(writer->encryptor, &plain, writer->chunks->data + writer->chunks_bytes,
+                          writer->chunks->capacity - writer->chunks_bytes);
+    }
+    return S3_OK;
+}
+
+enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
+                                   struct object_put *put)
+{
+    if (writer->encryptor != NULL && writer->plain_bytes > 0) {
+        TRY(make_room(io, writer));
+        chunk_encrypt_finish(writer->encryptor, writer->chunks->data + writer->chunks_bytes);
+        writer->chunks_bytes += CHUNK_TRAILER_BYTES;
+        TRY(store_chunks(io, writer));
+    }
+    if (writer->block != NULL)
+        TRY(block_finish(io, writer));
+    put->encryption = bytes_slice(&writer->encryption->envelope);
+    put->bucket_id = writer->context->bucket.id;
+    put->key = writer->key;
+    put->bytes = writer->plain_bytes;
+    put->inline_bytes = bytes_slice(&writer->inline_bytes);
+    put->blocks = writer->blocks;
+    put->leases = writer->leases;
+    put->block_count = writer->block_count;
+    put->intent = writer->intent;
+    put->storage_class = writer->storage_class;
+    return S3_OK;
+}
+
+void object_writer_digests(struct io *io, const struct object_writer *writer, const uint8_t *md5,
+                           const struct checksum *checksum, struct object_put *put)
+{
+    if (encryption_hides_digests(writer->encryption))
+        io_random(io, put->etag.md5, sizeof put->etag.md5);
+    else
+        memcpy(put->etag.md5, md5, sizeof put->etag.md5);
+    struct object_checksum plain = checksum_to_object(checksum);
+    put->checksum = encryption_convert_checksum(writer->encryption, &put->etag, &plain);
+}
+
+void object_writer_committed(struct object_writer *writer)
+{
+    writer->intent = 0;
+    block_writer_free(TAKE(writer->finished));
+}
+
 enum s3_error body_to_object(struct io *io, struct context *context, struct body_reader *reader,
                              struct object_writer *writer)
 {
     uint64_t expected = body_reader_expected_bytes(reader);
     for (;;) {
-        size_t bytes = piece_bytes(context, expected, writer->bytes);
+        size_t bytes = piece_bytes(context, expected, writer->plain_bytes);
         AUTO(buf) buf = NULL;
         TRY(context_buf(io, context, bytes, &buf));
         size_t got = 0;
@@ -237,13 +309,13 @@ enum s3_error body_to_object(struct io *io, struct context *context, struct body
     }
 }
 
-static struct object_checksum checksum_to_keep(const struct body_reader *reader,
-                                               const struct digest_values *values)
+static struct checksum checksum_to_keep(const struct body_reader *reader,
+                                        const struct digest_values *values)
 {
     struct checksum checksum = body_reader_checksum(reader);
     if (checksum.algorithm == CHECKSUM_NONE)
         checksum = digest_checksum(values, CHECKSUM_CRC64NVME);
-    return checksum_to_object(&checksum);
+    return checksum;
 }
 
 enum s3_error body_store(struct io *io, struct context *context, struct body_reader *reader,
@@ -253,7 +325,7 @@ enum s3_error body_store(struct io *io, struct context *context, struct body_rea
     TRY(body_to_object(io, context, reader, writer));
     TRY(object_writer_finish(io, writer, put)); /* first: hashing goes on while drives write */
     TRY(body_reader_finish(io, reader, &values));
-    memcpy(put->etag.md5, values.md5, sizeof put->etag.md5);
-    put->checksum = checksum_to_keep(reader, &values);
+    struct checksum checksum = checksum_to_keep(reader, &values);
+    object_writer_digests(io, writer, values.md5, &checksum, put);
     return S3_OK;
 }

@@ -68,12 +68,15 @@ static enum s3_error check_part_checksum(struct context *context, const struct u
 }
 
 static enum s3_error check_part(struct context *context, const struct upload *upload,
-                                const struct body_part *named, const struct part *stored)
+                                const struct body_part *named, const struct part *stored,
+                                bool has_checksums)
 {
     struct object_etag etag;
     if (stored == NULL || !etag_parse(named->etag, &etag) ||
         !object_etag_equal(&etag, &stored->etag))
         return invalid_part(context, named);
+    if (!has_checksums)
+        return S3_OK;
     if (stored->checksum.algorithm != multipart_algorithm(upload))
         return S3_FAIL(S3_INTERNAL_ERROR, "part=%" PRIu32 " has no checksum", stored->number);
     return check_part_checksum(context, upload, named, stored);
@@ -92,10 +95,10 @@ static const struct part *find_stored(const struct part_page *stored, uint32_t n
 }
 
 static enum s3_error fold(struct context *context, const struct upload *upload,
-                          struct completion *completion)
+                          enum checksum_algorithm algorithm, struct completion *completion)
 {
-    AUTO(multipart_digest) digest = multipart_digest_new(
-        context->gateway->methods, multipart_algorithm(upload), multipart_type(upload));
+    AUTO(multipart_digest) digest =
+        multipart_digest_new(context->gateway->methods, algorithm, multipart_type(upload));
     for (uint32_t i = 0; i < completion->part_count; i++) {
         const struct part *part = &completion->parts[i];
         struct checksum checksum = checksum_of_object(&part->checksum, 0);
@@ -130,7 +133,8 @@ static enum s3_error read_expected(struct context *context, struct checksum *out
 
 enum s3_error completion_build(struct context *context, const struct upload *upload,
                                const struct body_complete_multipart *list,
-                               const struct part_page *stored, struct completion *out_completion)
+                               const struct part_page *stored, bool has_checksums,
+                               struct completion *out_completion)
 {
     assert(list->part_count > 0);
     TRY(read_expected(context, &out_completion->expected));
@@ -141,13 +145,14 @@ enum s3_error completion_build(struct context *context, const struct upload *upl
     for (uint32_t i = 0; i < list->part_count; i++) {
         const struct body_part *named = &list->parts[i];
         const struct part *part = find_stored(stored, named->part_number, &index);
-        TRY(check_part(context, upload, named, part));
+        TRY(check_part(context, upload, named, part, has_checksums));
         if (part->bytes < PART_BYTES_MIN && i + 1 < list->part_count)
             return too_small(context, named, part->bytes);
         out_completion->parts[out_completion->part_count++] = *part;
         out_completion->bytes += part->bytes;
     }
-    return fold(context, upload, out_completion);
+    return fold(context, upload, has_checksums ? multipart_algorithm(upload) : CHECKSUM_NONE,
+                out_completion);
 }
 
 static enum s3_error check_size(struct context *context, const struct completion *completion)

@@ -15,6 +15,7 @@ struct completion {
 void completion_deinit(struct completion *completion);
 
 /* Match the client's list with the stored parts, which are in the order of their numbers.
+ * Without `has_checksums`, those of the parts cannot be read, and the object gets none.
  *
  * S3_INVALID_PART_ORDER; S3_INVALID_PART: not there, or another ETag or checksum;
  * S3_ENTITY_TOO_SMALL: a part other than the last below 5 MiB; S3_INVALID_REQUEST: a composite
@@ -22,7 +23,8 @@ void completion_deinit(struct completion *completion);
  * not have. */
 enum s3_error completion_build(struct context *context, const struct upload *upload,
                                const struct body_complete_multipart *list,
-                               const struct part_page *stored, struct completion *out_completion);
+                               const struct part_page *stored, bool has_checksums,
+                               struct completion *out_completion);
 /* The headers that say what the client expects of the whole: x-amz-mp-object-size,
  * x-amz-checksum-type and x-amz-checksum-*. S3_INVALID_REQUEST, S3_BAD_DIGEST. */
 enum s3_error completion_check(struct context *context, const struct upload *upload,

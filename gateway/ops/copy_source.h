@@ -1,6 +1,6 @@
 /* The object that x-amz-copy-source names: of CopyObject and UploadPartCopy. */
 #pragma once
-#include "context.h"
+#include "encryption.h"
 
 struct copy_source {
     struct s3_copy_source name;
@@ -16,6 +16,8 @@ enum s3_error copy_source_open(struct io *io, struct context *context, struct co
 void copy_source_deinit(struct copy_source *source);
 
 /* Look the object up, with its inline bytes, and check the x-amz-copy-source-if-* conditions. Take
- * a read_guard before when its bytes are to be read. S3_NO_SUCH_KEY, S3_PRECONDITION_FAILED. */
+ * a read_guard before when its bytes are to be read. S3_NO_SUCH_KEY, S3_PRECONDITION_FAILED.
+ * *encryption is zero before, and is opened by encryption_open_source. */
 enum s3_error copy_source_find(struct io *io, struct context *context,
-                               const struct copy_source *source, struct object **out_object);
+                               const struct copy_source *source, struct encryption *encryption,
+                               struct object **out_object);

@@ -1,6 +1,7 @@
 /* CompleteMultipartUpload: match the parts, fold their digests, commit. No bytes move. */
 #include "completion.h"
 #include "elements.h"
+#include "encryption.h"
 #include "multipart.h"
 #include "operations.h"
 #include "s3/uri.h"
@@ -53,7 +54,13 @@ static enum s3_error answer_again(struct io *io, struct context *context,
     if (object->upload_id != id || !completion_etag(context, list, &etag) ||
         !object_etag_equal(&etag, &object->etag))
         return multipart_missing(context);
-    struct checksum checksum = checksum_of_object(&object->checksum, object->etag.part_count);
+    AUTO_VALUE(encryption) encryption = {0};
+    struct upload completed = {.encryption = object->encryption};
+    TRY(encryption_open_upload(io, context, &completed, ENCRYPTION_NEED_CHECKSUMS, &encryption));
+    struct object_checksum plain =
+        encryption_convert_checksum(&encryption, &object->etag, &object->checksum);
+    struct checksum checksum = checksum_of_object(&plain, object->etag.part_count);
+    encryption_headers(context, &encryption);
     return answer(io, context, &object->etag, &checksum);
 }
 
@@ -67,8 +74,10 @@ static enum s3_error not_found(struct io *io, struct context *context,
 }
 
 static enum s3_error commit(struct io *io, struct context *context, const struct upload *upload,
+                            const struct encryption *encryption,
                             const struct completion *completion)
 {
+    struct object_checksum checksum = checksum_to_object(&completion->checksum);
     struct upload_complete complete = {
         .bucket_id = context->bucket.id,
         .key = upload->key,
@@ -76,7 +85,7 @@ static enum s3_error commit(struct io *io, struct context *context, const struct
         .parts = completion->parts,
         .part_count = completion->part_count,
         .etag = completion->etag,
-        .checksum = checksum_to_object(&completion->checksum),
+        .checksum = encryption_convert_checksum(encryption, &completion->etag, &checksum),
     };
     TRY(context_write_conditions(context, &complete.conditions));
     struct object_written written;
@@ -94,15 +103,20 @@ static enum s3_error complete(struct io *io, struct context *context, const stru
                               const struct body_complete_multipart *list,
                               struct completion *completion)
 {
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(encryption_open_upload(io, context, upload, ENCRYPTION_NEED_CHECKSUMS, &encryption));
     AUTO(part_page) stored = NULL;
     enum err err = meta_part_list(io, context->gateway->options.meta, context->bucket.id,
                                   upload->key, upload->id, 0, META_PARTS_MAX, &stored);
     if (err == ERR_NOT_FOUND) /* completed or aborted since the look-up */
         return answer_again(io, context, list);
     TRY(s3_error_from(err, "part list"));
-    TRY(completion_build(context, upload, list, stored, completion));
+    encryption_unmask_parts(&encryption, stored);
+    bool has_checksums = encryption.has_key || !encryption_hides_digests(&encryption);
+    TRY(completion_build(context, upload, list, stored, has_checksums, completion));
     TRY(completion_check(context, upload, completion));
-    TRY(commit(io, context, upload, completion));
+    TRY(commit(io, context, upload, &encryption, completion));
+    encryption_headers(context, &encryption);
     return answer(io, context, &completion->etag, &completion->checksum);
 }
 

@@ -1,12 +1,13 @@
 /* CopyObject: the copy refers to its source's blocks, no bytes move. Only a checksum that the
- * source has not makes it read them, and another storage class makes it write them again. */
+ * source has not makes it read them, and another storage class or other encryption makes it write
+ * them again. */
 #include "attributes.h"
 #include "authorize.h"
 #include "body.h"
 #include "context_class.h"
 #include "copy_source.h"
 #include "elements.h"
-#include "object_read.h"
+#include "object_rewrite.h"
 #include "operations.h"
 #include "protection.h"
 #include "quota_check.h"
@@ -28,6 +29,7 @@ struct copy {
     struct object_protection protection;
     struct bytes acl;
     uint8_t storage_class;
+    struct encryption encryption; /* that was requested for the copy */
 };
 
 /* COPY (the default) or REPLACE. */
@@ -79,9 +81,13 @@ static bool is_onto_itself(const struct context *context, const struct copy *cop
 static enum s3_error refuse_no_change(struct context *context, const struct copy *copy)
 {
     const struct s3_request *request = context->request;
-    bool changes = copy->replace_attributes || copy->checksum != CHECKSUM_NONE ||
-                   s3_request_header(request, "x-amz-storage-class").bytes > 0 ||
-                   s3_request_header(request, "x-amz-website-redirect-location").bytes > 0;
+    bool changes =
+        copy->replace_attributes || copy->checksum != CHECKSUM_NONE ||
+        copy->encryption.settings.mode != SSE_NONE ||
+        s3_request_header(request, "x-amz-copy-source-server-side-encryption-customer-key").bytes >
+            0 ||
+        s3_request_header(request, "x-amz-storage-class").bytes > 0 ||
+        s3_request_header(request, "x-amz-website-redirect-location").bytes > 0;
     if (changes || !is_onto_itself(context, copy))
         return S3_OK;
     return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
@@ -91,10 +97,10 @@ static enum s3_error refuse_no_change(struct context *context, const struct copy
 }
 
 static enum s3_error find_source(struct io *io, struct context *context, const struct copy *copy,
-                                 struct object **out_object)
+                                 struct encryption *encryption, struct object **out_object)
 {
     AUTO(object) object = NULL;
-    TRY(copy_source_find(io, context, &copy->source, &object));
+    TRY(copy_source_find(io, context, &copy->source, encryption, &object));
     if (object->bytes > COPY_BYTES_MAX)
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "The specified copy source is larger than the maximum allowable size "
@@ -158,15 +164,15 @@ static enum s3_error sums_of_parts(struct io *io, struct context *context,
 
 /* Read all of the source for a checksum that nobody has; its MD5 comes with it. */
 static enum s3_error sums_of_bytes(struct io *io, struct context *context, const struct copy *copy,
-                                   const struct object *source, struct read_guard *guard,
-                                   bool *out_stale, struct sums *sums)
+                                   const struct object *source, const struct encryption *encryption,
+                                   struct read_guard *guard, bool *out_stale, struct sums *sums)
 {
     bool multipart = source->etag.part_count > 0;
     AUTO(digest) digest = digest_new(context->gateway->methods,
                                      digest_bit(copy->checksum) | (multipart ? DIGEST_MD5 : 0));
     AUTO(object_reader) reader = NULL;
     struct range whole = {.offset = 0, .bytes = source->bytes};
-    enum err err = object_reader_open(io, context, source, whole, guard, &reader);
+    enum err err = object_reader_open(io, context, source, encryption, whole, guard, &reader);
     *out_stale = err == ERR_STALE;
     TRY(s3_error_from(err, "copy source extents"));
     TRY(object_reader_run(io, reader, digest_piece, digest));
@@ -184,8 +190,8 @@ static enum s3_error sums_of_bytes(struct io *io, struct context *context, const
 
 /* *out_stale: the source was replaced. */
 static enum s3_error sums_of_copy(struct io *io, struct context *context, const struct copy *copy,
-                                  const struct object *source, struct read_guard *guard,
-                                  bool *out_stale, struct sums *out_sums)
+                                  const struct object *source, const struct encryption *encryption,
+                                  struct read_guard *guard, bool *out_stale, struct sums *out_sums)
 {
     *out_sums = (struct sums){.etag = source->etag, .checksum = source->checksum};
     if (source->etag.part_count > 0)
@@ -194,7 +200,7 @@ static enum s3_error sums_of_copy(struct io *io, struct context *context, const 
                  out_sums->checksum.type == CHECKSUM_FULL_OBJECT;
     if (copy->checksum == CHECKSUM_NONE || known)
         return S3_OK;
-    return sums_of_bytes(io, context, copy, source, guard, out_stale, out_sums);
+    return sums_of_bytes(io, context, copy, source, encryption, guard, out_stale, out_sums);
 }
 
 static enum s3_error answer(struct io *io, struct context *context, const struct sums *sums,
@@ -212,36 +218,17 @@ static enum s3_error answer(struct io *io, struct context *context, const struct
     return context_respond_xml(io, context, 200, &document);
 }
 
-/* --- into another storage class --- */
+/* --- into another storage class, or with other encryption --- */
 
-struct rewriting {
-    struct object_writer *writer;
-    struct digest *digest;
-};
-
-static enum s3_error rewrite_piece(struct io *io, void *argument, struct buf *buf, size_t offset,
-                                   size_t bytes)
+static bool shares_blocks(const struct copy *copy, const struct object *source,
+                          const struct encryption *encryption)
 {
-    struct rewriting *rewriting = argument;
-    digest_update(rewriting->digest, buf_slice(buf, offset, bytes));
-    return object_writer_append(io, rewriting->writer, buf, offset, bytes);
-}
-
-/* As in S3, the copy is an object of one part, with the MD5 and the checksum of all its bytes. */
-static enum s3_error rewrite_bytes(struct io *io, struct context *context,
-                                   enum checksum_algorithm algorithm, struct object_reader *reader,
-                                   struct object_writer *writer, struct object_put *put)
-{
-    AUTO(digest) digest = digest_new(context->gateway->methods, DIGEST_MD5 | digest_bit(algorithm));
-    TRY(object_reader_run(io, reader, rewrite_piece,
-                          &(struct rewriting){.writer = writer, .digest = digest}));
-    TRY(object_writer_finish(io, writer, put));
-    struct digest_values values;
-    digest_finish(digest, &values);
-    struct checksum checksum = digest_checksum(&values, algorithm);
-    memcpy(put->etag.md5, values.md5, sizeof put->etag.md5);
-    put->checksum = checksum_to_object(&checksum);
-    return S3_OK;
+    if (source->storage_class != copy->storage_class && source->layout != LAYOUT_INLINE)
+        return false;
+    /* The sums of the whole, derived from those of the parts, would give the content away. */
+    if (encryption_hides_digests(encryption) && source->etag.part_count > 0)
+        return false;
+    return encryption_is_same(encryption, &copy->encryption);
 }
 
 static enum checksum_algorithm algorithm_of_copy(const struct copy *copy,
@@ -253,9 +240,10 @@ static enum checksum_algorithm algorithm_of_copy(const struct copy *copy,
     return inherited != CHECKSUM_NONE ? inherited : CHECKSUM_CRC64NVME;
 }
 
-static enum s3_error rewrite(struct io *io, struct context *context, const struct copy *copy,
-                             const struct object *source, struct slice attributes,
-                             struct read_guard *guard, bool *out_stale)
+/* As in S3, the copy is an object of one part, with the MD5 and the checksum of all its bytes. */
+static enum s3_error rewrite(struct io *io, struct context *context, struct copy *copy,
+                             const struct object *source, const struct encryption *encryption,
+                             struct slice attributes, struct read_guard *guard, bool *out_stale)
 {
     struct slice key = s3_request_key(context->request);
     struct object_put put = {
@@ -264,7 +252,7 @@ static enum s3_error rewrite(struct io *io, struct context *context, const struc
         .tags = copy->replace_tags ? bytes_slice(&copy->tags) : source->tags,
         .protection = copy->protection,
     };
-    /* Changing the class in place must not undo a write that happens meanwhile. */
+    /* Rewriting an object in place must not undo a write that happens meanwhile. */
     bool in_place = is_onto_itself(context, copy) && (put.conditions.kind == CONDITION_NONE ||
                                                       put.conditions.kind == CONDITION_PRESENT);
     if (in_place)
@@ -272,12 +260,14 @@ static enum s3_error rewrite(struct io *io, struct context *context, const struc
     AUTO(object_reader) reader = NULL;
     AUTO(object_writer) writer = NULL;
     TRY(quota_check(io, context, key, 0, 0, source->bytes));
-    enum err err = object_reader_open(io, context, source, (struct range){.bytes = source->bytes},
-                                      guard, &reader);
+    enum err err = object_reader_open(io, context, source, encryption,
+                                      (struct range){.bytes = source->bytes}, guard, &reader);
     *out_stale = err == ERR_STALE;
     TRY(s3_error_from(err, "copy source extents"));
-    TRY(object_writer_new(io, context, key, 0, 0, copy->storage_class, source->bytes, &writer));
-    TRY(rewrite_bytes(io, context, algorithm_of_copy(copy, source), reader, writer, &put));
+    TRY(encryption_create_key(io, context, &copy->encryption));
+    TRY(object_writer_new(io, context, key, 0, 0, copy->storage_class, &copy->encryption,
+                          source->bytes, &writer));
+    TRY(object_rewrite(io, context, reader, writer, algorithm_of_copy(copy, source), &put));
 
     struct object_written written;
     storage_demand_begin(io, context->gateway->options.storage);
@@ -289,6 +279,8 @@ static enum s3_error rewrite(struct io *io, struct context *context, const struc
     TRY(context_written(context, &copy->conditions, err, "object copy"));
     object_writer_committed(writer);
     version_id_written(context, &written);
+    put.checksum = encryption_convert_checksum(&copy->encryption, &put.etag, &put.checksum);
+    encryption_headers(context, &copy->encryption);
     return answer(io, context, &(struct sums){.etag = put.etag, .checksum = put.checksum},
                   &written);
 }
@@ -296,11 +288,12 @@ static enum s3_error rewrite(struct io *io, struct context *context, const struc
 /* --- attempts --- */
 
 /* One attempt. *out_stale: the source was replaced since it was looked up, nothing was done. */
-static enum s3_error attempt(struct io *io, struct context *context, const struct copy *copy,
+static enum s3_error attempt(struct io *io, struct context *context, struct copy *copy,
                              struct read_guard *guard, bool *out_stale)
 {
     AUTO(object) source = NULL;
-    TRY(find_source(io, context, copy, &source));
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(find_source(io, context, copy, &encryption, &source));
     struct request_details details = {
         .key = copy->source.name.key, .version = &copy->source.version, .object = source};
     if (!copy->replace_tags)
@@ -310,10 +303,11 @@ static enum s3_error attempt(struct io *io, struct context *context, const struc
         TRY(attributes_from_request(context, &attributes));
     else
         TRY(attributes_for_copy(context, source->attributes, &attributes));
-    if (source->storage_class != copy->storage_class && source->layout != LAYOUT_INLINE)
-        return rewrite(io, context, copy, source, bytes_slice(&attributes), guard, out_stale);
+    if (!shares_blocks(copy, source, &encryption))
+        return rewrite(io, context, copy, source, &encryption, bytes_slice(&attributes), guard,
+                       out_stale);
     struct sums sums;
-    TRY(sums_of_copy(io, context, copy, source, guard, out_stale, &sums));
+    TRY(sums_of_copy(io, context, copy, source, &encryption, guard, out_stale, &sums));
     read_guard_narrow(guard, NULL, 0); /* the copy itself reads no block */
     struct object_copy order = {
         .source_bucket_id = copy->source.bucket.id,
@@ -322,7 +316,7 @@ static enum s3_error attempt(struct io *io, struct context *context, const struc
         .bucket_id = context->bucket.id,
         .key = s3_request_key(context->request),
         .conditions = copy->conditions,
-        .checksum = sums.checksum,
+        .checksum = encryption_convert_checksum(&encryption, &sums.etag, &sums.checksum),
         .replace_etag = sums.replace_etag,
         .etag = sums.etag,
         .attributes = bytes_slice(&attributes),
@@ -336,10 +330,11 @@ static enum s3_error attempt(struct io *io, struct context *context, const struc
     *out_stale = err == ERR_STALE;
     TRY(context_written(context, &copy->conditions, err, "object copy"));
     version_id_written(context, &written);
+    encryption_headers(context, &copy->encryption);
     return answer(io, context, &sums, &written);
 }
 
-static enum s3_error copy_guarded(struct io *io, struct context *context, const struct copy *copy)
+static enum s3_error copy_guarded(struct io *io, struct context *context, struct copy *copy)
 {
     for (int i = 0; i < LOOKUPS_MAX; i++) {
         bool stale = false;
@@ -358,6 +353,7 @@ static void copy_deinit(struct copy *copy)
     copy_source_deinit(&copy->source);
     bytes_deinit(&copy->tags);
     bytes_deinit(&copy->acl);
+    encryption_deinit(&copy->encryption);
 }
 
 enum s3_error op_copy_object(struct io *io, struct context *context)
@@ -368,6 +364,7 @@ enum s3_error op_copy_object(struct io *io, struct context *context)
     TRY(parse(context, &copy));
     TRY(context_class_requested(io, context, &copy.storage_class));
     TRY(protection_read(io, context, &copy.acl, &copy.protection));
+    TRY(encryption_requested(io, context, &copy.encryption));
     TRY(refuse_no_change(context, &copy));
     return copy_guarded(io, context, &copy);
 }

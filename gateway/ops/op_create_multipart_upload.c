@@ -1,6 +1,7 @@
 /* CreateMultipartUpload. */
 #include "attributes.h"
 #include "context_class.h"
+#include "encryption.h"
 #include "multipart.h"
 #include "operations.h"
 #include "protection.h"
@@ -72,6 +73,8 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
     TRY(context_refuse_unsupported(context));
     uint8_t storage_class = 0;
     TRY(context_class_requested(io, context, &storage_class));
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(encryption_requested(io, context, &encryption));
     AUTO_VALUE(bytes) acl = {0};
     struct object_protection protection;
     TRY(protection_read(io, context, &acl, &protection));
@@ -83,6 +86,7 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
     TRY(tag_set_from_header(context, &tags));
     /* An object that the object quota has no room for would be refused only at completion. */
     TRY(quota_check(io, context, s3_request_key(context->request), 0, 0, 0));
+    TRY(encryption_create_key(io, context, &encryption));
 
     uint64_t id;
     struct upload_create create = {
@@ -94,8 +98,10 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
         .checksum_type = (uint8_t)kind.type,
         .protection = protection,
         .storage_class = storage_class,
+        .encryption = bytes_slice(&encryption.envelope),
     };
     enum err err = meta_upload_create(io, context->gateway->options.meta, &create, &id);
     TRY(context_written(context, &(struct write_conditions){0}, err, "upload create"));
+    encryption_headers(context, &encryption);
     return answer(io, context, &kind, id);
 }

@@ -26,8 +26,15 @@ struct selection {
     unsigned status;
     struct range range;
     struct object_checksum checksum; /* of the range; none when nobody knows it */
+    struct object_etag part_etag;    /* of a part, whose `checksum` is still in its stored form */
     uint32_t part_count;             /* 0: no part was asked for, or the object has none */
 };
+
+static bool wants_checksum(const struct context *context)
+{
+    struct slice mode = s3_request_header(context->request, "x-amz-checksum-mode");
+    return slice_equal_nocase(mode, SLICE_LITERAL("ENABLED"));
+}
 
 static void validator_headers(struct context *context, const struct object *object)
 {
@@ -147,6 +154,7 @@ static enum err select_part(struct io *io, struct context *context, const struct
     *out_selection = (struct selection){
         .status = part.bytes == 0 ? 200 : 206,
         .range = {.offset = offset, .bytes = part.bytes},
+        .part_etag = part.etag,
         .part_count = object->etag.part_count,
     };
     /* Others were not asked for part by part, and S3 does not answer them. */
@@ -216,8 +224,7 @@ static enum s3_error answer_headers(struct io *io, struct context *context,
     if (selection->part_count > 0)
         exchange_header_format(context->exchange, "x-amz-mp-parts-count", "%u",
                                selection->part_count);
-    struct slice mode = s3_request_header(context->request, "x-amz-checksum-mode");
-    if (slice_equal_nocase(mode, SLICE_LITERAL("ENABLED")))
+    if (wants_checksum(context))
         context_checksum_headers(context, &selection->checksum, object->etag.part_count,
                                  object->checksum.type);
     return S3_OK;
@@ -230,33 +237,32 @@ static enum s3_error get(struct io *io, struct context *context, struct read_gua
     bool head = exchange_is_head(context->exchange);
     AUTO(object) object = NULL;
     TRY(context_find_object(io, context, !head, &object));
+    AUTO_VALUE(encryption) encryption = {0};
+    enum encryption_need need = !head                     ? ENCRYPTION_NEED_DATA
+                                : wants_checksum(context) ? ENCRYPTION_NEED_CHECKSUMS
+                                                          : ENCRYPTION_NEED_SETTINGS;
+    TRY(encryption_open_object(io, context, object, need, &encryption));
     enum s3_error condition = check_conditions(context, object);
     if (condition == S3_NOT_MODIFIED)
         return not_modified(io, context, object, out_stale);
     TRY(condition);
     struct selection selection;
     TRY(select_bytes(io, context, object, out_stale, &selection));
+    if (selection.part_count > 0)
+        selection.checksum =
+            encryption_convert_checksum(&encryption, &selection.part_etag, &selection.checksum);
     AUTO(object_reader) reader = NULL;
     if (head) {
         read_guard_narrow(guard, NULL, 0);
     } else {
-        enum err err = object_reader_open(io, context, object, selection.range, guard, &reader);
+        enum err err =
+            object_reader_open(io, context, object, &encryption, selection.range, guard, &reader);
         *out_stale = err == ERR_STALE;
         TRY(s3_error_from(err, "object extents"));
     }
     TRY(answer_headers(io, context, object, &selection));
+    encryption_headers(context, &encryption);
     return object_send(io, context, reader, selection.status, selection.range.bytes);
-}
-
-/* SSE-C headers of a read name a key: nothing here was encrypted with one. */
-static enum s3_error refuse_customer_key(struct context *context)
-{
-    struct slice value =
-        s3_request_header(context->request, "x-amz-server-side-encryption-customer-algorithm");
-    if (value.data == NULL)
-        return S3_OK;
-    return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
-                       "The encryption parameters are not applicable to this object.");
 }
 
 static enum s3_error get_guarded(struct io *io, struct context *context, struct read_guard *guard)
@@ -273,7 +279,6 @@ static enum s3_error get_guarded(struct io *io, struct context *context, struct 
 enum s3_error op_get_object(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
-    TRY(refuse_customer_key(context));
     uint32_t part_number;
     if (s3_request_query(context->request, "partNumber").data != NULL)
         TRY(multipart_part_number(context, &part_number)); /* whether or not there is an object */

@@ -1,6 +1,7 @@
 /* GetObjectAttributes. */
 #include "context_class.h"
 #include "elements.h"
+#include "encryption.h"
 #include "object_find.h"
 #include "operations.h"
 #include "s3/date.h"
@@ -137,9 +138,16 @@ static enum s3_error attempt(struct io *io, struct context *context, const struc
     AUTO(object) object = NULL;
     TRY(context_find_object(io, context, false, &object));
     TRY(context_class_load(io, context, object->storage_class));
+    AUTO_VALUE(encryption) encryption = {0};
+    bool shows_checksums = (query->wanted & (WANTED_CHECKSUM | WANTED_PARTS)) != 0;
+    TRY(encryption_open_object(
+        io, context, object, shows_checksums ? ENCRYPTION_NEED_CHECKSUMS : ENCRYPTION_NEED_SETTINGS,
+        &encryption));
     AUTO(part_page) parts = NULL;
     if ((query->wanted & WANTED_PARTS) && object->etag.part_count > 0)
         TRY(find_parts(io, context, query, object, out_stale, &parts));
+    if (parts != NULL)
+        encryption_unmask_parts(&encryption, parts);
     return answer(io, context, query, object, parts);
 }
 

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "context_class.h"
 #include "elements.h"
+#include "encryption.h"
 #include "multipart.h"
 #include "operations.h"
 #include "owner.h"
@@ -69,6 +70,11 @@ enum s3_error op_list_parts(struct io *io, struct context *context)
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
     TRY(context_class_load(io, context, upload->storage_class));
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(encryption_open_upload(io, context, upload,
+                               multipart_checksum_asked(upload) ? ENCRYPTION_NEED_CHECKSUMS
+                                                                : ENCRYPTION_NEED_SETTINGS,
+                               &encryption));
 
     AUTO(part_page) page = NULL;
     if (query.max == 0 || query.after >= META_PARTS_MAX)
@@ -79,6 +85,7 @@ enum s3_error op_list_parts(struct io *io, struct context *context)
         if (err == ERR_NOT_FOUND)
             return multipart_missing(context);
         TRY(s3_error_from(err, "part list"));
+        encryption_unmask_parts(&encryption, page);
     }
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     write_answer(context, upload, &query, page, &document);

@@ -6,6 +6,7 @@
 #include "body.h"
 #include "context_class.h"
 #include "elements.h"
+#include "encryption.h"
 #include "form_body.h"
 #include "operations.h"
 #include "protection.h"
@@ -199,6 +200,8 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     TRY(check_checksum_names(context));
     struct object_put put = {0};
     TRY(context_class_requested(io, context, &put.storage_class));
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(encryption_requested(io, context, &encryption));
     AUTO_VALUE(bytes) acl = {0};
     TRY(protection_read(io, context, &acl, &put.protection));
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
@@ -206,16 +209,17 @@ enum s3_error op_post_object(struct io *io, struct context *context)
 
     AUTO(body_reader) reader = NULL;
     struct body_expectation expectation = {
-        .md5 = true,
+        .md5 = !encryption_hides_digests(&encryption),
         .checksum = CHECKSUM_CRC64NVME,
         .form = body,
     };
     TRY(body_reader_new(io, context, &expectation, &reader));
     TRY(quota_check_form(io, context, s3_request_key(context->request),
                          body_reader_expected_bytes(reader)));
+    TRY(encryption_create_key(io, context, &encryption));
     AUTO(object_writer) writer = NULL;
     TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0, put.storage_class,
-                          body_reader_expected_bytes(reader), &writer));
+                          &encryption, body_reader_expected_bytes(reader), &writer));
     TRY(body_store(io, context, reader, writer, &put));
 
     put.attributes = bytes_slice(&attributes);
@@ -227,5 +231,7 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     TRY(context_written(context, &put.conditions, err, "object post"));
     object_writer_committed(writer);
     version_id_written(context, &written);
+    put.checksum = encryption_convert_checksum(&encryption, &put.etag, &put.checksum);
+    encryption_headers(context, &encryption);
     return answer(io, context, &put);
 }

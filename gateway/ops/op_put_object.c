@@ -3,6 +3,7 @@
 #include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
+#include "encryption.h"
 #include "operations.h"
 #include "protection.h"
 #include "quota_check.h"
@@ -21,6 +22,8 @@ enum s3_error op_put_object(struct io *io, struct context *context)
 {
     struct object_put put = {0};
     TRY(refuse_early(io, context, &put));
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(encryption_requested(io, context, &encryption));
     AUTO_VALUE(bytes) acl = {0};
     TRY(protection_read(io, context, &acl, &put.protection));
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
@@ -29,13 +32,15 @@ enum s3_error op_put_object(struct io *io, struct context *context)
     TRY(tag_set_from_header(context, &tags));
 
     AUTO(body_reader) reader = NULL;
-    struct body_expectation expectation = {.md5 = true, .checksum = CHECKSUM_CRC64NVME};
+    struct body_expectation expectation = {.md5 = !encryption_hides_digests(&encryption),
+                                           .checksum = CHECKSUM_CRC64NVME};
     TRY(body_reader_new(io, context, &expectation, &reader));
     TRY(quota_check(io, context, s3_request_key(context->request), 0, 0,
                     body_reader_expected_bytes(reader)));
+    TRY(encryption_create_key(io, context, &encryption));
     AUTO(object_writer) writer = NULL;
     TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0, put.storage_class,
-                          body_reader_expected_bytes(reader), &writer));
+                          &encryption, body_reader_expected_bytes(reader), &writer));
     TRY(body_store(io, context, reader, writer, &put));
 
     put.attributes = bytes_slice(&attributes);
@@ -54,6 +59,9 @@ enum s3_error op_put_object(struct io *io, struct context *context)
                                                 .bytes = put.bytes,
                                                 .modified_ms = written.modified_ms});
     context_etag_header(context, &put.etag);
-    context_checksum_headers(context, &put.checksum, 0, put.checksum.type);
+    struct object_checksum checksum =
+        encryption_convert_checksum(&encryption, &put.etag, &put.checksum);
+    context_checksum_headers(context, &checksum, 0, checksum.type);
+    encryption_headers(context, &encryption);
     return context_respond_empty(io, context, 200);
 }

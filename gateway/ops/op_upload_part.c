@@ -1,6 +1,7 @@
 /* UploadPart: as PutObject, but what is committed is a part. */
 #include "body.h"
 #include "context_class.h"
+#include "encryption.h"
 #include "multipart.h"
 #include "operations.h"
 #include "quota_check.h"
@@ -34,8 +35,7 @@ static enum s3_error store_body(struct io *io, struct context *context, const st
     struct checksum sent = body_reader_checksum(reader);
     TRY(check_algorithm(context, upload, sent.algorithm));
     struct checksum kept = digest_checksum(&values, multipart_algorithm(upload));
-    memcpy(put->etag.md5, values.md5, sizeof put->etag.md5);
-    put->checksum = checksum_to_object(&kept);
+    object_writer_digests(io, writer, values.md5, &kept, put);
     *out_shown = sent.algorithm != CHECKSUM_NONE ? sent : kept;
     return S3_OK;
 }
@@ -59,9 +59,12 @@ enum s3_error op_upload_part(struct io *io, struct context *context)
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
     TRY(context_class_expect(io, context, upload->storage_class));
+    AUTO_VALUE(encryption) encryption = {0};
+    TRY(encryption_open_upload(io, context, upload, ENCRYPTION_NEED_DATA, &encryption));
 
     AUTO(body_reader) reader = NULL;
-    struct body_expectation expectation = {.md5 = true, .checksum = multipart_algorithm(upload)};
+    struct body_expectation expectation = {.md5 = !encryption_hides_digests(&encryption),
+                                           .checksum = multipart_algorithm(upload)};
     TRY(body_reader_new(io, context, &expectation, &reader));
     enum checksum_algorithm sent = body_reader_checksum(reader).algorithm;
     if (sent != CHECKSUM_NONE) /* else a trailer may still tell */
@@ -70,7 +73,8 @@ enum s3_error op_upload_part(struct io *io, struct context *context)
                     body_reader_expected_bytes(reader)));
     AUTO(object_writer) writer = NULL;
     TRY(object_writer_new(io, context, s3_request_key(context->request), upload->id, number,
-                          upload->storage_class, body_reader_expected_bytes(reader), &writer));
+                          upload->storage_class, &encryption, body_reader_expected_bytes(reader),
+                          &writer));
     struct object_put put = {0};
     struct checksum shown;
     TRY(store_body(io, context, upload, reader, writer, &put, &shown));
@@ -82,5 +86,6 @@ enum s3_error op_upload_part(struct io *io, struct context *context)
         return multipart_missing(context);
     TRY(s3_error_from(err, "part put"));
     object_writer_committed(writer);
+    encryption_headers(context, &encryption);
     return answer(io, context, &put, &shown);
 }

@@ -4,7 +4,7 @@
 #include "copy_source.h"
 #include "elements.h"
 #include "multipart.h"
-#include "object_read.h"
+#include "object_rewrite.h"
 #include "operations.h"
 #include "quota_check.h"
 #include "s3/chunked.h"
@@ -16,24 +16,11 @@ enum { LOOKUPS_MAX = 5 }; /* of a source that is replaced between the look-up an
 struct part_copy {
     struct copy_source source;
     const struct upload *upload;
+    struct encryption encryption; /* of the upload */
     uint32_t part_number;
     struct object_put put;
     struct object_written written;
 };
-
-/* Where the pieces of the source go. */
-struct sink {
-    struct object_writer *writer;
-    struct digest *digest;
-};
-
-static enum s3_error take_piece(struct io *io, void *argument, struct buf *buf, size_t offset,
-                                size_t bytes)
-{
-    struct sink *sink = argument;
-    digest_update(sink->digest, buf_slice(buf, offset, bytes));
-    return object_writer_append(io, sink->writer, buf, offset, bytes);
-}
 
 static enum s3_error source_range(struct context *context, const struct object *object,
                                   struct range *out_range)
@@ -59,9 +46,11 @@ static enum s3_error open_source(struct io *io, struct context *context,
 {
     for (int i = 0; i < LOOKUPS_MAX; i++) {
         AUTO(object) object = NULL;
-        TRY(copy_source_find(io, context, &copy->source, &object));
+        AUTO_VALUE(encryption) encryption = {0};
+        TRY(copy_source_find(io, context, &copy->source, &encryption, &object));
         TRY(source_range(context, object, out_range));
-        enum err err = object_reader_open(io, context, object, *out_range, guard, out_reader);
+        enum err err =
+            object_reader_open(io, context, object, &encryption, *out_range, guard, out_reader);
         if (err == ERR_STALE)
             continue;
         TRY(s3_error_from(err, "copy source"));
@@ -69,23 +58,6 @@ static enum s3_error open_source(struct io *io, struct context *context,
         return S3_OK;
     }
     return S3_FAIL(S3_SLOW_DOWN, "the copy source keeps being overwritten");
-}
-
-/* Durable when this returns S3_OK. */
-static enum s3_error store_range(struct io *io, struct context *context, struct part_copy *copy,
-                                 struct object_writer *writer, struct object_reader *reader)
-{
-    enum checksum_algorithm algorithm = multipart_algorithm(copy->upload);
-    AUTO(digest) digest = digest_new(context->gateway->methods, DIGEST_MD5 | digest_bit(algorithm));
-    TRY(object_reader_run(io, reader, take_piece,
-                          &(struct sink){.writer = writer, .digest = digest}));
-    TRY(object_writer_finish(io, writer, &copy->put));
-    struct digest_values values;
-    digest_finish(digest, &values);
-    struct checksum checksum = digest_checksum(&values, algorithm);
-    memcpy(copy->put.etag.md5, values.md5, sizeof copy->put.etag.md5);
-    copy->put.checksum = checksum_to_object(&checksum);
-    return S3_OK;
 }
 
 static enum s3_error copy_range(struct io *io, struct context *context, struct part_copy *copy,
@@ -99,8 +71,9 @@ static enum s3_error copy_range(struct io *io, struct context *context, struct p
                     copy->part_number, range.bytes));
     AUTO(object_writer) writer = NULL;
     TRY(object_writer_new(io, context, s3_request_key(context->request), copy->upload->id,
-                          copy->part_number, copy->upload->storage_class, range.bytes, &writer));
-    TRY(store_range(io, context, copy, writer, reader));
+                          copy->part_number, copy->upload->storage_class, &copy->encryption,
+                          range.bytes, &writer));
+    TRY(object_rewrite(io, context, reader, writer, multipart_algorithm(copy->upload), &copy->put));
     enum err err = meta_part_put(io, context->gateway->options.meta, copy->upload->id,
                                  copy->part_number, &copy->put, &copy->written);
     if (err == ERR_NOT_FOUND)
@@ -117,10 +90,13 @@ static enum s3_error answer(struct io *io, struct context *context, const struct
     element_time(&xml, "LastModified", copy->written.modified_ms);
     element_object_etag(&xml, &copy->put.etag);
     if (multipart_checksum_asked(copy->upload)) {
-        struct checksum checksum = checksum_of_object(&copy->put.checksum, 0);
+        struct object_checksum plain =
+            encryption_convert_checksum(&copy->encryption, &copy->put.etag, &copy->put.checksum);
+        struct checksum checksum = checksum_of_object(&plain, 0);
         element_checksum(&xml, &checksum);
     }
     xml_finish(&xml);
+    encryption_headers(context, &copy->encryption);
     return context_respond_xml(io, context, 200, &document);
 }
 
@@ -130,6 +106,7 @@ static enum s3_error copy_part(struct io *io, struct context *context, struct pa
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
     TRY(context_class_expect(io, context, upload->storage_class));
+    TRY(encryption_open_upload(io, context, upload, ENCRYPTION_NEED_DATA, &copy->encryption));
     copy->upload = upload;
     struct read_guard guard;
     read_guard_begin(io, context->gateway->options.storage, &guard);
@@ -148,5 +125,6 @@ enum s3_error op_upload_part_copy(struct io *io, struct context *context)
     struct part_copy copy = {.part_number = number};
     enum s3_error error = copy_part(io, context, &copy);
     copy_source_deinit(&copy.source);
+    encryption_deinit(&copy.encryption);
     return error;
 }

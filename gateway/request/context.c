@@ -123,10 +123,6 @@ static const struct unsupported {
     const char *accepted;
     enum s3_error error;
 } unsupported[] = {
-    {"x-amz-server-side-encryption", NULL, S3_NOT_IMPLEMENTED},
-    {"x-amz-server-side-encryption-customer-algorithm", NULL, S3_NOT_IMPLEMENTED},
-    {"x-amz-server-side-encryption-aws-kms-key-id", NULL, S3_NOT_IMPLEMENTED},
-    {"x-amz-copy-source-server-side-encryption-customer-algorithm", NULL, S3_NOT_IMPLEMENTED},
     {"x-amz-write-offset-bytes", NULL, S3_NOT_IMPLEMENTED},
 };
 

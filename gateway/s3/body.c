@@ -35,6 +35,7 @@ static const struct document *const documents[BODY_KIND_COUNT] = {
     [BODY_RETENTION] = &document_retention,
     [BODY_LEGAL_HOLD] = &document_legal_hold,
     [BODY_RESTORE] = &document_restore,
+    [BODY_ENCRYPTION] = &document_encryption,
 };
 
 /* Texts live in chunks that never move, so slices into them stay good. */

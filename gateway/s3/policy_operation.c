@@ -107,6 +107,8 @@ static const struct s3_operation_policy table[S3_OP_END] = {
     [S3_OP_PUT_BUCKET_LIFECYCLE] = {.action = "s3:PutLifecycleConfiguration"},
     [S3_OP_DELETE_BUCKET_LIFECYCLE] = {.action = "s3:PutLifecycleConfiguration"},
     [S3_OP_GET_BUCKET_ENCRYPTION] = {.action = "s3:GetEncryptionConfiguration"},
+    [S3_OP_PUT_BUCKET_ENCRYPTION] = {.action = "s3:PutEncryptionConfiguration"},
+    [S3_OP_DELETE_BUCKET_ENCRYPTION] = {.action = "s3:PutEncryptionConfiguration"},
     [S3_OP_GET_OBJECT_LOCK] = {.action = "s3:GetBucketObjectLockConfiguration"},
     [S3_OP_PUT_OBJECT_LOCK] = {.action = "s3:PutBucketObjectLockConfiguration"},
     [S3_OP_GET_OBJECT_RETENTION] = {.action = "s3:GetObjectRetention", .keys = VERSION},

@@ -106,9 +106,9 @@ CONDITIONAL = [*IF_MATCH, header("if-none-match", "*", status=412)]
 STORAGE = [
     header("x-amz-storage-class", "STANDARD"),
     header("x-amz-website-redirect-location", "/elsewhere"),
-    header("x-amz-server-side-encryption", "AES256", status=501),
-    header("x-amz-server-side-encryption-aws-kms-key-id", "key", status=501),
-    header("x-amz-server-side-encryption-customer-algorithm", "AES256", status=501),
+    header("x-amz-server-side-encryption", "AES256"),
+    header("x-amz-server-side-encryption-aws-kms-key-id", "key", status=400),
+    header("x-amz-server-side-encryption-customer-algorithm", "AES256", status=400),
 ]
 
 
@@ -255,6 +255,13 @@ OPERATIONS = {
         "<Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>",
     ),
     "GetBucketPolicyStatus": Operation("GET bucket policyStatus", "GetBucketPolicyStatus", status=404),
+    "PutBucketEncryption": Operation(
+        "PUT bucket encryption",
+        "PutEncryptionConfiguration",
+        body="<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256"
+        "</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>",
+    ),
+    "DeleteBucketEncryption": Operation("DELETE bucket encryption", "PutEncryptionConfiguration"),
     "GetBucketEncryption": Operation("GET bucket encryption", "GetEncryptionConfiguration", status=404),
     "GetBucketWebsite": Operation("GET bucket website", "GetBucketWebsite", status=404),
     "GetBucketReplication": Operation("GET bucket replication", "GetReplicationConfiguration", status=404),

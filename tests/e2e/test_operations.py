@@ -302,8 +302,8 @@ REFUSED_ON_PUT = {
     "x-amz-acl: public-read": ({"x-amz-acl": "public-read"}, 400, "AccessControlListNotSupported"),
     "x-amz-grant-read": ({"x-amz-grant-read": "id=1"}, 400, "AccessControlListNotSupported"),
     "x-amz-storage-class: TAPE": ({"x-amz-storage-class": "TAPE"}, 400, "InvalidStorageClass"),
-    "SSE-S3": ({"x-amz-server-side-encryption": "AES256"}, 501, "NotImplemented"),
-    "SSE-KMS": ({"x-amz-server-side-encryption": "aws:kms"}, 501, "NotImplemented"),
+    "unknown encryption": ({"x-amz-server-side-encryption": "AES128"}, 400, "InvalidArgument"),
+    "DSSE-KMS": ({"x-amz-server-side-encryption": "aws:kms:dsse"}, 501, "NotImplemented"),
     "half a lock": ({"x-amz-object-lock-mode": "GOVERNANCE"}, 400, "InvalidArgument"),
     "another owner": ({"x-amz-expected-bucket-owner": "111122223333"}, 403, "AccessDenied"),
     "bad redirect": ({"x-amz-website-redirect-location": "nowhere"}, 400, "InvalidRedirectLocation"),
@@ -1171,7 +1171,6 @@ def test_object_settings_that_were_never_made(server, s3, bucket):
 
 
 NOT_IMPLEMENTED = [
-    ("PUT", "encryption"),
     ("PUT", "website"), ("PUT", "replication"), ("PUT", "notification"),
     ("PUT", "logging"), ("GET", "inventory"), ("GET", "metrics"), ("GET", "analytics"),
     ("PUT", "unheard-of"), ("GET", "unheard-of"),

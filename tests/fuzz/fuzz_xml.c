@@ -164,6 +164,9 @@ static void print_body(struct bytes *out, const struct body *body)
     case BODY_LEGAL_HOLD:
         bytes_append_format(out, "%d", body->legal_hold);
         return;
+    case BODY_ENCRYPTION:
+        assert(body->encryption.key_id.bytes == 0 || body->encryption.mode == SSE_KMS);
+        return sse_bucket_rule_encode(&body->encryption, out);
     case BODY_RESTORE:
         return;
     }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "kms/kms.h"
 #include "meta/class_names.h"
 #include "meta/features.h"
 #include "meta/quota.h"
@@ -411,7 +412,8 @@ enum err meta_object_extents(struct io *io, struct meta_client *client, const st
     uint64_t at = 0;
     for (uint32_t i = 0; i < object->block_count && page->count < max; i++) {
         if (at + object->blocks[i].bytes > offset)
-            page->extents[page->count++] = (struct extent){.offset = at, .ref = object->blocks[i]};
+            page->extents[page->count++] = (struct extent){
+                .offset = at, .ref = object->blocks[i], .bytes = object->blocks[i].bytes};
         at += object->blocks[i].bytes;
     }
     *out_page = page;
@@ -942,4 +944,28 @@ enum err meta_class_find(struct io *io, struct meta_client *client, struct slice
 {
     (void)io, (void)client;
     return storage_class_builtin_find(name, out_id) ? OK : ERR_NOT_FOUND;
+}
+
+/* --- the key service, which needs the real metadata; no object here is encrypted --- */
+
+enum err kms_new_data_key(struct io *io, struct kms *kms, const struct kms_envelope *fields,
+                          struct kms_secret *out_data_key, struct bytes *out_envelope,
+                          struct kms_failure *failure)
+{
+    (void)io, (void)kms, (void)fields, (void)out_data_key, (void)out_envelope, (void)failure;
+    return ERR_UNSUPPORTED;
+}
+
+enum err kms_open(struct io *io, struct kms *kms, const struct kms_envelope *envelope,
+                  struct kms_secret *out_data_key, struct kms_failure *failure)
+{
+    (void)io, (void)kms, (void)envelope, (void)out_data_key, (void)failure;
+    return ERR_UNSUPPORTED;
+}
+
+enum err kms_key_check(struct io *io, struct kms *kms, struct slice name,
+                       struct kms_failure *failure)
+{
+    (void)io, (void)kms, (void)name, (void)failure;
+    return ERR_UNSUPPORTED;
 }

@@ -14,6 +14,7 @@
 #include "s3/cors.h"
 #include "s3/error.h"
 #include "s3/lock.h"
+#include "s3/sse.h"
 #include "s3/tagging.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,10 +34,11 @@ enum body_kind {
     BODY_RETENTION,             /* PutObjectRetention */
     BODY_LEGAL_HOLD,            /* PutObjectLegalHold */
     BODY_RESTORE,               /* RestoreObject; yields no values */
+    BODY_ENCRYPTION,            /* PutBucketEncryption */
 };
 
 enum {
-    BODY_KIND_COUNT = 14,
+    BODY_KIND_COUNT = 15,
     BODY_DEPTH_MAX = 16,
     BODY_DELETE_COUNT_MAX = 1000,
     BODY_PART_COUNT_MAX = 10000,
@@ -139,6 +141,7 @@ struct body {
         struct lock_configuration object_lock;
         struct lock_retention retention;
         bool legal_hold;
+        struct sse_bucket_rule encryption;
     };
 };
 

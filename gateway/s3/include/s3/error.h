@@ -98,6 +98,9 @@
       "The provided token is malformed or otherwise invalid.")                                     \
     X(S3_INVALID_URI, "InvalidURI", 400, "Couldn't parse the specified URI.")                      \
     X(S3_KEY_TOO_LONG, "KeyTooLongError", 400, "Your key is too long.")                            \
+    X(S3_KMS_DISABLED, "KMS.DisabledException", 400, "The key is disabled.")                       \
+    X(S3_KMS_NOT_FOUND, "KMS.NotFoundException", 400, "The key does not exist.")                   \
+    X(S3_KMS_UNAVAILABLE, "KMS.KeyUnavailableException", 503, "The key is not available.")         \
     X(S3_MALFORMED_ACL, "MalformedACLError", 400,                                                  \
       "The XML you provided was not well-formed or did not validate against our published "        \
       "schema.")                                                                                   \

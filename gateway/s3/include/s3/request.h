@@ -31,6 +31,7 @@ struct s3_config {
     uint32_t domain_count;
     const char *region;              /* NULL: any region in a signature is accepted */
     bool refuse_unsigned_payload;    /* UNSIGNED-PAYLOAD on plain HTTP is refused */
+    bool allow_sse_c_over_http;      /* customer keys are accepted without TLS */
     bool refuse_small_chunks;        /* of aws-chunked bodies: Amazon's least is 8 KiB */
     bool refuse_signature_v2;        /* requests signed with version 2 are refused */
     const char *default_ownership;   /* of new buckets: "ObjectWriter"; NULL: BucketOwnerEnforced */

@@ -2,6 +2,7 @@
  * service below fails at any point. */
 #include "body.h"
 #include "cluster.h"
+#include "encryption.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -251,7 +252,7 @@ static const struct expectation reads[] = {
     {"no key, HEAD", {.method = "HEAD", .target = "/bucket/none"}, 404, "", NULL, NULL},
     {"no bucket", {.method = "GET", .target = "/nobucket/fox"}, 404, "NoSuchBucket", NULL, NULL},
     {"customer key", GET_FOX("x-amz-server-side-encryption-customer-algorithm", "AES256"), 400,
-     "InvalidRequest", NULL, NULL},
+     "InvalidArgument", NULL, NULL},
     {"anonymous",
      {.method = "GET", .target = "/bucket/fox", .mode = S3_PAYLOAD_UNSIGNED, .anonymous = true},
      403,
@@ -646,9 +647,10 @@ static void write_pieces(struct io *io, void *argument)
     struct writing *writing = argument;
     struct context context = {.gateway = cluster_gateway(writing->cluster), .bucket = {.id = 1}};
     AUTO(object_writer) writer = NULL;
-    assert_int_equal(
-        object_writer_new(io, &context, SLICE_LITERAL("pieces"), 0, 0, 0, UINT64_MAX, &writer),
-        S3_OK);
+    static const struct encryption plain = {.settings.mode = SSE_NONE};
+    assert_int_equal(object_writer_new(io, &context, SLICE_LITERAL("pieces"), 0, 0, 0, &plain,
+                                       UINT64_MAX, &writer),
+                     S3_OK);
     size_t offset = 0;
     for (int i = 0; i < 4; i++) {
         AUTO(buf) buf = buf_new(sizes[i]);

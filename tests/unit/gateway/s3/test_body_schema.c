@@ -75,6 +75,11 @@ static const struct sample {
            E(Rule, E(DefaultRetention, E(Mode, "GOVERNANCE") E(Days, "1"))))},
     {BODY_RETENTION, "",
      E(Retention, E(Mode, "COMPLIANCE") E(RetainUntilDate, "2030-01-01T00:00:00Z"))},
+    {BODY_ENCRYPTION, " EncryptionType ",
+     E(ServerSideEncryptionConfiguration,
+       E(Rule,
+         E(ApplyServerSideEncryptionByDefault, E(SSEAlgorithm, "aws:kms") E(KMSMasterKeyID, "k"))
+             E(BucketKeyEnabled, "true") E(BlockedEncryptionTypes, E(EncryptionType, "SSE-C"))))},
     {BODY_LEGAL_HOLD, "", E(LegalHold, E(Status, "ON"))},
     {BODY_RESTORE, "", E(RestoreRequest, E(Days, "1") E(GlacierJobParameters, E(Tier, "Bulk")))},
 };

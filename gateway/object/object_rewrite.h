@@ -1,0 +1,10 @@
+/* Writing the bytes of one object into another object or a part. */
+#pragma once
+#include "body.h"
+#include "object_read.h"
+
+/* Append the reader's range to `writer` and finish it. Fills what object_writer_finish and
+ * object_writer_digests fill, with a checksum of `algorithm`. */
+enum s3_error object_rewrite(struct io *io, struct context *context, struct object_reader *reader,
+                             struct object_writer *writer, enum checksum_algorithm algorithm,
+                             struct object_put *put);

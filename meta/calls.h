@@ -16,6 +16,8 @@ enum err client_read(struct io *io, struct meta_client *client, meta_read_fn *fn
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
 /* A feature level that the cluster is known to have reached; 0 at first. */
 _Atomic uint32_t *client_known_level(struct meta_client *client);
+/* See meta_client_seal; may be NULL. */
+const uint8_t *client_seal_key(const struct meta_client *client);
 /* The secret of `identity` as it is stored. */
 void client_seal(struct io *io, struct meta_client *client, const struct identity *identity,
                  char out_secret[META_SECRET_TEXT_BYTES]);

@@ -3,6 +3,7 @@
 #include "calls.h"
 #include "meta/features.h"
 #include "seal.h"
+#include "state_events.h"
 #include "state_usage.h"
 
 enum {
@@ -15,6 +16,10 @@ struct meta_client {
     struct meta_group *group;
     const uint8_t *seal_key; /* NULL: secrets are stored as they are */
     _Atomic uint32_t known_level;
+    /* Of meta_client_with_origin; otherwise `parent` is NULL. */
+    struct meta_client *parent;
+    struct event_origin origin;
+    char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
 };
 
 struct meta_client *meta_client_new(struct meta_group *group)
@@ -29,9 +34,46 @@ void meta_client_seal(struct meta_client *client, const uint8_t *key)
     client->seal_key = key;
 }
 
+const uint8_t *client_seal_key(const struct meta_client *client)
+{
+    return client->seal_key;
+}
+
 _Atomic uint32_t *client_known_level(struct meta_client *client)
 {
-    return &client->known_level;
+    return client->parent != NULL ? &client->parent->known_level : &client->known_level;
+}
+
+struct meta_client *meta_client_with_origin(struct meta_client *client,
+                                            const struct event_origin *origin)
+{
+    assert(client->parent == NULL);
+    assert(origin->bucket.bytes <= META_BUCKET_NAME_BYTES_MAX);
+    struct meta_client *child = meta_client_new(client->group);
+    child->seal_key = client->seal_key;
+    child->parent = client;
+    child->origin = *origin;
+    child->origin.principal = slice_first(origin->principal, EVENT_PRINCIPAL_BYTES_MAX);
+    child->origin.source = slice_first(origin->source, EVENT_SOURCE_BYTES_MAX);
+    return child;
+}
+
+const char *meta_client_full_target(const struct meta_client *client)
+{
+    return client->full_target[0] != '\0' ? client->full_target : NULL;
+}
+
+/* The level is not read for this: a host learns of an upgrade within moments, and until then an
+ * event only lacks its origin. */
+static enum err encode_command(struct bytes *out, struct meta_client *client,
+                               const struct command *command)
+{
+    if (client->parent == NULL || atomic_load(client_known_level(client)) < FEATURE_LEVEL_8)
+        return command_encode(out, command);
+    struct command wrapped = *command;
+    wrapped.has_origin = true;
+    wrapped.origin = client->origin;
+    return command_encode(out, &wrapped);
 }
 
 void meta_client_free(struct meta_client *client)
@@ -44,9 +86,11 @@ enum err client_propose(struct io *io, struct meta_client *client, const struct 
 {
     AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
     AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
-    TRY(command_encode(&encoded, command));
+    TRY(encode_command(&encoded, client, command));
     TRY(meta_group_propose(io, client->group, bytes_slice(&encoded), &answer));
     TRY(result_decode(bytes_slice(&answer), out_result));
+    if (out_result->kind == RESULT_QUEUE_FULL && client->parent != NULL)
+        memcpy(client->full_target, out_result->full_target, sizeof client->full_target);
     switch (out_result->outcome) {
     case RESULT_APPLIED:
         return out_result->err;
@@ -161,6 +205,7 @@ struct bucket_find {
     struct slice name;
     struct bucket_row row;
     bool has_policy, has_lifecycle, has_quota, has_encryption;
+    bool reports_reads;
     uint8_t default_class;
 };
 
@@ -196,6 +241,7 @@ static enum err bucket_find_read(struct lane *lane, struct state *state, void *a
     TRY(find_kind(lane, state, id, BUCKET_CONFIG_POLICY, &find->has_policy));
     TRY(state_bucket_has_quota(lane, state, id, &find->has_quota));
     TRY(find_kind(lane, state, id, BUCKET_CONFIG_ENCRYPTION, &find->has_encryption));
+    TRY(state_bucket_reports_reads(lane, state, id, &find->reports_reads));
     TRY(find_default_class(lane, state, id, &find->default_class));
     return find_kind(lane, state, id, BUCKET_CONFIG_LIFECYCLE, &find->has_lifecycle);
 }
@@ -217,6 +263,7 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
             out_bucket->has_lifecycle = find.has_lifecycle;
             out_bucket->has_quota = find.has_quota;
             out_bucket->has_encryption = find.has_encryption;
+            out_bucket->reports_reads = find.reports_reads;
             out_bucket->default_class = find.default_class;
             return OK;
         case BUCKET_DELETING: {

@@ -8,40 +8,35 @@
 #include <string.h>
 
 enum {
+    CLEAR = 0,
     SEALED = 1,
     TAG_BYTES = 16,
+    OVERHEAD_BYTES = SEAL_NONCE_BYTES + TAG_BYTES,
     RAW_BYTES_MAX = SEAL_NONCE_BYTES + META_SECRET_BYTES_MAX + TAG_BYTES
 };
 static_assert(META_SECRET_TEXT_BYTES >= 1 + (RAW_BYTES_MAX + 2) / 3 * 4 + 1);
 
-void seal_secret(const uint8_t key[META_SEAL_KEY_BYTES], const uint8_t nonce[SEAL_NONCE_BYTES],
-                 const char *access_key, const char *secret, char out[META_SECRET_TEXT_BYTES])
+/* `out` gets nonce, ciphertext and tag. */
+static void encrypt(const uint8_t *key, const uint8_t nonce[SEAL_NONCE_BYTES], struct slice name,
+                    struct slice clear, uint8_t *out)
 {
-    uint8_t raw[RAW_BYTES_MAX];
-    size_t secret_bytes = strlen(secret);
+    uint8_t *tag = out + SEAL_NONCE_BYTES + clear.bytes;
     int bytes = 0;
-    assert(secret_bytes <= META_SECRET_BYTES_MAX);
-    memcpy(raw, nonce, SEAL_NONCE_BYTES);
+    memcpy(out, nonce, SEAL_NONCE_BYTES);
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
     int done = EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, nonce);
-    done &= EVP_EncryptUpdate(cipher, NULL, &bytes, (const uint8_t *)access_key,
-                              (int)strlen(access_key));
-    done &= EVP_EncryptUpdate(cipher, raw + SEAL_NONCE_BYTES, &bytes, (const uint8_t *)secret,
-                              (int)secret_bytes);
-    done &= EVP_EncryptFinal_ex(cipher, raw + SEAL_NONCE_BYTES + secret_bytes, &bytes);
-    done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES,
-                                raw + SEAL_NONCE_BYTES + secret_bytes);
+    done &= EVP_EncryptUpdate(cipher, NULL, &bytes, name.data, (int)name.bytes);
+    if (clear.bytes > 0)
+        done &=
+            EVP_EncryptUpdate(cipher, out + SEAL_NONCE_BYTES, &bytes, clear.data, (int)clear.bytes);
+    done &= EVP_EncryptFinal_ex(cipher, tag, &bytes);
+    done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, tag);
     EVP_CIPHER_CTX_free(cipher);
     assert(done == 1);
-    AUTO_VALUE(bytes) text = {.max = META_SECRET_TEXT_BYTES};
-    bytes_append_byte(&text, SEALED);
-    text_base64(&text, slice_of(raw, SEAL_NONCE_BYTES + secret_bytes + TAG_BYTES));
-    bytes_append_byte(&text, '\0');
-    assert(!text.overflow);
-    memcpy(out, text.data, text.bytes);
 }
 
-static bool decrypt(const uint8_t *key, struct slice raw, const char *access_key, char *out)
+/* `out` gets raw.bytes - OVERHEAD_BYTES bytes, which mean nothing after a failure. */
+static bool decrypt(const uint8_t *key, struct slice raw, struct slice name, uint8_t *out)
 {
     struct slice sealed = slice_skip(raw, SEAL_NONCE_BYTES);
     int sealed_bytes = (int)sealed.bytes - TAG_BYTES;
@@ -50,14 +45,28 @@ static bool decrypt(const uint8_t *key, struct slice raw, const char *access_key
     memcpy(tag, sealed.data + sealed_bytes, TAG_BYTES);
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
     int done = EVP_DecryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, raw.data);
-    done &= EVP_DecryptUpdate(cipher, NULL, &bytes, (const uint8_t *)access_key,
-                              (int)strlen(access_key));
-    done &= EVP_DecryptUpdate(cipher, (uint8_t *)out, &bytes, sealed.data, sealed_bytes);
+    done &= EVP_DecryptUpdate(cipher, NULL, &bytes, name.data, (int)name.bytes);
+    if (sealed_bytes > 0)
+        done &= EVP_DecryptUpdate(cipher, out, &bytes, sealed.data, sealed_bytes);
     done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag);
-    done &= EVP_DecryptFinal_ex(cipher, (uint8_t *)out + sealed_bytes, &bytes) == 1;
+    done &= EVP_DecryptFinal_ex(cipher, tag, &bytes) == 1; /* GCM has no final block */
     EVP_CIPHER_CTX_free(cipher);
-    out[sealed_bytes] = '\0';
     return done == 1;
+}
+
+void seal_secret(const uint8_t key[META_SEAL_KEY_BYTES], const uint8_t nonce[SEAL_NONCE_BYTES],
+                 const char *access_key, const char *secret, char out[META_SECRET_TEXT_BYTES])
+{
+    uint8_t raw[RAW_BYTES_MAX];
+    struct slice clear = slice_of_text(secret);
+    assert(clear.bytes <= META_SECRET_BYTES_MAX);
+    encrypt(key, nonce, slice_of_text(access_key), clear, raw);
+    AUTO_VALUE(bytes) text = {.max = META_SECRET_TEXT_BYTES};
+    bytes_append_byte(&text, SEALED);
+    text_base64(&text, slice_of(raw, OVERHEAD_BYTES + clear.bytes));
+    bytes_append_byte(&text, '\0');
+    assert(!text.overflow);
+    memcpy(out, text.data, text.bytes);
 }
 
 enum err seal_open_secret(const uint8_t *key, struct identity *identity)
@@ -71,8 +80,44 @@ enum err seal_open_secret(const uint8_t *key, struct identity *identity)
         bytes < SEAL_NONCE_BYTES + TAG_BYTES)
         return FAIL(ERR_MISMATCH, "encrypted secret is damaged or its key is missing");
     identity->sealed = true;
-    if (decrypt(key, slice_of(raw, bytes), identity->access_key, identity->secret_key))
+    identity->secret_key[bytes - OVERHEAD_BYTES] = '\0';
+    if (decrypt(key, slice_of(raw, bytes), slice_of_text(identity->access_key),
+                (uint8_t *)identity->secret_key))
         return OK;
     OPENSSL_cleanse(identity->secret_key, sizeof identity->secret_key);
     return FAIL(ERR_MISMATCH, "secret was encrypted with a different key");
+}
+
+void seal_value(const uint8_t *key, const uint8_t nonce[SEAL_NONCE_BYTES], struct slice name,
+                struct slice value, struct bytes *out)
+{
+    bytes_append_byte(out, key != NULL ? SEALED : CLEAR);
+    if (key == NULL) {
+        bytes_append(out, value);
+        return;
+    }
+    uint8_t *raw = bytes_extend(out, OVERHEAD_BYTES + value.bytes);
+    assert(raw != NULL);
+    encrypt(key, nonce, name, value, raw);
+}
+
+enum err seal_open_value(const uint8_t *key, struct slice name, struct slice sealed,
+                         struct bytes *out_value)
+{
+    struct slice raw = slice_skip(sealed, 1);
+    bytes_clear(out_value);
+    if (sealed.bytes > 0 && sealed.data[0] == CLEAR) {
+        bytes_append(out_value, raw);
+        return out_value->overflow ? FAIL(ERR_LIMIT, "stored value is too long") : OK;
+    }
+    if (key == NULL || raw.bytes < OVERHEAD_BYTES || sealed.data[0] != SEALED)
+        return FAIL(ERR_MISMATCH, "encrypted value is damaged or its key is missing");
+    size_t bytes = raw.bytes - OVERHEAD_BYTES;
+    uint8_t *clear = bytes > 0 ? bytes_extend(out_value, bytes) : NULL;
+    if (out_value->overflow)
+        return FAIL(ERR_LIMIT, "stored value is too long");
+    if (decrypt(key, raw, name, clear))
+        return OK;
+    bytes_clear(out_value);
+    return FAIL(ERR_MISMATCH, "value was encrypted with a different key");
 }

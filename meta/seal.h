@@ -14,3 +14,11 @@ void seal_secret(const uint8_t key[META_SEAL_KEY_BYTES], const uint8_t nonce[SEA
 /* In place; text that is not sealed (earlier releases stored the secret itself) stays.
  * ERR_MISMATCH: sealed with another key, or not by us. */
 enum err seal_open_secret(const uint8_t *key, struct identity *identity);
+
+/* Append a binary value, bound to `name`: a byte 1, nonce, ciphertext and tag. With `key` NULL, a
+ * byte 0 and the value. `out` has room for it. */
+void seal_value(const uint8_t *key, const uint8_t nonce[SEAL_NONCE_BYTES], struct slice name,
+                struct slice value, struct bytes *out);
+/* Replaces the contents of *out_value. ERR_MISMATCH: sealed with another key or name. ERR_LIMIT. */
+enum err seal_open_value(const uint8_t *key, struct slice name, struct slice sealed,
+                         struct bytes *out_value);

@@ -362,6 +362,19 @@ static void walk_quota(struct codec *codec, struct quota_change *change)
     codec_quota(codec, &change->quota);
 }
 
+static void walk_ack(struct codec *codec, struct command *command)
+{
+    struct event_ack *ack = &command->ack;
+    codec_number(codec, &ack->target_id, UINT64_MAX);
+    CODEC_NUMBER(codec, ack->failures, UINT32_MAX);
+    codec_slice(codec, &ack->error, EVENT_ERROR_BYTES_MAX);
+    codec_count(codec, &ack->count, EVENT_PAGE_MAX, 1);
+    ack->positions =
+        command_array(codec, command, ack->count, sizeof *ack->positions, ack->positions);
+    for (uint32_t i = 0; i < ack->count; i++)
+        codec_number(codec, &ack->positions[i], UINT64_MAX);
+}
+
 /* A type that is not listed is an entry of a later release. */
 static void walk_fields(struct codec *codec, struct command *command)
 {
@@ -565,6 +578,23 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_QUOTA_PUT:
         walk_quota(codec, &command->quota);
         return;
+    case COMMAND_TARGET_PUT:
+        codec_event_target(codec, &command->target.target);
+        codec_slice(codec, &command->target.sealed, EVENT_SEALED_BYTES_MAX);
+        return;
+    case COMMAND_TARGET_REMOVE:
+        codec_text(codec, command->target.target.name, sizeof command->target.target.name);
+        return;
+    case COMMAND_EVENT_ACK:
+        walk_ack(codec, command);
+        return;
+    case COMMAND_EVENT_DISCARD:
+        codec_number(codec, &command->discard.target_id, UINT64_MAX);
+        codec_number(codec, &command->discard.through, UINT64_MAX);
+        return;
+    case COMMAND_EVENT_ACCESS:
+        codec_event(codec, &command->event);
+        return;
     case COMMAND_EXPAND:
     case COMMAND_USAGE_COUNT:
         return;
@@ -573,12 +603,32 @@ static void walk_fields(struct codec *codec, struct command *command)
     codec_fail(codec);
 }
 
+static void walk_type(struct codec *codec, struct command *command)
+{
+    uint64_t type = command->has_origin ? (uint64_t)COMMAND_WITH_ORIGIN : (uint64_t)command->type;
+    codec_number(codec, &type, UINT8_MAX);
+    command->has_origin = type == COMMAND_WITH_ORIGIN;
+    if (!command->has_origin) {
+        command->type = (enum command_type)type;
+        return;
+    }
+    CODEC_NUMBER(codec, command->type, UINT8_MAX);
+    codec_event_origin(codec, &command->origin);
+}
+
+/* Every type is below 128, and therefore takes one byte. */
+unsigned command_peek_type(struct slice bytes)
+{
+    size_t at = bytes.bytes > 1 && bytes.data[1] == COMMAND_WITH_ORIGIN ? 2 : 1;
+    return at < bytes.bytes ? bytes.data[at] : 0;
+}
+
 enum err command_encode(struct bytes *out, const struct command *command)
 {
     struct command copy = *command;
     struct codec codec = codec_writer(out);
     codec_version(&codec, ENTRY_VERSION);
-    CODEC_NUMBER(&codec, copy.type, UINT8_MAX);
+    walk_type(&codec, &copy);
     walk_fields(&codec, &copy);
     return codec_finish(&codec, "command");
 }
@@ -588,7 +638,7 @@ enum err command_decode(struct slice bytes, struct command *out_command)
     *out_command = (struct command){0};
     struct codec codec = codec_reader(bytes);
     codec_version(&codec, ENTRY_VERSION);
-    CODEC_NUMBER(&codec, out_command->type, UINT8_MAX);
+    walk_type(&codec, out_command);
     if (!codec.in.failed)
         walk_fields(&codec, out_command);
     enum err err = codec_finish(&codec, "command");
@@ -632,7 +682,7 @@ static void walk_result(struct codec *codec, struct result *result)
     codec_version(codec, ENTRY_VERSION);
     CODEC_NUMBER(codec, result->outcome, RESULT_SESSION_CLOSED);
     CODEC_NUMBER(codec, result->err, UINT8_MAX);
-    CODEC_NUMBER(codec, result->kind, RESULT_VERSION_DELETED);
+    CODEC_NUMBER(codec, result->kind, RESULT_QUEUE_FULL);
     switch (result->kind) {
     case RESULT_NOTHING:
         return;
@@ -659,6 +709,9 @@ static void walk_result(struct codec *codec, struct result *result)
         return;
     case RESULT_VOLUME:
         codec_volume(codec, &result->volume);
+        return;
+    case RESULT_QUEUE_FULL:
+        codec_text(codec, result->full_target, sizeof result->full_target);
         return;
     case RESULT_LEASE:
         walk_result_lease(codec, &result->lease);

@@ -9,6 +9,7 @@
 #pragma once
 #include "base/bytes.h"
 #include "base/err.h"
+#include "event_rows.h"
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/quota.h"
@@ -115,7 +116,18 @@ enum command_type {
     COMMAND_OBJECT_PUT_ENCRYPTED = 103,
     COMMAND_UPLOAD_CREATE_ENCRYPTED = 104,
     COMMAND_PART_PUT_ENCRYPTED = 105,
+    /* 112 to 116: feature level 8 */
+    COMMAND_TARGET_PUT = 112,
+    COMMAND_TARGET_REMOVE = 113,
+    COMMAND_EVENT_ACK = 114,
+    COMMAND_EVENT_DISCARD = 115,
+    COMMAND_EVENT_ACCESS = 116,
 };
+
+/* Feature level 8: any command with the origin of its event. It is decoded as that command:
+ *
+ *     | version u8 | 111 | type | origin | fields ... | */
+enum { COMMAND_WITH_ORIGIN = 111 };
 
 struct command_session {
     uint64_t holder, boot;
@@ -272,9 +284,19 @@ struct command_free_done {
     uint64_t *positions; /* owned after decoding */
     uint32_t count;
 };
+struct command_target {
+    struct event_target target; /* COMMAND_TARGET_REMOVE: only the name */
+    struct slice sealed;
+};
+struct command_discard {
+    uint64_t target_id;
+    uint64_t through; /* a position */
+};
 
 struct command {
     enum command_type type;
+    bool has_origin;
+    struct event_origin origin;
     union {
         struct command_session session;
         struct command_tick tick;
@@ -309,6 +331,10 @@ struct command {
         uint64_t intent;
         struct command_free_done free_done;
         struct command_holds holds;
+        struct command_target target;
+        struct event_ack ack; /* `positions` is owned after decoding */
+        struct command_discard discard;
+        struct event event;
     };
     void *memory; /* arrays of a decoded command */
 };
@@ -321,6 +347,8 @@ enum err command_encode(struct bytes *out, const struct command *command);
  * them are judged by apply. */
 enum err command_decode(struct slice bytes, struct command *out_command);
 void command_deinit(struct command *command);
+/* The type of an encoded command, without decoding or validating it; 0 if it is too short. */
+unsigned command_peek_type(struct slice bytes);
 
 enum result_outcome {
     RESULT_APPLIED = 1,        /* `err` is the verdict of the state machine, OK included */
@@ -336,6 +364,7 @@ enum result_kind {
     RESULT_LEASE = 5,
     RESULT_VERSION = 6,         /* RESULT_STAMP of a bucket that has versions */
     RESULT_VERSION_DELETED = 7, /* RESULT_DELETED of such a bucket */
+    RESULT_QUEUE_FULL = 8,      /* with ERR_BUSY: the target that has no room for the event */
 };
 struct result {
     enum result_outcome outcome;
@@ -348,6 +377,7 @@ struct result {
         struct bucket_row bucket; /* also with ERR_EXISTS */
         struct volume volume;
         struct lease lease;
+        char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
     };
 };
 void result_encode(struct bytes *out, const struct result *result);

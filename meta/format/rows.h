@@ -50,11 +50,14 @@ enum row_table {
     TABLE_INTENT_BLOCK = 0x4d,
     TABLE_FREE = 0x4e,
     TABLE_JOB = 0x4f,
-    TABLE_REPAIR = 0x50,      /* blocks with missing shards */
-    TABLE_NULL = 0x51,        /* which row of the history is the "null" version */
-    TABLE_HOLDS = 0x52,       /* backup_rows.h */
-    TABLE_HELD = 0x53,        /* blocks that are live only for the sake of a backup */
-    TABLE_VOLUME_SIZE = 0x54, /* state_volume_size.c */
+    TABLE_REPAIR = 0x50,       /* blocks with missing shards */
+    TABLE_NULL = 0x51,         /* which row of the history is the "null" version */
+    TABLE_HOLDS = 0x52,        /* backup_rows.h */
+    TABLE_HELD = 0x53,         /* blocks that are live only for the sake of a backup */
+    TABLE_VOLUME_SIZE = 0x54,  /* state_volume_size.c */
+    TABLE_EVENT_TARGET = 0x55, /* event_rows.h, as are the next two */
+    TABLE_EVENT_CONFIG = 0x56,
+    TABLE_EVENT = 0x57,
 };
 
 enum {

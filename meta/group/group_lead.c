@@ -412,11 +412,10 @@ static bool window_is_full(const struct meta_group *group)
            group->sequence_next - done_below(group) >= GROUP_OUTSTANDING_MAX;
 }
 
-/* Commands that free space, or that a start needs to get so far, go on while the disk is full. The
- * type is the second byte of a command (entry.h). */
+/* Commands that free space, or that a start needs to get so far, go on while the disk is full. */
 static bool frees_space(struct slice command)
 {
-    switch (command.bytes < 2 ? 0 : command.data[1]) {
+    switch (command_peek_type(command)) {
     case COMMAND_OBJECT_DELETE:
     case COMMAND_VERSION_DELETE:
     case COMMAND_EXPIRE:
@@ -425,6 +424,10 @@ static bool frees_space(struct slice command)
     case COMMAND_INTENT_DROP:
     case COMMAND_FREE_DONE:
     case COMMAND_HOLDS:
+    case COMMAND_EVENT_ACK: /* this and the next two: a full queue would refuse deletions */
+    case COMMAND_EVENT_DISCARD:
+    case COMMAND_TARGET_PUT:
+    case COMMAND_TARGET_REMOVE:
     case COMMAND_EXPAND:
     case COMMAND_BUCKET_MARK:
     case COMMAND_BUCKET_CLOSE:

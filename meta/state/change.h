@@ -7,6 +7,7 @@
 #pragma once
 #include "base/bytes.h"
 #include "kv/kv.h"
+#include "meta/events.h"
 #include "rows.h"
 #include "usage_rows.h"
 
@@ -65,6 +66,7 @@ struct change {
     /* counters as the entry leaves them */
     struct applied_row applied;
     struct change_usage usage;
+    struct event event; /* state_events.h; EVENT_NONE: the entry changes no version */
 };
 
 void change_deinit(struct change *change);

@@ -4,9 +4,11 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "bucket_cache.h"
+#include "event_feed.h"
 #include "read.h"
 #include "session.h"
 #include "state_backup.h"
+#include "state_events.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
 #include "state_removal.h"
@@ -25,6 +27,7 @@ struct state {
     struct open_buckets open_buckets;
     struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
     struct volume_feed volume_feed;
+    struct event_feed event_feed;
     struct bytes membership;
     _Atomic uint64_t catalog_index;
     enum err stopped; /* after a trouble of the store: its contents are not known any more */
@@ -78,6 +81,7 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
     TRY(load_applied(lane, state));
     atomic_store(&state->catalog_index, state->applied.index);
     volume_feed_init(&state->volume_feed, state->applied.index);
+    event_feed_init(&state->event_feed, state->applied.index);
     TRY(load_membership(lane, state));
     TRY(load_config_kinds(lane, state));
     bool any_quota = false;
@@ -94,6 +98,7 @@ void state_free(struct state *state)
         return;
     kv_batch_free(state->batch);
     sessions_deinit(&state->sessions);
+    event_feed_deinit(&state->event_feed);
     bytes_deinit(&state->membership);
     mem_free(state);
 }
@@ -126,6 +131,11 @@ struct bucket_cache *state_bucket_cache(struct state *state)
 struct volume_feed *state_volume_feed(struct state *state)
 {
     return &state->volume_feed;
+}
+
+struct event_feed *state_event_feed(struct state *state)
+{
+    return &state->event_feed;
 }
 
 struct state_position state_position(const struct state *state)
@@ -187,6 +197,8 @@ static enum err change_commit(struct state *state, struct change *change)
     if (has_buckets)
         bucket_cache_write_end(&state->buckets);
     volume_feed_note(&state->volume_feed, change);
+    if (change->event.type != EVENT_NONE)
+        event_feed_note(&state->event_feed, &change->event);
     state->applied = change->applied;
     return OK;
 }
@@ -317,6 +329,16 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_usage_count(change);
     case COMMAND_HOLDS:
         return apply_holds(change, &command->holds, result);
+    case COMMAND_TARGET_PUT:
+        return apply_target_put(change, &command->target);
+    case COMMAND_TARGET_REMOVE:
+        return apply_target_remove(change, &command->target);
+    case COMMAND_EVENT_ACK:
+        return apply_event_ack(change, &command->ack);
+    case COMMAND_EVENT_DISCARD:
+        return apply_event_discard(change, &command->discard, result);
+    case COMMAND_EVENT_ACCESS:
+        return apply_event_access(change, &command->event);
     case COMMAND_QUOTA_PUT:
         return apply_quota_put(change, &command->quota);
     }
@@ -335,7 +357,12 @@ static enum err judge(struct change *change, const struct command *command, stru
         err = usage_commit(change);
     if (err == ERR_QUOTA)
         result->kind = RESULT_NOTHING;
+    if (err == OK)
+        err = events_commit(change, command, result);
+    TRY(change->broken);
     result->err = err;
+    if (err != OK)
+        change->event.type = EVENT_NONE;
     if (err != OK && !change->keep) {
         change_clear(change);
         change->applied = before;

@@ -9,6 +9,7 @@
  * CLOSE that found objects refuses the CLOSE of earlier attempts. So a closed bucket never stays
  * live. What was set for the bucket goes with CLOSE. */
 #include "apply.h"
+#include "state_events.h"
 #include "state_usage.h"
 
 /* ERR_NOT_FOUND. */
@@ -258,6 +259,7 @@ enum err apply_bucket_close(struct change *change, const struct command_bucket *
         return FAIL(ERR_NOT_EMPTY, "bucket has objects");
     }
     open_write(change, command->id, &(struct bucket_open_row){.open = false});
+    TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
     config_delete_all(change, command->id);
     TRY(usage_bucket_closed(change, command->id));
     struct row_key uploads = row_key_1(TABLE_UPLOAD, command->id);
@@ -276,6 +278,8 @@ enum err apply_bucket_config(struct change *change, const struct command_config 
             return FAIL(ERR_INVALID, "invalid bucket versioning state");
     }
     TRY(check_lock(change, command));
+    if (command->kind == BUCKET_CONFIG_NOTIFICATION)
+        TRY(events_replace_rules(change, command->bucket_id, command->value));
     *open_slot(change, command->bucket_id) = 0;
     if (command->value.bytes > 0) {
         atomic_fetch_or(&change->open_buckets->config_kinds, 1u << command->kind);

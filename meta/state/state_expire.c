@@ -1,6 +1,7 @@
 /* Lifecycle deletions: re-check what the decision depended on (meta/expire.h, I31), then apply the
  * same deletion that a client could have asked for. */
 #include "apply.h"
+#include "state_events.h"
 
 static bool has_hash(struct slice bytes, const struct hash128 *expected)
 {
@@ -127,8 +128,10 @@ static enum err expire_version(struct change *change, const struct expire_reques
     struct row_key row_key;
     struct result unused = {0};
     TRY(expire_check_version(change, request, &version, &row_key));
-    return request->kind == EXPIRE_CURRENT ? apply_object_delete(change, &delete, &unused)
-                                           : apply_version_delete(change, &delete, &unused);
+    TRY(request->kind == EXPIRE_CURRENT ? apply_object_delete(change, &delete, &unused)
+                                        : apply_version_delete(change, &delete, &unused));
+    event_note_expired(change);
+    return OK;
 }
 
 enum err apply_expire(struct change *change, const struct expire_request *request)

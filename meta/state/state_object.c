@@ -1,5 +1,6 @@
 /* Versions of objects: put, copy, tag, delete. */
 #include "apply.h"
+#include "state_events.h"
 #include "state_usage.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -107,6 +108,8 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
     if (old->exists)
         usage_note_version(change, bucket_id, &row_key, USAGE_REMOVE, &old->row);
     usage_note_version(change, bucket_id, &row_key, USAGE_ADD, row);
+    event_note(change, row->upload_id != 0 ? EVENT_CREATED_MULTIPART : EVENT_CREATED_PUT, bucket_id,
+               key, row);
     result_version(result, row->stamp, row->modified_ms, versioning);
     return OK;
 }
@@ -216,6 +219,7 @@ static enum err copy_version(struct change *change, const struct command_copy *c
     row.acl = command->protection.acl;
     TRY(copy_contents(change, command, &source->row, &row));
     TRY(version_replace(change, command->bucket_id, command->key, old, &row, result));
+    change->event.type = EVENT_CREATED_COPY;
     return version_lock_new(change, command->bucket_id, command->key, row.stamp,
                             &command->protection.lock);
 }
@@ -243,6 +247,8 @@ enum err apply_object_tag(struct change *change, const struct command_tag *comma
     struct row_key key;
     TRY(version_find_object(change, command->bucket_id, command->key, &command->ref, &version,
                             &key));
+    event_note(change, command->tags.bytes > 0 ? EVENT_TAGGING_PUT : EVENT_TAGGING_DELETE,
+               command->bucket_id, command->key, &version.row);
     version.row.tags = command->tags;
     CHANGE_WRITE(change, &key, version_row, &version.row);
     return OK;
@@ -255,6 +261,8 @@ enum err apply_version_acl(struct change *change, const struct command_acl *comm
     struct row_key key;
     TRY(version_find_object(change, command->bucket_id, command->key, &command->ref, &version,
                             &key));
+    if (!slice_equal(version.row.acl, command->acl)) /* as at Amazon */
+        event_note(change, EVENT_ACL_PUT, command->bucket_id, command->key, &version.row);
     version.row.acl = command->acl;
     CHANGE_WRITE(change, &key, version_row, &version.row);
     return OK;
@@ -276,6 +284,8 @@ static enum err delete_version(struct change *change, const struct command_delet
     if (versioning == VERSIONING_NEVER) {
         result->kind = RESULT_DELETED;
         result->deleted = old->exists;
+        if (old->exists)
+            event_note(change, EVENT_REMOVED_DELETE, command->bucket_id, command->key, &old->row);
         return old->exists ? version_release(change, command->bucket_id, &old->row) : OK;
     }
     result->kind = RESULT_VERSION_DELETED;

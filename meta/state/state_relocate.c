@@ -4,6 +4,7 @@
  * the version's new manifest. They keep the ids of their originals, so the manifest is copied as it
  * is. Other versions that share the old blocks or the old manifest keep them. */
 #include "apply.h"
+#include "state_events.h"
 
 /* Take the staged copies of `originals` for `owner`, and append their encoded list. */
 static enum err adopt_copies(struct change *change, const struct relocation *command,
@@ -126,6 +127,7 @@ static enum err relocate_version(struct change *change, const struct relocation 
         TRY(version_release(change, command->reason.bucket_id, old));
     }
     CHANGE_WRITE(change, key, version_row, &row);
+    event_note(change, EVENT_TRANSITION, command->reason.bucket_id, command->reason.key, &row);
     return OK;
 }
 

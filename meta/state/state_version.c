@@ -5,6 +5,7 @@
  * is the one written while the bucket did not give ids; when it is in the history, the null row of
  * the key has its stamp. */
 #include "apply.h"
+#include "state_events.h"
 #include "state_usage.h"
 
 /* --- the history --- */
@@ -130,6 +131,7 @@ void version_mark_deleted(struct change *change, uint64_t bucket_id, struct slic
         .origin_sequence = change->sequence,
     };
     keep(change, bucket_id, key, &marker);
+    event_note(change, EVENT_REMOVED_MARKER, bucket_id, key, &marker);
     out_deleted->is_marker = true;
     out_deleted->has_id = marker.has_id;
     out_deleted->stamp = marker.stamp;
@@ -176,6 +178,8 @@ enum err apply_version_lock(struct change *change, const struct command_lock *co
         version.row.lock.hold = command->lock.hold;
     else
         TRY(change_retention(change, command, &version.row.lock));
+    if (!command->sets_hold)
+        event_note(change, EVENT_RETENTION_PUT, command->bucket_id, command->key, &version.row);
     CHANGE_WRITE(change, &key, version_row, &version.row);
     return OK;
 }
@@ -235,6 +239,7 @@ static enum err delete_found(struct change *change, const struct command_delete 
         forget(change, command->bucket_id, command->key, row);
     }
     TRY(version_release(change, command->bucket_id, row));
+    event_note(change, EVENT_REMOVED_DELETE, command->bucket_id, command->key, row);
     enum err err = was_current ? ERR_NOT_FOUND : change_has(change, &current);
     if (err == OK)
         return OK;

@@ -182,6 +182,7 @@ struct bucket {
     char region[65];                           /* LocationConstraint as given, may be empty */
     bool has_policy, has_lifecycle, has_quota; /* when it was found */
     bool has_encryption;                       /* likewise */
+    bool reports_reads;    /* likewise: a notification rule asks for the events of reads */
     uint8_t default_class; /* likewise: of objects that are written without a storage class */
 };
 

@@ -1,0 +1,71 @@
+/* See event_feed.h. */
+#include "event_feed.h"
+
+void event_feed_init(struct event_feed *feed, uint64_t applied)
+{
+    *feed =
+        (struct event_feed){.mutex = PTHREAD_MUTEX_INITIALIZER, .floor = applied, .last = applied};
+}
+
+void event_feed_deinit(struct event_feed *feed)
+{
+    for (uint32_t i = 0; feed->ring != NULL && i < EVENT_FEED_MAX; i++)
+        bytes_deinit(&feed->ring[i].value);
+    mem_free(feed->ring);
+}
+
+static void record(struct event_feed *feed, const struct event *event)
+{
+    struct feed_item *item = &feed->ring[feed->count++ % EVENT_FEED_MAX];
+    if (item->index > feed->floor)
+        feed->floor = item->index;
+    item->index = event->index;
+    item->value.max = EVENT_ROW_BYTES_MAX;
+    bytes_clear(&item->value);
+    event_row_encode(&item->value, event);
+    feed->wanted--;
+}
+
+void event_feed_note(struct event_feed *feed, const struct event *event)
+{
+    pthread_mutex_lock(&feed->mutex);
+    if (feed->wanted > 0)
+        record(feed, event);
+    else
+        feed->floor = event->index;
+    feed->last = event->index;
+    pthread_mutex_unlock(&feed->mutex);
+}
+
+static void copy_after(const struct event_feed *feed, uint64_t *index, struct event_page *page)
+{
+    uint64_t at = feed->count;
+    while (at > 0 && feed->count - at < EVENT_FEED_MAX &&
+           feed->ring[(at - 1) % EVENT_FEED_MAX].index > *index)
+        at--;
+    for (; at < feed->count && page->count < EVENT_PAGE_MAX; at++) {
+        const struct feed_item *item = &feed->ring[at % EVENT_FEED_MAX];
+        event_page_add(page, 0, bytes_slice(&item->value));
+        *index = item->index;
+    }
+}
+
+enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
+                         struct event_page **out_page, bool *out_lost)
+{
+    AUTO(event_page) page = event_page_new(EVENT_PAGE_MAX);
+    pthread_mutex_lock(&feed->mutex);
+    if (feed->ring == NULL)
+        feed->ring = mem_alloc_array(EVENT_FEED_MAX, sizeof *feed->ring);
+    feed->wanted = EVENT_FEED_MAX;
+    if (!cursor->is_open)
+        *cursor = (struct event_cursor){.is_open = true, .index = feed->last};
+    *out_lost = cursor->index < feed->floor;
+    if (*out_lost)
+        cursor->index = feed->floor;
+    copy_after(feed, &cursor->index, page);
+    pthread_mutex_unlock(&feed->mutex);
+    TRY(event_page_finish(page));
+    *out_page = TAKE(page);
+    return OK;
+}

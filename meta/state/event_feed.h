@@ -1,0 +1,36 @@
+/* The events of recent entries, for clients that watch a bucket (meta_event_feed_read).
+ *
+ * The feed is in memory only and affects no verdict. Its positions are log indexes, which mean the
+ * same on every replica. It records only the EVENT_FEED_MAX events that follow the latest read, so
+ * it costs nothing without readers and needs no subscriptions. One thread notes entries, and any
+ * thread can read. */
+#pragma once
+#include "event_rows.h"
+#include <pthread.h>
+
+enum { EVENT_FEED_MAX = 8192 };
+
+struct event_feed {
+    pthread_mutex_t mutex;
+    uint64_t floor, last; /* the ring has all events of the entries in (floor, last] */
+    uint32_t wanted;      /* events still to be recorded unless another read comes */
+    uint64_t count;       /* of all recorded events; event n is at n % EVENT_FEED_MAX */
+    struct feed_item {
+        uint64_t index;
+        struct bytes value;
+    } * ring; /* NULL until the first read */
+};
+
+/* `applied` is the index of the last entry in the store. */
+void event_feed_init(struct event_feed *feed, uint64_t applied);
+/* Accepts a zeroed feed. */
+void event_feed_deinit(struct event_feed *feed);
+/* After the event's entry is in the store, and before anybody is told of it. */
+void event_feed_note(struct event_feed *feed, const struct event *event);
+/* See meta_event_feed_read. */
+enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
+                         struct event_page **out_page, bool *out_lost);
+
+struct state;
+/* The feed of a replica (state.c). */
+struct event_feed *state_event_feed(struct state *state);

@@ -1,0 +1,224 @@
+/* The queues of events; see state_events.h. */
+#include "state_events.h"
+
+#include "apply.h"
+#include "read.h"
+
+#include <assert.h>
+
+/* --- appending --- */
+
+void event_note(struct change *change, enum event_type type, uint64_t bucket_id, struct slice key,
+                const struct version_row *row)
+{
+    if (change->event.type != EVENT_NONE)
+        return;
+    change->event = (struct event){.type = type,
+                                   .bucket_id = bucket_id,
+                                   .key = key,
+                                   .stamp = row->stamp,
+                                   .has_id = row->has_id,
+                                   .bytes = row->bytes,
+                                   .etag = row->etag,
+                                   .storage_class = row->storage_class};
+}
+
+void event_note_expired(struct change *change)
+{
+    if (change->event.type == EVENT_REMOVED_DELETE)
+        change->event.type = EVENT_EXPIRED_DELETE;
+    else if (change->event.type == EVENT_REMOVED_MARKER)
+        change->event.type = EVENT_EXPIRED_MARKER;
+}
+
+enum err apply_event_access(struct change *change, const struct event *event)
+{
+    if (event->type != EVENT_ACCESSED_GET && event->type != EVENT_ACCESSED_HEAD)
+        return FAIL(ERR_INVALID, "not the event of a read type=%d", event->type);
+    TRY(bucket_check_open(change, event->bucket_id));
+    change->event = *event;
+    return OK;
+}
+
+/* An origin can only choose among the operations that share a command. */
+static enum event_type refine_type(enum event_type noted, enum event_type requested)
+{
+    bool is_upload = requested == EVENT_CREATED_POST || requested == EVENT_CREATED_COPY;
+    if (noted == EVENT_CREATED_PUT && is_upload)
+        return requested;
+    return noted == EVENT_TAGGING_DELETE && requested == EVENT_TAGGING_PUT ? requested : noted;
+}
+
+/* ERR_BUSY: the queue is full, and the event must not be dropped. */
+static enum err append(struct change *change, struct target_row *row, const struct event *event)
+{
+    struct event_backlog *backlog = &row->target.backlog;
+    if (backlog->events >= row->target.backlog_max) {
+        bool is_read = event->type == EVENT_ACCESSED_GET || event->type == EVENT_ACCESSED_HEAD;
+        if (row->target.when_full == EVENT_FULL_REJECT && !is_read)
+            return FAIL(ERR_BUSY, "event queue is full target=%s", row->target.name);
+        backlog->dropped++;
+        return OK;
+    }
+    AUTO_VALUE(bytes) value = {.max = EVENT_ROW_BYTES_MAX};
+    event_row_encode(&value, event);
+    struct row_key key = row_key_2(TABLE_EVENT, row->target.id, ++row->last_position);
+    change_put(change, &key, &value);
+    if (backlog->events == 0)
+        backlog->oldest_ms = event->time_ms;
+    backlog->events++;
+    backlog->bytes += value.bytes;
+    return OK;
+}
+
+static enum err append_for_rule(struct change *change, const struct event_rules *rules,
+                                const struct event_rule *rule, struct result *result)
+{
+    struct target_row row;
+    /* A target that a rule names cannot be removed, so a missing one is damage. */
+    TRY(change_check(change, event_target_read(change, rule->target_id, &row)));
+    struct event event = change->event;
+    event.origin.bucket = rules->bucket; /* a command need not have an origin */
+    event.owner = rules->owner;
+    event.rule_id = rule->id;
+    enum err err = append(change, &row, &event);
+    if (err != OK) {
+        result->kind = RESULT_QUEUE_FULL;
+        memcpy(result->full_target, row.target.name, sizeof result->full_target);
+        return err;
+    }
+    event_target_write(change, &row);
+    return OK;
+}
+
+enum err events_commit(struct change *change, const struct command *command, struct result *result)
+{
+    struct event *event = &change->event;
+    if (event->type == EVENT_NONE)
+        return OK;
+    enum bucket_versioning versioning = VERSIONING_NEVER;
+    TRY(bucket_versioning(change, event->bucket_id, &versioning));
+    event->shows_id = versioning != VERSIONING_NEVER;
+    event->type = refine_type(event->type, command->origin.type);
+    event->origin = command->origin;
+    event->term = change->applied.term;
+    event->index = change->index;
+    event->time_ms = change->wall_ms;
+
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct event_rules rules;
+    TRY(event_rules_read(change, event->bucket_id, &value, &rules));
+    for (uint32_t i = 0; i < rules.count; i++) {
+        if (event_rule_matches(&rules.rules[i], event->type, event->key))
+            TRY(append_for_rule(change, &rules, &rules.rules[i], result));
+    }
+    return OK;
+}
+
+/* --- removing --- */
+
+static void remove_event(struct change *change, struct event_backlog *backlog, struct slice key,
+                         size_t bytes)
+{
+    assert(backlog->events > 0);
+    assert(backlog->bytes >= bytes);
+    backlog->events--;
+    backlog->bytes -= bytes;
+    change_delete_at(change, key);
+}
+
+/* Write the row of a target whose queue has become shorter. */
+static enum err finish_removal(struct change *change, struct target_row *row)
+{
+    struct event oldest = {.time_ms = 0};
+    if (row->target.backlog.events > 0) {
+        struct row_key prefix = row_key_1(TABLE_EVENT, row->target.id);
+        struct change_scan scan;
+        change_scan_init(&scan, change, &prefix);
+        enum err err = change_scan_next(&scan) ? event_row_decode(scan.value, &oldest)
+                                               : FAIL(ERR_CORRUPT, "a counted event is missing");
+        change_scan_deinit(&scan);
+        TRY(change_check(change, err));
+    }
+    row->target.backlog.oldest_ms = oldest.time_ms;
+    event_target_write(change, row);
+    return OK;
+}
+
+static void note_failures(struct event_backlog *backlog, const struct event_ack *ack,
+                          uint64_t now_ms)
+{
+    backlog->failures += ack->failures;
+    /* A late report about an empty queue would never be followed by one that clears it. */
+    bool is_failing = ack->failures > 0 && backlog->events > 0;
+    if (!is_failing)
+        backlog->failing_since_ms = 0;
+    else if (backlog->failing_since_ms == 0)
+        backlog->failing_since_ms = now_ms;
+    size_t bytes = is_failing ? slice_find(ack->error, 0) : 0;
+    if (bytes > 0)
+        memcpy(backlog->error, ack->error.data, bytes);
+    backlog->error[bytes] = '\0';
+}
+
+enum err apply_event_ack(struct change *change, const struct event_ack *ack)
+{
+    struct target_row row;
+    TRY(event_target_read(change, ack->target_id, &row));
+    for (uint32_t i = 0; i < ack->count; i++) {
+        struct row_key key = row_key_2(TABLE_EVENT, ack->target_id, ack->positions[i]);
+        AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+        enum err err = change_get(change, &key, &value);
+        if (err == ERR_NOT_FOUND)
+            continue; /* another leader delivered it too, or it was discarded */
+        TRY(err);
+        remove_event(change, &row.target.backlog, row_key_slice(&key), value.bytes);
+        row.target.backlog.delivered++;
+    }
+    note_failures(&row.target.backlog, ack, change->wall_ms);
+    return finish_removal(change, &row);
+}
+
+enum err apply_event_discard(struct change *change, const struct command_discard *command,
+                             struct result *result)
+{
+    struct target_row row;
+    TRY(event_target_read(change, command->target_id, &row));
+    struct row_key prefix = row_key_1(TABLE_EVENT, command->target_id);
+    struct row_key last = row_key_2(TABLE_EVENT, command->target_id, command->through);
+    struct change_scan scan;
+    uint64_t count = 0;
+    change_scan_init(&scan, change, &prefix);
+    while (count < EVENTS_DISCARDED_PER_ENTRY && change_scan_next(&scan) &&
+           slice_compare(scan.key, row_key_slice(&last)) <= 0) {
+        remove_event(change, &row.target.backlog, scan.key, scan.value.bytes);
+        count++;
+    }
+    change_scan_deinit(&scan);
+    TRY(change->broken);
+    row.target.backlog.dropped += count;
+    if (row.target.backlog.events == 0)
+        note_failures(&row.target.backlog, &(struct event_ack){.failures = 0}, change->wall_ms);
+    result_stamp(result, count, change->wall_ms);
+    return finish_removal(change, &row);
+}
+
+/* --- reading --- */
+
+enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t target_id,
+                                uint32_t max, struct event_page **out_page)
+{
+    AUTO(event_page) page = event_page_new(max);
+    struct row_key prefix = row_key_1(TABLE_EVENT, target_id);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    for (; kv_iterator_valid(iterator) && page->count < max; kv_iterator_next(iterator)) {
+        uint64_t target_and_position[2];
+        TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_EVENT, 2, target_and_position));
+        event_page_add(page, target_and_position[1], kv_iterator_value(iterator));
+    }
+    TRY(kv_iterator_error(iterator));
+    TRY(event_page_finish(page));
+    *out_page = TAKE(page);
+    return OK;
+}

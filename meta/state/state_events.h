@@ -1,0 +1,64 @@
+/* Event notifications in the state machine (meta/events.h).
+ *
+ * A command changes at most one version, and reports it with event_note. Once the command has
+ * succeeded, events_commit matches the note against the rules that the bucket has at that point of
+ * the log, so no gateway needs to know them. */
+#pragma once
+#include "change.h"
+#include "entry.h"
+#include "state.h"
+
+enum { EVENTS_DISCARDED_PER_ENTRY = 1024 };
+
+/* --- state_event_queue.c --- */
+
+/* The entry changes this version. Only the first note of an entry counts, since a write can go on
+ * to lock its new version. `key` must outlive the change. */
+void event_note(struct change *change, enum event_type type, uint64_t bucket_id, struct slice key,
+                const struct version_row *row);
+/* The deletion that was noted, if any, is that of a lifecycle rule. */
+void event_note_expired(struct change *change);
+/* After a command has succeeded: complete its event, and queue it. ERR_BUSY: a queue is full, which
+ * `result` names, and the command's writes must be dropped. */
+enum err events_commit(struct change *change, const struct command *command, struct result *result);
+
+/* The commands; their contracts are in meta/events.h. */
+enum err apply_event_access(struct change *change, const struct event *event);
+enum err apply_event_ack(struct change *change, const struct event_ack *ack);
+/* The result's stamp is the number of discarded events. */
+enum err apply_event_discard(struct change *change, const struct command_discard *command,
+                             struct result *result);
+/* See meta_event_queue_read. Needs a lane. */
+enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t target_id,
+                                uint32_t max, struct event_page **out_page);
+
+/* --- state_event_target.c --- */
+
+/* ERR_NOT_FOUND. */
+enum err event_target_read(struct change *change, uint64_t target_id, struct target_row *out_row);
+/* Store the row under its id. */
+void event_target_write(struct change *change, const struct target_row *row);
+/* The rules of a bucket, borrowed from `value`; none if it has no configuration. */
+enum err event_rules_read(struct change *change, uint64_t bucket_id, struct bytes *value,
+                          struct event_rules *out_rules);
+/* Before the rules of a bucket are replaced by `value`, or removed if that is empty: count the
+ * bucket for the targets that it names. ERR_INVALID: malformed rules. ERR_STALE: unknown target. */
+enum err events_replace_rules(struct change *change, uint64_t bucket_id, struct slice value);
+
+/* The commands; their contracts are in meta/events.h. */
+enum err apply_target_put(struct change *change, const struct command_target *command);
+enum err apply_target_remove(struct change *change, const struct command_target *command);
+
+/* Replaces the contents of *out_sealed. ERR_NOT_FOUND. Needs a lane, as do the next two. */
+enum err state_event_target_find(struct lane *lane, struct state *state, struct slice name,
+                                 struct target_row *out_row, struct bytes *out_sealed);
+/* In the order of ids. */
+enum err state_event_target_list(struct lane *lane, struct state *state,
+                                 struct event_target_list *out_list);
+/* Remove from `page` the buckets that have no rule for the target. */
+enum err state_event_filter_buckets(struct lane *lane, struct state *state, uint64_t target_id,
+                                    struct bucket_page *page);
+/* Whether a rule of the bucket selects reads. Reads nothing while no bucket has rules. With `lane`
+ * NULL, from memory or ERR_WOULD_BLOCK. */
+enum err state_bucket_reports_reads(struct lane *lane, struct state *state, uint64_t bucket_id,
+                                    bool *out_reports);

@@ -2,7 +2,7 @@
 #include "admin_rebalance_command.h"
 
 #include "base/mem.h"
-#include "size.h"
+#include "base/size.h"
 #include "table.h"
 
 #include <inttypes.h>

@@ -2,9 +2,9 @@
 #include "admin_usage_command.h"
 
 #include "base/mem.h"
+#include "base/size.h"
 #include "base/text.h"
 #include "s3/uri.h"
-#include "size.h"
 #include "table.h"
 
 #include <inttypes.h>

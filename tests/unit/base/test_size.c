@@ -1,5 +1,5 @@
 /* Sizes in arguments. */
-#include "size.h"
+#include "base/size.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
-/* See size.h. */
-#include "size.h"
+/* See base/size.h. */
+#include "base/size.h"
 
 #include "base/text.h"
 

@@ -1,6 +1,16 @@
 /* See public_access.h. */
 #include "public_access.h"
 
+void public_access_encode(const struct body_public_access_block *block,
+                          uint8_t out[PUBLIC_ACCESS_BYTES])
+{
+    out[0] = 1;
+    out[1] = (uint8_t)((block->block_acls ? PUBLIC_ACCESS_BLOCK_ACLS : 0) |
+                       (block->ignore_acls ? PUBLIC_ACCESS_IGNORE_ACLS : 0) |
+                       (block->block_policy ? PUBLIC_ACCESS_BLOCK_POLICY : 0) |
+                       (block->restrict_buckets ? PUBLIC_ACCESS_RESTRICT_BUCKETS : 0));
+}
+
 enum s3_error public_access_blocks(struct io *io, struct context *context, uint64_t bucket_id,
                                    uint8_t *out_bits)
 {

@@ -1,6 +1,7 @@
 /* The public access block of a bucket: what stops a policy from letting everybody in. */
 #pragma once
 #include "context.h"
+#include "s3/body.h"
 
 /* Bits are stored. With ACLs off the first two change nothing. */
 enum {
@@ -9,6 +10,11 @@ enum {
     PUBLIC_ACCESS_BLOCK_POLICY = 4,     /* a policy that does is refused */
     PUBLIC_ACCESS_RESTRICT_BUCKETS = 8, /* one that is there lets in only users */
 };
+
+enum { PUBLIC_ACCESS_BYTES = 2 };
+/* The stored form: a version, and the bits. */
+void public_access_encode(const struct body_public_access_block *block,
+                          uint8_t out[PUBLIC_ACCESS_BYTES]);
 
 /* 0 when nothing is set. */
 enum s3_error public_access_blocks(struct io *io, struct context *context, uint64_t bucket_id,

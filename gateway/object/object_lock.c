@@ -5,6 +5,19 @@
 #include "s3/date.h"
 #include "s3/lock.h"
 
+void object_lock_encode_configuration(const struct lock_configuration *given,
+                                      uint8_t out[LOCK_DEFAULT_BYTES])
+{
+    struct lock_default lock = {
+        .mode = given->days == 0 && given->years == 0 ? LOCK_NONE
+                : given->compliance                   ? LOCK_COMPLIANCE
+                                                      : LOCK_GOVERNANCE,
+        .days = given->days + given->years * LOCK_DAYS_PER_YEAR,
+        .in_years = given->years != 0,
+    };
+    lock_default_encode(&lock, out);
+}
+
 enum s3_error object_lock_required(struct io *io, struct context *context)
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};

@@ -2,6 +2,13 @@
 #pragma once
 #include "context.h"
 #include "lock_headers.h"
+#include "s3/lock.h"
+
+enum { LOCK_DAYS_PER_YEAR = 365 };
+
+/* The stored form of a bucket's object lock configuration. */
+void object_lock_encode_configuration(const struct lock_configuration *given,
+                                      uint8_t out[LOCK_DEFAULT_BYTES]);
 
 /* What the x-amz-object-lock headers of a write ask for. S3_INVALID_ARGUMENT; S3_INVALID_REQUEST:
  * the bucket has no object lock. */

@@ -9,8 +9,6 @@
 #include "text_body.h"
 #include "version_id.h"
 
-enum { DAYS_OF_YEAR = 365 };
-
 static const char *mode_text(enum lock_mode mode)
 {
     return mode == LOCK_COMPLIANCE ? "COMPLIANCE" : "GOVERNANCE";
@@ -25,14 +23,7 @@ enum s3_error op_put_object_lock(struct io *io, struct context *context)
     uint8_t value[LOCK_DEFAULT_BYTES];
     TRY(text_body_read(io, context, LOCK_DOCUMENT_BYTES_MAX, S3_MALFORMED_XML, &body, &text));
     TRY(lock_parse_configuration(text, &context->failure, &given));
-    struct lock_default lock = {
-        .mode = given.days == 0 && given.years == 0 ? LOCK_NONE
-                : given.compliance                  ? LOCK_COMPLIANCE
-                                                    : LOCK_GOVERNANCE,
-        .days = given.days + given.years * DAYS_OF_YEAR,
-        .in_years = given.years != 0,
-    };
-    lock_default_encode(&lock, value);
+    object_lock_encode_configuration(&given, value);
     enum err err = meta_bucket_config_put(io, context->gateway->options.meta, context->bucket.id,
                                           BUCKET_CONFIG_OBJECT_LOCK, slice_of(value, sizeof value));
     if (err == ERR_INVALID)
@@ -59,7 +50,7 @@ enum s3_error op_get_object_lock(struct io *io, struct context *context)
         xml_open(&xml, "DefaultRetention");
         xml_element_text(&xml, "Mode", mode_text(lock.mode));
         xml_element_u64(&xml, lock.in_years ? "Years" : "Days",
-                        lock.in_years ? lock.days / DAYS_OF_YEAR : lock.days);
+                        lock.in_years ? lock.days / LOCK_DAYS_PER_YEAR : lock.days);
     }
     xml_finish(&xml);
     return context_respond_xml(io, context, 200, &document);

@@ -30,7 +30,18 @@ def test_without_apt_dev_lists_every_missing_library(tmp_path):
     environment = os.environ | {"PATH": str(tools), "PKG_CONFIG_LIBDIR": str(tmp_path)}
     done = subprocess.run([source / "dev", "run"], env=environment, capture_output=True, text=True, timeout=120)
     assert done.returncode == 1
-    for library in ("liburing", "libxml2", "OpenSSL", "ISA-L", "Jansson", "xxHash", "libcurl", "cjose", "libnats"):
+    for library in (
+        "liburing",
+        "libxml2",
+        "OpenSSL",
+        "ISA-L",
+        "Jansson",
+        "xxHash",
+        "libcurl",
+        "cjose",
+        "LibYAML",
+        "libnats",
+    ):
         assert library in done.stderr
 
 

@@ -77,6 +77,35 @@ void lifecycle_header(struct io *io, struct context *context, const struct lifec
                            SLICE_PRINT(bytes_slice(&id)));
 }
 
+void lifecycle_written_header(struct io *io, struct context *context, struct slice tags,
+                              uint64_t bytes, const struct object_written *written)
+{
+    lifecycle_header(io, context,
+                     &(struct lifecycle_object){.key = s3_request_key(context->request),
+                                                .tags = tags,
+                                                .bytes = bytes,
+                                                .modified_ms = written->modified_ms});
+}
+
+void lifecycle_abort_headers(struct io *io, struct context *context, uint64_t created_ms)
+{
+    const struct lifecycle_rule *rule = NULL;
+    const struct lifecycle *lifecycle = find_rules(io, context);
+    if (lifecycle == NULL)
+        return;
+    uint64_t ms = lifecycle_aborts_ms(lifecycle, s3_request_key(context->request), created_ms,
+                                      context->gateway->options.day_ms, &rule);
+    if (ms == 0)
+        return;
+    char date[S3_DATE_HTTP_CHARS + 1];
+    s3_date_format_http(ms, date);
+    exchange_header_text(context->exchange, "x-amz-abort-date", date);
+    /* A rule's id can contain anything, so it is encoded as in x-amz-expiration. */
+    AUTO_VALUE(bytes) id = {.max = 3 * LIFECYCLE_ID_BYTES_MAX + 1};
+    s3_uri_encode(&id, rule->id, false);
+    exchange_header(context->exchange, "x-amz-abort-rule-id", bytes_slice(&id));
+}
+
 static const char *minimum_name(bool varies)
 {
     return varies ? "varies_by_storage_class" : "all_storage_classes_128K";

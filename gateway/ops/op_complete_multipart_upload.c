@@ -1,4 +1,5 @@
 /* CompleteMultipartUpload: match the parts, fold their digests, commit. No bytes move. */
+#include "bucket_lifecycle.h"
 #include "completion.h"
 #include "elements.h"
 #include "encryption.h"
@@ -60,6 +61,12 @@ static enum s3_error answer_again(struct io *io, struct context *context,
     struct object_checksum plain =
         encryption_convert_checksum(&encryption, &object->etag, &object->checksum);
     struct checksum checksum = checksum_of_object(&plain, object->etag.part_count);
+    struct object_written written = {.stamp = object->stamp,
+                                     .modified_ms = object->modified_ms,
+                                     .versioning =
+                                         object->has_id ? VERSIONING_ENABLED : VERSIONING_NEVER};
+    version_id_written(context, &written);
+    lifecycle_written_header(io, context, object->tags, object->bytes, &written);
     encryption_headers(context, &encryption);
     return answer(io, context, &object->etag, &checksum);
 }
@@ -96,6 +103,7 @@ static enum s3_error commit(struct io *io, struct context *context, const struct
         return S3_FAIL(S3_INVALID_PART, "a part was replaced concurrently");
     TRY(context_written(context, &complete.conditions, err, "upload complete"));
     version_id_written(context, &written);
+    lifecycle_written_header(io, context, upload->tags, completion->bytes, &written);
     return S3_OK;
 }
 

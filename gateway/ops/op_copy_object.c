@@ -4,6 +4,7 @@
 #include "attributes.h"
 #include "authorize.h"
 #include "body.h"
+#include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "copy_source.h"
 #include "elements.h"
@@ -279,6 +280,7 @@ static enum s3_error rewrite(struct io *io, struct context *context, struct copy
     TRY(context_written(context, &copy->conditions, err, "object copy"));
     object_writer_committed(writer);
     version_id_written(context, &written);
+    lifecycle_written_header(io, context, put.tags, put.bytes, &written);
     put.checksum = encryption_convert_checksum(&copy->encryption, &put.etag, &put.checksum);
     encryption_headers(context, &copy->encryption);
     return answer(io, context, &(struct sums){.etag = put.etag, .checksum = put.checksum},
@@ -330,6 +332,8 @@ static enum s3_error attempt(struct io *io, struct context *context, struct copy
     *out_stale = err == ERR_STALE;
     TRY(context_written(context, &copy->conditions, err, "object copy"));
     version_id_written(context, &written);
+    lifecycle_written_header(io, context, copy->replace_tags ? order.tags : source->tags,
+                             source->bytes, &written);
     encryption_headers(context, &copy->encryption);
     return answer(io, context, &sums, &written);
 }

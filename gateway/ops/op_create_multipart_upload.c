@@ -1,5 +1,6 @@
 /* CreateMultipartUpload. */
 #include "attributes.h"
+#include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "encryption.h"
 #include "multipart.h"
@@ -103,5 +104,6 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
     enum err err = meta_upload_create(io, context->gateway->options.meta, &create, &id);
     TRY(context_written(context, &(struct write_conditions){0}, err, "upload create"));
     encryption_headers(context, &encryption);
+    lifecycle_abort_headers(io, context, io_wall_ms(io));
     return answer(io, context, &kind, id);
 }

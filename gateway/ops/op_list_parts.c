@@ -1,5 +1,6 @@
 /* ListParts. */
 #include "base/mem.h"
+#include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "elements.h"
 #include "encryption.h"
@@ -89,5 +90,6 @@ enum s3_error op_list_parts(struct io *io, struct context *context)
     }
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     write_answer(context, upload, &query, page, &document);
+    lifecycle_abort_headers(io, context, upload->created_ms);
     return context_respond_xml(io, context, 200, &document);
 }

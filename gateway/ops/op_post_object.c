@@ -4,6 +4,7 @@
 #include "attributes.h"
 #include "authorize.h"
 #include "body.h"
+#include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "elements.h"
 #include "encryption.h"
@@ -231,6 +232,7 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     TRY(context_written(context, &put.conditions, err, "object post"));
     object_writer_committed(writer);
     version_id_written(context, &written);
+    lifecycle_written_header(io, context, put.tags, put.bytes, &written);
     put.checksum = encryption_convert_checksum(&encryption, &put.etag, &put.checksum);
     encryption_headers(context, &encryption);
     return answer(io, context, &put);

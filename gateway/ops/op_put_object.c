@@ -53,11 +53,7 @@ enum s3_error op_put_object(struct io *io, struct context *context)
     object_writer_committed(writer);
 
     version_id_written(context, &written);
-    lifecycle_header(io, context,
-                     &(struct lifecycle_object){.key = put.key,
-                                                .tags = put.tags,
-                                                .bytes = put.bytes,
-                                                .modified_ms = written.modified_ms});
+    lifecycle_written_header(io, context, put.tags, put.bytes, &written);
     context_etag_header(context, &put.etag);
     struct object_checksum checksum =
         encryption_convert_checksum(&encryption, &put.etag, &put.checksum);

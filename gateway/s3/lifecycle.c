@@ -90,15 +90,29 @@ bool lifecycle_ends_marker(const struct lifecycle *lifecycle, const struct lifec
     return false;
 }
 
+uint64_t lifecycle_aborts_ms(const struct lifecycle *lifecycle, struct slice key,
+                             uint64_t created_ms, uint64_t day_ms,
+                             const struct lifecycle_rule **out_rule)
+{
+    struct lifecycle_object object = {.key = key};
+    uint64_t soonest_ms = 0;
+    for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
+        const struct lifecycle_rule *rule = &lifecycle->rules[i];
+        if (rule->upload_days == 0 || !lifecycle_rule_matches(rule, &object))
+            continue;
+        uint64_t ms = lifecycle_due_ms(created_ms, rule->upload_days, day_ms);
+        if (soonest_ms == 0 || ms < soonest_ms) {
+            soonest_ms = ms;
+            *out_rule = rule;
+        }
+    }
+    return soonest_ms;
+}
+
 bool lifecycle_ends_upload(const struct lifecycle *lifecycle, struct slice key, uint64_t created_ms,
                            uint64_t day_ms, uint64_t now_ms)
 {
-    struct lifecycle_object object = {.key = key};
-    for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
-        const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        if (rule->upload_days != 0 && lifecycle_rule_matches(rule, &object) &&
-            lifecycle_due_ms(created_ms, rule->upload_days, day_ms) <= now_ms)
-            return true;
-    }
-    return false;
+    const struct lifecycle_rule *rule = NULL;
+    uint64_t ms = lifecycle_aborts_ms(lifecycle, key, created_ms, day_ms, &rule);
+    return ms != 0 && ms <= now_ms;
 }

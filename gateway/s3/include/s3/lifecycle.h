@@ -94,6 +94,10 @@ bool lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
 /* The key's only version is this delete marker, and nothing needs it any more. */
 bool lifecycle_ends_marker(const struct lifecycle *lifecycle, const struct lifecycle_object *marker,
                            uint64_t day_ms, uint64_t now_ms);
+/* When an incomplete upload is aborted, the soonest of all rules, and by which one; 0: never. */
+uint64_t lifecycle_aborts_ms(const struct lifecycle *lifecycle, struct slice key,
+                             uint64_t created_ms, uint64_t day_ms,
+                             const struct lifecycle_rule **out_rule);
 bool lifecycle_ends_upload(const struct lifecycle *lifecycle, struct slice key, uint64_t created_ms,
                            uint64_t day_ms, uint64_t now_ms);
 

@@ -1,8 +1,8 @@
 shale_headers(gateway_headers
-    HEADERS gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
-            gateway/key_options.h
-            gateway/permissions.h gateway/policy_submit.h gateway/principal.h gateway/random_word.h
-            gateway/traffic.h
+    HEADERS gateway/event_dispatcher.h gateway/event_format.h gateway/event_sender.h
+            gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
+            gateway/key_options.h gateway/permissions.h gateway/policy_submit.h gateway/principal.h
+            gateway/random_word.h gateway/traffic.h
     EXPORTS exchange kms meta storaged s3 runtime base)
 
 # From the lowest layer to the highest.
@@ -15,10 +15,11 @@ add_subdirectory(kms)
 add_subdirectory(request)
 add_subdirectory(auth)
 add_subdirectory(object)
+add_subdirectory(events)
 add_subdirectory(ops)
 
 # The S3 API over exchanges: admission, dispatch and error responses.
 shale_library(gateway
     SOURCES dispatch.c errors.c expiry.c gateway.c request_metrics.c transition.c
-    USES gateway_ops PkgConfig::CRYPTO
+    USES gateway_events gateway_ops PkgConfig::CRYPTO
     EXPORTS gateway_headers)

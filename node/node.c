@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "decommission.h"
+#include "gateway/event_dispatcher.h"
 #include "gateway/expiry.h"
 #include "node/credentials.h"
 #include "node/health.h"
@@ -53,6 +54,9 @@ struct node {
     struct fiber_group spreading; /* the seal key, to drives that joined */
     struct fiber_group expiring;
     struct fiber *expirer;
+    struct event_dispatcher_options events;
+    struct fiber_group dispatching;
+    struct fiber *dispatcher;
     struct fiber_group auditing;
     struct fiber *auditor;
     uint64_t day_ms;
@@ -318,6 +322,26 @@ static void expire(struct io *io, void *argument)
     node->expirer = NULL;
 }
 
+static void dispatch_events(struct io *io, void *argument)
+{
+    struct node *node = argument;
+    node->dispatcher = io_self(io);
+    event_dispatcher_run(io, &node->events);
+    node->dispatcher = NULL;
+}
+
+static enum err start_events(struct io *io, const struct node_options *options, struct node *node)
+{
+    if (node->reads_only || options->event_transport == NULL)
+        return OK;
+    node->events = (struct event_dispatcher_options){.meta = node->meta_client,
+                                                     .transport = options->event_transport,
+                                                     .region = options->s3.region,
+                                                     .is_ours = is_steward,
+                                                     .context = node};
+    return fiber_group_spawn(io, &node->dispatching, dispatch_events, node);
+}
+
 static void audit(struct io *io, void *argument)
 {
     struct node *node = argument;
@@ -391,6 +415,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         .body_budget_bytes = options->body_budget_bytes,
         .day_ms = options->day_ms,
         .web_identity = options->web_identity,
+        .event_transport = options->event_transport,
         .ready = gateway_is_ready,
         .time_is_confirmed = time_is_confirmed,
         .ready_context = node,
@@ -405,6 +430,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(fiber_group_spawn(io, &node->expiring, expire, node));
     if (!node->reads_only)
         TRY(start_backups(io, node));
+    TRY(start_events(io, options, node));
     TRY(fiber_group_spawn(io, &node->auditing, audit, node));
     node->serves_since_ns = io_now_ns(io);
     return OK;
@@ -511,6 +537,7 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     node->day_ms = options->day_ms;
     node->readiness = readiness_new(&node->cluster, options->readiness_report);
     fiber_group_init(&node->expiring);
+    fiber_group_init(&node->dispatching);
     fiber_group_init(&node->auditing);
     fiber_group_init(&node->spreading);
     fiber_group_init(&node->metadata.asking);
@@ -567,7 +594,10 @@ void node_stop(struct io *io, struct node *node)
     root_sync_stop(io, &node->root_sync);
     if (node->expirer != NULL)
         io_cancel(io, node->expirer);
+    if (node->dispatcher != NULL)
+        io_cancel(io, node->dispatcher);
     fiber_group_wait(io, &node->expiring);
+    fiber_group_wait(io, &node->dispatching);
     upgrade_stop(io, node->upgrade);
     node_recovery_stop(io, node->recovery);
     node_fence_leave(io, &node->fence);

@@ -9,6 +9,7 @@
 #include "s3/request.h"
 #include "storaged/client.h"
 
+struct event_transport;
 struct gateway;
 
 /* A request that was answered, or whose client left; all borrowed. */
@@ -37,6 +38,7 @@ struct gateway_options {
     struct meta_client *meta;
     struct storage_client *storage;
     struct kms *kms;
+    const struct event_transport *event_transport; /* NULL: no target can be reached */
     struct metrics *metrics;
     struct s3_config s3; /* borrowed strings */
     size_t

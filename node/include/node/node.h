@@ -46,7 +46,9 @@ struct node_options {
     struct redundancy redundancy;   /* of new blocks; zeros = by the number of drives */
     struct host_location location;  /* --zone, --rack */
     bool accepts_loss;              /* start although more drives are gone than can be borne */
-    bool auto_recover;              /* meta_group_options.auto_recover */
+    /* Borrowed; see gateway/event_sender.h. NULL: this host delivers no events. */
+    const struct event_transport *event_transport;
+    bool auto_recover;                          /* meta_group_options.auto_recover */
     const struct node_cluster_options *cluster; /* NULL: this host alone */
     /* Kept up to date from the start on, until node_stop returns. May be NULL. */
     struct readiness_report *readiness_report;

@@ -1,0 +1,5 @@
+# Event notifications: the rules of buckets, the messages, and their delivery.
+shale_module(gateway_events
+    SOURCES event_delivery.c event_dispatcher.c event_format.c event_sending.c
+    USES PkgConfig::CRYPTO PkgConfig::JANSSON
+    EXPORTS gateway_request)

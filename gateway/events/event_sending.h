@@ -1,0 +1,14 @@
+/* Calls of a sender with the deadline and the error text that every caller needs. In both
+ * functions, `out_error` has room for EVENT_ERROR_BYTES_MAX, and a failure replaces its contents
+ * with printable ASCII. */
+#pragma once
+#include "gateway/event_sender.h"
+
+/* Open a sender for the target of this name, as it is configured now. ERR_NOT_FOUND: there is no
+ * such target. ERR_IO: the transport failed. Other errors are those of the metadata. */
+enum err event_sender_open(struct io *io, struct meta_client *meta,
+                           const struct event_transport *transport, struct slice name,
+                           struct event_sender **out_sender, struct bytes *out_error);
+/* ERR_IO: the target did not confirm the message within EVENT_SEND_TIMEOUT_MS. */
+enum err event_sender_send(struct io *io, struct event_sender *sender,
+                           const struct event_message *message, struct bytes *out_error);

@@ -1,0 +1,18 @@
+/* Delivers the queued events of all targets (meta/events.h). The host of the metadata leader does
+ * it, and the next leader starts again from the oldest unacknowledged events.
+ *
+ * An event is sent only after all earlier events of its key were confirmed by the target or have
+ * left the queue. That holds for each host by itself, so a deposed leader that is still
+ * sending causes duplicates, but never a first delivery out of order. */
+#pragma once
+#include "gateway/event_sender.h"
+
+struct event_dispatcher_options {
+    struct meta_client *meta;
+    const struct event_transport *transport;
+    const char *region;             /* as in struct event_format */
+    bool (*is_ours)(void *context); /* whether this host delivers now; does not wait */
+    void *context;
+};
+/* Until the fiber is canceled. */
+void event_dispatcher_run(struct io *io, const struct event_dispatcher_options *options);

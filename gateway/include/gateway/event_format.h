@@ -1,0 +1,22 @@
+/* Event names and messages in S3's format (Amazon S3 User Guide, "Event message structure"). */
+#pragma once
+#include "meta/class_names.h"
+#include "meta/events.h"
+
+enum { EVENT_MESSAGE_BYTES_MAX = 16 << 10 };
+
+/* The types that a name such as "s3:ObjectCreated:*" selects, as a mask of EVENT_BIT. The mask is
+ * empty for events of features that Shale does not have, such as replication. ERR_INVALID: the name
+ * is unknown. ERR_UNSUPPORTED: such events occur, but are not reported. */
+enum err event_name_parse(struct slice name, uint32_t *out_types);
+
+struct event_format {
+    const char *region;                /* NULL: us-east-1 */
+    const struct class_names *classes; /* for transitions; may be NULL */
+};
+/* Append {"Records":[...]} with one record, on one line. It fits in EVENT_MESSAGE_BYTES_MAX. */
+void event_format_message(struct bytes *out, const struct event *event,
+                          const struct event_format *format);
+/* Append the s3:TestEvent message. */
+void event_format_test(struct bytes *out, struct slice bucket, uint64_t time_ms,
+                       uint64_t request_id);

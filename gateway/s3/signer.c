@@ -13,14 +13,19 @@
 
 enum { SIGNER_TEXT_BYTES_MAX = 256 << 10 };
 
+static uint8_t lower(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
+}
+
 static int compare_names(const void *left, const void *right)
 {
     const struct s3_header *const *a = left;
     const struct s3_header *const *b = right;
     size_t common = (*a)->name.bytes < (*b)->name.bytes ? (*a)->name.bytes : (*b)->name.bytes;
     for (size_t i = 0; i < common; i++) {
-        int x = (*a)->name.data[i] | 0x20;
-        int y = (*b)->name.data[i] | 0x20;
+        int x = lower((*a)->name.data[i]);
+        int y = lower((*b)->name.data[i]);
         if (x != y)
             return x - y;
     }
@@ -29,10 +34,8 @@ static int compare_names(const void *left, const void *right)
 
 static void append_lower_name(struct bytes *out, struct slice name)
 {
-    for (size_t i = 0; i < name.bytes; i++) {
-        uint8_t c = name.data[i];
-        bytes_append_byte(out, c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c);
-    }
+    for (size_t i = 0; i < name.bytes; i++)
+        bytes_append_byte(out, lower(name.data[i]));
 }
 
 static void sort_headers(const struct s3_head *head, const struct s3_header **sorted)

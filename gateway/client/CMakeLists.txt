@@ -4,3 +4,10 @@ shale_library(http_client
     HEADERS gateway/fetch.h gateway/http_client.h gateway/http_trust.h
     USES runtime_linux PkgConfig::CURL PkgConfig::CRYPTO
     EXPORTS runtime base)
+
+# Signed requests to other S3 services, and their XML responses.
+shale_library(s3_call
+    SOURCES s3_call.c
+    HEADERS gateway/s3_call.h
+    USES PkgConfig::CRYPTO
+    EXPORTS s3 base PkgConfig::XML2)

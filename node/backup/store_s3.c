@@ -5,16 +5,13 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "gateway/http_client.h"
-#include "s3/date.h"
-#include "s3/signer.h"
+#include "gateway/s3_call.h"
 #include "s3/uri.h"
 #include "s3/xml.h"
 
 #include <assert.h>
 #include <inttypes.h>
-#include <libxml/parser.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 
 enum {
     /* Parts grow by this much after every PARTS_PER_STEP, so 10,000 of them hold about 260 GiB. */
@@ -27,7 +24,6 @@ enum {
     LIST_PAGES_MAX = 64,
     ATTEMPTS_MAX = 3,
     RETRY_MS = 300,
-    SHA256_BYTES = 32,
 };
 #define REQUEST_NS (60 * IO_NS_PER_S)
 
@@ -72,46 +68,6 @@ bool store_s3_parse_url(const char *location, struct store_s3_url *out_url)
            !slice_starts_with(url.prefix, SLICE_LITERAL("/"));
 }
 
-/* --- XML responses --- */
-
-struct document {
-    xmlDoc *xml;
-    const xmlNode *root; /* NULL: the response was not XML */
-};
-
-static void document_deinit(struct document *document)
-{
-    xmlFreeDoc(document->xml);
-}
-
-static struct document document_parse(struct slice text)
-{
-    xmlInitParser();
-    xmlDoc *xml = text.bytes == 0
-                      ? NULL
-                      : xmlReadMemory((const char *)text.data, (int)text.bytes, NULL, NULL,
-                                      XML_PARSE_NONET | XML_PARSE_NOERROR | XML_PARSE_NOWARNING);
-    return (struct document){.xml = xml, .root = xml != NULL ? xmlDocGetRootElement(xml) : NULL};
-}
-
-static bool is_element(const xmlNode *node, const char *name)
-{
-    return node != NULL && node->type == XML_ELEMENT_NODE &&
-           strcmp((const char *)node->name, name) == 0;
-}
-
-/* The text of the first child element of that name, or "". Entity references are not expanded. */
-static const char *child_text(const xmlNode *parent, const char *name)
-{
-    for (const xmlNode *node = parent != NULL ? parent->children : NULL; node != NULL;
-         node = node->next) {
-        if (is_element(node, name) && node->children != NULL &&
-            node->children->type == XML_TEXT_NODE)
-            return (const char *)node->children->content;
-    }
-    return "";
-}
-
 /* --- requests --- */
 
 struct request {
@@ -120,7 +76,7 @@ struct request {
     const char *query; /* encoded, or NULL */
     const char *range; /* or NULL */
     struct slice body;
-    char body_hash[2 * SHA256_BYTES + 1];
+    char body_hash[S3_CALL_HASH_CHARS + 1];
     struct bytes response;
     unsigned status;
 };
@@ -128,15 +84,6 @@ struct request {
 static void request_deinit(struct request *request)
 {
     bytes_deinit(&request->response);
-}
-
-/* "NAME=VALUE"; the caller frees it. */
-static char *parameter(const char *name, const char *value)
-{
-    AUTO_VALUE(bytes) text = {.max = strlen(name) + 3 * strlen(value) + 1};
-    bytes_append_format(&text, "%s=", name);
-    s3_uri_encode(&text, slice_of_text(value), false);
-    return slice_to_text(bytes_slice(&text));
 }
 
 static char *target_of(const struct s3_store *self, const struct request *request)
@@ -157,37 +104,23 @@ static void hash_body(struct lane *lane, void *argument)
 {
     (void)lane;
     struct request *request = argument;
-    uint8_t hash[SHA256_BYTES];
-    int done = EVP_Digest(request->body.data, request->body.bytes, hash, NULL, EVP_sha256(), NULL);
-    assert(done == 1);
-    text_hex(slice_of(hash, sizeof hash), request->body_hash);
+    s3_call_hash(request->body, request->body_hash);
 }
 
 static void sign(const struct s3_store *self, const struct request *request, const char *target,
                  uint64_t now_ms, struct bytes *out)
 {
-    char date[S3_DATE_BASIC_CHARS + 1];
-    s3_date_format_basic(now_ms, date);
-    const struct s3_header headers[] = {
-        {SLICE_LITERAL("host"), self->url.address},
-        {SLICE_LITERAL("x-amz-content-sha256"), slice_of_text(request->body_hash)},
-        {SLICE_LITERAL("x-amz-date"), slice_of_text(date)},
-    };
-    struct s3_head head = {.method = slice_of_text(request->method),
-                           .target = slice_of_text(target),
-                           .version = SLICE_LITERAL("HTTP/1.1"),
-                           .headers = headers,
-                           .header_count = sizeof headers / sizeof headers[0]};
+    AUTO_STRING range = request->range != NULL ? mem_format("Range: %s\r\n", request->range) : NULL;
+    struct s3_call call = {.method = request->method,
+                           .host = self->url.address,
+                           .target = target,
+                           .headers = slice_of_text(range),
+                           .payload_hash = request->body_hash};
     struct s3_signer signer = {.access_key = slice_of_text(self->destination.access_key),
                                .secret = slice_of_text(self->destination.secret_key),
                                .region = slice_of_text(self->destination.region),
                                .now_ms = now_ms};
-    if (request->range != NULL)
-        bytes_append_format(out, "Range: %s\r\n", request->range);
-    bytes_append_format(out, "x-amz-content-sha256: %s\r\nx-amz-date: %s\r\nAuthorization: ",
-                        request->body_hash, date);
-    s3_signer_authorize(&signer, &head, out, NULL);
-    bytes_append_text(out, "\r\n");
+    s3_call_sign(&signer, &call, out, NULL);
 }
 
 static void load_trust(struct lane *lane, void *argument)
@@ -255,21 +188,21 @@ static enum err send_request(struct io *io, struct s3_store *self, struct reques
     TRY(err);
     if (request->status < 300)
         return OK;
-    AUTO_VALUE(document) error = document_parse(bytes_slice(&request->response));
+    AUTO_VALUE(s3_reply) error = s3_reply_parse(bytes_slice(&request->response));
     return backup_store_fail(&self->store, request->status == 404 ? ERR_NOT_FOUND : ERR_IO,
                              "%s responded to %s with status %u %.64s", self->address,
-                             request->method, request->status, child_text(error.root, "Code"));
+                             request->method, request->status, s3_reply_text(error.root, "Code"));
 }
 
 /* CompleteMultipartUpload can report an error with status 200, so the root element decides. */
 static enum err send_for_document(struct io *io, struct s3_store *self, struct request *request,
-                                  const char *root, struct document *out_document)
+                                  const char *root, struct s3_reply *out_document)
 {
     TRY(send_request(io, self, request));
-    *out_document = document_parse(bytes_slice(&request->response));
-    if (!is_element(out_document->root, root))
+    *out_document = s3_reply_parse(bytes_slice(&request->response));
+    if (!s3_reply_is(out_document->root, root))
         return backup_store_fail(&self->store, ERR_IO, "%s did not respond with a %s %.64s",
-                                 self->address, root, child_text(out_document->root, "Code"));
+                                 self->address, root, s3_reply_text(out_document->root, "Code"));
     return OK;
 }
 
@@ -299,9 +232,9 @@ static enum err begin(struct io *io, struct backup_store *store, const char *nam
 static enum err create_upload(struct io *io, struct s3_store *self)
 {
     AUTO_VALUE(request) request = {.method = "POST", .name = self->name, .query = "uploads="};
-    AUTO_VALUE(document) result = {0};
+    AUTO_VALUE(s3_reply) result = {0};
     TRY(send_for_document(io, self, &request, "InitiateMultipartUploadResult", &result));
-    self->upload_query = parameter("uploadId", child_text(result.root, "UploadId"));
+    self->upload_query = s3_call_parameter("uploadId", s3_reply_text(result.root, "UploadId"));
     self->xml = xml_document(&self->completion, "CompleteMultipartUpload", true);
     return OK;
 }
@@ -345,7 +278,7 @@ static enum err complete_upload(struct io *io, struct s3_store *self)
                .name = self->name,
                .query = self->upload_query,
                .body = bytes_slice(&self->completion)};
-    AUTO_VALUE(document) result = {0};
+    AUTO_VALUE(s3_reply) result = {0};
     return send_for_document(io, self, &request, "CompleteMultipartUploadResult", &result);
 }
 
@@ -397,7 +330,7 @@ static enum err read_piece(struct io *io, struct backup_store *store, const char
 /* The name of the file that `entry` lists; NULL if its key lacks the prefix. */
 static const char *name_in(const struct s3_store *self, const xmlNode *entry, const char *prefix)
 {
-    const char *key = child_text(entry, "Key");
+    const char *key = s3_reply_text(entry, "Key");
     return strncmp(key, prefix, strlen(prefix)) == 0 ? key + strlen(self->key_prefix) : NULL;
 }
 
@@ -406,24 +339,25 @@ static enum err list(struct io *io, struct backup_store *store, const char *pref
 {
     struct s3_store *self = self_of(store);
     AUTO_STRING key_prefix = mem_format("%s%s", self->key_prefix, prefix);
-    AUTO_STRING selection = parameter("prefix", key_prefix);
+    AUTO_STRING selection = s3_call_parameter("prefix", key_prefix);
     AUTO_STRING token = NULL;
     for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
         AUTO_STRING query = mem_format("%s%slist-type=2&%s", token != NULL ? token : "",
                                        token != NULL ? "&" : "", selection);
         AUTO_VALUE(request) request = {.method = "GET", .query = query};
-        AUTO_VALUE(document) result = {0};
+        AUTO_VALUE(s3_reply) result = {0};
         TRY(send_for_document(io, self, &request, "ListBucketResult", &result));
         for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
             const char *name =
-                is_element(node, "Contents") ? name_in(self, node, key_prefix) : NULL;
+                s3_reply_is(node, "Contents") ? name_in(self, node, key_prefix) : NULL;
             if (name != NULL)
                 bytes_append(out_names, slice_of(name, strlen(name) + 1));
         }
-        if (strcmp(child_text(result.root, "IsTruncated"), "true") != 0)
+        if (strcmp(s3_reply_text(result.root, "IsTruncated"), "true") != 0)
             return OK;
         mem_free(token);
-        token = parameter("continuation-token", child_text(result.root, "NextContinuationToken"));
+        token = s3_call_parameter("continuation-token",
+                                  s3_reply_text(result.root, "NextContinuationToken"));
     }
     return backup_store_fail(store, ERR_LIMIT, "the destination has too many objects");
 }
@@ -438,17 +372,17 @@ static enum err sweep(struct io *io, struct backup_store *store, const char *pre
 {
     struct s3_store *self = self_of(store);
     AUTO_STRING key_prefix = mem_format("%s%s", self->key_prefix, prefix);
-    AUTO_STRING selection = parameter("prefix", key_prefix);
+    AUTO_STRING selection = s3_call_parameter("prefix", key_prefix);
     AUTO_STRING query = mem_format("%s&uploads=", selection);
     AUTO_VALUE(request) request = {.method = "GET", .query = query};
-    AUTO_VALUE(document) result = {0};
+    AUTO_VALUE(s3_reply) result = {0};
     TRY(send_for_document(io, self, &request, "ListMultipartUploadsResult", &result));
     for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
-        const char *name = is_element(node, "Upload") ? name_in(self, node, key_prefix) : NULL;
+        const char *name = s3_reply_is(node, "Upload") ? name_in(self, node, key_prefix) : NULL;
         struct backup_entry entry;
         if (name == NULL || !backup_entry_parse(name, &entry))
             continue;
-        AUTO_STRING upload = parameter("uploadId", child_text(node, "UploadId"));
+        AUTO_STRING upload = s3_call_parameter("uploadId", s3_reply_text(node, "UploadId"));
         TRY(delete_at(io, self, name, upload));
     }
     return OK;

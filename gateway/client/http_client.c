@@ -31,7 +31,9 @@ struct transfer {
     struct http_client *client;
     const struct http_call *call;
     uint64_t body_bytes;
-    long wait_ms; /* until libcurl's next timer; negative: none */
+    struct slice piece; /* the unsent part of the upload's current piece */
+    bool paused;        /* libcurl waits for the next piece */
+    long wait_ms;       /* until libcurl's next timer; negative: none */
     bool done;
     CURLcode code; /* once done */
 };
@@ -85,6 +87,19 @@ static size_t receive_body(char *data, size_t size, size_t count, void *context)
         return bytes;
     bytes_append(body, slice_of(data, bytes));
     return body->overflow ? CURL_WRITEFUNC_ERROR : bytes;
+}
+
+static size_t send_piece(char *out, size_t size, size_t count, void *context)
+{
+    struct transfer *transfer = context;
+    struct slice part = slice_first(transfer->piece, size * count);
+    if (part.bytes == 0) {
+        transfer->paused = true;
+        return CURL_READFUNC_PAUSE;
+    }
+    memcpy(out, part.data, part.bytes);
+    transfer->piece = slice_skip(transfer->piece, part.bytes);
+    return part.bytes;
 }
 
 /* --- setup --- */
@@ -154,6 +169,7 @@ static enum err set_up(struct http_client *client, const struct http_client_opti
     SET(client, CURLOPT_UPLOAD_BUFFERSIZE, (long)TRANSFER_BUFFER_BYTES);
     SET(client, CURLOPT_ERRORBUFFER, client->failure);
     SET(client, CURLOPT_WRITEFUNCTION, receive_body);
+    SET(client, CURLOPT_READFUNCTION, send_piece);
     CURLcode code = options->https ? set_trust(client, options->trust) : CURLE_OK;
     return code == CURLE_OK ? OK : fail(client, ERR_MISMATCH, curl_easy_strerror(code));
 }
@@ -191,8 +207,10 @@ static struct curl_slist *add_header(struct curl_slist *list, const char *line)
     return list;
 }
 
-static struct curl_slist *list_headers(const struct http_client *client, struct slice lines)
+static struct curl_slist *list_headers(const struct http_client *client,
+                                       const struct http_call *call)
 {
+    struct slice lines = call->headers;
     AUTO_STRING host = mem_format("Host: %s", client->address);
     struct curl_slist *list = add_header(NULL, host);
     while (lines.bytes > 0) {
@@ -202,8 +220,10 @@ static struct curl_slist *list_headers(const struct http_client *client, struct 
         list = add_header(list, line);
         lines = slice_skip(lines, end + 2);
     }
+    /* A server that refuses a long body can close the connection before its response is read. */
+    list = add_header(list, call->upload != NULL ? "Expect: 100-continue" : "Expect:");
     /* A name without a value suppresses the header that libcurl would add. */
-    return add_header(add_header(add_header(list, "Accept:"), "Content-Type:"), "Expect:");
+    return add_header(add_header(list, "Accept:"), "Content-Type:");
 }
 
 static void set_method(struct http_client *client, const struct http_call *call)
@@ -216,6 +236,11 @@ static void set_method(struct http_client *client, const struct http_call *call)
         SET(client, CURLOPT_NOBODY, 1L);
     if (!has_body)
         return;
+    if (call->upload != NULL) {
+        SET(client, CURLOPT_UPLOAD, 1L);
+        SET(client, CURLOPT_INFILESIZE_LARGE, (curl_off_t)call->upload->bytes);
+        return;
+    }
     SET(client, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->body.bytes);
     /* With NULL, libcurl would read the body from standard input. */
     SET(client, CURLOPT_POSTFIELDS, call->body.bytes > 0 ? (const char *)call->body.data : "");
@@ -229,6 +254,10 @@ static void advance(struct lane *lane, void *argument)
     (void)lane;
     struct transfer *transfer = argument;
     CURLM *multi = transfer->client->multi;
+    if (transfer->paused && transfer->piece.bytes > 0) {
+        transfer->paused = false;
+        (void)curl_easy_pause(transfer->client->easy, CURLPAUSE_CONT); /* or the transfer fails */
+    }
     struct epoll_event events[EVENTS_MAX];
     int count = epoll_wait(transfer->client->epoll_fd, events, EVENTS_MAX, 0);
     int remaining = 0;
@@ -253,6 +282,9 @@ static enum err drive(struct io *io, struct transfer *transfer, struct poller *p
     uint64_t end_ns = io_deadline(io);
     if (end_ns == 0)
         end_ns = io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS;
+    uint64_t limit_ns = end_ns - io_now_ns(io);
+    const struct http_upload *upload = transfer->call->upload;
+    uint64_t supplied_bytes = 0;
     for (;;) {
         if (transfer->client->lane != NULL)
             TRY(lane_run(io, transfer->client->lane, advance, transfer));
@@ -260,6 +292,14 @@ static enum err drive(struct io *io, struct transfer *transfer, struct poller *p
             advance(NULL, transfer);
         if (transfer->done)
             return OK;
+        if (transfer->paused && supplied_bytes < upload->bytes) {
+            TRY(upload->next(io, upload->context, &transfer->piece));
+            assert(transfer->piece.bytes > 0);
+            supplied_bytes += transfer->piece.bytes;
+            end_ns = io_now_ns(io) + limit_ns;
+            (void)io_set_deadline(io, end_ns); /* the caller restores its own */
+            continue;
+        }
         uint64_t now_ns = io_now_ns(io);
         if (now_ns >= end_ns)
             return ERR_TIMEOUT;
@@ -317,11 +357,12 @@ enum err http_client_call(struct io *io, struct http_client *client, const struc
     if (call->target[0] != '/' || !is_visible_ascii(call->target))
         return fail(client, ERR_INVALID, "the path or query is not percent-encoded");
     struct transfer transfer = {.client = client, .call = call};
-    struct curl_slist *headers = list_headers(client, call->headers);
+    struct curl_slist *headers = list_headers(client, call);
     set_method(client, call);
     SET(client, CURLOPT_REQUEST_TARGET, call->target); /* libcurl would normalize a URL */
     SET(client, CURLOPT_HTTPHEADER, headers);
     SET(client, CURLOPT_WRITEDATA, &transfer);
+    SET(client, CURLOPT_READDATA, &transfer);
     client->failure[0] = '\0';
     enum err err = perform(io, &transfer);
     SET(client, CURLOPT_HTTPHEADER, NULL);
@@ -351,4 +392,13 @@ struct slice http_client_header(const struct http_client *client, const char *na
     if (curl_easy_header(client->easy, name, 0, CURLH_HEADER, -1, &header) != CURLHE_OK)
         return slice_of(NULL, 0);
     return slice_of_text(header->value);
+}
+
+void http_client_each_header(const struct http_client *client,
+                             void (*visit)(void *context, const char *name, const char *value),
+                             void *context)
+{
+    struct curl_header *header = NULL;
+    while ((header = curl_easy_nextheader(client->easy, CURLH_HEADER, -1, header)) != NULL)
+        visit(context, header->name, header->value);
 }

@@ -25,11 +25,22 @@ struct http_client *http_client_new(const struct http_client_options *options);
 void http_client_free(struct http_client *client);
 DEFINE_AUTO(http_client, http_client_free)
 
+/* A request body that is produced while it is sent. */
+struct http_upload {
+    uint64_t bytes; /* of all pieces together */
+    /* Supply the next piece, which is not empty and stays valid until the next call. Runs on the
+     * calling fiber and can wait; each piece moves the fiber's deadline to renew the time limit.
+     * An error closes the connection and becomes the result of the request. */
+    enum err (*next)(struct io *io, void *context, struct slice *out_piece);
+    void *context;
+};
+
 struct http_call {
     const char *method;
     const char *target;   /* path and query, percent-encoded */
     struct slice headers; /* lines, each ending in CRLF; Host and Content-Length are added */
     struct slice body;    /* for PUT and POST */
+    const struct http_upload *upload; /* for PUT, in place of `body`; never sent twice */
     /* The response body is appended here, up to its `max`; NULL: it is discarded. */
     struct bytes *response_body;
 };
@@ -49,3 +60,7 @@ enum err http_client_call(struct io *io, struct http_client *client, const struc
 const char *http_client_failure(const struct http_client *client);
 /* A header of the last response, or an empty slice. Valid until the client is used again. */
 struct slice http_client_header(const struct http_client *client, const char *name);
+/* Call `visit` for each header of the last response, in order. */
+void http_client_each_header(const struct http_client *client,
+                             void (*visit)(void *context, const char *name, const char *value),
+                             void *context);

@@ -15,5 +15,6 @@ shale_module(gateway_ops
             op_put_bucket_tagging.c op_put_bucket_versioning.c op_put_object.c
             op_put_object_tagging.c op_put_public_access_block.c op_security_token.c
             op_restore_object.c op_upload_part.c op_upload_part_copy.c
+            op_bucket_website.c
     USES PkgConfig::CRYPTO
     EXPORTS gateway_object)

@@ -15,7 +15,6 @@ static const struct setting {
     {S3_OP_GET_BUCKET_ACCELERATE, S3_OK, NULL, "AccelerateConfiguration", ""},
     {S3_OP_GET_BUCKET_REQUEST_PAYMENT, S3_OK, NULL, "RequestPaymentConfiguration",
      "<Payer>BucketOwner</Payer>"},
-    {S3_OP_GET_BUCKET_WEBSITE, S3_NO_SUCH_WEBSITE_CONFIGURATION, NULL, NULL, NULL},
     {S3_OP_GET_BUCKET_REPLICATION, S3_REPLICATION_CONFIGURATION_NOT_FOUND, NULL, NULL, NULL},
 };
 

@@ -16,6 +16,9 @@ operation_fn op_put_bucket_encryption;
 operation_fn op_delete_bucket_encryption;
 operation_fn op_get_bucket_versioning;
 operation_fn op_put_bucket_versioning;
+operation_fn op_get_bucket_website;
+operation_fn op_put_bucket_website;
+operation_fn op_delete_bucket_website;
 operation_fn op_put_object;
 operation_fn op_post_object; /* a browser's upload; verifies its signature itself */
 operation_fn op_get_object;  /* HEAD too */

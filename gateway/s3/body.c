@@ -35,6 +35,7 @@ static const struct document *const documents[BODY_KIND_COUNT] = {
     [BODY_RETENTION] = &document_retention,
     [BODY_LEGAL_HOLD] = &document_legal_hold,
     [BODY_RESTORE] = &document_restore,
+    [BODY_WEBSITE] = &document_website,
     [BODY_ENCRYPTION] = &document_encryption,
 };
 

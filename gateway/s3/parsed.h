@@ -67,6 +67,15 @@ const struct s3_pair *query_find_nocase(const struct s3_request *request, const 
 /* Lower-case copy in an arena that has room for it. */
 struct slice append_lower(struct bytes *arena, struct slice text);
 
+/* request.c: the origin form of the target. The absolute form (RFC 9112 §3.2.2) must name the host
+ * that is signed. */
+enum s3_error origin_form(const struct s3_head *head, struct slice *out_target);
+/* Host without port, and without the dot that ends a full domain name; brackets of an IPv6 address
+ * stay. */
+struct slice host_name(struct slice host);
+/* The labels of `host` before the domain, in their original case; empty if it is not below it. */
+struct slice host_subdomain(struct slice host, const char *domain_text);
+
 /* request.c: a request to the Security Token Service, which has another scope, and signs its body
  * without a header that says so. */
 bool is_token_request(const struct s3_request *request);

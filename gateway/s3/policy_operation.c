@@ -122,6 +122,8 @@ static const struct s3_operation_policy table[S3_OP_END] = {
                                      .reads_body = true},
     [S3_OP_RESTORE_OBJECT] = {.action = "s3:RestoreObject", .keys = VERSION},
     [S3_OP_GET_BUCKET_WEBSITE] = {.action = "s3:GetBucketWebsite"},
+    [S3_OP_PUT_BUCKET_WEBSITE] = {.action = "s3:PutBucketWebsite"},
+    [S3_OP_DELETE_BUCKET_WEBSITE] = {.action = "s3:DeleteBucketWebsite"},
     [S3_OP_GET_BUCKET_REPLICATION] = {.action = "s3:GetReplicationConfiguration"},
     [S3_OP_GET_PUBLIC_ACCESS_BLOCK] = {.action = "s3:GetBucketPublicAccessBlock"},
     [S3_OP_PUT_PUBLIC_ACCESS_BLOCK] = {.action = "s3:PutBucketPublicAccessBlock"},

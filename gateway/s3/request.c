@@ -87,9 +87,7 @@ static enum s3_error parse_method(struct s3_request *request, struct s3_failure 
     return S3_FAIL(S3_METHOD_NOT_ALLOWED, "unknown method");
 }
 
-/* The origin form of the target. The absolute form (RFC 9112 §3.2.2) must name the host that is
- * signed. */
-static enum s3_error origin_form(const struct s3_head *head, struct slice *out_target)
+enum s3_error origin_form(const struct s3_head *head, struct slice *out_target)
 {
     struct slice target = head->target;
     bool is_http = slice_equal_nocase(slice_first(target, 7), SLICE_LITERAL("http://"));
@@ -193,9 +191,7 @@ static void build_view(struct s3_request *request)
     assert(!request->header_bytes.overflow);
 }
 
-/* Host without port, and without the dot that ends a full domain name; brackets of an IPv6 address
- * stay. */
-static struct slice host_name(struct slice host)
+struct slice host_name(struct slice host)
 {
     for (size_t i = host.bytes; i > 0; i--) {
         uint8_t c = host.data[i - 1];
@@ -210,21 +206,28 @@ static struct slice host_name(struct slice host)
     return slice_first(host, host.bytes - ends_with_dot);
 }
 
+struct slice host_subdomain(struct slice host, const char *domain_text)
+{
+    struct slice name = host_name(host);
+    struct slice domain = host_name(slice_of_text(domain_text)); /* as typed */
+    if (name.bytes <= domain.bytes + 1)
+        return (struct slice){0};
+    size_t label_bytes = name.bytes - domain.bytes - 1;
+    bool matches = name.data[label_bytes] == '.' &&
+                   slice_equal_nocase(slice_skip(name, label_bytes + 1), domain);
+    return slice_first(name, matches ? label_bytes : 0);
+}
+
 /* The bucket in front of one of the configured domains, or empty. Names of hosts have no letter
  * case, those of buckets are lower. */
 static struct slice bucket_of_host(struct s3_request *request)
 {
     const struct s3_config *config = request->config;
     const struct view_header *host = view_find(request, "host");
-    struct slice name = host == NULL ? (struct slice){0} : host_name(host->value);
-    for (uint32_t i = 0; i < config->domain_count; i++) {
-        struct slice domain = host_name(slice_of_text(config->domains[i])); /* as typed */
-        if (name.bytes <= domain.bytes + 1)
-            continue;
-        size_t label_bytes = name.bytes - domain.bytes - 1;
-        if (name.data[label_bytes] == '.' &&
-            slice_equal_nocase(slice_skip(name, label_bytes + 1), domain))
-            return append_lower(&request->header_bytes, slice_first(name, label_bytes));
+    for (uint32_t i = 0; host != NULL && i < config->domain_count; i++) {
+        struct slice bucket = host_subdomain(host->value, config->domains[i]);
+        if (bucket.bytes > 0)
+            return append_lower(&request->header_bytes, bucket);
     }
     return (struct slice){0};
 }

@@ -213,6 +213,10 @@ SETTINGS = {  # before the test, and what the test sets
         "</CORSConfiguration>"
         for method in ("GET", "PUT")
     ],
+    "website": [
+        f"<WebsiteConfiguration><IndexDocument><Suffix>{name}</Suffix></IndexDocument></WebsiteConfiguration>"
+        for name in "ab"
+    ],
     "lifecycle": [
         "<LifecycleConfiguration><Rule><ID>a</ID><Status>Enabled</Status><Filter/>"
         f"<Expiration><Days>{days}</Days></Expiration></Rule></LifecycleConfiguration>"
@@ -263,7 +267,6 @@ OPERATIONS = {
     ),
     "DeleteBucketEncryption": Operation("DELETE bucket encryption", "PutEncryptionConfiguration"),
     "GetBucketEncryption": Operation("GET bucket encryption", "GetEncryptionConfiguration", status=404),
-    "GetBucketWebsite": Operation("GET bucket website", "GetBucketWebsite", status=404),
     "GetBucketReplication": Operation("GET bucket replication", "GetReplicationConfiguration", status=404),
     "GetBucketNotificationConfiguration": Operation("GET bucket notification", "GetBucketNotification"),
     "GetBucketLogging": Operation("GET bucket logging", "GetBucketLogging"),
@@ -342,6 +345,7 @@ OPERATIONS = {
 for setting, name, action in (
     ("tagging", "BucketTagging", "BucketTagging"),
     ("cors", "BucketCors", "BucketCORS"),
+    ("website", "BucketWebsite", "BucketWebsite"),
     ("lifecycle", "BucketLifecycleConfiguration", "LifecycleConfiguration"),
     ("policy", "BucketPolicy", "BucketPolicy"),
     ("publicAccessBlock", "PublicAccessBlock", "BucketPublicAccessBlock"),
@@ -351,7 +355,7 @@ for setting, name, action in (
     OPERATIONS[f"Get{name}"] = Operation(f"GET bucket {setting}", f"Get{action}")
     OPERATIONS[f"Put{name}"] = Operation(f"PUT bucket {setting}", f"Put{action}", sent, SETTINGS[setting][1])
     OPERATIONS[f"Delete{name.removesuffix('Configuration')}"] = Operation(
-        f"DELETE bucket {setting}", "DeleteBucketPolicy" if setting == "policy" else f"Put{action}"
+        f"DELETE bucket {setting}", f"Delete{action}" if setting in ("policy", "website") else f"Put{action}"
     )
 
 

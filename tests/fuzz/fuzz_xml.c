@@ -167,6 +167,8 @@ static void print_body(struct bytes *out, const struct body *body)
     case BODY_ENCRYPTION:
         assert(body->encryption.key_id.bytes == 0 || body->encryption.mode == SSE_KMS);
         return sse_bucket_rule_encode(&body->encryption, out);
+    case BODY_WEBSITE:
+        return website_write(&body->website, out);
     case BODY_RESTORE:
         return;
     }

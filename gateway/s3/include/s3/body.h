@@ -16,6 +16,7 @@
 #include "s3/lock.h"
 #include "s3/sse.h"
 #include "s3/tagging.h"
+#include "s3/website.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -35,10 +36,11 @@ enum body_kind {
     BODY_LEGAL_HOLD,            /* PutObjectLegalHold */
     BODY_RESTORE,               /* RestoreObject; yields no values */
     BODY_ENCRYPTION,            /* PutBucketEncryption */
+    BODY_WEBSITE,               /* PutBucketWebsite */
 };
 
 enum {
-    BODY_KIND_COUNT = 15,
+    BODY_KIND_COUNT = 16,
     BODY_DEPTH_MAX = 16,
     BODY_DELETE_COUNT_MAX = 1000,
     BODY_PART_COUNT_MAX = 10000,
@@ -141,6 +143,7 @@ struct body {
         struct lock_configuration object_lock;
         struct lock_retention retention;
         bool legal_hold;
+        struct website website;
         struct sse_bucket_rule encryption;
     };
 };

@@ -194,6 +194,7 @@
       "order of the fields.")                                                                      \
     X(S3_VALIDATION_ERROR, "ValidationError", 400,                                                 \
       "The input fails to satisfy the constraints of the action.")                                 \
+    X(S3_WEBSITE_REDIRECT, "WebsiteRedirect", 301, "Request does not contain a bucket name.")      \
     X(S3_X_AMZ_CONTENT_SHA256_MISMATCH, "XAmzContentSHA256Mismatch", 400,                          \
       "The provided 'x-amz-content-sha256' header does not match what was computed.")
 

@@ -81,6 +81,16 @@ static const struct sample {
          E(ApplyServerSideEncryptionByDefault, E(SSEAlgorithm, "aws:kms") E(KMSMasterKeyID, "k"))
              E(BucketKeyEnabled, "true") E(BlockedEncryptionTypes, E(EncryptionType, "SSE-C"))))},
     {BODY_LEGAL_HOLD, "", E(LegalHold, E(Status, "ON"))},
+    {BODY_WEBSITE, " RoutingRule ",
+     E(WebsiteConfiguration,
+       E(IndexDocument, E(Suffix, "i")) E(ErrorDocument, E(Key, "e"))
+           E(RoutingRules,
+             E(RoutingRule,
+               E(Condition, E(KeyPrefixEquals, "a") E(HttpErrorCodeReturnedEquals, "404"))
+                   E(Redirect, E(HostName, "h") E(Protocol, "https") E(ReplaceKeyWith, "k")
+                                   E(HttpRedirectCode, "302")))))},
+    {BODY_WEBSITE, "",
+     E(WebsiteConfiguration, E(RedirectAllRequestsTo, E(HostName, "h") E(Protocol, "http")))},
     {BODY_RESTORE, "", E(RestoreRequest, E(Days, "1") E(GlacierJobParameters, E(Tier, "Bulk")))},
 };
 

@@ -1,17 +1,18 @@
 # The whole node in the simulator. Longer runs: ./dev sim --seeds N --base SEED.
-add_executable(sim_node sim_node.c sim_drives.c sim_request.c)
+add_executable(sim_node sim_node.c sim_drives.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_node PRIVATE node gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_slow sim_slow.c sim_request.c)
+add_executable(sim_slow sim_slow.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_slow PRIVATE node gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_versions.c
-               sim_request.c promise.c sim_scenarios.c sim_trial.c sim_admin.c sim_committed.c
+               sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
+               sim_admin.c sim_committed.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c)
 target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 meta meta_format
                       storaged storaged_format kv runtime_sim base PkgConfig::CRYPTO)
 shale_see_private(sim_cluster kv runtime_sim)
-add_executable(sim_fencing sim_fencing.c sim_story.c sim_request.c)
+add_executable(sim_fencing sim_fencing.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_backup sim_backup.c sim_story.c sim_request.c)
+add_executable(sim_backup sim_backup.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_dependencies(seeded sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
@@ -45,6 +46,9 @@ shale_sim_seeds(cluster quick 1 sim_cluster --faults 3)
 shale_sim_seeds(cluster_growth quick 1 sim_cluster --growth --faults 3)
 shale_sim_seeds(cluster_promise "quick;full" 1 sim_cluster --promise default --faults 3)
 shale_sim_seeds(cluster_versions "quick;full" 1001 sim_cluster --versions --faults 3)
+shale_sim_seeds(node_encrypted "quick;full" 2001 sim_node --encrypt)
+shale_sim_seeds(cluster_encrypted "quick;full" 2001 sim_cluster --encrypt --versions --faults 3)
+shale_sim_seeds(growth_encrypted "quick;full" 2001 sim_cluster --encrypt --growth --faults 3)
 # Seeds that found faults: a table kept on drives that were closed, drives that were forgotten while
 # their host was cut off, and drives refused because their start was tried twice.
 foreach(seed 41000371 41000799 51000638)

@@ -4,7 +4,7 @@
  * are whole. In the end everything is whole, and every host gives every object bit for bit.
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
- *             [--promise SCENARIO,...] [--growth]
+ *             [--promise SCENARIO,...] [--growth] [--encrypt]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -181,6 +181,7 @@ static void perform(struct io *io, void *argument)
     struct requester requester = {.sim = host->world->sim,
                                   .node = host->node,
                                   .is_timed = host->world->is_timed,
+                                  .encrypts = host->world->encrypts,
                                   .verbose = host->world->verbose,
                                   .send_delay_ns = operation->send_delay_ns};
     struct memory_exchange memory;
@@ -647,7 +648,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool verbose, versions, growth;
+    bool encrypts, verbose, versions, growth;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -656,6 +657,7 @@ static struct arguments parse_arguments(int argc, char **argv)
     for (int i = 1; i < argc; i++) {
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
         bool *flag = strcmp(argv[i], "--verbose") == 0    ? &given.verbose
+                     : strcmp(argv[i], "--encrypt") == 0  ? &given.encrypts
                      : strcmp(argv[i], "--versions") == 0 ? &given.versions
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
                                                           : NULL;
@@ -676,7 +678,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                                                              : NULL;
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
-                 "[--verbose] [--promise SCENARIO,...] [--growth]");
+                 "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -701,6 +703,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     *world = (struct world){.seed = seed,
                             .next_seed = seed << 20,
                             .versions = given->versions,
+                            .encrypts = given->encrypts,
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
     make_world(world);

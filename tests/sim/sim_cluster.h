@@ -79,6 +79,7 @@ struct world {
     const char *scenario;                              /* that runs; NULL: none */
     unsigned clients_running;
     bool versions; /* buckets keep them, see sim_versions.h */
+    bool encrypts; /* sim_encryption.h */
     bool bucket_made, read_slowly, clients_end, verbose;
     /* Changes the options of a host at each start. May be NULL. */
     void (*configure)(void *context, const struct host *host, struct node_options *options);

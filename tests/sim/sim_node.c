@@ -5,7 +5,8 @@
  * the seed decides) some are hurt at random moments, never more at a time than the redundancy
  * bears; at the end everything is whole, and readable with that many drives taken away.
  *
- * sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] [--verbose]
+ * sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] [--encrypt]
+ *          [--verbose]
  *
  * Each key belongs to one client fiber, so what a key may hold is a short list: the last
  * acknowledged state, and the states of requests since then whose outcome nobody was told.
@@ -16,6 +17,7 @@
 #include "base/text.h"
 #include "runtime/sync.h"
 #include "sim_drives.h"
+#include "sim_encryption.h"
 #include "storaged/server.h"
 
 enum {
@@ -76,6 +78,7 @@ static void perform(struct io *io, struct world *world, const struct request *re
     struct requester requester = {.sim = world->sim,
                                   .node = world->host.node,
                                   .signs_body = request->body.bytes % 2 == 1,
+                                  .encrypts = world->encrypts,
                                   .verbose = world->verbose};
     request_perform(io, &requester, request, memory, out_status);
     bool allowed = *out_status < 500 || *out_status == 503 || *out_status == 507;
@@ -249,6 +252,10 @@ static void copy_object(struct io *io, struct world *world, struct key_state *ke
                         struct key_state *source)
 {
     if (source == key || source->candidate_count != 1)
+        return;
+    /* blocks_wanted relies on copies sharing their blocks. A client's keys have one mode. */
+    if (world->encrypts && source->candidates[0].parts > 0 &&
+        sim_encryption_hides_digests(source->name))
         return;
     char target[160];
     char source_path[160];
@@ -739,7 +746,7 @@ struct run {
     unsigned lives;
     unsigned drives; /* 0: the seed decides */
     const struct mutant *mutant;
-    bool verbose;
+    bool encrypts, verbose;
 };
 
 static unsigned drives_of_seed(uint64_t seed)
@@ -796,6 +803,7 @@ static void free_world(struct world *world)
 static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *totals)
 {
     struct world world = {.verbose = run->verbose,
+                          .encrypts = run->encrypts,
                           .next_seed = seed << 20,
                           .lies = run->mutant != NULL,
                           .host = {.world = &world, .drive_count = run->drives},
@@ -847,6 +855,8 @@ int main(int argc, char **argv)
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
         if (strcmp(argv[i], "--verbose") == 0)
             run.verbose = true;
+        else if (strcmp(argv[i], "--encrypt") == 0)
+            run.encrypts = true;
         else if (strcmp(argv[i], "--seeds") == 0)
             seeds = number(next), i++;
         else if (strcmp(argv[i], "--base") == 0)
@@ -859,7 +869,7 @@ int main(int argc, char **argv)
             run.mutant = find_mutant(next), i++;
         else {
             puts("sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] "
-                 "[--verbose]");
+                 "[--encrypt] [--verbose]");
             return strcmp(argv[i], "--help") == 0 ? 0 : 2;
         }
     }

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "s3/date.h"
 #include "s3/signer.h"
+#include "sim_encryption.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,6 +87,8 @@ void request_perform(struct io *io, const struct requester *requester,
         if (request->headers[i].value != NULL)
             memory_exchange_header(memory, request->headers[i].name,
                                    slice_of_text(request->headers[i].value));
+    if (requester->encrypts)
+        sim_encryption_add_headers(memory, request->method, request->target);
     struct s3_signer signer = {.access_key = slice_of_text(sim_access_key),
                                .secret = slice_of_text(sim_secret_key),
                                .region = SLICE_LITERAL("us-east-1"),
@@ -102,6 +105,12 @@ void request_perform(struct io *io, const struct requester *requester,
     memory->exchange.started_ns = io_now_ns(io);
     gateway_serve(io, node_gateway(requester->node), &memory->exchange);
     *out_status = memory->exchange.responded ? memory->exchange.status : 0;
+    if (requester->encrypts)
+        sim_encryption_check_response(memory, request->method, request->target);
+    /* Encryption is refused until a new cluster has raised its feature level. */
+    if (requester->encrypts && *out_status == 501 &&
+        memmem(memory->answer.data, memory->answer.bytes, "upgrade", strlen("upgrade")) != NULL)
+        *out_status = 503;
     if (requester->verbose) {
         struct slice said = slice_first(bytes_slice(&memory->answer), *out_status >= 400 ? 300 : 0);
         fprintf(stderr, "%llu %s %s %zu -> %u %.*s\n",

@@ -21,6 +21,7 @@ struct requester {
     bool signs_body;        /* with its SHA-256, else UNSIGNED-PAYLOAD */
     uint64_t send_delay_ns; /* of each piece of the answer */
     bool is_timed; /* a slow body takes at most a second, so that the server's time can be judged */
+    bool encrypts; /* sim_encryption.h */
     bool verbose;
 };
 

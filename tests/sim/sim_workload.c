@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "s3/date.h"
+#include "sim_encryption.h"
 #include "sim_layouts.h"
 
 #include <assert.h>
@@ -74,7 +75,9 @@ static void check_object_headers(const struct operation *operation,
         abort();
     text_hex(slice_of(md5, sizeof md5), hex);
     AUTO_STRING etag = mem_format("\"%s\"", hex);
-    expect_header(operation, memory, "ETag", etag);
+    if (!operation->host->world->encrypts ||
+        !sim_encryption_hides_digests(operation->request.target))
+        expect_header(operation, memory, "ETag", etag);
     expect_header(operation, memory, "x-amz-storage-class",
                   is_cold(operation->request.target) ? COLD_CLASS : "");
 }

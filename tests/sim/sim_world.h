@@ -78,8 +78,9 @@ struct world {
     struct open_upload uploads[UPLOADS_MAX];
     uint32_t upload_count;
     enum purpose purpose;
-    bool faulty; /* disks fail in this life */
-    bool lies;   /* a mutant runs */
+    bool faulty;   /* disks fail in this life */
+    bool lies;     /* a mutant runs */
+    bool encrypts; /* sim_encryption.h */
     bool bucket_made;
     bool running; /* clients go on */
     bool verbose;

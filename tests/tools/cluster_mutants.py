@@ -72,6 +72,10 @@ MUTANTS = (
            "TRY(expire_check_version(change, &command->reason, &version, &key));",
            "TRY(version_find_object(change, command->reason.bucket_id, command->reason.key, "
            "&(struct version_ref){VERSION_STAMPED, command->reason.stamp}, &version, &key));", (*LIVES, "--versions")),
+    Mutant("transition-drops-the-envelope", "meta/state/state_relocate.c", "row.storage_class = command->to_class;",
+           "row.storage_class = command->to_class, row.encryption.bytes = 0;", (*LIVES, "--versions", "--encrypt")),
+    Mutant("completion-drops-the-envelope", "meta/state/state_upload.c", ".encryption = upload->encryption,", "",
+           ("sim_node", "--seeds", "20", "--encrypt")),
     Mutant("expiry-ignores-tags", "meta/state/state_expire.c", "if (request->checks_tags && ", "if (false && ",
            ("test_state_expire",)),
     Mutant("founder-asks-once", "cluster/founding.c", "if (founding->claims ||", "if (true ||", ("test_founding",)),

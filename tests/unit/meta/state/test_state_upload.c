@@ -1,5 +1,7 @@
 /* Multipart uploads, from none to 10 000 parts. */
 #include "fixture.h"
+#include "meta/chunks.h"
+#include "meta/features.h"
 
 FIXTURE_SERVER
 
@@ -302,11 +304,54 @@ static void ten_thousand_parts_are_completed_copied_and_freed_in_bounded_entries
     world_deinit(&world);
 }
 
+static void an_encrypted_upload_counts_plaintext_and_takes_only_encrypted_parts(void **unused)
+{
+    (void)unused;
+    struct world world;
+    world_init(&world);
+    uint64_t upload = 0;
+    struct upload_create create = {
+        .bucket_id = world.bucket_id, .key = KEY, .encryption = SLICE_LITERAL("envelope")};
+    assert_int_equal(meta_upload_create(NULL, world.client, &create, &upload), ERR_UNSUPPORTED);
+    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_8), OK);
+    assert_int_equal(meta_upload_create(NULL, world.client, &create, &upload), OK);
+    struct block_ref refs[2] = {block_next(&world, 2 * CHUNK_BYTES)};
+    refs[1] = block_next(&world, 1 + CHUNK_TRAILER_BYTES);
+    struct part part = {.number = 4};
+    assert_int_equal(put_part(&world, upload, part.number, refs, &part.id), ERR_INVALID);
+
+    struct object_put put = {.bucket_id = world.bucket_id,
+                             .key = KEY,
+                             .encryption = create.encryption,
+                             .bytes = refs[0].bytes + refs[1].bytes,
+                             .blocks = refs,
+                             .leases = (struct lease[]){world.lease, world.lease},
+                             .block_count = 2};
+    struct object_written written;
+    assert_int_equal(meta_part_put(NULL, world.client, upload, 4, &put, &written), ERR_INVALID);
+    put.bytes = 2 * CHUNK_PLAIN_BYTES + 1;
+    assert_int_equal(meta_part_put(NULL, world.client, upload, 4, &put, &written), OK);
+    part.id = written.stamp;
+    assert_int_equal(complete(&world, upload, &part, 1), OK);
+
+    AUTO(object) object = find(&world, KEY);
+    AUTO(extent_page) page = NULL;
+    assert_int_equal(object->bytes, put.bytes);
+    assert_true(slice_equal(object->encryption, create.encryption));
+    assert_int_equal(meta_object_extents(NULL, world.client, object, put.bytes - 1, 9, &page), OK);
+    assert_int_equal(page->count, 1);
+    const struct extent *last = &page->extents[0];
+    assert_true(last->offset == put.bytes - 1 && last->bytes == 1);
+    assert_true(last->part_number == 4 && last->first_chunk == 2 && last->ends_part);
+    world_deinit(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(complete_judges_the_parts_named),
         cmocka_unit_test(parts_and_uploads_are_listed),
+        cmocka_unit_test(an_encrypted_upload_counts_plaintext_and_takes_only_encrypted_parts),
         cmocka_unit_test(deleting_a_bucket_frees_its_uploads),
         cmocka_unit_test(ten_thousand_parts_are_completed_copied_and_freed_in_bounded_entries),
     };

@@ -1,4 +1,5 @@
 // Server-side copies, which also restore a version and replace metadata.
+import { encryptionHeaders } from "./encryption";
 import { isDenied } from "./errors";
 import { encodeHeader } from "./header-text";
 import { abortMultipart, completeMultipart, createMultipart } from "./multipart";
@@ -45,14 +46,16 @@ function sourceHeaders({ bucket, key, versionId, etag }: CopySource): Headers {
   return { "x-amz-copy-source": `/${bucket}/${encodeURIComponent(key)}${version}`, "x-amz-copy-source-if-match": etag };
 }
 
-const optionHeaders = ({ protection, storageClass }: CopyOptions): Headers => ({
+/** S3 would store the copy unencrypted unless its request, or its bucket, says otherwise. */
+const optionHeaders = ({ encryption }: ObjectInfo, { protection, storageClass }: CopyOptions): Headers => ({
+  ...encryptionHeaders(encryption),
   ...protection,
   ...(storageClass && { "x-amz-storage-class": storageClass }),
 });
 
 /** A multipart copy inherits nothing, so the source's metadata and tags are read and sent along. */
-async function copyInParts(source: CopySource, target: ObjectRef, condition: Headers, options: CopyOptions) {
-  const headers = { ...attributeHeaders(options.attributes ?? (await headObject(source))), ...optionHeaders(options) };
+async function copyInParts(source: ObjectInfo, target: ObjectRef, condition: Headers, options: CopyOptions) {
+  const headers = { ...attributeHeaders(options.attributes ?? source), ...optionHeaders(source, options) };
   const tags = await getTags(source).catch((error) => (isDenied(error) ? [] : Promise.reject(error)));
   if (tags.length > 0) headers["x-amz-tagging"] = tags.map((tag) => tag.map(encodeURIComponent).join("=")).join("&");
   const uploadId = await createMultipart(target, headers);
@@ -76,9 +79,10 @@ async function copyInParts(source: CopySource, target: ObjectRef, condition: Hea
 export async function copyObject(source: CopySource, target: ObjectRef, options: CopyOptions = {}): Promise<void> {
   const { attributes, keepExisting } = options;
   const condition: Headers = keepExisting ? { "If-None-Match": "*" } : {};
-  if (source.bytes > SINGLE_COPY_BYTES_MAX) return copyInParts(source, target, condition, options);
+  const found = { ...(await headObject(source)), bytes: source.bytes, etag: source.etag };
+  if (source.bytes > SINGLE_COPY_BYTES_MAX) return copyInParts(found, target, condition, options);
   const replaced = attributes && { "x-amz-metadata-directive": "REPLACE", ...attributeHeaders(attributes) };
   await s3Xml("PUT", target, {
-    headers: { ...sourceHeaders(source), ...condition, ...replaced, ...optionHeaders(options) },
+    headers: { ...sourceHeaders(source), ...condition, ...replaced, ...optionHeaders(found, options) },
   });
 }

@@ -1,4 +1,6 @@
 // Reading, changing and deleting objects.
+import { type Encryption, encryptionOf } from "./encryption";
+import { ApiError, hasStatus } from "./errors";
 import { decodeHeader } from "./header-text";
 import { readText } from "./http";
 import { checksumHeader, putSetting, s3, s3Xml } from "./s3";
@@ -24,6 +26,7 @@ export interface ObjectInfo extends ObjectRef {
   modified: Date;
   etag: string;
   storageClass: string;
+  encryption: Encryption;
   /** Those of STORED_HEADERS that the object has. */
   headers: Record<string, string>;
   metadata: [string, string][];
@@ -47,8 +50,14 @@ const RENAMED_HEADERS = ["Content-Type", "Cache-Control", "Content-Disposition"]
 export const METADATA_PREFIX = "x-amz-meta-";
 export const DELETE_BATCH_MAX = 1000;
 
+/** A response to HEAD has no message. */
+function explainBadRequest(error: unknown): never {
+  if (!hasStatus(error, 400)) throw error;
+  throw new ApiError(400, "", "Cannot open the object. If it is encrypted with SSE-C, use a client that has its key.");
+}
+
 export async function headObject(object: ObjectRef, signal?: AbortSignal): Promise<ObjectInfo> {
-  const { headers } = await s3("HEAD", object, { signal });
+  const { headers } = await s3("HEAD", object, { signal }).catch(explainBadRequest);
   const stored = STORED_HEADERS.flatMap((name) => {
     const value = headers.get(RENAMED_HEADERS.includes(name) ? `X-Shale-${name}` : name);
     return value ? [[name, decodeHeader(value)]] : [];
@@ -62,6 +71,7 @@ export async function headObject(object: ObjectRef, signal?: AbortSignal): Promi
     modified: new Date(headers.get("Last-Modified") ?? 0),
     etag: (headers.get("ETag") ?? "").replace(/^W\//, ""), // a proxy that compresses weakens it
     storageClass: headers.get("x-amz-storage-class") ?? "STANDARD",
+    encryption: encryptionOf(headers),
     headers: Object.fromEntries(stored),
     metadata: [...headers]
       .filter(([name]) => name.startsWith(METADATA_PREFIX))

@@ -14,6 +14,7 @@ import { BUCKETS_CRUMB } from "../links";
 import { DeleteDialog } from "../objects/delete-dialog";
 import { keyIn } from "../objects/use-listing";
 import { TagsCard } from "../tags-card";
+import { EncryptionCard } from "./encryption-card";
 import { LockCard } from "./lock-card";
 import { QuotaCard } from "./quota-card";
 import { UploadsCard } from "./uploads-card";
@@ -103,6 +104,7 @@ export function GeneralTab(props: BucketProps) {
       {state.may.listUploads && <UploadsCard {...props} />}
       {state.may.getVersioning && <VersioningCard {...props} />}
       {state.may.getLock && <LockCard {...props} />}
+      <EncryptionCard bucket={bucket} />
       {state.may.getTags && <TagsCard target={{ bucket }} mayEdit={state.may.setTags} />}
       {state.may.list && <EmptyBucketCard {...props} />}
       {state.may.delete && (

@@ -1,3 +1,4 @@
+import { describeEncryption } from "../../api/encryption";
 import type { ObjectInfo } from "../../api/objects";
 import { formatBytes, formatCount, formatTime, formatTimeExact } from "../../lib/format";
 import { Card, Facts } from "../../ui/layout";
@@ -38,6 +39,7 @@ export function Overview({ object, may, lockEnabled, onChange }: Props) {
                 ["Modified", formatTimeExact(object.modified)],
                 object.expires !== undefined && ["Expires", formatTime(object.expires)],
                 ["Storage class", object.storageClass],
+                ["Encryption", describeEncryption(object.encryption)],
                 ["S3 URI", `s3://${bucket}/${key}`],
                 ["ETag", object.etag.replaceAll('"', "")],
                 object.version !== undefined && ["Version ID", object.version],

@@ -3,6 +3,6 @@ shale_module(gateway_auth
     SOURCES access.c authorize.c caller.c decision.c federation.c grants.c key_document.c owner.c
             ownership.c permissions.c policy_aliases.c policy_submit.c policy_values.c principal.c
             principal_decide.c public_access.c random_word.c session_issue.c visibility.c
-            web_identity.c key_options.c
+            web_identity.c key_options.c principal_admin.c
     USES http_client PkgConfig::CRYPTO PkgConfig::JANSSON
     EXPORTS gateway_request)

@@ -395,6 +395,24 @@ enum s3_error access_authenticate(struct io *io, struct context *context)
     return context->user[0] == '\0' ? S3_OK : find_permissions(io, context);
 }
 
+enum s3_error access_find_secret(struct io *io, struct context *context,
+                                 char out_secret[S3_SECRET_BYTES_MAX + 1])
+{
+    const struct s3_credential *credential = s3_request_credential(context->request);
+    const struct cached_session *session = NULL;
+    const struct identity *identity = NULL;
+    if (credential->session_token.bytes > 0) {
+        TRY(find_session(io, context, credential, &session));
+        set_word(out_secret, S3_SECRET_BYTES_MAX + 1, slice_of_text(session->secret_key));
+        return S3_OK;
+    }
+    TRY(find_identity(io, context, credential->access_key, &identity));
+    if (identity == NULL || identity->id != context->key_id)
+        return S3_FAIL(S3_INVALID_ACCESS_KEY_ID, "the key was replaced during the request");
+    set_word(out_secret, S3_SECRET_BYTES_MAX + 1, slice_of_text(identity->secret_key));
+    return S3_OK;
+}
+
 enum s3_error access_bucket_policy(struct io *io, struct context *context,
                                    const struct bucket *bucket, struct s3_policy **out_policy)
 {

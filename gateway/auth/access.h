@@ -3,6 +3,7 @@
 #include "context.h"
 #include "s3/policy.h"
 #include "s3/session.h"
+#include "s3/sigv4.h"
 
 /* Access keys looked up and signing keys derived, kept for seconds; forms under way. */
 struct access;
@@ -17,6 +18,10 @@ void access_forget(struct access *access);
  * whose body it covers, find it done. S3_SIGNATURE_DOES_NOT_MATCH and the other refusals of
  * signatures and session tokens. */
 enum s3_error access_authenticate(struct io *io, struct context *context);
+
+/* The secret key of an authenticated request. S3_INVALID_ACCESS_KEY_ID: the key is gone. */
+enum s3_error access_find_secret(struct io *io, struct context *context,
+                                 char out_secret[S3_SECRET_BYTES_MAX + 1]);
 
 /* Temporary credentials for what `session` says: their token is appended. */
 enum s3_error access_seal_session(struct io *io, struct context *context,

@@ -39,7 +39,7 @@ static void copy_header(struct principal *principal, const struct exchange *orig
         add_header(principal, name, header->value);
 }
 
-static struct principal *principal_new(struct gateway *gateway, const struct exchange *origin)
+struct principal *principal_new(struct gateway *gateway, const struct exchange *origin)
 {
     struct principal *principal = mem_new(struct principal);
     (void)snprintf(principal->peer, sizeof principal->peer, "%.*s",

@@ -16,3 +16,6 @@ struct principal {
     char date[S3_DATE_BASIC_CHARS + 1];
     struct bytes authorization;
 };
+
+/* Not authenticated yet. It has the client, User-Agent and Referer of `origin`. */
+struct principal *principal_new(struct gateway *gateway, const struct exchange *origin);

@@ -14,7 +14,9 @@ static int compare_pairs(const void *left, const void *right)
 {
     const struct encoded_pair *a = left;
     const struct encoded_pair *b = right;
-    return slice_compare(a->name, b->name);
+    int order = slice_compare(a->name, b->name);
+    /* Only admin requests repeat a name. MinIO's clients sign the values in the order sent. */
+    return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
 }
 
 static struct slice append_encoded(struct bytes *arena, struct slice text)
@@ -25,7 +27,7 @@ static struct slice append_encoded(struct bytes *arena, struct slice text)
     return slice_of(arena->data + start, arena->bytes - start);
 }
 
-/* Sorted by encoded name; names are distinct. X-Amz-Signature cannot sign itself. */
+/* Sorted by encoded name. X-Amz-Signature cannot sign itself. */
 static void append_query_v4(const struct s3_request *request, struct bytes *out)
 {
     struct encoded_pair pairs[S3_QUERY_PAIRS_MAX];

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "hmac.h"
 #include "parsed.h"
+#include "s3/admin_request.h"
 #include "s3/name.h"
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -136,8 +137,7 @@ static enum s3_error parse_target(struct s3_request *request, struct s3_failure 
                                              S3_QUERY_PAIRS_MAX, &request->query_count);
     if (error == S3_INVALID_ARGUMENT)
         return s3_fail_limit(failure, error, "query", S3_QUERY_PAIRS_MAX, "parameters");
-    TRY(error);
-    return check_query(request, failure);
+    return error;
 }
 
 /* Every byte of the headers once, a comma for each repetition; a parameter may become a header, and
@@ -253,6 +253,7 @@ static enum s3_error parse(struct s3_request *request, struct s3_failure *failur
 {
     TRY(parse_method(request, failure));
     TRY(parse_target(request, failure));
+    TRY(check_query(request, failure));
     build_view(request);
     TRY(parse_address(request));
     /* A preflight has the target of the request that it asks for, so perhaps a signature over
@@ -272,6 +273,26 @@ enum s3_error s3_request_new(const struct s3_head *head, const struct s3_config 
     request->head = head;
     request->config = config;
     TRY(parse(request, failure));
+    *out_request = TAKE(request);
+    return S3_OK;
+}
+
+enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure *failure,
+                                   struct s3_request **out_request)
+{
+    static const struct s3_config any_region = {0};
+    assert(head->header_count <= S3_HEADERS_MAX);
+    assert(head->target.bytes <= S3_TARGET_BYTES_MAX);
+    AUTO(s3_request) request = mem_new(struct s3_request);
+    request->head = head;
+    request->config = &any_region;
+    request->bucket = SLICE_LITERAL("minio"); /* so that no POST counts as a token request */
+    request->operation = S3_OP_LIST_BUCKETS;
+    TRY(parse_method(request, failure));
+    TRY(parse_target(request, failure));
+    build_view(request);
+    TRY(credential_parse(request, failure));
+    TRY(payload_parse(request, failure));
     *out_request = TAKE(request);
     return S3_OK;
 }

@@ -5,6 +5,7 @@
 #include "gateway/gateway.h"
 #include "s3/session.h"
 #include "s3/signer.h"
+#include "s3/sigv4.h"
 
 struct principal;
 
@@ -52,6 +53,24 @@ const char *principal_user(const struct principal *principal);
 /* Issue what GetSessionToken would. The principal was authenticated with a long-term key. */
 enum s3_error principal_issue_session(struct io *io, struct principal *principal,
                                       uint64_t expires_ms, struct issued_credentials *out_issued);
+
+/* --- requests of MinIO's admin protocol (s3/admin_request.h) --- */
+
+/* The signer of `exchange`, which must outlive the principal. Its body is not read. Errors are
+ * those of S3 requests, with their message in `failure`. */
+enum s3_error principal_of_admin_request(struct io *io, struct gateway *gateway,
+                                         const struct exchange *exchange,
+                                         struct s3_failure *failure,
+                                         struct principal **out_principal);
+/* S3_X_AMZ_CONTENT_SHA256_MISMATCH: `body` is not the one that was signed. */
+enum s3_error principal_check_body(const struct principal *principal, struct slice body);
+/* The secret key of the request, which the caller erases. Fails if it has just been revoked. */
+enum s3_error principal_find_secret(struct io *io, struct principal *principal,
+                                    char out_secret[S3_SECRET_BYTES_MAX + 1]);
+/* The access key that signed, or the one with which its session was requested. */
+const char *principal_access_key(const struct principal *principal);
+/* Whether it signed with temporary credentials. */
+bool principal_is_session(const struct principal *principal);
 
 /* --- decisions --- */
 

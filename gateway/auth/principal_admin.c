@@ -1,0 +1,59 @@
+/* See gateway/principal.h: requests of MinIO's admin protocol. */
+#include "principal_private.h"
+
+#include "access.h"
+#include "s3/admin_request.h"
+
+static enum s3_error authenticate(struct io *io, struct context *context)
+{
+    TRY(s3_request_new_admin(&context->exchange->head, &context->failure, &context->request));
+    if (s3_request_credential(context->request)->kind != S3_AUTH_V4_HEADER)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "An admin request must have a Signature Version 4 in its headers.");
+    TRY(access_authenticate(io, context));
+    if (s3_request_payload(context->request)->mode != S3_PAYLOAD_SIGNED)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "An admin request must sign the SHA-256 of its body.");
+    return S3_OK;
+}
+
+enum s3_error principal_of_admin_request(struct io *io, struct gateway *gateway,
+                                         const struct exchange *exchange,
+                                         struct s3_failure *failure,
+                                         struct principal **out_principal)
+{
+    AUTO(principal) principal = principal_new(gateway, exchange);
+    principal->exchange.head = exchange->head;
+    enum s3_error error = authenticate(io, &principal->context);
+    if (error != S3_OK)
+        return S3_FAIL_SAY(failure, error, "%.*s",
+                           SLICE_PRINT(s3_failure_message(&principal->context.failure, error)));
+    *out_principal = TAKE(principal);
+    return S3_OK;
+}
+
+enum s3_error principal_check_body(const struct principal *principal, struct slice body)
+{
+    uint8_t sha256[DIGEST_SHA256_BYTES];
+    digest_sha256(principal->context.gateway->methods, body, sha256);
+    if (memcmp(sha256, s3_request_payload(principal->context.request)->sha256, sizeof sha256) != 0)
+        return S3_FAIL(S3_X_AMZ_CONTENT_SHA256_MISMATCH, "body of an admin request");
+    return S3_OK;
+}
+
+enum s3_error principal_find_secret(struct io *io, struct principal *principal,
+                                    char out_secret[S3_SECRET_BYTES_MAX + 1])
+{
+    return access_find_secret(io, &principal->context, out_secret);
+}
+
+const char *principal_access_key(const struct principal *principal)
+{
+    const struct context *context = &principal->context;
+    return context->account[0] != '\0' ? context->account : context->access_key;
+}
+
+bool principal_is_session(const struct principal *principal)
+{
+    return s3_request_credential(principal->context.request)->session_token.bytes > 0;
+}

@@ -234,3 +234,16 @@ enum s3_error attributes_to_answer(struct context *context, struct slice attribu
     }
     return S3_OK;
 }
+
+void attributes_for_each(struct slice attributes,
+                         void (*found)(void *context, struct slice name, struct slice value),
+                         void *context)
+{
+    struct decoder decoder;
+    for (uint64_t count = read_begin(attributes, &decoder); count > 0 && !decoder.failed; count--) {
+        struct slice name = decode_slice(&decoder);
+        struct slice value = decode_slice(&decoder);
+        if (!decoder.failed)
+            found(context, name, value);
+    }
+}

@@ -2,7 +2,8 @@
 shale_module(gateway_ops
     SOURCES op_bucket_encryption.c
             bucket_lifecycle.c completion.c copy_source.c cross_origin.c deletion.c elements.c
-            listing.c listing_token.c multipart.c not_configured.c op_abort_multipart_upload.c
+            listing.c listing_details.c
+            listing_token.c multipart.c not_configured.c op_abort_multipart_upload.c
             op_complete_multipart_upload.c op_copy_object.c op_create_bucket.c
             op_create_multipart_upload.c op_delete_bucket.c op_delete_bucket_config.c
             op_delete_object.c op_delete_object_tagging.c op_delete_objects.c op_get_acl.c

@@ -2,6 +2,7 @@
 #include "context_class.h"
 #include "elements.h"
 #include "listing.h"
+#include "listing_details.h"
 #include "operations.h"
 #include "owner.h"
 #include "version_id.h"
@@ -49,8 +50,10 @@ static void write_marker(struct xml_writer *xml, const struct list_entry *entry,
 }
 
 static void write_version(struct xml_writer *xml, const struct context *context,
-                          const struct list_entry *entry)
+                          const struct list_page *page, const struct listing_details *details,
+                          uint32_t index)
 {
+    const struct list_entry *entry = &page->entries[index];
     const char *owner = context->bucket.owner;
     xml_open(xml, entry->is_marker ? "DeleteMarker" : "Version");
     struct version_id id = version_id_of(entry->has_id, entry->stamp);
@@ -60,11 +63,13 @@ static void write_version(struct xml_writer *xml, const struct context *context,
         write_marker(xml, entry, owner);
     else
         listing_object(xml, context, entry, owner);
+    listing_details_write(xml, details, index);
     xml_close(xml);
 }
 
 static void write_answer(struct context *context, const struct listing *listing,
-                         const struct list_page *page, struct bytes *document)
+                         const struct list_page *page, const struct listing_details *details,
+                         struct bytes *document)
 {
     struct xml_writer xml = listing_begin(context, listing, "ListVersionsResult", document);
     xml_element_key(&xml, "KeyMarker", listing->query.after);
@@ -80,7 +85,7 @@ static void write_answer(struct context *context, const struct listing *listing,
     listing_parameters(&xml, listing, page);
     for (uint32_t i = 0; i < page->count; i++) {
         if (!page->entries[i].is_prefix)
-            write_version(&xml, context, &page->entries[i]);
+            write_version(&xml, context, page, details, i);
     }
     listing_common_prefixes(&xml, page);
     xml_finish(&xml);
@@ -97,9 +102,11 @@ enum s3_error op_list_object_versions(struct io *io, struct context *context)
     AUTO(list_page) page = NULL;
     TRY(s3_error_from(meta_version_list(io, context->gateway->options.meta, &listing.query, &page),
                       "version list"));
+    AUTO_VALUE(listing_details) details = {0};
+    TRY(listing_details_load(io, context, page, &details));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     TRY(context_class_load_page(io, context, page));
-    write_answer(context, &listing, page, &document);
+    write_answer(context, &listing, page, &details, &document);
     return context_respond_xml(io, context, 200, &document);
 }

@@ -1,6 +1,7 @@
 /* ListObjectsV2. */
 #include "context_class.h"
 #include "listing.h"
+#include "listing_details.h"
 #include "listing_token.h"
 #include "operations.h"
 
@@ -46,7 +47,8 @@ static enum s3_error check_optional_attributes(struct context *context)
 
 static void write_answer(struct context *context, const struct listing *listing,
                          const struct position *position, const char *owner,
-                         const struct list_page *page, struct bytes *document)
+                         const struct list_page *page, const struct listing_details *details,
+                         struct bytes *document)
 {
     struct xml_writer xml = listing_begin(context, listing, "ListBucketResult", document);
     if (position->start_after.bytes > 0)
@@ -66,6 +68,7 @@ static void write_answer(struct context *context, const struct listing *listing,
             continue;
         xml_open(&xml, "Contents");
         listing_object(&xml, context, &page->entries[i], owner);
+        listing_details_write(&xml, details, i);
         xml_close(&xml);
     }
     listing_common_prefixes(&xml, page);
@@ -86,10 +89,12 @@ static enum s3_error list(struct io *io, struct context *context, struct positio
     enum err err = meta_object_list(io, context->gateway->options.meta, &listing.query, &page);
     storage_demand_end(io, context->gateway->options.storage);
     TRY(s3_error_from(err, "object list"));
+    AUTO_VALUE(listing_details) details = {0};
+    TRY(listing_details_load(io, context, page, &details));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     TRY(context_class_load_page(io, context, page));
-    write_answer(context, &listing, position, owner, page, &document);
+    write_answer(context, &listing, position, owner, page, &details, &document);
     return context_respond_xml(io, context, 200, &document);
 }
 

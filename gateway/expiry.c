@@ -3,6 +3,7 @@
 #include "gateway/expiry.h"
 
 #include "base/log.h"
+#include "meta/events.h"
 #include "meta/expire.h"
 #include "runtime/sync.h"
 #include "s3/lifecycle.h"
@@ -93,7 +94,9 @@ static enum err expire(struct io *io, struct scan *scan, struct expire_request *
     }
     request->bucket_id = scan->bucket->id;
     request->rules_hash = scan->rules_hash;
-    enum err err = meta_expire(io, scan->options->meta, request);
+    struct event_origin origin = {.bucket = slice_of_text(scan->bucket->name)};
+    AUTO(meta_client) meta = meta_client_with_origin(scan->options->meta, &origin);
+    enum err err = meta_expire(io, meta, request);
     *out_gone = err == OK || err == ERR_NOT_FOUND;
     scan->expired += err == OK;
     if (err == ERR_STALE)

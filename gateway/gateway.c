@@ -5,6 +5,7 @@
 #include "authorize.h"
 #include "base/mem.h"
 #include "bucket_lifecycle.h"
+#include "context_events.h"
 #include "cross_origin.h"
 #include "dispatch.h"
 #include "gateway/expiry.h"
@@ -174,6 +175,7 @@ static void context_deinit(struct context *context)
 {
     buf_pool_discharge(context->gateway->pool, context->charged_bytes);
     mem_free(context->class_names);
+    meta_client_free(context->event_client);
     permissions_unref(context->permissions);
     s3_policy_unref(context->session_policy);
     s3_request_free(context->request);
@@ -203,6 +205,8 @@ void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exch
     uint64_t until_ns = io_now_ns(io) + QUEUE_NS_MAX;
     enum err taken = semaphore_take(io, &reactor->slots, 1, until_ns);
     enum s3_error error = taken == OK ? handle(io, &context) : s3_error_from(taken, "request slot");
+    if (error == S3_SLOW_DOWN)
+        context_explain_full_queue(&context);
     if (error != S3_OK)
         error_answer(io, &context, error);
     drop_intents(io, &context);

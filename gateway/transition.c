@@ -3,6 +3,7 @@
 #include "transition.h"
 
 #include "context.h"
+#include "meta/events.h"
 #include "meta/relocate.h"
 #include "storaged/rebalance.h"
 
@@ -195,10 +196,12 @@ enum err transition_run(struct io *io, struct transitioner *transitioner,
                         const struct bucket *bucket, const struct expire_request *reason,
                         uint8_t from_class, uint8_t to_class)
 {
+    struct event_origin origin = {.bucket = slice_of_text(bucket->name)};
+    AUTO(meta_client) meta = meta_client_with_origin(transitioner->options->meta, &origin);
     struct transition transition = {
         .transitioner = transitioner,
         .gateway = transitioner->options->gateway,
-        .meta = transitioner->options->meta,
+        .meta = meta,
         .command = {.reason = *reason, .from_class = from_class, .to_class = to_class},
         .hint = {.bucket_id = bucket->id,
                  .bucket_name = slice_of_text(bucket->name),

@@ -245,14 +245,6 @@ static const char *principal_type(const struct context *context)
     return context->is_root ? "Account" : caller_is_known(context) ? "User" : "Anonymous";
 }
 
-/* ADDRESS:PORT or [ADDRESS]:PORT, without the port. */
-static struct slice address_of(struct slice peer)
-{
-    if (peer.bytes > 0 && peer.data[0] == '[')
-        return slice_of(peer.data + 1, slice_find(peer, ']') - 1);
-    return slice_first(peer, slice_find(peer, ':'));
-}
-
 /* The fields of a form replace its headers, but these still describe the client. */
 static struct slice client_header(const struct context *context, const char *name)
 {
@@ -459,7 +451,7 @@ static struct slice first_value(struct policy_values *values, const struct s3_po
     case S3_KEY_SIGNATURE_VERSION:
         return optional(signature_version(context));
     case S3_KEY_SOURCE_IP:
-        return address_of(context->exchange->peer);
+        return context_client_address(context);
     case S3_KEY_TLS_VERSION:
         return optional(context->exchange->tls_version);
     case S3_KEY_USER_AGENT:

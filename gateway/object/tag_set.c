@@ -1,6 +1,7 @@
 /* See tag_set.h. */
 #include "tag_set.h"
 
+#include "context_events.h"
 #include "object_find.h"
 #include "version_id.h"
 #include "xml_body.h"
@@ -79,7 +80,7 @@ enum s3_error tag_set_replace(struct io *io, struct context *context, struct sli
     if (!by_id)
         ref.choice = VERSION_CURRENT;
     AUTO(object) before = by_id ? NULL : find_current(io, context);
-    enum err err = meta_version_tag(io, context->gateway->options.meta, context->bucket.id,
+    enum err err = meta_version_tag(io, context_event_client(context), context->bucket.id,
                                     s3_request_key(context->request), &ref, encoded);
     if (err == ERR_NOT_FOUND) {
         AUTO(object) object = NULL;

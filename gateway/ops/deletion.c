@@ -2,6 +2,7 @@
 #include "deletion.h"
 
 #include "authorize.h"
+#include "context_events.h"
 #include "object_lock.h"
 #include "s3/name.h"
 #include "version_id.h"
@@ -41,7 +42,7 @@ enum s3_error delete_key(struct io *io, struct context *context, struct slice ke
     struct write_conditions conditions = to_metadata(condition);
     conditions.bypass = object_lock_bypasses(context);
     storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_version_delete(io, context->gateway->options.meta, context->bucket.id, key,
+    enum err err = meta_version_delete(io, context_event_client(context), context->bucket.id, key,
                                        &ref, &conditions, out_deleted);
     storage_demand_end(io, context->gateway->options.storage);
     return context_written(context, &conditions, err, "object delete");

@@ -1,6 +1,7 @@
 /* CompleteMultipartUpload: match the parts, fold their digests, commit. No bytes move. */
 #include "bucket_lifecycle.h"
 #include "completion.h"
+#include "context_events.h"
 #include "elements.h"
 #include "encryption.h"
 #include "multipart.h"
@@ -96,7 +97,7 @@ static enum s3_error commit(struct io *io, struct context *context, const struct
     };
     TRY(context_write_conditions(context, &complete.conditions));
     struct object_written written;
-    enum err err = meta_upload_complete(io, context->gateway->options.meta, &complete, &written);
+    enum err err = meta_upload_complete(io, context_event_client(context), &complete, &written);
     if (err == ERR_NOT_FOUND)
         return not_found(io, context, &complete.conditions);
     if (err == ERR_INVALID)

@@ -6,6 +6,7 @@
 #include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
+#include "context_events.h"
 #include "copy_source.h"
 #include "elements.h"
 #include "object_rewrite.h"
@@ -272,7 +273,7 @@ static enum s3_error rewrite(struct io *io, struct context *context, struct copy
 
     struct object_written written;
     storage_demand_begin(io, context->gateway->options.storage);
-    err = meta_object_put(io, context->gateway->options.meta, &put, &written);
+    err = meta_object_put(io, context_event_client(context), &put, &written);
     storage_demand_end(io, context->gateway->options.storage);
     *out_stale = in_place && (err == ERR_PRECONDITION || err == ERR_NOT_FOUND);
     if (*out_stale)
@@ -328,7 +329,7 @@ static enum s3_error attempt(struct io *io, struct context *context, struct copy
         .storage_class = copy->storage_class,
     };
     struct object_written written;
-    enum err err = meta_object_copy(io, context->gateway->options.meta, &order, &written);
+    enum err err = meta_object_copy(io, context_event_client(context), &order, &written);
     *out_stale = err == ERR_STALE;
     TRY(context_written(context, &copy->conditions, err, "object copy"));
     version_id_written(context, &written);

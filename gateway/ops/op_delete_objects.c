@@ -1,5 +1,6 @@
 /* DeleteObjects: up to 1000 keys, each with its own outcome. */
 #include "base/mem.h"
+#include "context_events.h"
 #include "deletion.h"
 #include "operations.h"
 #include "runtime/sync.h"
@@ -50,8 +51,9 @@ static void run_batch(struct io *io, struct batch *batch)
     fiber_group_wait(io, &deleters);
 }
 
-static void write_outcome(struct xml_writer *xml, const struct body_delete_object *object,
-                          enum s3_error error, const struct version_deleted *deleted)
+static void write_outcome(struct xml_writer *xml, struct context *context,
+                          const struct body_delete_object *object, enum s3_error error,
+                          const struct version_deleted *deleted)
 {
     xml_open(xml, error == S3_OK ? "Deleted" : "Error");
     xml_element(xml, "Key", object->key);
@@ -59,7 +61,9 @@ static void write_outcome(struct xml_writer *xml, const struct body_delete_objec
         xml_element(xml, "VersionId", object->version_id);
     if (error != S3_OK) {
         xml_element_text(xml, "Code", s3_error_code(error));
-        xml_element_text(xml, "Message", s3_error_message(error));
+        bool is_explained = error == S3_SLOW_DOWN && context_explain_full_queue(context);
+        xml_element(xml, "Message",
+                    s3_failure_message(is_explained ? &context->failure : NULL, error));
     } else if (deleted->is_marker) {
         struct version_id id = version_id_of(deleted->has_id, deleted->stamp);
         xml_element_bool(xml, "DeleteMarker", true);
@@ -74,7 +78,8 @@ static enum s3_error answer(struct io *io, const struct batch *batch)
     struct xml_writer xml = xml_document(&document, "DeleteResult", true);
     for (uint32_t i = 0; i < batch->body->object_count; i++)
         if (batch->outcomes[i] != S3_OK || !batch->body->quiet)
-            write_outcome(&xml, &batch->body->objects[i], batch->outcomes[i], &batch->deleted[i]);
+            write_outcome(&xml, batch->context, &batch->body->objects[i], batch->outcomes[i],
+                          &batch->deleted[i]);
     xml_finish(&xml);
     return context_respond_xml(io, batch->context, 200, &document);
 }

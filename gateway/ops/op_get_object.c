@@ -3,6 +3,7 @@
 #include "authorize.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
+#include "context_events.h"
 #include "multipart.h"
 #include "object_find.h"
 #include "object_lock.h"
@@ -262,7 +263,9 @@ static enum s3_error get(struct io *io, struct context *context, struct read_gua
     }
     TRY(answer_headers(io, context, object, &selection));
     encryption_headers(context, &encryption);
-    return object_send(io, context, reader, selection.status, selection.range.bytes);
+    TRY(object_send(io, context, reader, selection.status, selection.range.bytes));
+    context_report_read(io, context, object);
+    return S3_OK;
 }
 
 static enum s3_error get_guarded(struct io *io, struct context *context, struct read_guard *guard)

@@ -1,6 +1,7 @@
 /* PutObjectLockConfiguration, PutObjectRetention, PutObjectLegalHold and their Gets. */
 #include "authorize.h"
 #include "bucket_config.h"
+#include "context_events.h"
 #include "object_find.h"
 #include "object_lock.h"
 #include "operations.h"
@@ -73,7 +74,7 @@ static enum s3_error change_lock(struct io *io, struct context *context,
     if (lock->until_ms != 0 && lock->until_ms <= io_wall_ms(io))
         return S3_FAIL_SAY(&context->failure, S3_INVALID_ARGUMENT,
                            "The retain until date must be in the future!");
-    enum err err = meta_version_lock(io, context->gateway->options.meta, context->bucket.id, key,
+    enum err err = meta_version_lock(io, context_event_client(context), context->bucket.id, key,
                                      &ref, lock, sets_hold, bypass);
     if (err == ERR_NOT_FOUND) {
         AUTO(object) object = NULL;

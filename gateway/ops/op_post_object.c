@@ -6,6 +6,7 @@
 #include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
+#include "context_events.h"
 #include "elements.h"
 #include "encryption.h"
 #include "form_body.h"
@@ -227,7 +228,7 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     put.tags = bytes_slice(&tags);
     struct object_written written;
     storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_object_put(io, context->gateway->options.meta, &put, &written);
+    enum err err = meta_object_put(io, context_event_client(context), &put, &written);
     storage_demand_end(io, context->gateway->options.storage);
     TRY(context_written(context, &put.conditions, err, "object post"));
     object_writer_committed(writer);

@@ -2,6 +2,7 @@
  * more than what holds anyway is accepted. */
 #include "authorize.h"
 #include "bucket_config.h"
+#include "context_events.h"
 #include "grants.h"
 #include "object_find.h"
 #include "operations.h"
@@ -40,7 +41,7 @@ static enum s3_error put_object_acl(struct io *io, struct context *context, stru
     struct slice key = s3_request_key(context->request);
     TRY(version_id_asked(context, &ref));
     enum err err =
-        meta_version_acl(io, context->gateway->options.meta, context->bucket.id, key, &ref, acl);
+        meta_version_acl(io, context_event_client(context), context->bucket.id, key, &ref, acl);
     if (err == ERR_NOT_FOUND)
         return S3_FAIL(S3_NO_SUCH_KEY, "object was deleted before its ACL was set");
     return s3_error_from(err, "object ACL");

@@ -3,6 +3,7 @@
 #include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
+#include "context_events.h"
 #include "encryption.h"
 #include "operations.h"
 #include "protection.h"
@@ -47,7 +48,7 @@ enum s3_error op_put_object(struct io *io, struct context *context)
     put.tags = bytes_slice(&tags);
     struct object_written written;
     storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_object_put(io, context->gateway->options.meta, &put, &written);
+    enum err err = meta_object_put(io, context_event_client(context), &put, &written);
     storage_demand_end(io, context->gateway->options.storage);
     TRY(context_written(context, &put.conditions, err, "object put"));
     object_writer_committed(writer);

@@ -63,6 +63,15 @@ enum s3_error s3_error_from(enum err err, const char *what)
     return S3_FAIL(S3_INTERNAL_ERROR, "%s: %s", what, err_text(err));
 }
 
+/* The peer is ADDRESS:PORT or [ADDRESS]:PORT. */
+struct slice context_client_address(const struct context *context)
+{
+    struct slice peer = context->exchange->peer;
+    if (peer.bytes > 0 && peer.data[0] == '[')
+        return slice_of(peer.data + 1, slice_find(peer, ']') - 1);
+    return slice_first(peer, slice_find(peer, ':'));
+}
+
 enum s3_error context_find_bucket(struct io *io, struct context *context, struct slice name,
                                   struct bucket *out_bucket)
 {

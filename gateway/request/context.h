@@ -74,7 +74,8 @@ struct context {
     bool key_expires; /* the access key that signed, or the session's parent, has an expiry */
     bool authorized_by_tags; /* a policy looked at the tags of an object; see authorize_found */
     struct bucket bucket;    /* filled by context_bucket */
-    struct class_names *class_names; /* see context_class.h; NULL until they are needed */
+    struct class_names *class_names;  /* see context_class.h; NULL until they are needed */
+    struct meta_client *event_client; /* see context_events.h; likewise */
     /* For the error's head: the version that was found is a delete marker. */
     bool found_marker, marker_has_id;
     uint64_t marker_stamp, marker_modified_ms;
@@ -100,6 +101,9 @@ enum s3_error context_bucket(struct io *io, struct context *context);
 /* Any bucket, e.g. of a copy source. S3_NO_SUCH_BUCKET. */
 enum s3_error context_find_bucket(struct io *io, struct context *context, struct slice name,
                                   struct bucket *out_bucket);
+
+/* The IP address of the client, without brackets or port. */
+struct slice context_client_address(const struct context *context);
 
 /* The one place where enum err becomes enum s3_error. `what` goes to the log with errors that
  * become 500. Errors with a meaning of their own for an operation (ERR_NOT_FOUND, ERR_PRECONDITION)

@@ -5,7 +5,9 @@
 #include "base/text.h"
 #include "kms/kms.h"
 #include "meta/class_names.h"
+#include "meta/events.h"
 #include "meta/features.h"
+#include "meta/key_options.h"
 #include "meta/quota.h"
 #include "meta/settings.h"
 #include "s3/date.h"
@@ -499,6 +501,16 @@ ABSENT(meta_bucket_create, struct slice name, struct slice owner, struct slice r
        struct bucket *out_bucket)
 ABSENT(meta_bucket_list, struct slice prefix, struct slice after, uint32_t max,
        struct bucket_page **out_page)
+ABSENT(meta_event_report_access, const struct event *event)
+ABSENT(meta_event_rules_put, uint64_t bucket_id, const struct event_rules *rules)
+ABSENT(meta_event_target_find, struct slice name, struct event_target *out_target,
+       struct bytes *out_config)
+ABSENT(meta_event_target_list, struct event_target_list **out_list)
+ABSENT(meta_key_options_find, const struct identity *key, struct bytes *out_record,
+       struct slice *out_options)
+ABSENT(meta_setting_list, enum setting_kind kind, uint64_t from, struct setting_page **out_page)
+ABSENT(meta_setting_put, enum setting_kind kind, uint64_t id, const struct slice *expected,
+       struct slice value)
 ABSENT(meta_bucket_delete, struct slice name)
 ABSENT(meta_object_list, const struct list_query *query, struct list_page **out_page)
 ABSENT(meta_bucket_config_put, uint64_t bucket_id, enum bucket_config_kind kind, struct slice value)
@@ -524,6 +536,22 @@ enum err meta_identity_root(struct io *io, struct meta_client *client,
 {
     *out_identity = (struct identity){.access_key = "root", .secret_key = "secret", .root = true};
     return OK;
+}
+
+/* No bucket has notification rules, so the origin of a write does not matter. */
+struct meta_client *meta_client_with_origin(struct meta_client *client,
+                                            const struct event_origin *origin)
+{
+    return client;
+}
+
+const char *meta_client_full_target(const struct meta_client *client)
+{
+    return NULL;
+}
+
+void meta_client_free(struct meta_client *client)
+{
 }
 
 /* Nothing is set. */

@@ -1,0 +1,87 @@
+/* See context_events.h. */
+#include "context_events.h"
+
+#include "base/log.h"
+
+#define REPORT_NS (2 * IO_NS_PER_S) /* the connection's next request waits for it */
+
+static enum event_type requested_type(enum s3_operation operation)
+{
+    if (operation == S3_OP_POST_OBJECT)
+        return EVENT_CREATED_POST;
+    if (operation == S3_OP_COPY_OBJECT)
+        return EVENT_CREATED_COPY;
+    return operation == S3_OP_PUT_OBJECT_TAGGING ? EVENT_TAGGING_PUT : EVENT_NONE;
+}
+
+struct meta_client *context_event_client(struct context *context)
+{
+    if (context->event_client != NULL)
+        return context->event_client;
+    struct event_origin origin = {
+        .bucket = slice_of_text(context->bucket.name),
+        .principal = slice_of_text(context->user[0] != '\0' ? context->user : context->access_key),
+        .source = context_client_address(context),
+        .request_id = context->exchange->request_id,
+        .type = requested_type(s3_request_operation(context->request)),
+    };
+    context->event_client = meta_client_with_origin(context->gateway->options.meta, &origin);
+    return context->event_client;
+}
+
+bool context_explain_full_queue(struct context *context)
+{
+    const char *target =
+        context->event_client != NULL ? meta_client_full_target(context->event_client) : NULL;
+    if (target == NULL)
+        return false;
+    (void)S3_FAIL_SAY(&context->failure, S3_SLOW_DOWN,
+                      "Cannot queue the event of this request: the backlog of notification target "
+                      "'%s' is full; retry when the target has caught up.",
+                      target); /* the caller has the code */
+    return true;
+}
+
+enum err context_event_rules(struct io *io, struct context *context, struct bytes *value,
+                             struct event_rules *out_rules)
+{
+    out_rules->count = 0;
+    enum err err = meta_bucket_config_find(io, context->gateway->options.meta, context->bucket.id,
+                                           BUCKET_CONFIG_NOTIFICATION, value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    return event_rules_decode(bytes_slice(value), out_rules);
+}
+
+/* The rules are matched here too, because a proposal costs far more than reading them. */
+static enum err report_read(struct io *io, struct context *context, const struct object *object)
+{
+    struct event event = {
+        .type = exchange_is_head(context->exchange) ? EVENT_ACCESSED_HEAD : EVENT_ACCESSED_GET,
+        .bucket_id = context->bucket.id,
+        .key = object->key,
+        .stamp = object->stamp,
+        .has_id = object->has_id,
+        .bytes = object->bytes,
+        .etag = object->etag,
+    };
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    struct event_rules rules;
+    TRY(context_event_rules(io, context, &value, &rules));
+    for (uint32_t i = 0; i < rules.count; i++) {
+        if (event_rule_matches(&rules.rules[i], event.type, event.key))
+            return meta_event_report_access(io, context_event_client(context), &event);
+    }
+    return OK;
+}
+
+void context_report_read(struct io *io, struct context *context, const struct object *object)
+{
+    if (!context->bucket.reports_reads)
+        return;
+    uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + REPORT_NS);
+    enum err err = report_read(io, context, object);
+    io_set_deadline(io, deadline_ns);
+    if (err != OK)
+        log_debug("events: cannot queue the event of a read cause=%s", err_text(err));
+}

@@ -69,6 +69,18 @@ enum err http_trust_load_authorities(const char *path, struct http_trust **out_t
     return OK;
 }
 
+enum err http_trust_parse_authorities(struct slice pem, struct http_trust **out_trust)
+{
+    X509 *first = pem.bytes <= PEM_BYTES_MAX ? first_certificate(pem) : NULL;
+    if (first == NULL)
+        return FAIL(ERR_INVALID, "the text has no valid certificate");
+    X509_free(first);
+    *out_trust = mem_new(struct http_trust);
+    (*out_trust)->authorities.max = PEM_BYTES_MAX;
+    bytes_append(&(*out_trust)->authorities, pem);
+    return OK;
+}
+
 static char *pin_of(const X509 *certificate)
 {
     uint8_t *key = NULL;

@@ -4,6 +4,7 @@ shale_unit_test(exchange USES exchange runtime s3 base Threads::Threads)
 shale_unit_test(chunk_cipher USES chunk_cipher base)
 shale_unit_test(forwarded USES exchange s3 base)
 shale_unit_test(fetch USES http_client KERNEL)
+shale_unit_test(target_definition USES notify base)
 
 # pair.c makes certificates.
 shale_unit_test(certificate USES http base PkgConfig::GNUTLS PRIVATE http SOURCES http/pair.c)

@@ -15,6 +15,8 @@ struct http_trust {
  * large or holds no certificate; `*out_cause` is then a static string that says which. */
 enum err http_trust_load_authorities(const char *path, struct http_trust **out_trust,
                                      const char **out_cause);
+/* The same from PEM text, which is copied. ERR_INVALID. */
+enum err http_trust_parse_authorities(struct slice pem, struct http_trust **out_trust);
 /* Trust only the holder of the first certificate in the PEM file `path`. Errors as above. */
 enum err http_trust_load_pinned(const char *path, struct http_trust **out_trust,
                                 const char **out_cause);

@@ -1,0 +1,50 @@
+/* Definitions of notification targets, as administrators write them (docs/notifications.md).
+ *
+ * A definition is a JSON object. `name` and `url` are required, and `subject` for NATS:
+ *
+ *   name, url, subject, token, user, password, ca (PEM text), when_full   strings; "" is unset
+ *   jetstream                                                            boolean
+ *   max_events                                                           integer
+ *
+ * Functions with `out_error` append the cause of every failure to it, as a phrase that can follow
+ * "cannot X: " and contains no secret. It needs room for TARGET_ERROR_BYTES_MAX. */
+#pragma once
+#include "meta/events.h"
+
+#include <jansson.h>
+
+enum { TARGET_ERROR_BYTES_MAX = 512 };
+
+/* Validate a complete definition without any I/O. ERR_INVALID. */
+enum err target_definition_check(json_t *definition, struct bytes *out_error);
+
+enum target_store_mode {
+    TARGET_CREATE, /* ERR_EXISTS if the name is taken */
+    TARGET_ENSURE, /* create the target, or replace its whole definition */
+    /* Change only the given fields; ERR_NOT_FOUND. A new `url` or any new credential discards all
+     * stored credentials, so that nobody can direct a stored secret to another server. */
+    TARGET_UPDATE,
+};
+
+/* Validate and store a definition. An existing target keeps its queue and its rules, and is not
+ * written if nothing differs; `out_changed` tells, and may be NULL.
+ *
+ * ERR_INVALID: the definition is invalid, or changes the type of a target. ERR_LIMIT: too many
+ * targets. ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_8. ERR_PRECONDITION: a concurrent
+ * change; try again. Others as in meta/client.h. */
+enum err target_definition_store(struct io *io, struct meta_client *meta, json_t *definition,
+                                 enum target_store_mode mode, bool *out_changed,
+                                 struct bytes *out_error);
+
+/* What may be shown of a stored configuration: `url` without the contents of its query, `subject`,
+ * `jetstream`, `credentials` ("none", "token" or "password") and `has_ca`. NULL if `config` cannot
+ * be decoded. */
+json_t *target_definition_describe(struct slice config);
+
+/* Append the cause and the remedy of an error of the metadata calls for targets. */
+void target_append_cause(struct bytes *out, enum err err);
+
+/* "webhook" or "nats", as in ARNs. */
+const char *target_type_name(enum event_target_type type);
+/* "reject" or "drop". */
+const char *target_when_full_name(enum event_when_full when_full);

@@ -1,0 +1,31 @@
+/* How to reach a target: the part of its definition that is stored sealed, as a JSON object
+ * (docs/formats.md). */
+#pragma once
+#include "gateway/http_trust.h"
+#include "gateway/url.h"
+#include "meta/events.h"
+
+#include <jansson.h>
+
+struct target_config {
+    json_t *fields; /* owns the strings below, which are NULL if unset */
+    const char *subject, *token, *user, *password, *ca;
+    bool jetstream;
+    struct url url;
+    enum event_target_type type;
+    bool uses_tls;
+    struct http_trust *trust; /* of `ca` */
+};
+
+/* Validate `fields` and fill a zeroed `config`, which keeps a reference to them. The caller
+ * releases it also after a failure. ERR_INVALID, with the cause appended to *out_error. */
+enum err target_config_init(struct target_config *config, json_t *fields, struct bytes *out_error);
+/* The same from the stored form. */
+enum err target_config_decode(struct target_config *config, struct slice stored,
+                              struct bytes *out_error);
+/* Accepts a zeroed struct. */
+void target_config_deinit(struct target_config *config);
+
+/* Append a cause to *out_error, and return ERR_INVALID. */
+enum err target_refuse(struct bytes *out_error, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));

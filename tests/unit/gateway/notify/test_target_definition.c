@@ -1,0 +1,104 @@
+/* Definitions of notification targets, against the rules in docs/notifications.md. */
+#include "gateway/target_definition.h"
+
+#include "base/mem.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define HOOK "'name':'t','url':'https://h/'"
+#define NATS "'name':'t','url':'nats://h','subject':'s'"
+
+/* `fields` has single quotes for JSON's double ones. The cause of the refusal, or "". */
+static char *check(const char *fields)
+{
+    AUTO_STRING text = mem_format("{%s}", fields);
+    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    json_auto_t *definition = json_loads(text, JSON_ALLOW_NUL, NULL);
+    assert_non_null(definition);
+    AUTO_VALUE(bytes) error = {.max = TARGET_ERROR_BYTES_MAX};
+    enum err err = target_definition_check(definition, &error);
+    assert_int_equal(err, error.bytes == 0 ? OK : ERR_INVALID);
+    return slice_to_text(bytes_slice(&error));
+}
+
+static void ordinary_definitions_are_accepted(void **state)
+{
+    (void)state;
+    static const char *const cases[] = {
+        "'name':'A-b_c.1','url':'http://my_service:8080'",
+        "'name':'t','url':'HTTPS://[::1]:8443/a%20b?code=x&y'",
+        "'name':'t','url':'tls://h:4222/','subject':'s3.events-1.a*b','jetstream':true",
+        HOOK ",'token':'Splunk 1234','max_events':10000000,'when_full':'drop'",
+        HOOK ",'user':'ann','password':'p\\u00e4ss: \\\\word'",
+        HOOK ",'token':'','subject':'','ca':'','jetstream':false,'when_full':'reject'",
+        NATS ",'user':'a:b','password':'p@ss/word','max_events':1",
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        AUTO_STRING cause = check(cases[i]);
+        assert_string_equal(cause, "");
+    }
+}
+
+static void a_refusal_names_the_fault_and_no_secret(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"'url':'http://h'", "name must"},
+        {"'name':'a:b','url':'http://h'", "name must"},
+        {"'name':'t'", "url is missing"},
+        {"'name':'t','url':1", "url must be a string"},
+        {"'name':'t','url':'h:80/SECRET'", "must have the form"},
+        {"'name':'t','url':'http:/h'", "must have the form"},
+        {"'name':'t','url':'http://h:65536'", "must have the form"},
+        {"'name':'t','url':'http://h/a SECRET'", "must have the form"},
+        {"'name':'t','url':'http://h/#SECRET'", "must have the form"},
+        {"'name':'t','url':'http://h/\\u0000x'", "url must be a string"},
+        {"'name':'t','url':'http://ann:SECRET@h'", "contains credentials"},
+        {"'name':'t','url':'nats://SECRET@h','subject':'s'", "contains credentials"},
+        {"'name':'t','url':'amqp://h'", "must start with"},
+        {"'name':'t','url':'nats://h'", "needs a subject"},
+        {"'name':'t','url':'nats://h/s','subject':'s'", "no path or query"},
+        {"'name':'t','url':'nats://h','subject':'a..b'", "subject must"},
+        {"'name':'t','url':'nats://h','subject':'a.'", "subject must"},
+        {"'name':'t','url':'nats://h','subject':'a.*'", "subject must"},
+        {"'name':'t','url':'nats://h','subject':'>'", "subject must"},
+        {"'name':'t','url':'nats://h','subject':'a b'", "subject must"},
+        {"'name':'t','url':'nats://h','subject':'a\\r\\nPING'", "subject must"},
+        {NATS ",'token':'SECRET\\\\'", "backslash"},
+        {NATS ",'ca':'x'", "tls://"},
+        {NATS ",'jetstream':'on'", "boolean"},
+        {HOOK ",'subject':'s'", "only to NATS"},
+        {HOOK ",'jetstream':true", "only to NATS"},
+        {HOOK ",'token':'SECRET\\r\\nHost: h'", "one line"},
+        {HOOK ",'token':'SECRET','user':'u','password':'p'", "either"},
+        {HOOK ",'password':'SECRET'", "together"},
+        {HOOK ",'user':'a:b','password':'SECRET'", "colon"},
+        {HOOK ",'user':'u','password':'SECRET\\n'", "control"},
+        {HOOK ",'ca':'/etc/ca.pem'", "PEM"},
+        {HOOK ",'max_events':0", "max_events"},
+        {HOOK ",'max_events':10000001", "max_events"},
+        {HOOK ",'max_events':'5'", "max_events"},
+        {HOOK ",'when_full':'wait'", "when_full"},
+        {HOOK ",'tokn':'SECRET'", "no field 'tokn'"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        AUTO_STRING cause = check(cases[i][0]);
+        if (strstr(cause, cases[i][1]) == NULL || strstr(cause, "SECRET") != NULL)
+            fail_msg("%s: %s", cases[i][0], cause);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(ordinary_definitions_are_accepted),
+        cmocka_unit_test(a_refusal_names_the_fault_and_no_secret),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

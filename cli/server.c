@@ -8,6 +8,7 @@
 #include "console_listener.h"
 #include "gateway/http.h"
 #include "gateway/proxy_filter.h"
+#include "gateway/target_transport.h"
 #include "minio_health.h"
 #include "node/node.h"
 #include "places.h"
@@ -261,6 +262,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .location = options->location,
         .accepts_loss = options->accept_loss,
         .auto_recover = options->auto_recover,
+        .event_transport = &TARGET_TRANSPORT,
         .readiness_report = &server->admin.readiness,
         .finished = server->requests == NULL ? NULL : request_log_add,
         .finished_context = server->requests,

@@ -1,6 +1,7 @@
 /* What the commands of `shale admin` share: one question to the admin listener and its answer. */
 #pragma once
 #include "admin_show.h"
+#include "admin_target_flags.h"
 #include "base/slice.h"
 #include "runtime/io.h"
 
@@ -17,6 +18,7 @@ struct admin_run {
     bool dry_run, allow_lower_parity;
     uint32_t timeout_s; /* of commands that wait; 0: none */
     FILE *nowhere;      /* for tables that nobody wants */
+    struct target_flags target;
     struct http_client *client;
     struct io *io;
     struct slice body; /* of the next question */

@@ -11,6 +11,7 @@
 #include "admin_recovery_command.h"
 #include "admin_removal_command.h"
 #include "admin_show_health.h"
+#include "admin_targets_command.h"
 #include "admin_usage_command.h"
 #include "backup_secrets.h"
 #include "base/log.h"
@@ -192,6 +193,7 @@ struct handler {
     bool waits;     /* it takes --timeout */
     bool text_only; /* the response has no JSON form */
     bool estimates; /* it takes --dry-run and --allow-lower-parity */
+    bool defines;   /* a notification target, so it takes TARGET_FLAGS */
     bool continues; /* in the background, so it takes --wait */
 };
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
@@ -344,6 +346,37 @@ static const struct action actions[] = {
      RUN(admin_bucket_class),
      .help = "Show or set the storage class of new objects that name none."},
 
+    {.heading = "Notification commands"},
+    {.name = "targets",
+     RUN(admin_targets),
+     .help = "List the targets of event notifications, with their queues and errors."},
+    {.name = "targets list", RUN(admin_targets), .help = "The same as `targets`."},
+    {.name = "targets show",
+     .operands = "NAME",
+     RUN(admin_targets),
+     .help = "Show the settings, the queue and the buckets of a target."},
+    {.name = "targets add",
+     .operands = "NAME URL",
+     RUN(admin_targets, .once = true, .defines = true),
+     .help = "Create a webhook (`http://`, `https://`) or a NATS target (`nats://`, `tls://`). The "
+             "URL `-` is read from standard input."},
+    {.name = "targets update",
+     .operands = "NAME [URL]",
+     RUN(admin_targets, .once = true, .defines = true),
+     .help = "Change the given settings. A URL or a credential discards the stored credentials."},
+    {.name = "targets test",
+     .operands = "NAME",
+     RUN(admin_targets, .ends = true),
+     .help = "Send a test event from this host."},
+    {.name = "targets purge",
+     .operands = "NAME",
+     RUN(admin_targets, .once = true),
+     .help = "Discard the queued events."},
+    {.name = "targets remove",
+     .operands = "NAME [force]",
+     RUN(admin_targets, .once = true),
+     .help = "Remove a target that no bucket uses. `force` discards its queued events."},
+
     {.heading = "Access control commands"},
     {.name = "user", RUN(admin_user), .help = "List the users."},
     {.name = "user set",
@@ -421,6 +454,7 @@ static enum err note_ca_origin(void *context, const struct flag_value *value)
 }
 
 #define FIELD(member) FLAG_FIELD(struct admin_settings, member)
+#define TARGET_FIELD(member) FIELD(run.target.member)
 
 static const struct flag flags[] = {
     {.name = "address",
@@ -463,6 +497,7 @@ static const struct flag flags[] = {
     {.name = "wait",
      FIELD(run.wait),
      .help = "Make `hosts remove` wait until the hosts are removed."},
+    TARGET_FLAGS(TARGET_FIELD),
     {.heading = "Environment"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(connect.user),
@@ -479,6 +514,7 @@ static const struct flag flags[] = {
      .help = "The listener's own certificate, as in the server's environment. If the address has "
              "no scheme and no CA is given, use TLS and trust exactly this certificate."},
     BACKUP_VARIABLES,
+    TARGET_VARIABLES(TARGET_FIELD),
     {0},
 };
 
@@ -520,6 +556,9 @@ static enum err take_words(struct admin_settings *settings, const struct command
         command_warn("--timeout has no effect on '%s'", line->action->name);
     if (run->wait && !settings->handler->continues)
         return command_refuse(&admin_command, "'%s' does not take --wait", line->action->name);
+    if (target_flags_given(&run->target) != NULL && !settings->handler->defines)
+        return command_refuse(&admin_command, "'%s' does not take %s", line->action->name,
+                              target_flags_given(&run->target));
     if (run->json && settings->handler->text_only)
         command_warn("--json has no effect on '%s', which prints text", line->action->name);
     return OK;
@@ -574,12 +613,13 @@ const struct command admin_command = {
     .summary = "inspect and manage a running server",
     .description = "Inspect and manage a running server through its admin listener. In a cluster, "
                    "connect to any host.",
-    .notes = "Commands that make changes, and `backup`, `where`, `affected`, `unreadable`, "
-             "`usage`, `metrics "
-             "buckets`, `user`, `group`, `key` and `policy`, require credentials, unless you "
-             "connect over loopback as root or "
-             "as the server's user. The key of a user has the rights that the `admin:` actions in "
-             "that user's policies grant.",
+    .notes =
+        "Commands that make changes, and `backup`, `where`, `affected`, `unreadable`, "
+        "`usage`, `metrics "
+        "buckets`, `targets`, `user`, `group`, `key` and `policy`, require credentials, unless you "
+        "connect over loopback as root or "
+        "as the server's user. The key of a user has the rights that the `admin:` actions in "
+        "that user's policies grant.",
     .flags = flags,
     .actions = actions,
     .statuses = statuses,

@@ -3,6 +3,7 @@
 
 #include "admin_rebalance_command.h"
 #include "admin_show_health.h"
+#include "admin_targets_command.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -268,6 +269,7 @@ int admin_show_status(const json_t *answer, FILE *out)
     if (!assessed || number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0)
         status |= repair;
     admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
+    admin_targets_summarize(cluster, out);
     fprintf(out, "writes  ");
     admin_print_text(out, text_of(cluster, "writes"));
     fputc('\n', out);

@@ -7,7 +7,8 @@ shale_module(node_admin
             login_limiter.c minio_health.c process_metrics.c request_log.c socket_owner.c
             usage_metrics.c
             admin_bucket_class.c
+            admin_targets.c target_status.c
     USES cluster erasure PkgConfig::CRYPTO m
-    EXPORTS node http PkgConfig::JANSSON)
+    EXPORTS node notify http PkgConfig::JANSSON)
 set_source_files_properties(process_metrics.c PROPERTIES
     COMPILE_DEFINITIONS SHALE_VERSION="${PROJECT_VERSION}")

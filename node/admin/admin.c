@@ -12,9 +12,11 @@
 #include "admin_recovery.h"
 #include "admin_removal.h"
 #include "admin_rights.h"
+#include "admin_targets.h"
 #include "admin_usage.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "target_status.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -67,6 +69,7 @@ static void show_metrics(struct io *io, const struct admin *admin, struct exchan
 {
     AUTO_VALUE(bytes) text = {.max = METRICS_TEXT_BYTES_MAX};
     metrics_render(admin->metrics, &text);
+    target_status_render_metrics(io, admin->node, &text);
     respond(io, exchange, 200, bytes_slice(&text));
 }
 
@@ -135,6 +138,13 @@ static const struct route {
     {"/buckets/usage", admin_list_usage, NULL, false, true, true},
     {"/buckets/quota", admin_show_quota, admin_set_quota, false, true, true},
     {"/buckets/class", admin_show_bucket_class, admin_set_bucket_class, false, true, true},
+    {"/targets", admin_list_targets, NULL, false, true, true},
+    {"/targets/show", admin_show_target, NULL, false, true, true},
+    {"/targets/add", NULL, admin_add_target, false, true, true},
+    {"/targets/update", NULL, admin_update_target, false, true, true},
+    {"/targets/test", NULL, admin_test_target, false, true, true},
+    {"/targets/purge", NULL, admin_purge_target, false, true, true},
+    {"/targets/remove", NULL, admin_remove_target, false, true, true},
     {"/access", admin_list_access, NULL, false, true, true},
     {"/access/user", NULL, admin_set_user, false, true, true},
     {"/access/group", NULL, admin_set_group, false, true, true},

@@ -7,6 +7,7 @@
 #include "cluster/cluster.h"
 #include "meta/voters.h"
 #include "storaged/topology.h"
+#include "target_status.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -115,11 +116,11 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     char warning[STORAGE_POLICY_WARNING_BYTES];
     (void)storage_writes(io, storage, writes);
     (void)storage_policy_warning(storage, warning); /* empty if there is none */
-    admin_respond_json(io, exchange, 200,
-                       json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "actions",
-                                 admin_describe_actions(io, admin->node), "hosts",
-                                 list_hosts(io, admin->node), "data",
-                                 describe_health(io, storage, counts), "writes",
-                                 text_or_null(writes), "warning", text_or_null(warning),
-                                 "redundancy", admin_describe_health(&health, false)));
+    json_t *response = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(io, admin->node),
+        "hosts", list_hosts(io, admin->node), "data", describe_health(io, storage, counts),
+        "writes", text_or_null(writes), "warning", text_or_null(warning), "redundancy",
+        admin_describe_health(&health, false));
+    target_status_describe(io, admin->node, response);
+    admin_respond_json(io, exchange, 200, response);
 }

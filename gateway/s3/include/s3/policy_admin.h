@@ -21,6 +21,8 @@
     X(ADMIN_SET_BUCKET_QUOTA, "admin:SetBucketQuota")                                              \
     X(ADMIN_GET_BUCKET_CLASS, "admin:GetBucketClass")                                              \
     X(ADMIN_SET_BUCKET_CLASS, "admin:SetBucketClass")                                              \
+    X(ADMIN_LIST_TARGETS, "admin:ListNotificationTargets")                                         \
+    X(ADMIN_SET_TARGET, "admin:SetNotificationTarget")                                             \
     X(ADMIN_LIST_USERS, "admin:ListUsers")                                                         \
     X(ADMIN_CREATE_USER, "admin:CreateUser")                                                       \
     X(ADMIN_DELETE_USER, "admin:DeleteUser")                                                       \

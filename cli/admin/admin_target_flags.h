@@ -1,0 +1,39 @@
+/* The flags and variables that define a notification target. */
+#pragma once
+#include "meta/events.h"
+
+/* NULL and 0: not given. */
+struct target_flags {
+    const char *subject, *jetstream, *ca_path, *user, *when_full;
+    uint64_t max_events;
+    const char *token, *password; /* from the environment, which other users cannot see */
+};
+
+/* Rows for a table of flags. `field` maps a member of the struct to its FLAG_FIELD. */
+/* clang-format off */
+#define TARGET_FLAGS(field)                                                                        \
+    {.heading = "Notification target flags"},                                                      \
+    {.name = "subject", .value = "SUBJECT", field(subject),                                        \
+     .help = "The NATS subject to publish to."},                                                   \
+    {.name = "jetstream", .value = "on|off", field(jetstream), .choices = "on off",                \
+     .default_text = "off",                                                                        \
+     .help = "`on` waits until a JetStream stream has stored each message; `off` uses core NATS."},\
+    {.name = "target-user", .value = "NAME", field(user),                                          \
+     .help = "The user for SHALE_TARGET_PASSWORD."},                                               \
+    {.name = "target-ca", .value = "FILE", field(ca_path), .takes_empty = true,                    \
+     .help = "CA certificates (PEM) of the target. An empty value removes them."},                 \
+    {.name = "max-events", .value = "COUNT", field(max_events), .min = 1,                          \
+     .max = EVENT_BACKLOG_MAX, .default_text = "100000",                                           \
+     .help = "The limit of the target's queue."},                                                  \
+    {.name = "when-full", .value = "POLICY", field(when_full), .choices = "reject drop",           \
+     .default_text = "reject",                                                                     \
+     .help = "With a full queue, `reject` the writes that cause events, or `drop` the events."}
+#define TARGET_VARIABLES(field)                                                                    \
+    {.variable = "SHALE_TARGET_TOKEN", field(token), .secret = true,                               \
+     .help = "The token of a notification target."},                                               \
+    {.variable = "SHALE_TARGET_PASSWORD", field(password), .secret = true,                         \
+     .help = "The password of a notification target."}
+/* clang-format on */
+
+/* The name of a flag that was given, such as "--subject", or NULL. Variables do not count. */
+const char *target_flags_given(const struct target_flags *flags);

@@ -1,0 +1,290 @@
+/* See admin_targets_command.h. */
+#include "admin_targets_command.h"
+
+#include "base/mem.h"
+#include "base/secret_file.h"
+#include "s3/uri.h"
+#include "table.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+static uint64_t number_of(const json_t *object, const char *name)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, name));
+}
+
+static const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+/* --- output --- */
+
+static void print_line(FILE *out, const char *label, const char *text)
+{
+    fprintf(out, "%-13s", label);
+    admin_print_text(out, text);
+    fputc('\n', out);
+}
+
+static void print_queued(FILE *out, const json_t *queue)
+{
+    char age[TABLE_SIZE_BYTES];
+    uint64_t events = number_of(queue, "events");
+    fprintf(out, "%" PRIu64 " event%s queued", events, events == 1 ? "" : "s");
+    if (events > 0)
+        fprintf(out, ", the oldest for %s",
+                table_duration(number_of(queue, "oldest_seconds"), age));
+}
+
+void admin_targets_summarize(const json_t *cluster, FILE *out)
+{
+    const json_t *summary = json_object_get(cluster, "notifications");
+    uint64_t targets = number_of(summary, "targets");
+    if (targets == 0)
+        return;
+    fprintf(out, "events  %" PRIu64 " target%s, ", targets, targets == 1 ? "" : "s");
+    print_queued(out, summary);
+    fprintf(out, ", %" PRIu64 " dropped\n", number_of(summary, "dropped"));
+}
+
+/* Prints nothing unless deliveries are failing. */
+static void print_failure(FILE *out, const char *lead, const json_t *target)
+{
+    char duration[TABLE_SIZE_BYTES];
+    const json_t *failure = json_object_get(json_object_get(target, "queue"), "failure");
+    if (!json_is_object(failure))
+        return;
+    admin_print_text(out, lead);
+    fprintf(out, "failing for %s: ", table_duration(number_of(failure, "seconds"), duration));
+    admin_print_text(out, text_of(failure, "cause"));
+    fputc('\n', out);
+}
+
+static int status_of(const json_t *target)
+{
+    return strcmp(text_of(target, "state"), "ok") == 0 ? 0 : ADMIN_CARE;
+}
+
+static void add_row(struct table *table, const json_t *target)
+{
+    char age[TABLE_SIZE_BYTES];
+    const json_t *queue = json_object_get(target, "queue");
+    uint64_t events = number_of(queue, "events");
+    table_add(table, "%s", text_of(target, "name"));
+    table_add(table, "%s", text_of(target, "state"));
+    table_add(table, "%" PRIu64, events);
+    table_add(table, "%s",
+              events > 0 ? table_duration(number_of(queue, "oldest_seconds"), age) : "-");
+    table_add(table, "%" PRIu64, number_of(queue, "delivered"));
+    table_add(table, "%" PRIu64, number_of(queue, "dropped"));
+    table_add(table, "%s", text_of(json_object_get(target, "connection"), "url"));
+}
+
+static int show_list(const json_t *answer, FILE *out)
+{
+    static const char *const titles[] = {"NAME",      "STATE",   "QUEUED", "OLDEST",
+                                         "DELIVERED", "DROPPED", "URL"};
+    const json_t *targets = json_object_get(answer, "targets");
+    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
+    int status = 0;
+    if (json_array_size(targets) == 0) {
+        fputs("there are no notification targets; see `shale admin targets add`\n", out);
+        return 0;
+    }
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", titles[i]);
+    for (size_t i = 0; i < json_array_size(targets); i++)
+        add_row(&table, json_array_get(targets, i));
+    table_print(&table, out);
+    for (size_t i = 0; i < json_array_size(targets); i++) {
+        const json_t *target = json_array_get(targets, i);
+        AUTO_STRING lead = mem_format("%s has been ", text_of(target, "name"));
+        print_failure(out, lead, target);
+        status |= status_of(target);
+    }
+    return status;
+}
+
+static void print_connection(FILE *out, const json_t *connection)
+{
+    print_line(out, "url:", text_of(connection, "url"));
+    if (text_of(connection, "subject")[0] != '\0') {
+        print_line(out, "subject:", text_of(connection, "subject"));
+        print_line(out, "jetstream:",
+                   json_is_true(json_object_get(connection, "jetstream")) ? "on" : "off");
+    }
+    print_line(out, "credentials:", text_of(connection, "credentials"));
+    if (json_is_true(json_object_get(connection, "has_ca")))
+        print_line(out, "ca:", "set");
+}
+
+static void print_buckets(FILE *out, const json_t *target)
+{
+    const json_t *buckets = json_object_get(target, "buckets");
+    size_t shown = json_array_size(buckets);
+    fputs(shown == 0 ? "buckets:     none" : "buckets:     ", out);
+    for (size_t i = 0; i < shown; i++) {
+        const char *name = json_string_value(json_array_get(buckets, i));
+        fputs(i > 0 ? ", " : "", out);
+        admin_print_text(out, name != NULL ? name : "");
+    }
+    if (number_of(target, "bucket_count") > shown)
+        fprintf(out, " and %" PRIu64 " more", number_of(target, "bucket_count") - shown);
+    fputc('\n', out);
+}
+
+static int show_target(const json_t *target, FILE *out)
+{
+    const json_t *queue = json_object_get(target, "queue");
+    print_line(out, "arn:", text_of(target, "arn"));
+    print_connection(out, json_object_get(target, "connection"));
+    print_buckets(out, target);
+    fprintf(out, "limit:       %" PRIu64 " events, then %s\n", number_of(target, "max_events"),
+            strcmp(text_of(target, "when_full"), "drop") == 0 ? "events are dropped"
+                                                              : "writes are rejected");
+    print_line(out, "state:", text_of(target, "state"));
+    fputs("queue:       ", out);
+    print_queued(out, queue);
+    fprintf(
+        out,
+        "\ntotals:      %" PRIu64 " delivered, %" PRIu64 " dropped, %" PRIu64 " failed attempts\n",
+        number_of(queue, "delivered"), number_of(queue, "dropped"), number_of(queue, "failures"));
+    print_failure(out, "error:       ", target);
+    return status_of(target);
+}
+
+/* The change has succeeded, whatever the state of the queue. */
+static int show_stored(const json_t *target, FILE *out)
+{
+    (void)show_target(target, out);
+    return 0;
+}
+
+static int show_tested(const json_t *target, FILE *out)
+{
+    admin_print_text(out, text_of(target, "name"));
+    fputs(" has confirmed a test event\n", out);
+    return 0;
+}
+
+static int show_discarded(const json_t *answer, FILE *out)
+{
+    uint64_t count = number_of(answer, "discarded");
+    fprintf(out, "discarded %" PRIu64 " event%s\n", count, count == 1 ? "" : "s");
+    return 0;
+}
+
+static int show_removed(const json_t *answer, FILE *out)
+{
+    fputs("removed the target\n", out);
+    return number_of(answer, "discarded") > 0 ? show_discarded(answer, out) : 0;
+}
+
+/* --- definitions --- */
+
+const char *target_flags_given(const struct target_flags *flags)
+{
+    const struct {
+        const char *name;
+        bool is_given;
+    } all[] = {
+        {"--subject", flags->subject != NULL},     {"--jetstream", flags->jetstream != NULL},
+        {"--target-user", flags->user != NULL},    {"--target-ca", flags->ca_path != NULL},
+        {"--when-full", flags->when_full != NULL}, {"--max-events", flags->max_events != 0},
+    };
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        if (all[i].is_given)
+            return all[i].name;
+    }
+    return NULL;
+}
+
+/* These two return false after a line on standard error. */
+static bool add_text(json_t *body, const char *name, const char *text)
+{
+    if (text == NULL || json_object_set_new(body, name, json_string(text)) == 0)
+        return true;
+    fprintf(stderr, "shale: cannot use the %s: it is not valid UTF-8\n", name);
+    return false;
+}
+
+static bool add_file(json_t *body, const char *name, const char *path)
+{
+    char *text = NULL;
+    const char *cause = NULL;
+    if (secret_file_read(path, &text, &cause) != OK) {
+        fprintf(stderr, "shale: cannot read the %s from %s: %s\n", name, path, cause);
+        return false;
+    }
+    bool added = add_text(body, name, text);
+    secret_free(text);
+    return added;
+}
+
+static bool fill_definition(const struct admin_run *run, json_t *body)
+{
+    const struct target_flags *flags = &run->target;
+    const char *url = run->word_count > 3 ? run->words[3] : NULL;
+    bool reads_url = url != NULL && strcmp(url, "-") == 0;
+    bool reads_ca = flags->ca_path != NULL && flags->ca_path[0] != '\0';
+    if (flags->max_events != 0)
+        (void)json_object_set_new(body, "max_events", json_integer((json_int_t)flags->max_events));
+    if (flags->jetstream != NULL)
+        (void)json_object_set_new(body, "jetstream",
+                                  json_boolean(strcmp(flags->jetstream, "on") == 0));
+    return (reads_url ? add_file(body, "url", "/dev/stdin") : add_text(body, "url", url)) &&
+           (reads_ca ? add_file(body, "ca", flags->ca_path)
+                     : add_text(body, "ca", flags->ca_path)) &&
+           add_text(body, "subject", flags->subject) && add_text(body, "user", flags->user) &&
+           add_text(body, "password", flags->password) && add_text(body, "token", flags->token) &&
+           add_text(body, "when_full", flags->when_full);
+}
+
+/* --- commands --- */
+
+static int post(struct admin_run *run, const char *target, admin_show_fn *show)
+{
+    json_t *answer = NULL;
+    int status = admin_ask(run, "POST", target, &answer);
+    return status != 0 ? status : admin_show(run, answer, show);
+}
+
+static int run_define(struct admin_run *run, const char *target)
+{
+    json_auto_t *body = json_object();
+    if (!fill_definition(run, body))
+        return ADMIN_CARE;
+    char *text = json_dumps(body, JSON_COMPACT);
+    assert(text != NULL); /* out of memory */
+    run->body = slice_of_text(text);
+    int status = post(run, target, show_stored);
+    run->body = slice_of(NULL, 0);
+    secret_free(text);
+    return status;
+}
+
+int admin_targets(struct admin_run *run)
+{
+    const char *verb = run->word_count > 1 ? run->words[1] : "list";
+    if (strcmp(verb, "list") == 0)
+        return admin_get(run, "/targets", show_list);
+    bool forces = strcmp(verb, "remove") == 0 && run->word_count > 3;
+    AUTO_VALUE(bytes) name = {.max = S3_TARGET_BYTES_MAX / 2};
+    s3_uri_encode(&name, slice_of_text(run->words[2]), false);
+    if (name.bytes == 0 || name.overflow || (forces && strcmp(run->words[3], "force") != 0))
+        return ADMIN_USAGE;
+    AUTO_STRING target = mem_format("/targets/%s?name=%.*s%s", verb,
+                                    SLICE_PRINT(bytes_slice(&name)), forces ? "&force=true" : "");
+    if (strcmp(verb, "show") == 0)
+        return admin_get(run, target, show_target);
+    if (strcmp(verb, "test") == 0)
+        return post(run, target, show_tested);
+    if (strcmp(verb, "purge") == 0)
+        return post(run, target, show_discarded);
+    if (strcmp(verb, "remove") == 0)
+        return post(run, target, show_removed);
+    return run_define(run, target);
+}

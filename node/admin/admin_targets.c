@@ -1,0 +1,291 @@
+/* See admin_targets.h. The name of a target is in the query, so that the audit log shows it; its
+ * definition is in the body, which is never logged. */
+#include "admin_targets.h"
+
+#include "admin_json.h"
+#include "base/mem.h"
+#include "gateway/target_definition.h"
+#include "gateway/target_transport.h"
+#include "s3/uri.h"
+#include "target_status.h"
+
+enum { BODY_BYTES_MAX = 64 << 10, BUCKETS_SHOWN_MAX = 100, BUCKETS_IN_ERROR_MAX = 3 };
+#define CALL_NS (15 * IO_NS_PER_S)
+
+struct call {
+    struct meta_client *meta;
+    struct exchange *exchange;
+    struct bytes arena;
+    struct slice name;
+    bool force;
+    struct bytes error; /* empty after a failure: target_append_cause explains it */
+    json_t *response;
+};
+typedef enum err call_fn(struct io *io, struct call *call);
+
+static void call_deinit(struct call *call)
+{
+    bytes_deinit(&call->arena);
+    bytes_deinit(&call->error);
+    json_decref(call->response);
+}
+
+static enum err refuse(struct call *call, enum err err, const char *cause)
+{
+    bytes_append_text(&call->error, cause);
+    return err;
+}
+
+/* --- responses --- */
+
+static json_t *describe_backlog(const struct event_target *target, uint64_t now_ms)
+{
+    const struct event_backlog *backlog = &target->backlog;
+    json_t *failure =
+        backlog->failing_since_ms == 0
+            ? json_null()
+            : json_pack("{s:o, s:o}", "seconds",
+                        admin_json_number(target_seconds_since(backlog->failing_since_ms, now_ms)),
+                        "cause", admin_json_text(backlog->error));
+    return json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "events", admin_json_number(backlog->events),
+        "bytes", admin_json_number(backlog->bytes), "oldest_seconds",
+        admin_json_number(target_seconds_since(backlog->oldest_ms, now_ms)), "delivered",
+        admin_json_number(backlog->delivered), "dropped", admin_json_number(backlog->dropped),
+        "failures", admin_json_number(backlog->failures), "failure", failure);
+}
+
+static enum err describe(struct io *io, struct meta_client *meta, struct slice name,
+                         struct event_target *out_target, json_t **out_description)
+{
+    struct event_target target;
+    AUTO_VALUE(bytes) config = {.max = EVENT_TARGET_CONFIG_BYTES_MAX};
+    TRY(meta_event_target_find(io, meta, name, &target, &config));
+    json_t *connection = target_definition_describe(bytes_slice(&config));
+    if (config.bytes > 0)
+        explicit_bzero(config.data, config.bytes);
+    AUTO_STRING arn =
+        mem_format("arn:shale:sqs::%s:%s", target.name, target_type_name(target.type));
+    *out_target = target;
+    *out_description =
+        json_pack("{s:s, s:s, s:s, s:s, s:o?, s:o, s:s, s:o, s:o}", "name", target.name, "type",
+                  target_type_name(target.type), "arn", arn, "state", target_state_name(&target),
+                  "connection", connection, "max_events", admin_json_number(target.backlog_max),
+                  "when_full", target_when_full_name(target.when_full), "bucket_count",
+                  admin_json_number(target.backlog.buckets), "queue",
+                  describe_backlog(&target, io_wall_ms(io)));
+    return OK;
+}
+
+/* --- operations --- */
+
+static enum err list(struct io *io, struct call *call)
+{
+    AUTO(event_target_list) all = NULL;
+    TRY(meta_event_target_list(io, call->meta, &all));
+    json_t *targets = json_array();
+    call->response = json_pack("{s:o}", "targets", targets);
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct event_target target;
+        json_t *description = NULL;
+        enum err err =
+            describe(io, call->meta, slice_of_text(all->targets[i].name), &target, &description);
+        if (err == ERR_NOT_FOUND) /* removed meanwhile */
+            continue;
+        TRY(err);
+        (void)json_array_append_new(targets, description);
+    }
+    return OK;
+}
+
+static enum err show(struct io *io, struct call *call)
+{
+    struct event_target target;
+    AUTO(bucket_page) page = NULL;
+    TRY(describe(io, call->meta, call->name, &target, &call->response));
+    TRY(meta_event_target_buckets(io, call->meta, target.id, BUCKETS_SHOWN_MAX, &page));
+    json_t *buckets = json_array();
+    for (uint32_t i = 0; i < page->count; i++)
+        (void)json_array_append_new(buckets, admin_json_text(page->buckets[i].name));
+    (void)json_object_set_new(call->response, "buckets", buckets);
+    return OK;
+}
+
+static enum err store(struct io *io, struct call *call, enum target_store_mode mode)
+{
+    AUTO_VALUE(bytes) text = {.max = BODY_BYTES_MAX};
+    if (exchange_read_all(io, call->exchange, &text) != OK)
+        return refuse(call, ERR_INVALID, "the request body is too long or incomplete");
+    json_auto_t *definition =
+        json_loadb((const char *)text.data, text.bytes, JSON_REJECT_DUPLICATES, NULL);
+    if (text.bytes > 0)
+        explicit_bzero(text.data, text.bytes);
+    if (!json_is_object(definition) || json_object_get(definition, "name") != NULL)
+        return refuse(call, ERR_INVALID, "the request body must be a JSON object without a name");
+    (void)json_object_set_new(definition, "name",
+                              json_stringn((const char *)call->name.data, call->name.bytes));
+    TRY(target_definition_store(io, call->meta, definition, mode, NULL, &call->error));
+    return show(io, call);
+}
+
+static enum err add(struct io *io, struct call *call)
+{
+    return store(io, call, TARGET_CREATE);
+}
+
+static enum err update(struct io *io, struct call *call)
+{
+    return store(io, call, TARGET_UPDATE);
+}
+
+static enum err test(struct io *io, struct call *call)
+{
+    AUTO_VALUE(bytes) cause = {.max = EVENT_ERROR_BYTES_MAX};
+    enum err err = event_send_test(io, call->meta, &TARGET_TRANSPORT, call->name, SLICE_LITERAL(""),
+                                   call->exchange->request_id, &cause);
+    if (err == ERR_IO)
+        bytes_append(&call->error, bytes_slice(&cause));
+    TRY(err);
+    return show(io, call);
+}
+
+static enum err purge(struct io *io, struct call *call)
+{
+    uint64_t discarded = 0;
+    TRY(meta_event_target_purge(io, call->meta, call->name, &discarded));
+    call->response = json_pack("{s:o}", "discarded", admin_json_number(discarded));
+    return OK;
+}
+
+static enum err refuse_used_target(struct io *io, struct call *call)
+{
+    struct event_target target;
+    AUTO(bucket_page) page = NULL;
+    TRY(meta_event_target_find(io, call->meta, call->name, &target, NULL));
+    TRY(meta_event_target_buckets(io, call->meta, target.id, BUCKETS_IN_ERROR_MAX, &page));
+    bytes_append_text(&call->error, "buckets have rules for it (");
+    for (uint32_t i = 0; i < page->count; i++)
+        bytes_append_format(&call->error, "%s%s", i > 0 ? ", " : "", page->buckets[i].name);
+    bytes_append_format(&call->error, "%s); remove those rules first",
+                        target.backlog.buckets > page->count ? " and others" : "");
+    return ERR_LOCKED;
+}
+
+static enum err remove_target(struct io *io, struct call *call)
+{
+    uint64_t discarded = 0;
+    /* Tried first also with `force`, so that a target that cannot be removed keeps its events. */
+    enum err err = meta_event_target_remove(io, call->meta, call->name);
+    if (err == ERR_NOT_EMPTY && call->force) {
+        TRY(meta_event_target_purge(io, call->meta, call->name, &discarded));
+        err = meta_event_target_remove(io, call->meta, call->name);
+    }
+    if (err == ERR_LOCKED)
+        return refuse_used_target(io, call);
+    if (err == ERR_NOT_EMPTY)
+        return refuse(call, err,
+                      "events are queued for it; wait until they are delivered, or force the "
+                      "removal to discard them");
+    TRY(err);
+    call->response = json_pack("{s:o}", "discarded", admin_json_number(discarded));
+    return OK;
+}
+
+/* --- requests --- */
+
+static enum err read_query(struct call *call, call_fn *fn)
+{
+    struct slice target = call->exchange->head.target;
+    struct s3_pair pairs[2];
+    uint32_t count = 0;
+    if (s3_uri_split_query(slice_skip(target, slice_find(target, '?') + 1), &call->arena, pairs, 2,
+                           &count) != S3_OK)
+        return refuse(call, ERR_INVALID, "the query is malformed");
+    for (uint32_t i = 0; i < count; i++) {
+        if (slice_equal_text(pairs[i].name, "name") && fn != list && call->name.data == NULL)
+            call->name = pairs[i].value;
+        else if (slice_equal_text(pairs[i].name, "force") && fn == remove_target &&
+                 slice_equal_text(pairs[i].value, "true"))
+            call->force = true;
+        else
+            return refuse(call, ERR_INVALID, "the query has an unexpected parameter");
+    }
+    if (fn == list || event_target_name_is_valid(call->name))
+        return OK;
+    bytes_append_format(&call->error, "the name must have 1 to %d letters, digits, '-', '_' or '.'",
+                        EVENT_TARGET_NAME_BYTES_MAX);
+    return ERR_INVALID;
+}
+
+static unsigned status_of(enum err err, bool has_cause)
+{
+    if (err == ERR_INVALID)
+        return 400;
+    if (err == ERR_NOT_FOUND)
+        return 404;
+    if (err == ERR_EXISTS || err == ERR_LIMIT || err == ERR_UNSUPPORTED || err == ERR_LOCKED ||
+        err == ERR_NOT_EMPTY || err == ERR_PRECONDITION)
+        return 409;
+    return err == ERR_IO && has_cause ? 502 : 503;
+}
+
+static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
+                  const char *what, call_fn *fn)
+{
+    AUTO_VALUE(call)
+    call = {
+        .meta = node_meta_client(admin->node),
+        .exchange = exchange,
+        .arena = {.max = S3_TARGET_BYTES_MAX},
+        .error = {.max = TARGET_ERROR_BYTES_MAX},
+    };
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = read_query(&call, fn);
+    if (err == OK)
+        err = fn(io, &call);
+    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    if (err == OK) {
+        admin_respond_json(io, exchange, 200, TAKE(call.response));
+        return;
+    }
+    unsigned status = status_of(err, fn == test && call.error.bytes > 0);
+    if (call.error.bytes == 0)
+        target_append_cause(&call.error, err);
+    AUTO_STRING text = mem_format("cannot %s: %.*s", what, SLICE_PRINT(bytes_slice(&call.error)));
+    admin_respond_error(io, exchange, status, text);
+}
+
+void admin_list_targets(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "list the targets", list);
+}
+
+void admin_show_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "show the target", show);
+}
+
+void admin_add_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "add the target", add);
+}
+
+void admin_update_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "update the target", update);
+}
+
+void admin_test_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "deliver a test event", test);
+}
+
+void admin_purge_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "discard the events", purge);
+}
+
+void admin_remove_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "remove the target", remove_target);
+}

@@ -22,5 +22,6 @@ add_subdirectory(ops)
 # The S3 API over exchanges: admission, dispatch and error responses.
 shale_library(gateway
     SOURCES dispatch.c errors.c expiry.c gateway.c request_metrics.c transition.c
+            website.c
     USES gateway_events gateway_ops PkgConfig::CRYPTO
     EXPORTS gateway_headers)

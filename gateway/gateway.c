@@ -16,6 +16,7 @@
 #include "s3/body.h"
 #include "s3/policy.h"
 #include "web_identity.h"
+#include "website.h"
 
 #include <openssl/crypto.h>
 
@@ -150,11 +151,13 @@ static enum s3_error admit(struct io *io, struct context *context)
     return access_authenticate(io, context);
 }
 
-static enum s3_error handle(struct io *io, struct context *context)
+static enum s3_error handle(struct io *io, struct context *context, struct website_visit *visit)
 {
     const struct gateway_options *options = &context->gateway->options;
     if (options->ready != NULL && !options->ready(options->ready_context))
         return S3_FAIL(S3_SERVICE_UNAVAILABLE, "not ready");
+    if (visit != NULL)
+        return website_respond(io, context, visit);
     TRY(s3_request_new(&context->exchange->head, &options->s3, &context->failure,
                        &context->request));
     const struct operation *operation = dispatch_find(s3_request_operation(context->request));
@@ -191,7 +194,9 @@ static void drop_intents(struct io *io, struct context *context)
                                context->abandoned_intents[i]); /* else it expires */
 }
 
-void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exchange)
+/* `visit` is NULL for a request to the S3 API. */
+static void serve(struct io *io, struct gateway *gateway, struct exchange *exchange,
+                  struct website_visit *visit)
 {
     struct gateway_reactor *reactor = &gateway->reactors[io_reactor_index(io)];
     struct context context = {
@@ -204,10 +209,13 @@ void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exch
     reactor->active++;
     uint64_t until_ns = io_now_ns(io) + QUEUE_NS_MAX;
     enum err taken = semaphore_take(io, &reactor->slots, 1, until_ns);
-    enum s3_error error = taken == OK ? handle(io, &context) : s3_error_from(taken, "request slot");
+    enum s3_error error =
+        taken == OK ? handle(io, &context, visit) : s3_error_from(taken, "request slot");
     if (error == S3_SLOW_DOWN)
         context_explain_full_queue(&context);
-    if (error != S3_OK)
+    if (error != S3_OK && visit != NULL)
+        website_respond_error(io, &context, visit, error);
+    else if (error != S3_OK)
         error_answer(io, &context, error);
     drop_intents(io, &context);
     record(io, &context, error);
@@ -216,6 +224,18 @@ void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exch
     if (taken == OK)
         semaphore_give(io, &reactor->slots, 1);
     reactor->active--;
+}
+
+void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exchange)
+{
+    serve(io, gateway, exchange, NULL);
+}
+
+void gateway_serve_website(struct io *io, struct gateway *gateway,
+                           const struct website_domains *domains, struct exchange *exchange)
+{
+    AUTO(website_visit) visit = website_visit_new(domains);
+    serve(io, gateway, exchange, visit);
 }
 
 void gateway_forget_access(struct gateway *gateway)

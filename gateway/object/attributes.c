@@ -151,6 +151,11 @@ static struct slice find_attribute(struct slice attributes, const char *name)
     return slice_of(NULL, 0);
 }
 
+struct slice attributes_redirect_location(struct slice attributes)
+{
+    return find_attribute(attributes, redirect_location()->header);
+}
+
 static enum s3_error answer_standard(struct context *context, const struct standard *standard,
                                      struct slice attributes)
 {

@@ -25,3 +25,5 @@ enum s3_error attributes_to_not_modified(struct context *context, struct slice a
 void attributes_for_each(struct slice attributes,
                          void (*found)(void *context, struct slice name, struct slice value),
                          void *context);
+/* The stored x-amz-website-redirect-location, borrowed; empty if there is none. */
+struct slice attributes_redirect_location(struct slice attributes);

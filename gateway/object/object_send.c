@@ -31,6 +31,8 @@ enum s3_error object_send(struct io *io, struct context *context, struct object_
                           unsigned status, uint64_t bytes)
 {
     struct exchange *exchange = context->exchange;
+    if (exchange->status != 0) /* a website's error document has the status of the error */
+        status = exchange->status;
     if (exchange_is_head(exchange))
         return from_transport(exchange_begin(io, exchange, status, bytes));
     if (bytes == 0)

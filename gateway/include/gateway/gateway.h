@@ -11,6 +11,7 @@
 
 struct event_transport;
 struct gateway;
+struct website_domains;
 
 /* A request that was answered, or whose client left; all borrowed. */
 struct gateway_request {
@@ -63,6 +64,9 @@ DEFINE_AUTO(gateway, gateway_free)
 
 /* Handle one exchange to its end, on the calling fiber. Always answers unless the client left. */
 void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exchange);
+/* The same for a request to a static website (s3/website.h). */
+void gateway_serve_website(struct io *io, struct gateway *gateway,
+                           const struct website_domains *domains, struct exchange *exchange);
 
 /* Running requests and charged body bytes: 0 and 0 when idle. */
 uint32_t gateway_active(const struct gateway *gateway);

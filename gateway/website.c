@@ -1,0 +1,340 @@
+/* See website.h. */
+#include "website.h"
+
+#include "attributes.h"
+#include "authorize.h"
+#include "base/mem.h"
+#include "cross_origin.h"
+#include "dispatch.h"
+#include "operations.h"
+
+#include <stdio.h>
+
+/* The head of an S3 request that the endpoint makes on behalf of the client. */
+struct inner_head {
+    struct s3_head head;
+    struct bytes target;
+};
+
+struct website_visit {
+    const struct website_domains *domains;
+    struct website_target target;
+    struct bytes stored;
+    struct website website; /* borrows from `stored` and `rules` */
+    struct website_rule rules[WEBSITE_RULES_MAX];
+    /* The client's headers that are passed on; the first are those that policies can test. */
+    struct s3_header headers[S3_HEADERS_MAX];
+    uint32_t policy_header_count, header_count;
+    struct inner_head requested; /* of context->request */
+};
+
+struct website_visit *website_visit_new(const struct website_domains *domains)
+{
+    struct website_visit *visit = mem_new(struct website_visit);
+    visit->domains = domains;
+    visit->stored.max = META_BUCKET_CONFIG_BYTES_MAX;
+    return visit;
+}
+
+void website_visit_free(struct website_visit *visit)
+{
+    if (visit == NULL)
+        return;
+    website_target_deinit(&visit->target);
+    bytes_deinit(&visit->stored);
+    bytes_deinit(&visit->requested.target);
+    mem_free(visit);
+}
+
+/* --- inner requests --- */
+
+static void pass_headers(struct website_visit *visit, const struct s3_head *head,
+                         const char *const *names)
+{
+    for (; *names != NULL; names++)
+        for (uint32_t i = 0; i < head->header_count; i++)
+            if (slice_equal_nocase(head->headers[i].name, slice_of_text(*names)))
+                visit->headers[visit->header_count++] = head->headers[i];
+}
+
+static void select_headers(struct website_visit *visit, const struct s3_head *head)
+{
+    static const char *const of_policies[] = {"referer", "user-agent", NULL};
+    static const char *const of_reads[] = {"range",
+                                           "if-range",
+                                           "if-match",
+                                           "if-none-match",
+                                           "if-modified-since",
+                                           "if-unmodified-since",
+                                           NULL};
+    assert(head->header_count <= S3_HEADERS_MAX);
+    pass_headers(visit, head, of_policies);
+    visit->policy_header_count = visit->header_count;
+    pass_headers(visit, head, of_reads);
+}
+
+/* Set context->request to the client's method on the concatenation of `key`, `separator` and
+ * `suffix`, with the first `header_count` of the selected headers. */
+static enum s3_error make_request(struct context *context, const struct website_visit *visit,
+                                  struct slice key, const char *separator, struct slice suffix,
+                                  uint32_t header_count, struct inner_head *out_head)
+{
+    static const struct s3_config path_style = {0};
+    assert(context->request == NULL);
+    if (key.bytes + strlen(separator) + suffix.bytes > S3_KEY_BYTES_MAX)
+        return S3_FAIL(S3_KEY_TOO_LONG, "website key");
+    struct bytes *target = &out_head->target;
+    target->max = S3_TARGET_BYTES_MAX;
+    bytes_append_format(target, "/%s/", visit->target.bucket);
+    s3_uri_encode(target, key, true);
+    bytes_append_text(target, separator);
+    s3_uri_encode(target, suffix, true);
+    assert(!target->overflow);
+    out_head->head = context->exchange->head;
+    out_head->head.target = bytes_slice(target);
+    out_head->head.headers = visit->headers;
+    out_head->head.header_count = header_count;
+    TRY(s3_request_new(&out_head->head, &path_style, &context->failure, &context->request));
+    return s3_request_accept_anonymous(context->request, &context->failure);
+}
+
+/* Run `operation` on another object than the requested one, without the client's range and
+ * conditions. The context's request and failure are preserved. */
+static enum s3_error run_on(struct io *io, struct context *context,
+                            const struct website_visit *visit, struct slice key,
+                            const char *separator, struct slice suffix, operation_fn *operation)
+{
+    struct s3_request *requested = TAKE(context->request);
+    struct s3_failure failure = context->failure;
+    struct inner_head head = {0};
+    context->failure = (struct s3_failure){0};
+    enum s3_error error =
+        make_request(context, visit, key, separator, suffix, visit->policy_header_count, &head);
+    if (error == S3_OK)
+        error = operation(io, context);
+    s3_request_free(context->request);
+    s3_failure_deinit(&context->failure);
+    bytes_deinit(&head.target);
+    context->request = requested;
+    context->failure = failure;
+    return error;
+}
+
+/* Unlike in the S3 API, whoever may read a key learns that it is missing, without permission to
+ * list the bucket. */
+static enum s3_error find_object(struct io *io, struct context *context, struct object **out_object)
+{
+    static const struct version_ref latest = {.choice = VERSION_LATEST};
+    AUTO(object) object = NULL;
+    TRY(authorize_request(io, context));
+    enum err err = meta_version_find(io, context->gateway->options.meta, context->bucket.id,
+                                     s3_request_key(context->request), &latest, false, &object);
+    if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
+        return S3_FAIL(S3_NO_SUCH_KEY, "no such key");
+    TRY(s3_error_from(err, "object lookup"));
+    TRY(authorize_found(io, context, &latest, object));
+    *out_object = TAKE(object);
+    return S3_OK;
+}
+
+static enum s3_error check_readable(struct io *io, struct context *context)
+{
+    AUTO(object) object = NULL;
+    return find_object(io, context, &object);
+}
+
+static enum s3_error send_document(struct io *io, struct context *context)
+{
+    TRY(authorize_request(io, context));
+    return op_get_object(io, context);
+}
+
+/* --- redirects --- */
+
+static void restart_response(struct context *context)
+{
+    exchange_reset_answer(context->exchange);
+    cross_origin_headers(context);
+}
+
+static enum s3_error redirect(struct io *io, struct context *context, unsigned status,
+                              struct slice location)
+{
+    restart_response(context);
+    exchange_header(context->exchange, "Location", location);
+    return context_respond_empty(io, context, status);
+}
+
+/* By `rule`; without one, to the target as a folder. */
+static enum s3_error redirect_target(struct io *io, struct context *context,
+                                     const struct website_target *target,
+                                     const struct website_rule *rule)
+{
+    AUTO_VALUE(bytes) location = {.max = WEBSITE_LOCATION_BYTES_MAX};
+    unsigned status = 302;
+    if (rule == NULL) {
+        website_folder_location(&location, target);
+    } else {
+        website_rule_location(&location, rule, target);
+        status = rule->redirect.status != 0 ? rule->redirect.status : 301;
+    }
+    if (location.overflow)
+        return S3_FAIL(S3_INVALID_URI, "the location of the redirect is too long");
+    return redirect(io, context, status, bytes_slice(&location));
+}
+
+/* --- responses --- */
+
+/* A missing bucket looks like one without a website, so that bucket names are not revealed. */
+static enum s3_error load_website(struct io *io, struct context *context,
+                                  struct website_visit *visit)
+{
+    struct meta_client *meta = context->gateway->options.meta;
+    const struct website_target *target = &visit->target;
+    enum err err = meta_bucket_find(io, meta, slice_of_text(target->bucket), &context->bucket);
+    if (err == OK)
+        err = meta_bucket_config_find(io, meta, context->bucket.id, BUCKET_CONFIG_WEBSITE,
+                                      &visit->stored);
+    if (err == OK)
+        err = website_decode(bytes_slice(&visit->stored), visit->rules, &visit->website);
+    if (err != ERR_NOT_FOUND)
+        return s3_error_from(err, "website configuration");
+    /* Several labels before the domain are not necessarily meant as a bucket. */
+    if (target->base_host.bytes > 0 && strchr(target->bucket, '.') != NULL)
+        return S3_FAIL(S3_WEBSITE_REDIRECT, "bucket=%s", target->bucket);
+    s3_failure_add(&context->failure, "BucketName", slice_of_text(target->bucket));
+    return S3_FAIL(S3_NO_SUCH_WEBSITE_CONFIGURATION, "bucket=%s", target->bucket);
+}
+
+static enum s3_error send_object(struct io *io, struct context *context)
+{
+    AUTO(object) object = NULL;
+    TRY(find_object(io, context, &object));
+    struct slice location = attributes_redirect_location(object->attributes);
+    if (location.bytes > 0)
+        return redirect(io, context, 301, location);
+    return op_get_object(io, context);
+}
+
+static enum s3_error get(struct io *io, struct context *context, struct website_visit *visit)
+{
+    const struct website *website = &visit->website;
+    struct slice key = bytes_slice(&visit->target.key);
+    bool is_folder = key.bytes == 0 || key.data[key.bytes - 1] == '/';
+    struct slice suffix = is_folder ? website->index_suffix : slice_of(NULL, 0);
+    /* Also a redirect needs the request, for CORS and the log, but its path need not be a key. */
+    enum s3_error error =
+        make_request(context, visit, key, key.bytes + suffix.bytes == 0 ? "/" : "", suffix,
+                     visit->header_count, &visit->requested);
+    if (error == S3_OK)
+        cross_origin_prepare(io, context);
+    cross_origin_headers(context);
+    const struct website_rule all = {.redirect = website->redirect_all};
+    const struct website_rule *rule =
+        all.redirect.host.data != NULL ? &all : website_find_rule(website, key, 0);
+    if (rule != NULL)
+        return redirect_target(io, context, &visit->target, rule);
+    if (error == S3_OK)
+        error = send_object(io, context);
+    if (error == S3_OK || context->exchange->responded)
+        return error;
+    if (!is_folder && (error == S3_NO_SUCH_KEY || error == S3_ACCESS_DENIED)) {
+        enum s3_error of_index =
+            run_on(io, context, visit, key, "/", website->index_suffix, check_readable);
+        if (of_index == S3_OK)
+            return redirect_target(io, context, &visit->target, NULL);
+        if (s3_error_status(of_index) >= 500) /* caches would keep a wrong 404 */
+            error = of_index;
+    }
+    rule = website_find_rule(website, key, s3_error_status(error));
+    return rule != NULL ? redirect_target(io, context, &visit->target, rule) : error;
+}
+
+static enum s3_error preflight(struct io *io, struct context *context, struct website_visit *visit)
+{
+    TRY(make_request(context, visit, bytes_slice(&visit->target.key), "", slice_of(NULL, 0), 0,
+                     &visit->requested));
+    enum s3_error error = op_preflight(io, context);
+    /* A website's error page names the method of the request itself. */
+    for (uint32_t i = 0; i < context->failure.detail_count; i++) {
+        struct s3_failure_detail *detail = &context->failure.details[i];
+        if (strcmp(detail->element, "Method") != 0)
+            continue;
+        bytes_clear(&detail->text);
+        bytes_append(&detail->text, context->exchange->head.method);
+    }
+    return error;
+}
+
+enum s3_error website_respond(struct io *io, struct context *context, struct website_visit *visit)
+{
+    const struct s3_head *head = &context->exchange->head;
+    bool is_preflight = slice_equal_text(head->method, "OPTIONS");
+    if (!is_preflight && !slice_equal_text(head->method, "GET") &&
+        !exchange_is_head(context->exchange)) {
+        (void)snprintf(context->failure.allow, sizeof context->failure.allow,
+                       "GET, HEAD, OPTIONS"); /* it fits */
+        s3_failure_add(&context->failure, "Method", head->method);
+        return S3_FAIL(S3_METHOD_NOT_ALLOWED, "websites are read-only");
+    }
+    TRY(website_target_parse(head, visit->domains, &context->failure, &visit->target));
+    if (is_preflight)
+        return preflight(io, context, visit);
+    select_headers(visit, head);
+    TRY(load_website(io, context, visit));
+    return get(io, context, visit);
+}
+
+/* --- errors --- */
+
+static void begin_error(struct context *context, enum s3_error error)
+{
+    struct exchange *exchange = context->exchange;
+    if (error != S3_INVALID_RANGE) /* which has set Content-Range */
+        restart_response(context);
+    exchange_header_text(exchange, "x-amz-error-code", s3_error_code(error));
+    exchange_header(exchange, "x-amz-error-message", s3_failure_message(&context->failure, error));
+}
+
+static void send_error_page(struct io *io, struct context *context,
+                            const struct website_target *target, enum s3_error error)
+{
+    struct exchange *exchange = context->exchange;
+    unsigned status = s3_error_status(error);
+    AUTO_VALUE(bytes) page = {.max = WEBSITE_PAGE_BYTES_MAX};
+    website_error_page(&page, error, &context->failure, exchange->request_id);
+    assert(!page.overflow);
+    begin_error(context, error);
+    if (error == S3_WEBSITE_REDIRECT) {
+        exchange_header_format(exchange, "Location", "%s://%.*s/", target->tls ? "https" : "http",
+                               SLICE_PRINT(target->base_host));
+        exchange_header_text(exchange, "Cache-Control", "no-store"); /* the site can be created */
+    }
+    if (status == 503)
+        exchange_header_text(exchange, "Retry-After", "1");
+    if (context->failure.allow[0] != '\0')
+        exchange_header_text(exchange, "Allow", context->failure.allow);
+    exchange_header_text(exchange, "Content-Type", "text/html; charset=utf-8");
+    (void)exchange_respond(io, exchange, status, bytes_slice(&page)); /* or the client left */
+}
+
+void website_respond_error(struct io *io, struct context *context, struct website_visit *visit,
+                           enum s3_error error)
+{
+    struct exchange *exchange = context->exchange;
+    if (exchange->responded || error == S3_NOT_MODIFIED)
+        return error_answer(io, context, error); /* neither has a body */
+    unsigned status = s3_error_status(error);
+    struct slice key = visit->website.error_key;
+    if (key.bytes > 0 && (status == 400 || status == 403 || status == 404)) {
+        begin_error(context, error);
+        exchange->status = status; /* see object_send */
+        enum s3_error failed =
+            run_on(io, context, visit, key, "", slice_of(NULL, 0), send_document);
+        if (exchange->responded) {
+            exchange->close |= failed != S3_OK;
+            return;
+        }
+    }
+    send_error_page(io, context, &visit->target, error);
+}

@@ -34,6 +34,7 @@ static const struct document *const documents[BODY_KIND_COUNT] = {
     [BODY_OBJECT_LOCK] = &document_object_lock,
     [BODY_RETENTION] = &document_retention,
     [BODY_LEGAL_HOLD] = &document_legal_hold,
+    [BODY_NOTIFICATION] = &document_notification,
     [BODY_RESTORE] = &document_restore,
     [BODY_WEBSITE] = &document_website,
     [BODY_ENCRYPTION] = &document_encryption,

@@ -123,6 +123,24 @@ static void print_lifecycle(struct bytes *out, const struct body_lifecycle *pars
     }
 }
 
+static void print_notification(struct bytes *out, const struct body_notification *parsed)
+{
+    assert(parsed->rule_count <= NOTIFICATION_RULES_MAX);
+    for (uint32_t i = 0; i < parsed->rule_count; i++) {
+        const struct notification_rule *rule = &parsed->rules[i];
+        assert(rule->event_count > 0);
+        bytes_append_format(out, "%d", rule->kind);
+        print_slice(out, rule->id);
+        print_slice(out, rule->arn);
+        for (uint32_t j = 0; j < rule->event_count; j++)
+            print_slice(out, rule->events[j]);
+        for (uint32_t j = 0; j < rule->filter_count; j++) {
+            print_slice(out, rule->filters[j].name);
+            print_slice(out, rule->filters[j].value);
+        }
+    }
+}
+
 static void print_body(struct bytes *out, const struct body *body)
 {
     switch (body->kind) {
@@ -169,6 +187,8 @@ static void print_body(struct bytes *out, const struct body *body)
         return sse_bucket_rule_encode(&body->encryption, out);
     case BODY_WEBSITE:
         return website_write(&body->website, out);
+    case BODY_NOTIFICATION:
+        return print_notification(out, &body->notification);
     case BODY_RESTORE:
         return;
     }

@@ -14,6 +14,7 @@
 #include "s3/cors.h"
 #include "s3/error.h"
 #include "s3/lock.h"
+#include "s3/notification.h"
 #include "s3/sse.h"
 #include "s3/tagging.h"
 #include "s3/website.h"
@@ -37,10 +38,11 @@ enum body_kind {
     BODY_RESTORE,               /* RestoreObject; yields no values */
     BODY_ENCRYPTION,            /* PutBucketEncryption */
     BODY_WEBSITE,               /* PutBucketWebsite */
+    BODY_NOTIFICATION,          /* PutBucketNotificationConfiguration */
 };
 
 enum {
-    BODY_KIND_COUNT = 16,
+    BODY_KIND_COUNT = 17,
     BODY_DEPTH_MAX = 16,
     BODY_DELETE_COUNT_MAX = 1000,
     BODY_PART_COUNT_MAX = 10000,
@@ -108,6 +110,11 @@ struct body_lifecycle {
     const struct lifecycle_rule *rules; /* ids can be empty or repeated: see lifecycle_parse */
 };
 
+struct body_notification {
+    uint32_t rule_count; /* 0..NOTIFICATION_RULES_MAX */
+    const struct notification_rule *rules;
+};
+
 enum body_grantee_type { BODY_GRANTEE_USER, BODY_GRANTEE_GROUP, BODY_GRANTEE_EMAIL };
 enum body_permission {
     BODY_PERMISSION_FULL_CONTROL,
@@ -142,6 +149,7 @@ struct body {
         struct body_lifecycle lifecycle;
         struct lock_configuration object_lock;
         struct lock_retention retention;
+        struct body_notification notification;
         bool legal_hold;
         struct website website;
         struct sse_bucket_rule encryption;

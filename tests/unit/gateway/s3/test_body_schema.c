@@ -91,6 +91,11 @@ static const struct sample {
                                    E(HttpRedirectCode, "302")))))},
     {BODY_WEBSITE, "",
      E(WebsiteConfiguration, E(RedirectAllRequestsTo, E(HostName, "h") E(Protocol, "http")))},
+    {BODY_NOTIFICATION, " QueueConfiguration Event FilterRule ",
+     E(NotificationConfiguration,
+       E(QueueConfiguration,
+         E(Id, "a") E(Queue, "arn") E(Event, "e")
+             E(Filter, E(S3Key, E(FilterRule, E(Name, "prefix") E(Value, "v"))))))},
     {BODY_RESTORE, "", E(RestoreRequest, E(Days, "1") E(GlacierJobParameters, E(Tier, "Bulk")))},
 };
 

@@ -1,5 +1,6 @@
 shale_headers(gateway_headers
-    HEADERS gateway/event_dispatcher.h gateway/event_format.h gateway/event_sender.h
+    HEADERS gateway/bucket_setting.h
+            gateway/event_dispatcher.h gateway/event_format.h gateway/event_sender.h
             gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
             gateway/key_options.h gateway/permissions.h gateway/policy_submit.h gateway/principal.h
             gateway/random_word.h gateway/traffic.h
@@ -21,7 +22,8 @@ add_subdirectory(ops)
 
 # The S3 API over exchanges: admission, dispatch and error responses.
 shale_library(gateway
-    SOURCES dispatch.c errors.c expiry.c gateway.c request_metrics.c transition.c
+    SOURCES bucket_setting.c
+            dispatch.c errors.c expiry.c gateway.c request_metrics.c transition.c
             website.c
     USES gateway_events gateway_ops PkgConfig::CRYPTO
     EXPORTS gateway_headers)

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 
+#include <ctype.h>
 #include <jansson.h>
 
 struct permissions {
@@ -241,4 +242,12 @@ enum s3_verdict permissions_judge(const struct permissions *permissions,
             verdict = one;
     }
     return verdict;
+}
+
+bool permissions_name_is_valid(struct slice name)
+{
+    for (size_t i = 0; i < name.bytes; i++)
+        if (!isalnum(name.data[i]) && (name.data[i] == 0 || strchr("._@+=-", name.data[i]) == NULL))
+            return false;
+    return name.bytes > 0 && name.bytes <= PERMISSIONS_NAME_BYTES_MAX;
 }

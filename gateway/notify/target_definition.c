@@ -163,7 +163,7 @@ static enum err store(struct io *io, struct meta_client *meta, json_t *definitio
                              "it first",
                              target_type_name(old.target.type));
     *out_changed = found != OK || !is_same(&old, &new);
-    if (!*out_changed)
+    if (!*out_changed || mode == TARGET_COMPARE)
         return OK;
     new.target.revision = found == OK ? old.target.revision : 0;
     enum err err = meta_event_target_put(io, meta, &new.target, bytes_slice(&new.config));

@@ -13,11 +13,10 @@
 #include "s3/uri.h"
 #include "s3/web_token.h"
 
-#include <ctype.h>
 #include <openssl/crypto.h>
 #include <string.h>
 
-enum { PARAMETERS_MAX = 8, NAME_CHARACTERS_MAX = 64, NAMES_MAX = 32, PEOPLE_MAX = 100000 };
+enum { PARAMETERS_MAX = 8, PEOPLE_MAX = 100000 };
 enum { UPDATE_ATTEMPTS_MAX = 16 };
 
 /* A request under way: its parameters, and the first thing that is wrong with it. */
@@ -93,20 +92,11 @@ static struct slice parameter(const struct wish *wish, const char *name)
     return slice_of(NULL, 0);
 }
 
-static bool is_name(struct slice text)
-{
-    for (size_t i = 0; i < text.bytes; i++)
-        if (!isalnum(text.data[i]) &&
-            (text.data[i] == '\0' || strchr("._@+=-", text.data[i]) == NULL))
-            return false;
-    return text.bytes > 0 && text.bytes <= NAME_CHARACTERS_MAX;
-}
-
 /* The parameter, which must be a name that people may have. */
 static struct slice name_parameter(struct wish *wish, const char *parameter_name)
 {
     struct slice name = parameter(wish, parameter_name);
-    if (!is_name(name))
+    if (!permissions_name_is_valid(name))
         refuse(wish, 400, "invalid ?%s=: expected 1 to 64 letters, digits or . _ @ + = -",
                parameter_name);
     return name;
@@ -187,7 +177,7 @@ static void refuse_unknown(struct wish *wish, enum access_kind kind, struct slic
            kind == ACCESS_POLICY  ? "policy"
            : kind == ACCESS_GROUP ? "group"
                                   : "user",
-           SLICE_PRINT(slice_first(name, NAME_CHARACTERS_MAX)));
+           SLICE_PRINT(slice_first(name, PERMISSIONS_NAME_BYTES_MAX)));
 }
 
 /* A list of names in a record, and the parameters that change it. */
@@ -206,10 +196,10 @@ static void add_names(struct wish *wish, const struct name_list *list, struct sl
         struct slice name = take_name(&added);
         if (admin_json_index(names, name) < json_array_size(names))
             continue;
-        if (json_array_size(names) == NAMES_MAX)
-            refuse(wish, 400, "too many entries: at most %d %s are allowed", NAMES_MAX,
+        if (json_array_size(names) == PERMISSIONS_NAMES_MAX)
+            refuse(wish, 400, "too many entries: at most %d %s are allowed", PERMISSIONS_NAMES_MAX,
                    list->field);
-        else if (!is_name(name) || !provide(wish, list->kind, name))
+        else if (!permissions_name_is_valid(name) || !provide(wish, list->kind, name))
             refuse_unknown(wish, list->kind, name);
         else
             (void)json_array_append_new(names, json_stringn((const char *)name.data, name.bytes));
@@ -225,7 +215,7 @@ static void remove_names(struct wish *wish, const struct name_list *list, struct
         bool is_known = list->kind == ACCESS_POLICY && permissions_template(name).data != NULL;
         while (json_array_remove(names, admin_json_index(names, name)) == 0)
             is_known = true;
-        if (!is_known && (!is_name(name) || !exists(wish, list->kind, name)))
+        if (!is_known && (!permissions_name_is_valid(name) || !exists(wish, list->kind, name)))
             refuse_unknown(wish, list->kind, name);
     }
 }
@@ -250,12 +240,12 @@ static void set_subjects(struct wish *wish, json_t *record)
     while (list.bytes > 0) {
         struct slice one = slice_first(list, slice_find(list, ','));
         list = slice_skip(list, one.bytes < list.bytes ? one.bytes + 1 : one.bytes);
-        if (json_array_size(patterns) == NAMES_MAX || one.bytes == 0 ||
+        if (json_array_size(patterns) == PERMISSIONS_NAMES_MAX || one.bytes == 0 ||
             one.bytes > WEB_SUBJECT_BYTES_MAX || !s3_utf8_valid(one) ||
             slice_find(one, 0) < one.bytes)
             refuse(wish, 400,
                    "invalid subjects: expected at most %d subjects of 1 to %d characters each",
-                   NAMES_MAX, WEB_SUBJECT_BYTES_MAX);
+                   PERMISSIONS_NAMES_MAX, WEB_SUBJECT_BYTES_MAX);
         else
             (void)json_array_append_new(patterns, json_stringn((const char *)one.data, one.bytes));
     }
@@ -644,7 +634,7 @@ void admin_list_access(struct io *io, const struct admin *admin, struct exchange
 struct use {
     const char *field; /* of records that name others */
     struct slice name;
-    char user[NAME_CHARACTERS_MAX + 1]; /* who still has it */
+    char user[PERMISSIONS_NAME_BYTES_MAX + 1]; /* who still has it */
 };
 
 static void find_use(void *context, struct slice name, struct slice value)
@@ -699,7 +689,7 @@ static void remove_keys(struct wish *wish, struct slice user)
 /* One write revokes all credentials of the user, so an interrupted removal leaves none valid. */
 static void revoke_user(struct wish *wish, struct slice name)
 {
-    if (is_name(name) && exists(wish, ACCESS_USER, name) && wish->status == 0)
+    if (permissions_name_is_valid(name) && exists(wish, ACCESS_USER, name) && wish->status == 0)
         (void)worked(wish, meta_access_put(wish->io, wish->meta, ACCESS_USER, name,
                                            SLICE_LITERAL(REMOVED_USER)));
     remove_keys(wish, name);

@@ -11,6 +11,12 @@
 
 enum { PERMISSIONS_POLICIES_MAX = 64 }; /* of a user and its groups together */
 
+enum { PERMISSIONS_NAMES_MAX = 32 }; /* in each list of a record */
+enum { PERMISSIONS_NAME_BYTES_MAX = 64 };
+
+/* Whether a user, group or policy can have this name: letters, digits and . _ @ + = - */
+bool permissions_name_is_valid(struct slice name);
+
 struct permissions;
 
 /* Of `user`; a name that no record has counts as no policy. ERR_NOT_FOUND: no such user, or one

@@ -19,8 +19,9 @@ enum { TARGET_ERROR_BYTES_MAX = 512 };
 enum err target_definition_check(json_t *definition, struct bytes *out_error);
 
 enum target_store_mode {
-    TARGET_CREATE, /* ERR_EXISTS if the name is taken */
-    TARGET_ENSURE, /* create the target, or replace its whole definition */
+    TARGET_CREATE,  /* ERR_EXISTS if the name is taken */
+    TARGET_ENSURE,  /* create the target, or replace its whole definition */
+    TARGET_COMPARE, /* store nothing, but report what TARGET_ENSURE would */
     /* Change only the given fields; ERR_NOT_FOUND. A new `url` or any new credential discards all
      * stored credentials, so that nobody can direct a stored secret to another server. */
     TARGET_UPDATE,

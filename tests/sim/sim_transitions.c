@@ -48,6 +48,7 @@ static void perform(struct io *io, void *argument)
     struct requester requester = {.sim = host->world->sim,
                                   .node = host->node,
                                   .is_timed = host->world->is_timed,
+                                  .encrypts = host->world->encrypts,
                                   .verbose = host->world->verbose};
     struct memory_exchange memory;
     if (host->node == NULL)

@@ -263,6 +263,25 @@ enum err meta_offline_verify(struct io *io, struct meta_offline *offline)
 
 /* --- reads --- */
 
+struct setting_query {
+    enum setting_kind kind;
+    uint64_t id;
+    struct bytes *value;
+};
+
+static enum err find_setting(struct lane *lane, struct meta_offline *offline, void *argument)
+{
+    struct setting_query *query = argument;
+    return state_setting_find(lane, offline->state, query->kind, query->id, query->value);
+}
+
+enum err meta_offline_setting_find(struct io *io, struct meta_offline *offline,
+                                   enum setting_kind kind, uint64_t id, struct bytes *out_value)
+{
+    struct setting_query query = {.kind = kind, .id = id, .value = out_value};
+    return on_lane(io, offline, find_setting, &query);
+}
+
 struct bucket_query {
     struct slice name;
     struct bucket_row row;

@@ -335,6 +335,23 @@ static void walk_expire(struct codec *codec, struct expire_request *expire)
         codec_fail(codec);
 }
 
+static void walk_rewrap(struct codec *codec, struct command *command)
+{
+    struct command_rewrap *rewrap = &command->rewrap;
+    codec_count(codec, &rewrap->count, META_REWRAP_MAX, 6);
+    rewrap->envelopes =
+        command_array(codec, command, rewrap->count, sizeof *rewrap->envelopes, rewrap->envelopes);
+    for (uint32_t i = 0; i < rewrap->count; i++) {
+        struct stored_envelope *stored = &rewrap->envelopes[i];
+        CODEC_NUMBER(codec, stored->is_upload, 1);
+        codec_number(codec, &stored->bucket_id, UINT64_MAX);
+        walk_key(codec, &stored->key);
+        codec_number(codec, &stored->id, UINT64_MAX);
+        codec_slice(codec, &stored->envelope, META_ENCRYPTION_BYTES_MAX);
+        codec_slice(codec, &stored->replacement, META_ENCRYPTION_BYTES_MAX);
+    }
+}
+
 static void walk_relocate(struct codec *codec, struct command *command)
 {
     struct relocation *relocate = &command->relocate;
@@ -519,6 +536,9 @@ static void walk_fields(struct codec *codec, struct command *command)
         return;
     case COMMAND_RELOCATE:
         walk_relocate(codec, command);
+        return;
+    case COMMAND_REWRAP:
+        walk_rewrap(codec, command);
         return;
     case COMMAND_VERSION_LOCK:
         walk_lock(codec, &command->lock);

@@ -15,6 +15,7 @@
 #include "meta/quota.h"
 #include "meta/reencode.h"
 #include "meta/relocate.h"
+#include "meta/rewrap.h"
 #include "rows.h"
 
 enum {
@@ -116,6 +117,7 @@ enum command_type {
     COMMAND_OBJECT_PUT_ENCRYPTED = 103,
     COMMAND_UPLOAD_CREATE_ENCRYPTED = 104,
     COMMAND_PART_PUT_ENCRYPTED = 105,
+    COMMAND_REWRAP = 109, /* feature level 8 */
     /* 112 to 116: feature level 8 */
     COMMAND_TARGET_PUT = 112,
     COMMAND_TARGET_REMOVE = 113,
@@ -280,6 +282,10 @@ struct command_holds {
     enum holds_action action;
     uint64_t through; /* HOLDS_RELEASE */
 };
+struct command_rewrap {
+    struct stored_envelope *envelopes; /* owned after decoding */
+    uint32_t count;
+};
 struct command_free_done {
     uint64_t *positions; /* owned after decoding */
     uint32_t count;
@@ -331,6 +337,7 @@ struct command {
         uint64_t intent;
         struct command_free_done free_done;
         struct command_holds holds;
+        struct command_rewrap rewrap;
         struct command_target target;
         struct event_ack ack; /* `positions` is owned after decoding */
         struct command_discard discard;

@@ -5,5 +5,5 @@ shale_module(meta_state
             state_list.c state_object.c state_range.c state_read.c state_recovery.c state_reencode.c
             state_relocate.c state_removal.c state_repair.c state_session.c state_setting.c
             state_upload.c state_usage.c state_usage_count.c state_usage_read.c state_version.c
-            state_volume.c state_volume_size.c volume_feed.c
+            state_volume.c state_volume_size.c state_rewrap.c volume_feed.c
     EXPORTS meta_format)

@@ -12,6 +12,7 @@
 #include "state_recovery.h"
 #include "state_reencode.h"
 #include "state_removal.h"
+#include "state_rewrap.h"
 #include "state_usage.h"
 #include "state_volume.h"
 #include "volume_feed.h"
@@ -310,6 +311,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_version_delete(change, &command->delete, result);
     case COMMAND_EXPIRE:
         return apply_expire(change, &command->expire);
+    case COMMAND_REWRAP:
+        return apply_rewrap(change, &command->rewrap);
     case COMMAND_RELOCATE:
         return apply_relocate(change, &command->relocate);
     case COMMAND_VERSION_LOCK:

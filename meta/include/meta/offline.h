@@ -6,6 +6,7 @@
  * code that a running replica uses. The drive is only read. */
 #pragma once
 #include "kv/kv.h"
+#include "meta/settings.h"
 #include "meta/types.h"
 #include "runtime/io.h"
 
@@ -83,6 +84,9 @@ enum err meta_offline_object_list(struct io *io, struct meta_offline *offline, u
 enum err meta_offline_extents(struct io *io, struct meta_offline *offline,
                               const struct object *object, uint64_t offset,
                               struct extent_page **out_page);
+/* As meta_setting_find. */
+enum err meta_offline_setting_find(struct io *io, struct meta_offline *offline,
+                                   enum setting_kind kind, uint64_t id, struct bytes *out_value);
 /* All drives of the cluster, including those declared lost. The page is of meta/client.h. */
 enum err meta_offline_drive_list(struct io *io, struct meta_offline *offline,
                                  struct drive_page **out_page);

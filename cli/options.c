@@ -11,6 +11,7 @@
 #include "expand.h"
 #include "gateway/fetch.h"
 #include "gateway/key_document.h"
+#include "kms_flags.h"
 #include "runtime/runtime.h"
 #include "s3/cors.h"
 #include "s3_endpoint.h"
@@ -222,6 +223,24 @@ static const char *take_secret(const struct flag_value *value)
     memcpy(copy, value->text, bytes + 1);
     OPENSSL_cleanse((void *)(uintptr_t)value->text, bytes); /* the environment is writable */
     return copy;
+}
+
+static enum err set_kms_provider(void *settings, const struct flag_value *value)
+{
+    struct server_options *options = settings;
+    options->kms.provider = strcmp(value->text, "vault") == 0  ? KMS_PROVIDER_VAULT
+                            : strcmp(value->text, "file") == 0 ? KMS_PROVIDER_FILE
+                                                               : KMS_PROVIDER_GENERATED;
+    return OK;
+}
+
+static void take_kms_secrets(struct kms_config *kms)
+{
+    const char **secrets[] = {&kms->key_text, &kms->vault.token, &kms->vault.secret_id};
+    for (size_t i = 0; i < sizeof secrets / sizeof secrets[0]; i++) {
+        if (*secrets[i] != NULL)
+            *secrets[i] = take_secret(&(struct flag_value){.text = *secrets[i]});
+    }
 }
 
 static enum err set_root_password(void *settings, const struct flag_value *value)
@@ -443,6 +462,22 @@ const struct flag server_flags[] = {
      .default_text = "the system's trust store",
      .help = "CA certificates (PEM) that verify the JWKS URL and the OpenID Connect provider."},
 
+    {.heading = "Encryption keys"},
+    KMS_FLAGS(struct server_options),
+    {.name = "kms-provider",
+     .value = "NAME",
+     .choices = "vault file generated",
+     .set = set_kms_provider,
+     .default_text = "the first of these that is configured",
+     .help = "Source of the master key. The other sources are used only to unwrap."},
+    {.name = "kms-cache-seconds",
+     .value = "SECONDS",
+     FIELD(kms.cache_s),
+     .min = 1,
+     .max = 86400,
+     .default_text = "300",
+     .help = "How long a host uses a named key before it needs the master key again."},
+
     {.heading = "Resources"},
     {.name = "reactors",
      .value = "N",
@@ -539,6 +574,7 @@ const struct flag server_flags[] = {
      .secret = true,
      .help =
          "Secret that admits a host to the cluster: 32 to 256 characters, the same on each host."},
+    KMS_VARIABLES(struct server_options),
     {.variable = "SHALE_CONSOLE_OIDC_CLIENT_SECRET",
      .set = set_console_client_secret,
      .secret = true,
@@ -666,5 +702,7 @@ enum err server_options_complete(struct server_options *options, const struct co
     TRY(add_directories(options, line));
     TRY(check_proxies(options, line));
     TRY(check_console(options, line->command));
+    TRY(kms_flags_check(&options->kms, line->command));
+    take_kms_secrets(&options->kms);
     return check_cluster(options, line->command);
 }

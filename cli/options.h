@@ -54,6 +54,7 @@ struct server_options {
     uint64_t lifecycle_day_s;        /* 0: a day */
     uint32_t source_connections_max; /* per reactor; 0 = the default */
     struct web_identity_options web_identity;
+    struct kms_config kms;
     bool refuse_unsigned_payload;
     bool allow_sse_c_over_http;
     bool refuse_small_chunks;

@@ -255,6 +255,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .log_segment_bytes = options->raft_segment_mib << 20,
         .day_ms = options->lifecycle_day_s * 1000,
         .web_identity = options->web_identity,
+        .kms = options->kms,
         .checks_mounts = true,
         .rebalance_delay_s = options->rebalance_delay_s > 0 ? options->rebalance_delay_s
                                                             : STORAGE_REBALANCE_DELAY_NONE,

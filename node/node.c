@@ -12,6 +12,7 @@
 #include "node/health.h"
 #include "node/removal.h"
 #include "node/traffic.h"
+#include "node_kms.h"
 #include "node_metadata.h"
 #include "node_recovery.h"
 #include "readiness.h"
@@ -21,7 +22,6 @@
 #include "upgrade.h"
 
 #include <openssl/crypto.h>
-#include <openssl/hmac.h>
 
 enum { LEADER_MS = 100 };
 
@@ -67,6 +67,11 @@ struct node {
 struct gateway *node_gateway(struct node *node)
 {
     return node->gateway;
+}
+
+struct kms *node_kms(struct node *node)
+{
+    return node->kms;
 }
 
 struct storage *node_storage(struct node *node)
@@ -153,9 +158,7 @@ const char *node_credentials_path(const struct node *node)
 void node_derive_key(const struct node *node, const char *purpose, uint8_t out_key[32])
 {
     assert(node->has_seal_key);
-    const uint8_t *key = HMAC(EVP_sha256(), node->secrets->seal_key, META_SEAL_KEY_BYTES,
-                              (const uint8_t *)purpose, strlen(purpose), out_key, NULL);
-    assert(key != NULL);
+    seal_key_derive(node->secrets->seal_key, purpose, out_key);
 }
 
 /* Without a quorum reads go on; writes are refused by the metadata itself. In a cluster, requests
@@ -361,18 +364,6 @@ static enum err start_backups(struct io *io, struct node *node)
     return backup_runner_start(io, &options, &node->backup);
 }
 
-static enum err start_kms(struct io *io, struct node *node)
-{
-    AUTO_VALUE(kms_secret) generated = {0};
-    node_derive_key(node, "kms master key", generated.bytes);
-    struct kms_options options = {.meta = node->meta_client,
-                                  .metrics = node->metrics,
-                                  .host_id = storage_identity_of(node->storage)->node_id,
-                                  .generated_key = &generated};
-    node->kms = kms_new(io, &options);
-    return OK;
-}
-
 static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
@@ -405,7 +396,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(root_sync_start(io, &node->root_sync));
         TRY(cluster_clock_settle(io, node->cluster.clock));
     }
-    TRY(start_kms(io, node));
+    TRY(node_kms_start(io, node, options, is_steward, &node->kms));
     struct gateway_options gateway = {
         .meta = node->meta_client,
         .storage = node->storage_client,
@@ -590,6 +581,7 @@ void node_stop(struct io *io, struct node *node)
         io_cancel(io, node->auditor);
     fiber_group_wait(io, &node->auditing);
     backup_runner_stop(io, TAKE(node->backup));
+    kms_stop(io, node->kms);
     readiness_stop(io, node->readiness);
     root_sync_stop(io, &node->root_sync);
     if (node->expirer != NULL)

@@ -8,11 +8,12 @@
 
 #include <assert.h>
 #include <openssl/crypto.h>
+#include <openssl/hmac.h>
 
 enum { KEY_AT = 12, CRC_AT = KEY_AT + META_SEAL_KEY_BYTES, FILE_BYTES = CRC_AT + 4, VERSION = 1 };
 static const char magic[8] = "SHALEKEY";
 
-static enum err read_key(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES])
+enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES])
 {
     uint8_t content[FILE_BYTES];
     size_t bytes = 0;
@@ -31,7 +32,7 @@ bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t c
     uint8_t key[META_SEAL_KEY_BYTES];
     bool found = false;
     for (uint32_t i = 0; i < count && !found; i++)
-        found = read_key(io, directories[i], key) == OK;
+        found = seal_key_read(io, directories[i], key) == OK;
     OPENSSL_cleanse(key, sizeof key);
     return found;
 }
@@ -60,7 +61,7 @@ static enum err find_key(struct io *io, struct meta_client *meta, const char *co
 {
     enum err found = ERR_NOT_FOUND;
     for (uint32_t i = 0; i < count; i++) {
-        enum err err = read_key(io, directories[i], key);
+        enum err err = seal_key_read(io, directories[i], key);
         if (err != OK) { /* the next has it, too */
             if (err != ERR_NOT_FOUND && err != ERR_CORRUPT && found != ERR_MISMATCH)
                 found = err; /* it may be good */
@@ -94,4 +95,12 @@ enum err seal_key_establish(struct io *io, struct meta_client *meta, const char 
     if (!creates)
         TRY(err);
     return seal_key_spread(io, directories, count, key);
+}
+
+void seal_key_derive(const uint8_t key[META_SEAL_KEY_BYTES], const char *purpose,
+                     uint8_t out_key[32])
+{
+    const uint8_t *done = HMAC(EVP_sha256(), key, META_SEAL_KEY_BYTES, (const uint8_t *)purpose,
+                               strlen(purpose), out_key, NULL);
+    assert(done != NULL);
 }

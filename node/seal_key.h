@@ -14,3 +14,8 @@ bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t c
 /* Write it where it is missing. OK when one drive took it. */
 enum err seal_key_spread(struct io *io, const char *const *directories, uint32_t count,
                          const uint8_t key[META_SEAL_KEY_BYTES]);
+/* The key on one drive. ERR_NOT_FOUND, ERR_CORRUPT. */
+enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES]);
+/* An independent key for each `purpose`. */
+void seal_key_derive(const uint8_t key[META_SEAL_KEY_BYTES], const char *purpose,
+                     uint8_t out_key[32]);

@@ -5,6 +5,7 @@
 #include "admin_backup_command.h"
 #include "admin_bucket_class_command.h"
 #include "admin_connect.h"
+#include "admin_kms_command.h"
 #include "admin_people.h"
 #include "admin_profile_command.h"
 #include "admin_rebalance_command.h"
@@ -44,10 +45,13 @@ static int run_status(struct admin_run *run)
     /* Left out if the coordinator is unreachable, which the other lines say. */
     unsigned http_status = 0;
     json_t *rebalance = admin_try_get(run, "/rebalance?cached=true", &http_status);
-    return admin_show(
-        run,
-        json_pack("{s:o, s:o, s:o*}", "cluster", cluster, "drives", drives, "rebalance", rebalance),
-        admin_show_status);
+    /* Likewise if the host is not ready, since the request would wait for a quorum. */
+    json_decref(admin_try_get(run, "/health/ready", &http_status));
+    json_t *kms = http_status == 200 ? admin_try_get(run, "/kms", &http_status) : NULL;
+    return admin_show(run,
+                      json_pack("{s:o, s:o, s:o*, s:o*}", "cluster", cluster, "drives", drives,
+                                "rebalance", rebalance, "kms", kms),
+                      admin_show_status);
 }
 
 static int run_live(struct admin_run *run)
@@ -326,6 +330,28 @@ static const struct action actions[] = {
     {.name = "backup disable",
      RUN(admin_backup, .once = true),
      .help = "Stop taking backups, and reclaim the deleted data that is held for the last one."},
+
+    {.heading = "Encryption key commands"},
+    {.name = "kms",
+     RUN(admin_kms_status, .ends = true),
+     .help = "Show the master key, whether every host has it, and the progress of rewrapping."},
+    {.name = "kms status", RUN(admin_kms_status, .ends = true), .help = "The same as `kms`."},
+    {.name = "kms key",
+     .operands = "[ACTION] [NAME] [force]",
+     RUN(admin_kms_key, .once = true),
+     .choices = "list create show rotate disable enable",
+     .help = "`list` the named keys, or `create`, `show`, `rotate`, `disable` or `enable` one. "
+             "`rotate NAME force` replaces a key that cannot be unwrapped any more."},
+    {.name = "kms rewrap",
+     .operands = "[force]",
+     RUN(admin_kms_rewrap, .once = true),
+     .choices = "force",
+     .help = "Wrap all keys again with the current ones. `force` adopts the configured master key "
+             "after the former one was lost."},
+    {.name = "kms generate",
+     .operands = "[NAME]",
+     RUN(admin_kms_generate, .once = true, .text_only = true),
+     .help = "Print a new master key as a line for --kms-key-file. Needs no server."},
 
     {.heading = "Bucket commands"},
     {.name = "usage",
@@ -613,13 +639,13 @@ const struct command admin_command = {
     .summary = "inspect and manage a running server",
     .description = "Inspect and manage a running server through its admin listener. In a cluster, "
                    "connect to any host.",
-    .notes =
-        "Commands that make changes, and `backup`, `where`, `affected`, `unreadable`, "
-        "`usage`, `metrics "
-        "buckets`, `targets`, `user`, `group`, `key` and `policy`, require credentials, unless you "
-        "connect over loopback as root or "
-        "as the server's user. The key of a user has the rights that the `admin:` actions in "
-        "that user's policies grant.",
+    .notes = "Commands that make changes, and `backup`, `where`, `affected`, `unreadable`, "
+             "`usage`, `metrics "
+             "buckets`, `targets`, `kms key`, `user`, `group`, `key` and `policy`, require "
+             "credentials, unless you "
+             "connect over loopback as root or "
+             "as the server's user. The key of a user has the rights that the `admin:` actions in "
+             "that user's policies grant.",
     .flags = flags,
     .actions = actions,
     .statuses = statuses,

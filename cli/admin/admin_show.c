@@ -1,6 +1,7 @@
 /* See admin_show.h. */
 #include "admin_show.h"
 
+#include "admin_kms_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_show_health.h"
 #include "admin_targets_command.h"
@@ -270,6 +271,7 @@ int admin_show_status(const json_t *answer, FILE *out)
         status |= repair;
     admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
     admin_targets_summarize(cluster, out);
+    status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
     fprintf(out, "writes  ");
     admin_print_text(out, text_of(cluster, "writes"));
     fputc('\n', out);

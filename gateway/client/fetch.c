@@ -119,6 +119,8 @@ static void encode_headers(const struct fetch_request *request, struct bytes *ou
     bytes_append_text(out, "User-Agent: Shale\r\nAccept: application/json, */*;q=0.5\r\n");
     if (request->form_count > 0)
         bytes_append_text(out, "Content-Type: application/x-www-form-urlencoded\r\n");
+    if (request->json.bytes > 0)
+        bytes_append_text(out, "Content-Type: application/json\r\n");
     if (request->authorization != NULL)
         bytes_append_format(out, "Authorization: %s\r\n", request->authorization);
 }
@@ -191,7 +193,7 @@ static enum err follow(struct io *io, struct lane *lane, const struct fetch_requ
                        struct http_call call, struct fetch_response *response)
 {
     /* Credentials go only to the URL that the caller named. */
-    bool follows = request->form_count == 0 && request->authorization == NULL;
+    bool follows = call.body.bytes == 0 && request->authorization == NULL;
     AUTO_VALUE(location) location = {0};
     if (!location_move(&location, request->url))
         return fail(response, ERR_INVALID, "the URL is neither https:// nor on a loopback address");
@@ -213,6 +215,7 @@ enum err fetch(struct io *io, struct lane *lane, const struct fetch_request *req
                struct fetch_response *response)
 {
     assert(response->body.max > 0);
+    assert(request->form_count == 0 || request->json.bytes == 0);
     AUTO_VALUE(bytes) form = {.max = FORM_BYTES_MAX};
     AUTO_VALUE(bytes) headers = {.max = HEADERS_BYTES_MAX};
     if (request->authorization != NULL && strpbrk(request->authorization, "\r\n") != NULL)
@@ -221,9 +224,10 @@ enum err fetch(struct io *io, struct lane *lane, const struct fetch_request *req
     encode_headers(request, &headers);
     if (form.overflow || headers.overflow)
         return fail(response, ERR_LIMIT, "the request is too long");
-    struct http_call call = {.method = request->form_count > 0 ? "POST" : "GET",
+    struct slice body = request->form_count > 0 ? bytes_slice(&form) : request->json;
+    struct http_call call = {.method = body.bytes > 0 ? "POST" : "GET",
                              .headers = bytes_slice(&headers),
-                             .body = bytes_slice(&form),
+                             .body = body,
                              .response_body = &response->body};
     uint64_t former_ns = io_deadline(io);
     uint64_t end_ns = io_now_ns(io) + FETCH_SECONDS_MAX * IO_NS_PER_S;

@@ -9,7 +9,12 @@
 #include <pthread.h>
 #include <stdio.h>
 
-enum { ENTRIES_MAX = 2 * KMS_KEYS_MAX, FAILURE_MS = 1000, LOAD_MS = 20000 };
+enum {
+    ENTRIES_MAX = 2 * KMS_KEYS_MAX,
+    FAILURE_MS = 1000,
+    LOAD_MS = 20000,
+    REPORT_MS = 15 * 60 * 1000
+};
 
 struct entry {
     char name[KMS_NAME_BYTES_MAX + 1];
@@ -21,6 +26,7 @@ struct entry {
     struct kms_secret secret;
     /* The last failure is repeated for a moment, which bounds the calls to Vault. */
     uint64_t failure_until_ns;
+    uint64_t report_until_ns; /* of a refusal */
     enum err err;
     struct kms_failure failure;
 };
@@ -123,7 +129,9 @@ static enum err unwrap(struct io *io, struct kms *kms, struct entry *entry)
     entry->err = err;
     entry->failure = failure;
     entry->failure_until_ns = err == OK ? 0 : now_ns + FAILURE_MS * IO_NS_PER_MS;
-    if (err == OK || err == ERR_MISMATCH) {
+    bool is_refused = err == ERR_MISMATCH || err == ERR_CORRUPT;
+    entry->report_until_ns = is_refused ? now_ns + REPORT_MS * IO_NS_PER_MS : 0;
+    if (err == OK || is_refused) {
         entry->secret = secret;
         entry->secret_until_ns = err == OK ? now_ns + cache->secret_ns : 0;
         entry->was_used = false;
@@ -261,4 +269,32 @@ void key_cache_refresh(struct io *io, struct kms *kms)
         if (is_due && !has_expired && !entry->is_unwrapping && is_reachable)
             is_reachable = unwrap(io, kms, entry) != ERR_CLOSED;
     }
+}
+
+static bool is_enabled(const struct kms_inventory *inventory, const char *name)
+{
+    for (uint32_t i = 0; i < inventory->key_count; i++) {
+        if (strcmp(inventory->keys[i].name, name) == 0)
+            return !inventory->keys[i].disabled;
+    }
+    return false;
+}
+
+void key_cache_find_refusal(struct io *io, struct key_cache *cache,
+                            const struct kms_inventory *inventory, char problem[KMS_PROBLEM_BYTES])
+{
+    for (uint32_t i = 0; i < cache->count; i++) {
+        const struct entry *entry = cache->entries[i];
+        if (io_now_ns(io) < entry->report_until_ns && is_enabled(inventory, entry->name)) {
+            (void)snprintf(problem, KMS_PROBLEM_BYTES, "%.250s%s%.250s", entry->failure.message,
+                           entry->failure.detail[0] != '\0' ? ": " : "", entry->failure.detail);
+            return;
+        }
+    }
+}
+
+void key_cache_forget_refusals(struct key_cache *cache)
+{
+    for (uint32_t i = 0; i < cache->count; i++)
+        cache->entries[i]->report_until_ns = 0;
 }

@@ -23,3 +23,10 @@ void key_cache_invalidate(struct key_cache *cache, struct slice name);
 /* Unwrap the secrets in use again before they expire, so that requests do not wait for Vault, and
  * erase those that have expired. On the home reactor. */
 void key_cache_refresh(struct io *io, struct kms *kms);
+
+/* Describe a recent attempt to unwrap an enabled key that was refused, if there is one. On the home
+ * reactor. */
+void key_cache_find_refusal(struct io *io, struct key_cache *cache,
+                            const struct kms_inventory *inventory, char problem[KMS_PROBLEM_BYTES]);
+/* Stop reporting the refusals so far. On the home reactor. */
+void key_cache_forget_refusals(struct key_cache *cache);

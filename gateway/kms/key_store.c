@@ -1,11 +1,11 @@
 /* Named keys and their versions in the metadata. */
 #include "base/log.h"
-#include "master_keys.h"
-#include "meta/features.h"
+#include "key_cache.h"
+#include "kms/master_keys.h"
 #include "meta/settings.h"
 #include "service.h"
 
-#include <assert.h>
+enum { UPDATE_ATTEMPTS_MAX = 16 };
 
 enum err key_store_find(struct io *io, struct kms *kms, struct slice name, struct kms_key *out_key,
                         struct kms_failure *failure)
@@ -45,10 +45,12 @@ enum err key_store_unwrap(struct io *io, struct kms *kms, struct slice name, uin
         return kms_fail(failure, ERR_CORRUPT, "cannot use key %.*s: it has no version %u",
                         SLICE_PRINT(name), version);
     TRY(err);
-    return master_keys_unwrap(io, kms->masters, name, version, &stored, out_secret, failure);
+    err = master_keys_unwrap(io, kms->masters, name, version, &stored, out_secret, failure);
+    counter_add(err == OK ? kms->unwrapped : kms->unwrap_failures, 1);
+    return err;
 }
 
-/* A version is stored before the key names it, and its secret is never replaced. If another
+/* A version is stored before the key names it, and its secret is never replaced (I66). If another
  * host or an interrupted attempt has stored this one, that secret stays. */
 static enum err add_version(struct io *io, struct kms *kms, struct slice name, uint32_t number,
                             struct kms_failure *failure)
@@ -63,18 +65,8 @@ static enum err add_version(struct io *io, struct kms *kms, struct slice name, u
     enum err err =
         meta_setting_put(io, kms->meta, SETTING_KMS_KEY_VERSION, kms_setting_id(name, number),
                          &(struct slice){0}, bytes_slice(&value));
-    return err == ERR_PRECONDITION ? OK : err;
-}
-
-static enum err require_level(struct io *io, struct kms *kms, struct kms_failure *failure)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, kms->meta, &level));
-    if (level >= FEATURE_LEVEL_8)
-        return OK;
-    return kms_fail(failure, ERR_UNSUPPORTED,
-                    "cannot use encryption: some hosts run an earlier release; finish the upgrade "
-                    "first");
+    return err == ERR_PRECONDITION ? key_store_unwrap(io, kms, name, number, &secret, failure)
+                                   : err;
 }
 
 static enum err count_keys(struct io *io, struct kms *kms, uint32_t *out_count)
@@ -104,7 +96,7 @@ enum err key_store_create(struct io *io, struct kms *kms, struct slice name,
                         "cannot create the key: its name is not valid; use up to %d letters, "
                         "digits, '-', '_' and '.', and begin and end with a letter or digit",
                         KMS_NAME_BYTES_MAX);
-    TRY(require_level(io, kms, failure));
+    TRY(kms_require_level(io, kms, failure));
     struct kms_key key;
     enum err err = key_store_find(io, kms, name, &key, &(struct kms_failure){0});
     if (err != ERR_NOT_FOUND)
@@ -124,4 +116,71 @@ enum err key_store_create(struct io *io, struct kms *kms, struct slice name,
     if (err == OK)
         log_info("kms: created a key name=%s", key.name);
     return err == ERR_PRECONDITION ? fail_exists(name, failure) : err;
+}
+
+enum err key_store_update(struct io *io, struct kms *kms, struct slice name,
+                          void (*change)(struct kms_key *key, const void *argument),
+                          const void *argument, struct kms_failure *failure)
+{
+    enum err err = ERR_PRECONDITION;
+    for (unsigned i = 0; i < UPDATE_ATTEMPTS_MAX && err == ERR_PRECONDITION; i++) {
+        AUTO_VALUE(bytes) former = {.max = META_SETTING_BYTES_MAX};
+        AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+        struct kms_key key;
+        TRY(key_store_find(io, kms, name, &key, failure));
+        kms_key_encode(&former, &key);
+        change(&key, argument);
+        kms_key_encode(&value, &key);
+        struct slice expected = bytes_slice(&former);
+        err = meta_setting_put(io, kms->meta, SETTING_KMS_KEY, kms_setting_id(name, 0), &expected,
+                               bytes_slice(&value));
+    }
+    key_cache_invalidate(kms->cache, name);
+    kms_wake(io, kms);
+    return err == ERR_PRECONDITION ? ERR_BUSY : err;
+}
+
+static void raise_version(struct kms_key *key, const void *argument)
+{
+    uint32_t number = *(const uint32_t *)argument;
+    if (key->version < number)
+        key->version = number;
+}
+
+enum err key_store_rotate(struct io *io, struct kms *kms, const struct kms_key *key,
+                          struct kms_failure *failure)
+{
+    struct slice name = slice_of_text(key->name);
+    uint32_t number = key->version + 1;
+    if (number > KMS_KEY_VERSION_MAX)
+        return kms_fail(failure, ERR_LIMIT,
+                        "cannot rotate key %s: it has %d versions; create another key", key->name,
+                        KMS_KEY_VERSION_MAX);
+    TRY(add_version(io, kms, name, number, failure));
+    TRY(key_store_update(io, kms, name, raise_version, &number, failure));
+    log_info("kms: rotated a key name=%s version=%u", key->name, number);
+    return OK;
+}
+
+enum err key_store_rewrap(struct io *io, struct kms *kms, struct slice name, uint32_t number,
+                          const struct kms_master *master, struct kms_failure *failure)
+{
+    AUTO_VALUE(kms_secret) secret = {0};
+    AUTO_VALUE(bytes) former = {.max = META_SETTING_BYTES_MAX};
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct kms_key_version version;
+    struct kms_master current;
+    TRY(find_version(io, kms, name, number, &version));
+    kms_key_version_encode(&former, &version);
+    TRY(master_keys_unwrap(io, kms->masters, name, number, &version, &secret, failure));
+    version.master = *master;
+    TRY(master_keys_wrap(io, kms->masters, name, number, &secret, &version, failure));
+    kms_key_version_encode(&value, &version);
+    /* A former coordinator must not move a version back to a master key that is being retired. */
+    TRY(agreement_find(io, kms, &current));
+    if (!kms_master_equal(&current, master))
+        return FAIL(ERR_STALE, "the master key has changed");
+    struct slice expected = bytes_slice(&former);
+    return meta_setting_put(io, kms->meta, SETTING_KMS_KEY_VERSION, kms_setting_id(name, number),
+                            &expected, bytes_slice(&value));
 }

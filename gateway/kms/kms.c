@@ -3,14 +3,32 @@
 
 #include "base/mem.h"
 #include "key_cache.h"
-#include "master_keys.h"
+#include "kms/master_keys.h"
+#include "meta/features.h"
 #include "service.h"
 
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { CACHE_MS = 300 * 1000 };
+enum { DEFAULT_CACHE_S = 300 };
+
+static void register_metrics(struct kms *kms, struct metrics *metrics)
+{
+    static const char unwraps[] = "Versions of named keys that were unwrapped with a master key.";
+    kms->problem = metrics_gauge(metrics, "shale_kms_problem", NULL,
+                                 "1 if this host cannot use a master key that it needs.");
+    kms->change_pending =
+        metrics_gauge(metrics, "shale_kms_master_key_differs", NULL,
+                      "1 if the cluster does not use this host's configured master key.");
+    kms->pending = metrics_gauge(metrics, "shale_kms_rewraps_pending", NULL,
+                                 "Named keys and key versions that await rewrapping.");
+    kms->unwrapped = metrics_counter(metrics, "shale_kms_unwraps_total", "result=\"ok\"", unwraps);
+    kms->unwrap_failures =
+        metrics_counter(metrics, "shale_kms_unwraps_total", "result=\"error\"", unwraps);
+    kms->rewrapped = metrics_counter(metrics, "shale_kms_rewrapped_total", NULL,
+                                     "Data keys that this host has rewrapped after a rotation.");
+}
 
 struct kms *kms_new(struct io *io, const struct kms_options *options)
 {
@@ -18,8 +36,15 @@ struct kms *kms_new(struct io *io, const struct kms_options *options)
     *kms = (struct kms){.home = io,
                         .meta = options->meta,
                         .host_id = options->host_id,
-                        .masters = master_keys_new(options->generated_key),
-                        .cache = key_cache_new(CACHE_MS)};
+                        .config = options->config,
+                        .cluster = options->cluster};
+    uint64_t cache_s = kms->config.cache_s != 0 ? kms->config.cache_s : DEFAULT_CACHE_S;
+    kms->cache = key_cache_new(cache_s * 1000);
+    kms->masters = master_keys_new(&kms->config, options->generated_key);
+    master_keys_report(kms->masters, &kms->report);
+    fiber_group_init(&kms->fibers);
+    signal_init(&kms->woken);
+    register_metrics(kms, options->metrics);
     return kms;
 }
 
@@ -38,7 +63,19 @@ enum err kms_fail(struct kms_failure *failure, enum err err, const char *format,
     va_start(arguments, format);
     (void)vsnprintf(failure->message, sizeof failure->message, format, arguments);
     va_end(arguments);
+    failure->detail[0] = '\0';
     return FAIL(err, "%s", failure->message);
+}
+
+enum err kms_require_level(struct io *io, struct kms *kms, struct kms_failure *failure)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, kms->meta, &level));
+    if (level >= FEATURE_LEVEL_8)
+        return OK;
+    return kms_fail(failure, ERR_UNSUPPORTED,
+                    "cannot use encryption: some hosts run an earlier release; finish the upgrade "
+                    "first");
 }
 
 enum err kms_require_enabled(const struct kms_key *key, struct kms_failure *failure)

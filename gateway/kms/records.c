@@ -3,10 +3,40 @@
 
 #include "base/codec.h"
 #include "base/hash.h"
+#include "base/text.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 enum { VERSION = 1 };
+
+const char *kms_provider_name(enum kms_provider provider)
+{
+    static const char *const names[] = {"none", "generated", "file", "vault"};
+    assert(provider <= KMS_PROVIDER_VAULT);
+    return names[provider];
+}
+
+const char *kms_master_text(const struct kms_master *master, char out[KMS_MASTER_TEXT_BYTES])
+{
+    char fingerprint[2 * KMS_FINGERPRINT_BYTES + 1];
+    text_hex(slice_of(master->fingerprint, sizeof master->fingerprint), fingerprint);
+    (void)snprintf(out, KMS_MASTER_TEXT_BYTES, "%s%s%s (fingerprint %s)",
+                   master->provider == KMS_PROVIDER_GENERATED ? "the generated master key"
+                   : master->provider == KMS_PROVIDER_VAULT   ? "the Vault engine"
+                                                              : "the master key",
+                   master->label[0] != '\0' ? " " : "", master->label, fingerprint);
+    return out;
+}
+
+bool kms_report_holds(const struct kms_report *report, const struct kms_master *master)
+{
+    for (uint32_t i = 0; i < report->held_count; i++) {
+        if (kms_master_equal(&report->held[i], master))
+            return true;
+    }
+    return false;
+}
 
 bool kms_master_equal(const struct kms_master *a, const struct kms_master *b)
 {
@@ -25,6 +55,7 @@ static void codec_master(struct codec *codec, struct kms_master *master)
     CODEC_NUMBER(codec, master->provider, KMS_PROVIDER_VAULT);
     codec_raw(codec, master->fingerprint, sizeof master->fingerprint);
     codec_text(codec, master->label, sizeof master->label);
+    CODEC_NUMBER(codec, master->epoch, UINT32_MAX);
 }
 
 static void codec_key(struct codec *codec, struct kms_key *key)
@@ -34,6 +65,7 @@ static void codec_key(struct codec *codec, struct kms_key *key)
     CODEC_NUMBER(codec, key->disabled, 1);
     CODEC_NUMBER(codec, key->version, KMS_KEY_VERSION_MAX);
     CODEC_NUMBER(codec, key->rewrapped_version, key->version);
+    CODEC_NUMBER(codec, key->rewrapped_epoch, UINT32_MAX);
     if (!kms_name_is_valid(slice_of_text(key->name)) || key->version == 0)
         codec_fail(codec);
 }
@@ -44,6 +76,29 @@ static void codec_key_version(struct codec *codec, struct kms_key_version *versi
     codec_master(codec, &version->master);
     CODEC_NUMBER(codec, version->ciphertext_bytes, sizeof version->ciphertext);
     codec_raw(codec, version->ciphertext, version->ciphertext_bytes);
+}
+
+static void codec_report(struct codec *codec, struct kms_report *report)
+{
+    codec_master(codec, &report->configured);
+    CODEC_NUMBER(codec, report->held_count, KMS_REPORT_MASTERS_MAX);
+    for (uint32_t i = 0; i < report->held_count; i++)
+        codec_master(codec, &report->held[i]);
+    codec_text(codec, report->problem, sizeof report->problem);
+}
+
+static void codec_pass(struct codec *codec, struct kms_pass *pass)
+{
+    codec_u64(codec, &pass->targets);
+    codec_number(codec, &pass->started_ms, UINT64_MAX);
+    codec_number(codec, &pass->finished_ms, UINT64_MAX);
+    codec_number(codec, &pass->examined, UINT64_MAX);
+    codec_number(codec, &pass->rewrapped, UINT64_MAX);
+    codec_number(codec, &pass->failed, UINT64_MAX);
+    codec_number(codec, &pass->rewrapped_before, UINT64_MAX);
+    codec_u64(codec, &pass->failed_keys);
+    CODEC_NUMBER(codec, pass->cursor_bytes, sizeof pass->cursor);
+    codec_raw(codec, pass->cursor, pass->cursor_bytes);
 }
 
 #define DEFINE_RECORD(type)                                                                        \
@@ -68,3 +123,5 @@ static void codec_key_version(struct codec *codec, struct kms_key_version *versi
 DEFINE_RECORD(master)
 DEFINE_RECORD(key)
 DEFINE_RECORD(key_version)
+DEFINE_RECORD(report)
+DEFINE_RECORD(pass)

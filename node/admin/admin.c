@@ -6,6 +6,7 @@
 #include "admin_bucket_class.h"
 #include "admin_json.h"
 #include "admin_keys.h"
+#include "admin_kms.h"
 #include "admin_login.h"
 #include "admin_profiles.h"
 #include "admin_rebalance.h"
@@ -133,6 +134,14 @@ static const struct route {
     {"/backup/now", NULL, admin_request_backup, false, true, true},
     {"/backup/schedule", NULL, admin_schedule_backups, false, true, true},
     {"/backup/disable", NULL, admin_disable_backups, false, true, true},
+    {"/kms", admin_show_kms, NULL, false, true, false},
+    {"/kms/rewrap", NULL, admin_rewrap_kms, false, true, true},
+    {"/kms/keys", admin_list_kms_keys, NULL, false, true, true},
+    {"/kms/key", admin_show_kms_key, NULL, false, true, true},
+    {"/kms/key/create", NULL, admin_create_kms_key, false, true, true},
+    {"/kms/key/rotate", NULL, admin_rotate_kms_key, false, true, true},
+    {"/kms/key/disable", NULL, admin_disable_kms_key, false, true, true},
+    {"/kms/key/enable", NULL, admin_enable_kms_key, false, true, true},
     {"/where", admin_show_places, NULL, false, true, true},
     {"/affected", admin_list_affected, NULL, false, true, true},
     {"/buckets/usage", admin_list_usage, NULL, false, true, true},

@@ -5,7 +5,6 @@
 #include "admin_json.h"
 #include "backup_runner.h"
 #include "base/mem.h"
-#include "s3/date.h"
 
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -14,13 +13,6 @@ enum { BODY_BYTES_MAX = 16 << 10, DEFAULT_INTERVAL_S = 3600, DEFAULT_KEEP = 24 }
 #define CALL_NS (15 * IO_NS_PER_S)
 
 /* --- responses --- */
-
-static json_t *describe_time(uint64_t ms)
-{
-    char text[S3_DATE_EXTENDED_CHARS + 1];
-    s3_date_format_extended(ms, text);
-    return json_string(text);
-}
 
 static json_t *describe_schedule(const struct backup_config *config)
 {
@@ -37,7 +29,7 @@ static json_t *describe_last(struct node *node, const struct backup_view *view)
     if (last->name[0] == '\0')
         return json_null();
     return json_pack("{s:o, s:o, s:o, s:o, s:b}", "name", admin_json_text(last->name), "time",
-                     describe_time(last->created_ms), "bytes", admin_json_number(last->bytes),
+                     admin_json_time(last->created_ms), "bytes", admin_json_number(last->bytes),
                      "host", admin_describe_address(node, last->host), "protected",
                      (int)backup_is_protected(view));
 }
@@ -47,7 +39,7 @@ static json_t *describe_run(struct node *node, const struct backup_view *view)
     const struct backup_run *run = &view->status.run;
     if (!backup_is_running(view))
         return json_null();
-    return json_pack("{s:o, s:o}", "time", describe_time(run->started_ms), "host",
+    return json_pack("{s:o, s:o}", "time", admin_json_time(run->started_ms), "host",
                      admin_describe_address(node, run->host));
 }
 
@@ -56,7 +48,7 @@ static json_t *describe_failure(struct node *node, const struct backup_failure *
     if (failure->cause[0] == '\0')
         return json_null();
     return json_pack("{s:o, s:o, s:o, s:o}", "count", admin_json_number(failure->count), "time",
-                     describe_time(failure->time_ms), "host",
+                     admin_json_time(failure->time_ms), "host",
                      admin_describe_address(node, failure->host), "cause",
                      admin_json_text(failure->cause));
 }
@@ -66,7 +58,7 @@ static json_t *describe_restore(struct node *node, const struct backup_view *vie
     if (!view->restored)
         return json_null();
     bool newer = view->newer_catalog_host != 0;
-    return json_pack("{s:o, s:b, s:o}", "backup_time", describe_time(view->restored_backup_ms),
+    return json_pack("{s:o, s:b, s:o}", "backup_time", admin_json_time(view->restored_backup_ms),
                      "newer_catalog", (int)newer, "newer_catalog_host",
                      newer ? admin_describe_address(node, view->newer_catalog_host) : json_null());
 }
@@ -149,7 +141,7 @@ static enum err list(struct io *io, struct call *call)
     for (uint32_t i = 0; i < found.count; i++)
         (void)json_array_append_new(backups,
                                     json_pack("{s:s, s:o}", "name", found.entries[i].name, "time",
-                                              describe_time(found.entries[i].created_ms)));
+                                              admin_json_time(found.entries[i].created_ms)));
     call->response = json_pack("{s:o}", "backups", backups);
     return OK;
 }

@@ -28,3 +28,15 @@ json_t *admin_describe_address(struct node *node, uint64_t host)
     }
     return json_null();
 }
+
+bool admin_host_is_online(struct node *node, uint64_t host)
+{
+    const struct cluster *cluster = node_cluster(node);
+    struct host_state hosts[CLUSTER_HOSTS_MAX];
+    uint32_t count = cluster != NULL ? connections_show(cluster_connections(cluster), hosts) : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (hosts[i].node_id == host && hosts[i].here)
+            return true;
+    }
+    return host == storage_identity_of(node_storage(node))->node_id;
+}

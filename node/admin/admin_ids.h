@@ -8,3 +8,5 @@
 json_t *admin_describe_id(uint64_t id);
 /* null on a single host, and for a host that has left the cluster. */
 json_t *admin_describe_address(struct node *node, uint64_t host);
+/* Whether `host` is this one, or has responded within the last seconds. */
+bool admin_host_is_online(struct node *node, uint64_t host);

@@ -2,6 +2,7 @@
 #include "admin_json.h"
 
 #include "base/bytes.h"
+#include "s3/date.h"
 
 enum err admin_read_body(struct io *io, struct exchange *exchange, struct bytes *out)
 {
@@ -57,4 +58,11 @@ size_t admin_json_index(const json_t *array, struct slice text)
            !slice_equal_text(text, json_string_value(json_array_get(array, index))))
         index++;
     return index;
+}
+
+json_t *admin_json_time(uint64_t ms)
+{
+    char text[S3_DATE_EXTENDED_CHARS + 1];
+    s3_date_format_extended(ms, text);
+    return json_string(text);
 }

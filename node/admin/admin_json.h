@@ -17,3 +17,5 @@ json_t *admin_json_text(const char *text);
 json_t *admin_json_number(uint64_t number);
 /* The index of the string `text` in `array`, or the size of the array if it is absent. */
 size_t admin_json_index(const json_t *array, struct slice text);
+/* Milliseconds since 1970 in ISO 8601 form. */
+json_t *admin_json_time(uint64_t ms);

@@ -35,6 +35,7 @@ struct node_options {
     struct s3_config s3;
     uint64_t day_ms; /* of lifecycle rules; 0: a day */
     struct web_identity_options web_identity;
+    struct kms_config kms;
     size_t body_budget_bytes;       /* 0 = the gateway's default */
     uint64_t storage_segment_bytes; /* 0 = by drive size; tests use small ones */
     uint64_t log_segment_bytes;     /* 0 = default */
@@ -67,6 +68,8 @@ enum err node_start(struct io *io, const struct node_options *options, struct no
 void node_stop(struct io *io, struct node *node);
 
 struct gateway *node_gateway(struct node *node);
+/* The key service; it exists once the node serves. */
+struct kms *node_kms(struct node *node);
 struct storage *node_storage(struct node *node);
 struct meta_group *node_meta(struct node *node);
 struct meta_client *node_meta_client(struct node *node);

@@ -22,6 +22,7 @@ struct fetch_request {
     /* With fields, a POST of application/x-www-form-urlencoded; without, a GET. */
     const struct fetch_field *form;
     unsigned form_count;
+    struct slice json;         /* instead of fields: the body of a POST of application/json */
     const char *authorization; /* value of the Authorization header, or NULL */
 };
 

@@ -2,20 +2,30 @@
  *
  * A master key wraps each version of a named key, which is stored in the metadata, and a named key
  * wraps data keys (kms/envelope.h). Unwrapped named keys are cached for a bounded time, so most
- * calls do not wait. No version of a named key is ever deleted. */
+ * calls do not wait. No version of a named key is ever deleted (I66). */
 #pragma once
+#include "kms/config.h"
 #include "kms/envelope.h"
 #include "meta/client.h"
 #include "runtime/metrics.h"
 
 struct kms;
 
-enum { KMS_MESSAGE_BYTES = 320 };
+enum { KMS_MESSAGE_BYTES = 320, KMS_HOSTS_MAX = 16 };
 
 /* Why a call failed, as "cannot X: cause; remedy". It contains no secret, path or address, so it
  * can be sent to an S3 client. Empty for errors of the metadata service. */
 struct kms_failure {
     char message[KMS_MESSAGE_BYTES];
+    char detail[KMS_MESSAGE_BYTES]; /* for operators only; may be empty */
+};
+
+/* The other hosts. Both functions are called on the home reactor, and are NULL on a single host. */
+struct kms_cluster {
+    /* Store the ids of all members, including this host, and return their number. */
+    uint32_t (*list_hosts)(void *context, uint64_t out_ids[KMS_HOSTS_MAX]);
+    bool (*is_coordinator)(void *context);
+    void *context;
 };
 
 struct kms_options {
@@ -23,10 +33,18 @@ struct kms_options {
     struct metrics *metrics;
     uint64_t host_id;
     const struct kms_secret *generated_key; /* the same on every host; copied */
+    struct kms_config config;
+    struct kms_cluster cluster;
 };
 
 /* `io` is the home reactor, which must keep running while any other one calls the service. */
 struct kms *kms_new(struct io *io, const struct kms_options *options);
+/* Load the configured master keys, and begin to watch them and to rewrap in the background. A key
+ * that is missing or wrong is logged and is no error. Without this call, only the generated key
+ * works. On the home reactor. */
+enum err kms_start(struct io *io, struct kms *kms);
+/* End the background work. Accepts NULL. On the home reactor. */
+void kms_stop(struct io *io, struct kms *kms);
 /* Accepts NULL. */
 void kms_free(struct kms *kms);
 

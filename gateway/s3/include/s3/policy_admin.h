@@ -21,6 +21,9 @@
     X(ADMIN_SET_BUCKET_QUOTA, "admin:SetBucketQuota")                                              \
     X(ADMIN_GET_BUCKET_CLASS, "admin:GetBucketClass")                                              \
     X(ADMIN_SET_BUCKET_CLASS, "admin:SetBucketClass")                                              \
+    X(ADMIN_KMS_KEY_STATUS, "admin:KMSKeyStatus")                                                  \
+    X(ADMIN_KMS_CREATE_KEY, "admin:KMSCreateKey")                                                  \
+    X(ADMIN_KMS_MANAGE_KEY, "admin:KMSManageKey")                                                  \
     X(ADMIN_LIST_TARGETS, "admin:ListNotificationTargets")                                         \
     X(ADMIN_SET_TARGET, "admin:SetNotificationTarget")                                             \
     X(ADMIN_LIST_USERS, "admin:ListUsers")                                                         \

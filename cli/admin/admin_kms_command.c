@@ -1,0 +1,231 @@
+/* See admin_kms_command.h. */
+#include "admin_kms_command.h"
+
+#include "admin_fields.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "kms/envelope.h"
+#include "s3/uri.h"
+#include "table.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* --- output --- */
+
+static bool is_in_state(const json_t *answer, const char *state)
+{
+    return strcmp(text_of(answer, "state"), state) == 0;
+}
+
+/* Release the result with mem_free. */
+static char *master_text(const json_t *master)
+{
+    const char *name = text_of(master, "name");
+    if (!json_is_object(master))
+        return mem_format("%s", "none");
+    return mem_format("%s %s%s(%s)", text_of(master, "provider"), name, name[0] != '\0' ? " " : "",
+                      text_of(master, "fingerprint"));
+}
+
+static void print_master(const json_t *master, FILE *out)
+{
+    AUTO_STRING text = master_text(master);
+    admin_print_text(out, text);
+}
+
+static const char *explain_state(const json_t *answer)
+{
+    if (is_in_state(answer, "error"))
+        return "error: some encrypted objects cannot be read, written or rewrapped";
+    if (is_in_state(answer, "changing"))
+        return "changing: not every host is configured with the cluster's master key";
+    if (is_in_state(answer, "rewrapping"))
+        return "rewrapping: keep every master key that is listed as in use";
+    return is_in_state(answer, "unused") ? "unused: no key has been created yet" : "ok";
+}
+
+int admin_kms_summarize(const json_t *answer, FILE *out)
+{
+    if (answer == NULL || is_in_state(answer, "unused"))
+        return 0;
+    bool needs_care = is_in_state(answer, "error") || is_in_state(answer, "changing");
+    fprintf(out, "keys    %s; %s", explain_state(answer),
+            needs_care ? "see `shale admin kms status`" : "master key: ");
+    if (!needs_care)
+        print_master(json_object_get(answer, "master_key"), out);
+    fputc('\n', out);
+    return needs_care ? ADMIN_CARE : 0;
+}
+
+static const char *host_name(const json_t *host)
+{
+    return text_of(host, "address")[0] != '\0' ? text_of(host, "address") : "this host";
+}
+
+static void print_hosts(const json_t *hosts, FILE *out)
+{
+    AUTO_VALUE(table) table = {.columns = 3};
+    table_add(&table, "HOST");
+    table_add(&table, "STATE");
+    table_add(&table, "CONFIGURED MASTER KEY");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        AUTO_STRING master = master_text(json_object_get(host, "configured"));
+        table_add(&table, "%s", host_name(host));
+        table_add(&table, "%s",
+                  !json_is_true(json_object_get(host, "online"))     ? "offline"
+                  : !json_is_true(json_object_get(host, "reported")) ? "unknown"
+                  : text_of(host, "problem")[0] != '\0'              ? "error"
+                                                                     : "ok");
+        table_add(&table, "%s", master);
+    }
+    fputc('\n', out);
+    table_print(&table, out);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        if (text_of(host, "problem")[0] == '\0')
+            continue;
+        AUTO_STRING line = mem_format("%s: %s", host_name(host), text_of(host, "problem"));
+        fputc('\n', out);
+        admin_print_text(out, line);
+        fputc('\n', out);
+    }
+}
+
+static int show_status(const json_t *answer, FILE *out)
+{
+    const json_t *master = json_object_get(answer, "master_key");
+    const json_t *in_use = json_object_get(answer, "master_keys_in_use");
+    const json_t *pass = json_object_get(answer, "pass");
+    fprintf(out, "state       %s\nmaster key  ", explain_state(answer));
+    print_master(master, out);
+    if (strcmp(text_of(master, "provider"), "generated") == 0)
+        fputs("; it is stored on the drives, so it does not protect a stolen drive", out);
+    fprintf(out, "\nnamed keys  %" PRIu64 "\n", number_of(answer, "keys"));
+    for (size_t i = 0; i < json_array_size(in_use); i++) {
+        const json_t *use = json_array_get(in_use, i);
+        fputs("in use      ", out);
+        print_master(json_object_get(use, "master_key"), out);
+        fprintf(out, ", key versions: %" PRIu64 "\n", number_of(use, "key_versions"));
+    }
+    if (json_is_object(pass))
+        fprintf(out,
+                "data keys   %" PRIu64 " rewrapped, %" PRIu64 " failed; %" PRIu64
+                " examined in the %s pass\n",
+                number_of(pass, "rewrapped"), number_of(pass, "failed"),
+                number_of(pass, "examined"),
+                text_of(pass, "finished")[0] != '\0' ? "last" : "current");
+    print_hosts(json_object_get(answer, "hosts"), out);
+    return is_in_state(answer, "ok") || is_in_state(answer, "unused") ? 0 : ADMIN_CARE;
+}
+
+static void print_keys(const json_t *keys, FILE *out)
+{
+    static const char *const headings[] = {"NAME", "STATE", "VERSION", "CREATED", "REWRAPPING"};
+    AUTO_VALUE(table) table = {.columns = sizeof headings / sizeof headings[0]};
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", headings[i]);
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const json_t *key = json_array_get(keys, i);
+        table_add(&table, "%s", text_of(key, "name"));
+        table_add(&table, json_is_true(json_object_get(key, "enabled")) ? "enabled" : "disabled");
+        table_add(&table, "%" PRIu64, number_of(key, "version"));
+        table_add(&table, "%s", text_of(key, "created"));
+        table_add(&table, json_is_true(json_object_get(key, "rewrap_pending")) ? "pending" : "-");
+    }
+    table_print(&table, out);
+}
+
+static int show_keys(const json_t *answer, FILE *out)
+{
+    print_keys(json_object_get(answer, "keys"), out);
+    return 0;
+}
+
+static int show_key(const json_t *answer, FILE *out)
+{
+    json_t *keys = json_pack("[o]", json_deep_copy(answer));
+    print_keys(keys, out);
+    json_decref(keys);
+    const json_t *versions = json_object_get(answer, "versions");
+    AUTO_VALUE(table) table = {.columns = 3};
+    table_add(&table, "VERSION");
+    table_add(&table, "CREATED");
+    table_add(&table, "MASTER KEY");
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        const json_t *version = json_array_get(versions, i);
+        AUTO_STRING master = master_text(json_object_get(version, "master_key"));
+        table_add(&table, "%" PRIu64, number_of(version, "version"));
+        table_add(&table, "%s", text_of(version, "created"));
+        table_add(&table, "%s", master);
+    }
+    fputc('\n', out);
+    table_print(&table, out);
+    return 0;
+}
+
+static int show_started(const json_t *answer, FILE *out)
+{
+    fputs(is_in_state(answer, "unused")
+              ? "there is no key to rewrap\n"
+              : "rewrapping has started; follow it with `shale admin kms status --watch`\n",
+          out);
+    return 0;
+}
+
+/* --- commands --- */
+
+int admin_kms_status(struct admin_run *run)
+{
+    return admin_get(run, "/kms", show_status);
+}
+
+static int ask(struct admin_run *run, const char *method, const char *target, admin_show_fn *fn)
+{
+    json_t *answer = NULL;
+    int status = admin_ask(run, method, target, &answer);
+    return status != 0 ? status : admin_show(run, answer, fn);
+}
+
+int admin_kms_key(struct admin_run *run)
+{
+    const char *action = run->word_count > 2 ? run->words[2] : "list";
+    if (strcmp(action, "list") == 0)
+        return run->word_count > 3 ? ADMIN_USAGE : admin_get(run, "/kms/keys", show_keys);
+    bool shows = strcmp(action, "show") == 0;
+    bool rotates = strcmp(action, "rotate") == 0;
+    bool force = rotates && run->word_count == 5 && strcmp(run->words[4], "force") == 0;
+    if (run->word_count != (force ? 5 : 4) ||
+        !(shows || rotates || strcmp(action, "create") == 0 || strcmp(action, "disable") == 0 ||
+          strcmp(action, "enable") == 0))
+        return ADMIN_USAGE;
+    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    bytes_append_format(&target, "/kms/key%s%s?%sname=", shows ? "" : "/", shows ? "" : action,
+                        force ? "force=true&" : "");
+    s3_uri_encode(&target, slice_of_text(run->words[3]), false);
+    bytes_append_byte(&target, '\0');
+    return target.overflow ? ADMIN_USAGE
+                           : ask(run, shows ? "GET" : "POST", (const char *)target.data, show_key);
+}
+
+int admin_kms_rewrap(struct admin_run *run)
+{
+    bool force = run->word_count > 2;
+    if (force && strcmp(run->words[2], "force") != 0)
+        return ADMIN_USAGE;
+    return ask(run, "POST", force ? "/kms/rewrap?force=true" : "/kms/rewrap", show_started);
+}
+
+int admin_kms_generate(struct admin_run *run)
+{
+    const char *name = run->word_count > 2 ? run->words[2] : "master";
+    if (!kms_name_is_valid(slice_of_text(name)))
+        return ADMIN_USAGE;
+    AUTO_VALUE(kms_secret) key = {0};
+    AUTO_VALUE(bytes) text = {.max = (size_t)2 * KMS_KEY_BYTES};
+    io_random(run->io, key.bytes, sizeof key.bytes);
+    text_base64(&text, slice_of(key.bytes, sizeof key.bytes));
+    printf("%s:%.*s\n", name, SLICE_PRINT(bytes_slice(&text)));
+    return 0;
+}

@@ -1,0 +1,141 @@
+/* The background fiber of the key service. Every host checks its master keys against what the
+ * metadata needs and publishes the result; the coordinator also rewraps. */
+#include "base/log.h"
+#include "key_cache.h"
+#include "kms/master_keys.h"
+#include "service.h"
+
+#include <stdio.h>
+
+enum { INTERVAL_MS = 2000, SLICE_MS = 1000 };
+
+/* --- this host's report --- */
+
+static void find_missing_master(const struct kms_inventory *inventory, struct kms_report *report)
+{
+    const struct kms_master *missing = NULL;
+    for (uint32_t i = 0; i < inventory->version_count; i++) {
+        const struct kms_inventory_version *version = &inventory->versions[i];
+        if (kms_version_is_needed(version) && !kms_report_holds(report, &version->master))
+            missing = &version->master;
+    }
+    if (!kms_report_holds(report, &inventory->master))
+        missing = &inventory->master;
+    if (missing == NULL)
+        return;
+    char text[KMS_MASTER_TEXT_BYTES];
+    (void)snprintf(report->problem, sizeof report->problem,
+                   "cannot read or write encrypted objects: this host does not have %s; %s",
+                   kms_master_text(missing, text),
+                   missing->provider == KMS_PROVIDER_FILE ? "add it to the file of --kms-key-file"
+                   : missing->provider == KMS_PROVIDER_VAULT
+                       ? "set the --kms-vault flags to that Vault"
+                       : "restore the seal-key file from another drive or a backup");
+}
+
+static enum err find_disagreement(struct io *io, struct kms *kms, struct kms_report *report)
+{
+    struct agreement agreement;
+    char text[KMS_MASTER_TEXT_BYTES];
+    TRY(agreement_count(io, kms, &agreement));
+    if (agreement.differing > 0 && agreement.differing >= agreement.agreeing)
+        (void)snprintf(report->problem, sizeof report->problem,
+                       "cannot encrypt objects: this host is configured with %s, unlike other "
+                       "hosts; give all hosts the same master key",
+                       kms_master_text(&agreement.configured, text));
+    return OK;
+}
+
+static void set_report(struct kms *kms, const struct kms_report *report)
+{
+    if (strcmp(report->problem, kms->report.problem) != 0) {
+        if (report->problem[0] != '\0')
+            log_error("kms: %s", report->problem);
+        else
+            log_info("kms: this host has the master keys that it needs");
+    }
+    kms->report = *report;
+    gauge_set(kms->problem, report->problem[0] != '\0');
+}
+
+static enum err examine(struct io *io, struct kms *kms, struct kms_inventory *inventory)
+{
+    struct kms_report report;
+    master_keys_report(kms->masters, &report);
+    kms->report.configured = report.configured;
+    if (report.problem[0] != '\0') /* which needs no metadata */
+        set_report(kms, &report);
+    TRY(kms_inventory_read(io, kms, inventory));
+    if (report.problem[0] == '\0' && inventory->master.provider == KMS_PROVIDER_NONE)
+        TRY(find_disagreement(io, kms, &report));
+    else if (report.problem[0] == '\0')
+        find_missing_master(inventory, &report);
+    if (report.problem[0] != '\0')
+        key_cache_forget_refusals(kms->cache); /* it explains them */
+    else
+        key_cache_find_refusal(io, kms->cache, inventory, report.problem);
+    set_report(kms, &report);
+    gauge_set(kms->pending, kms_rewraps_pending(kms, inventory));
+    gauge_set(kms->change_pending, inventory->master.provider != KMS_PROVIDER_NONE &&
+                                       !kms_master_equal(&report.configured, &inventory->master));
+    return agreement_publish(io, kms);
+}
+
+/* --- the fiber --- */
+
+/* True if more work is waiting. */
+static bool step(struct io *io, struct kms *kms)
+{
+    AUTO_VALUE(kms_inventory) inventory = {0};
+    master_keys_refresh(io, kms->masters);
+    key_cache_refresh(io, kms);
+    if (io_canceled(io) || examine(io, kms, &inventory) != OK ||
+        inventory.master.provider == KMS_PROVIDER_NONE)
+        return false;
+    const struct kms_cluster *cluster = &kms->cluster;
+    if (cluster->is_coordinator != NULL && !cluster->is_coordinator(cluster->context))
+        return false;
+    if (agreement_follow(io, kms, &inventory) != OK)
+        return false;
+    uint64_t end_ns = io_now_ns(io) + SLICE_MS * IO_NS_PER_MS;
+    return rewrap_versions(io, kms, &inventory, end_ns) ||
+           rewrap_envelopes(io, kms, &inventory, end_ns);
+}
+
+static void monitor(struct io *io, void *argument)
+{
+    struct kms *kms = argument;
+    kms->monitor = io_self(io);
+    while (!io_canceled(io)) {
+        if (!step(io, kms)) /* a timeout is the usual result */
+            (void)signal_wait(io, &kms->woken, io_now_ns(io) + INTERVAL_MS * IO_NS_PER_MS);
+    }
+    kms->monitor = NULL;
+}
+
+void kms_wake(struct io *io, struct kms *kms)
+{
+    signal_wake_all(io, &kms->woken);
+}
+
+enum err kms_start(struct io *io, struct kms *kms)
+{
+    if (kms_config_provider(&kms->config) == KMS_PROVIDER_GENERATED)
+        log_info("kms: encrypted objects use a generated master key that is stored on the drives: "
+                 "it protects data files that are copied without the seal-key file, but not a "
+                 "stolen drive or host; for that, set --kms-key-file or --kms-vault-address");
+    struct kms_report report;
+    master_keys_refresh(io, kms->masters);
+    master_keys_report(kms->masters, &report);
+    set_report(kms, &report);
+    return fiber_group_spawn(io, &kms->fibers, monitor, kms);
+}
+
+void kms_stop(struct io *io, struct kms *kms)
+{
+    if (kms == NULL)
+        return;
+    if (kms->monitor != NULL)
+        io_cancel(io, kms->monitor);
+    fiber_group_wait(io, &kms->fibers);
+}

@@ -1,0 +1,57 @@
+/* Wrapping the versions of named keys with the cluster's current master key. The stored versions
+ * show what remains to be done, so another coordinator simply continues. */
+#include "base/log.h"
+#include "service.h"
+
+enum { RETRY_MS = 15000 };
+
+/* The drives and backups keep a version's former wrapping, and also the generated key that opens
+ * it. New objects therefore get a version that the generated key has never wrapped. */
+static bool needs_successor(const struct kms_inventory *inventory,
+                            const struct kms_inventory_version *version)
+{
+    return version->number == version->key->version &&
+           version->master.provider == KMS_PROVIDER_GENERATED &&
+           inventory->master.provider != KMS_PROVIDER_GENERATED;
+}
+
+static enum err rewrap(struct io *io, struct kms *kms, const struct kms_inventory *inventory,
+                       const struct kms_inventory_version *version, struct kms_failure *failure)
+{
+    if (needs_successor(inventory, version))
+        TRY(key_store_rotate(io, kms, version->key, failure));
+    return key_store_rewrap(io, kms, slice_of_text(version->key->name), version->number,
+                            &inventory->master, failure);
+}
+
+bool rewrap_versions(struct io *io, struct kms *kms, const struct kms_inventory *inventory,
+                     uint64_t end_ns)
+{
+    struct version_sweep *sweep = &kms->sweep;
+    if (!kms_master_equal(&sweep->master, &inventory->master) ||
+        sweep->master.epoch != inventory->master.epoch)
+        *sweep = (struct version_sweep){.master = inventory->master};
+    if (io_now_ns(io) < sweep->retry_ns)
+        return false;
+    bool has_worked = false;
+    for (; sweep->next < inventory->version_count; sweep->next++) {
+        const struct kms_inventory_version *version = &inventory->versions[sweep->next];
+        struct kms_failure failure = {0};
+        if (!kms_version_is_outdated(inventory, version))
+            continue;
+        if (io_canceled(io) || (has_worked && io_now_ns(io) >= end_ns))
+            return true;
+        enum err err = rewrap(io, kms, inventory, version, &failure);
+        has_worked = true;
+        sweep->has_failed |= err != OK;
+        if (err != OK && failure.message[0] != '\0' && kms_version_is_needed(version))
+            log_warn("kms: cannot rewrap a key version; will retry name=%s version=%u cause=\"%s\"",
+                     version->key->name, version->number,
+                     failure.detail[0] != '\0' ? failure.detail : failure.message);
+    }
+    bool has_failed = sweep->has_failed;
+    *sweep = (struct version_sweep){.master = inventory->master,
+                                    .retry_ns =
+                                        has_failed ? io_now_ns(io) + RETRY_MS * IO_NS_PER_MS : 0};
+    return has_worked && !has_failed;
+}

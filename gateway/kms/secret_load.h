@@ -1,0 +1,8 @@
+/* Reading a file with secrets while the server runs. */
+#pragma once
+#include "runtime/lane.h"
+
+/* secret_file_read (base/secret_file.h) on a lane. Only regular files are accepted, because they
+ * are read repeatedly. */
+enum err secret_load(struct io *io, struct lane *lane, const char *path, char **out_secret,
+                     const char **out_cause);

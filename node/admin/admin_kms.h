@@ -1,0 +1,9 @@
+/* The routes of the admin API for encryption keys. */
+#pragma once
+#include "admin.h"
+
+/* GET /kms, /kms/keys and /kms/key. */
+admin_route_fn admin_show_kms, admin_list_kms_keys, admin_show_kms_key;
+/* POST /kms/key/create, rotate, disable and enable, and /kms/rewrap. */
+admin_route_fn admin_create_kms_key, admin_rotate_kms_key, admin_disable_kms_key,
+    admin_enable_kms_key, admin_rewrap_kms;

@@ -1,0 +1,126 @@
+/* See admin_kms_status.h. */
+#include "admin_kms_status.h"
+
+#include "admin_ids.h"
+#include "admin_json.h"
+#include "base/text.h"
+
+static json_t *describe_master(const struct kms_master *master)
+{
+    if (master->provider == KMS_PROVIDER_NONE)
+        return json_null();
+    char fingerprint[2 * KMS_FINGERPRINT_BYTES + 1];
+    text_hex(slice_of(master->fingerprint, sizeof master->fingerprint), fingerprint);
+    return json_pack("{s:s, s:o, s:s}", "provider", kms_provider_name(master->provider), "name",
+                     admin_json_text(master->label), "fingerprint", fingerprint);
+}
+
+json_t *admin_kms_describe_key(const struct kms_inventory *inventory, const struct kms_key *key,
+                               bool versions)
+{
+    json_t *list = versions ? json_array() : NULL;
+    bool is_pending = kms_key_needs_rewrap(inventory, key);
+    for (uint32_t i = 0; i < inventory->version_count; i++) {
+        const struct kms_inventory_version *version = &inventory->versions[i];
+        if (version->key != key || version->number > key->version)
+            continue;
+        is_pending |= version->number >= key->rewrapped_version &&
+                      kms_version_is_outdated(inventory, version);
+        if (versions)
+            (void)json_array_append_new(
+                list, json_pack("{s:o, s:o, s:o}", "version", admin_json_number(version->number),
+                                "created", admin_json_time(version->created_ms), "master_key",
+                                describe_master(&version->master))); /* only memory can fail */
+    }
+    return json_pack("{s:s, s:o, s:b, s:o, s:b, s:o*}", "name", key->name, "created",
+                     admin_json_time(key->created_ms), "enabled", (int)!key->disabled, "version",
+                     admin_json_number(key->version), "rewrap_pending", (int)is_pending, "versions",
+                     list);
+}
+
+/* Each master key that wraps a stored version. Only those that are not listed can be retired. */
+static json_t *describe_masters_in_use(const struct kms_inventory *inventory)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < inventory->version_count; i++) {
+        json_t *master = describe_master(&inventory->versions[i].master);
+        size_t at = 0;
+        while (at < json_array_size(list) &&
+               !json_equal(json_object_get(json_array_get(list, at), "master_key"), master))
+            at++;
+        if (at == json_array_size(list)) /* only memory can fail here */
+            (void)json_array_append_new(
+                list, json_pack("{s:O, s:i}", "master_key", master, "key_versions", 0));
+        json_t *count = json_object_get(json_array_get(list, at), "key_versions");
+        (void)json_integer_set(count, json_integer_value(count) + 1); /* it is an integer */
+        json_decref(master);
+    }
+    return list;
+}
+
+static json_t *describe_host(struct node *node, const struct kms_host *host)
+{
+    const struct kms_report *report = &host->report;
+    json_t *held = json_array();
+    for (uint32_t i = 0; i < report->held_count; i++) /* only memory can fail */
+        (void)json_array_append_new(held, describe_master(&report->held[i]));
+    return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o}", "id", admin_describe_id(host->id),
+                     "address", admin_describe_address(node, host->id), "online",
+                     (int)admin_host_is_online(node, host->id), "reported", (int)host->has_reported,
+                     "configured", describe_master(&report->configured), "master_keys", held,
+                     "problem",
+                     report->problem[0] != '\0' ? admin_json_text(report->problem) : json_null());
+}
+
+static json_t *describe_pass(const struct kms_pass *pass)
+{
+    if (pass->targets == 0)
+        return json_null();
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "started", admin_json_time(pass->started_ms),
+                     "finished",
+                     pass->finished_ms != 0 ? admin_json_time(pass->finished_ms) : json_null(),
+                     "examined", admin_json_number(pass->examined), "rewrapped",
+                     admin_json_number(pass->rewrapped_before + pass->rewrapped), "failed",
+                     admin_json_number(pass->failed));
+}
+
+/* The worst that is true. A host that has not reported may have any key. */
+static const char *assess(const struct kms_inventory *inventory, const struct kms_reports *reports,
+                          const struct kms_pass *pass, uint32_t pending)
+{
+    bool is_used = inventory->master.provider != KMS_PROVIDER_NONE;
+    bool is_failing = pending > 0 && pass->failed > 0;
+    bool differs = false;
+    for (uint32_t i = 0; i < reports->count; i++) {
+        const struct kms_report *report = &reports->hosts[i].report;
+        is_failing |= report->problem[0] != '\0';
+        differs |= !kms_master_equal(&report->configured, &inventory->master);
+    }
+    return is_failing    ? "error"
+           : !is_used    ? "unused"
+           : differs     ? "changing"
+           : pending > 0 ? "rewrapping"
+                         : "ok";
+}
+
+enum err admin_kms_describe(struct io *io, struct node *node, json_t **out_status)
+{
+    struct kms *kms = node_kms(node);
+    AUTO_VALUE(kms_inventory) inventory = {0};
+    AUTO(kms_reports) reports = NULL;
+    struct kms_pass pass;
+    TRY(kms_inventory_read(io, kms, &inventory));
+    TRY(kms_reports_read(io, kms, &reports));
+    TRY(kms_pass_read(io, kms, &pass));
+    json_t *hosts = json_array();
+    for (uint32_t i = 0; i < reports->count; i++) /* only memory can fail */
+        (void)json_array_append_new(hosts, describe_host(node, &reports->hosts[i]));
+    uint32_t pending = kms_rewraps_pending(kms, &inventory);
+    *out_status = json_pack(
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "state", assess(&inventory, reports, &pass, pending),
+        "master_key", describe_master(&inventory.master), "master_keys_in_use",
+        describe_masters_in_use(&inventory), "keys", admin_json_number(inventory.key_count),
+        "rewraps_pending", admin_json_number(pending), "pass", describe_pass(&pass), "hosts",
+        hosts);
+    return OK;
+}

@@ -1,0 +1,44 @@
+/* See node_kms.h and node/generated_key.h. */
+#include "node_kms.h"
+
+#include "cluster/cluster.h"
+#include "node/generated_key.h"
+#include "seal_key.h"
+
+#define GENERATED_KEY_PURPOSE "kms master key"
+
+static_assert((int)CLUSTER_HOSTS_MAX <= (int)KMS_HOSTS_MAX);
+static_assert((int)META_SEAL_KEY_BYTES == (int)KMS_KEY_BYTES);
+
+static uint32_t list_hosts(void *context, uint64_t out_ids[KMS_HOSTS_MAX])
+{
+    const struct members *members = cluster_members(node_cluster(context));
+    for (uint32_t i = 0; i < members->count; i++)
+        out_ids[i] = members->of[i].node_id;
+    return members->count;
+}
+
+enum err node_kms_start(struct io *io, struct node *node, const struct node_options *options,
+                        bool (*is_coordinator)(void *node), struct kms **out_kms)
+{
+    AUTO_VALUE(kms_secret) generated = {0};
+    node_derive_key(node, GENERATED_KEY_PURPOSE, generated.bytes);
+    struct kms_options kms = {.meta = node_meta_client(node),
+                              .metrics = options->metrics,
+                              .host_id = storage_identity_of(node_storage(node))->node_id,
+                              .generated_key = &generated,
+                              .config = options->kms};
+    if (node_cluster(node) != NULL)
+        kms.cluster = (struct kms_cluster){
+            .list_hosts = list_hosts, .is_coordinator = is_coordinator, .context = node};
+    *out_kms = kms_new(io, &kms);
+    return kms_start(io, *out_kms);
+}
+
+enum err generated_key_read(struct io *io, const char *directory, struct kms_secret *out_key)
+{
+    AUTO_VALUE(kms_secret) seal_key = {0};
+    TRY(seal_key_read(io, directory, seal_key.bytes));
+    seal_key_derive(seal_key.bytes, GENERATED_KEY_PURPOSE, out_key->bytes);
+    return OK;
+}

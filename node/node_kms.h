@@ -1,0 +1,7 @@
+/* Connects the key service to its host. */
+#pragma once
+#include "node/node.h"
+
+/* Create and start the service. *out_kms is set even after an error; stop and free it. */
+enum err node_kms_start(struct io *io, struct node *node, const struct node_options *options,
+                        bool (*is_coordinator)(void *node), struct kms **out_kms);

@@ -279,6 +279,30 @@ def test_key_ids_are_accepted_in_every_form_and_unknown_ones_store_nothing(s3, b
         )
 
 
+def test_a_disabled_key_blocks_only_the_data_and_destroys_nothing(site, s3, bucket):
+    def administer(action):
+        assert site.admin(f"/kms/key/{action}?name=reports")[0] == 200
+
+    administer("create")
+    set_default(s3, bucket, "aws:kms", "alias/reports")
+    where = {"Bucket": bucket, "Key": "k"}
+    for key in ("k", "other"):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"data")
+    part = where | {"UploadId": s3.create_multipart_upload(**where)["UploadId"]}
+    administer("disable")
+    assert eventually(lambda: site.root.status("GET", bucket, "k") != 200)
+    disabled = (400, "KMS.DisabledException")
+    assert failure(s3.get_object, **where) == failure(s3.put_object, **where, Body=b"new") == disabled
+    assert failure(s3.upload_part, **part, PartNumber=1, Body=b"new") == disabled
+    assert failure(s3.copy_object, Bucket=bucket, Key="copy", CopySource=f"{bucket}/k") == disabled
+    assert s3.head_object(**where)["SSEKMSKeyId"] == "alias/reports"
+    s3.abort_multipart_upload(**part)
+    s3.delete_object(Bucket=bucket, Key="other")
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["k"]
+    administer("enable")
+    assert eventually(lambda: site.root.send(Request("GET", bucket, "k")).body == b"data")
+
+
 def test_customer_keys_require_https_which_a_trusted_proxy_can_provide(new_server):
     server = new_server(flags=["--trusted-proxy", "127.0.0.1"]).start()
     proxied = {"x-forwarded-for": "192.0.2.1", "x-forwarded-proto": "https"}

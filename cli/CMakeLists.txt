@@ -7,7 +7,8 @@ add_subdirectory(bench)
 
 add_executable(shale
     console_listener.c doctor.c main.c meta.c offline_main.c options.c preflight.c server.c
-    server_command.c kms_flags.c spare_memory.c vacant.c)
+    server_command.c kms_flags.c spare_memory.c vacant.c
+    website_listener.c)
 target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_terminal offline node_admin
     node_console node cluster erasure http http_client runtime_linux PkgConfig::CRYPTO m)
 set_target_properties(shale PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

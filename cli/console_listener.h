@@ -5,8 +5,9 @@
 
 struct console_listener {
     struct admin *admin;
-    struct console *console;  /* NULL with --no-console */
-    struct http_server *http; /* with --console-address, else NULL */
+    const _Atomic uint32_t *website_port; /* see struct website_listener */
+    struct console *console;              /* NULL with --no-console */
+    struct http_server *http;             /* with --console-address, else NULL */
     bool shares_admin_listener;
 };
 

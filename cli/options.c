@@ -14,6 +14,7 @@
 #include "kms_flags.h"
 #include "runtime/runtime.h"
 #include "s3/cors.h"
+#include "s3/website.h"
 #include "s3_endpoint.h"
 
 #include <assert.h>
@@ -112,6 +113,14 @@ static enum err set_cors_origin(void *settings, const struct flag_value *value)
         value, cors_origin_pattern_valid,
         "'*', or an origin in lower case and without a path, such as https://app.example.org",
         options->cors_origins, &options->cors_origin_count);
+}
+
+static enum err set_website_domain(void *settings, const struct flag_value *value)
+{
+    struct server_options *options = settings;
+    return set_names(value, website_domain_valid,
+                     "a domain without a scheme, port or wildcard, such as sites.example.org",
+                     options->website_domains, &options->website_domain_count);
 }
 
 static enum err set_admin_host(void *settings, const struct flag_value *value)
@@ -380,6 +389,29 @@ const struct flag server_flags[] = {
      .help = "Offer sign-in through the OpenID Connect provider of --web-identity-issuer, as this "
              "client. Register the console's URL with the provider as the redirect URI."},
     {.name = "no-console", FIELD(no_console), .help = "Do not serve the console."},
+
+    {.heading = "Static websites"},
+    {.name = "website-address",
+     .value = "HOST:PORT",
+     FIELD(website_address),
+     .help = "Serve static websites on a listener of their own. A request addresses a bucket as "
+             "BUCKET.DOMAIN, as BUCKET.localhost, or by a host name that is the bucket's name."},
+    {.name = "website-domain",
+     .value = "NAME",
+     .set = set_website_domain,
+     .help = "Base domain of websites. Without --website-address, the S3 listener serves its "
+             "subdomains as websites. Repeat the flag or separate names with commas."},
+    {.name = "website-tls-cert",
+     .value = "FILE",
+     FIELD(website_tls_cert),
+     .needs = "website-tls-key",
+     .help = "Serve --website-address over HTTPS with this certificate chain (PEM). It is reloaded "
+             "like --tls-cert."},
+    {.name = "website-tls-key",
+     .value = "FILE",
+     FIELD(website_tls_key),
+     .needs = "website-tls-cert",
+     .help = "Private key for --website-tls-cert (PEM, unencrypted)."},
 
     {.heading = "Reverse proxies"},
     {.name = "trusted-proxy",
@@ -696,12 +728,31 @@ static void read_minio_variables(struct initial_credentials *out)
                      "and SHALE_ROOT_PASSWORD");
 }
 
+static enum err check_websites(const struct server_options *options, const struct command *command)
+{
+    struct website_domains domains = {options->website_domains, options->website_domain_count};
+    if (options->website_address != NULL)
+        return OK;
+    if (options->website_tls_cert != NULL)
+        return command_refuse(command, "cannot use --website-tls-cert without --website-address");
+    for (uint32_t i = 0; i < options->domain_count; i++) {
+        AUTO_STRING host = mem_format("bucket.%s", options->domains[i]);
+        if (website_domains_contain(&domains, slice_of_text(host)))
+            return command_refuse(command,
+                                  "cannot use --domain %s: its names would be served as websites; "
+                                  "choose another --website-domain, or set --website-address",
+                                  options->domains[i]);
+    }
+    return OK;
+}
+
 enum err server_options_complete(struct server_options *options, const struct command_line *line)
 {
     read_minio_variables(&options->initial_root);
     TRY(add_directories(options, line));
     TRY(check_proxies(options, line));
     TRY(check_console(options, line->command));
+    TRY(check_websites(options, line->command));
     TRY(kms_flags_check(&options->kms, line->command));
     take_kms_secrets(&options->kms);
     return check_cluster(options, line->command);

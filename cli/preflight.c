@@ -96,7 +96,7 @@ static enum err check_root(const struct server_options *options)
 
 static enum err check_listeners(const struct server_options *options)
 {
-    const struct http_options listeners[] = {
+    struct http_options listeners[4] = {
         {
             .name = "s3",
             .address = options->address,
@@ -109,9 +109,19 @@ static enum err check_listeners(const struct server_options *options)
             .tls_certificate_path = options->admin_tls_cert,
             .tls_key_path = options->admin_tls_key,
         },
-        {.name = "console", .address = options->console_address},
     };
-    return http_servers_check(listeners, options->console_address != NULL ? 3 : 2);
+    uint32_t count = 2;
+    if (options->console_address != NULL)
+        listeners[count++] =
+            (struct http_options){.name = "console", .address = options->console_address};
+    if (options->website_address != NULL)
+        listeners[count++] = (struct http_options){
+            .name = "website",
+            .address = options->website_address,
+            .tls_certificate_path = options->website_tls_cert,
+            .tls_key_path = options->website_tls_key,
+        };
+    return http_servers_check(listeners, count);
 }
 
 static enum err check_web_identity(const struct server_options *options)

@@ -17,6 +17,7 @@
 #include "request_log.h"
 #include "runtime/runtime.h"
 #include "spare_memory.h"
+#include "website_listener.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -47,6 +48,7 @@ struct server {
     struct admin admin;
     struct http_server *admin_listener;
     struct console_listener console;
+    struct website_listener websites;
     struct gauge *fibers;
     struct gauge *pool_used;
     struct gauge *active;
@@ -61,8 +63,12 @@ struct server {
     bool was_removed;                     /* from the cluster, while it ran */
 };
 
-static void serve_client(struct io *io, void *node, struct exchange *exchange)
+static void serve_client(struct io *io, void *context, struct exchange *exchange)
 {
+    struct server *server = context;
+    struct node *node = server->websites.node;
+    if (website_listener_intercept(io, &server->websites, exchange))
+        return;
     if (!minio_health_serve(io, node, exchange))
         gateway_serve(io, node_gateway(node), exchange);
 }
@@ -115,6 +121,7 @@ static void announce(const struct server *server, const struct http_server *s3,
                  : "secret key: as set earlier; MINIO_ROOT_PASSWORD was not applied");
     else
         printf("secret key: as given by SHALE_ROOT_PASSWORD\n");
+    website_listener_announce(&server->websites, server->options, s3);
     console_listener_announce(&server->console, server->options, admin);
     printf("ready\n");
     fflush(stdout);
@@ -131,6 +138,8 @@ static bool handle_signals(struct io *io, const struct server *server, struct ht
             http_server_reload(io, server->admin_listener);
             if (server->console.http != NULL)
                 http_server_reload(io, server->console.http);
+            if (server->websites.http != NULL)
+                http_server_reload(io, server->websites.http);
         } else {
             go_on = false;
         }
@@ -208,12 +217,19 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
         .requests_per_source_max =
             per_source != 0 ? per_source : HTTP_CONNECTIONS_PER_SOURCE_DEFAULT,
         .handler = serve_client,
-        .context = node,
+        .context = server,
     };
     AUTO(proxy_filter) filter = proxy_filter_new(io, &filter_options);
     struct http_options options = s3_options(server, filter);
     struct http_server *s3 = NULL;
-    TRY(http_server_start(io, &options, &s3));
+    enum err err = website_listener_start(io, server->options, &options, &filter_options, node,
+                                          &server->websites);
+    if (err == OK)
+        err = http_server_start(io, &options, &s3);
+    if (err != OK) {
+        website_listener_stop(io, &server->websites, io_now_ns(io));
+        return err;
+    }
     server->admin.s3 = s3;
     const char *port = strrchr(options.address, ':');
     if (server->bound_address == NULL && port != NULL && strcmp(port, ":0") == 0)
@@ -225,7 +241,9 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
     server->was_removed = node_was_removed(node);
     if (server->was_removed)
         drain_s = REMOVED_DRAIN_SECONDS_MAX;
-    http_server_stop(io, s3, io_now_ns(io) + drain_s * IO_NS_PER_S);
+    uint64_t deadline_ns = io_now_ns(io) + drain_s * IO_NS_PER_S;
+    http_server_stop(io, s3, deadline_ns);
+    website_listener_stop(io, &server->websites, deadline_ns);
     return OK;
 }
 
@@ -299,6 +317,7 @@ static void server_fiber(struct io *io, void *argument)
     struct http_options options = admin_options(server);
     enum err err = admin_init(io, &server->admin);
     server->console.admin = &server->admin;
+    server->console.website_port = &server->websites.port;
     if (err == OK)
         err = console_listener_start(io, server->options, &options, &server->console);
     if (err == OK)
@@ -312,6 +331,7 @@ static void server_fiber(struct io *io, void *argument)
     }
     console_listener_stop(io, &server->console);
     admin_deinit(&server->admin);
+    website_listener_deinit(&server->websites);
     mem_free(server->bound_address);
     server->result = err;
 }
@@ -407,7 +427,8 @@ int server_main(const struct server_options *options)
     if (preflight(options) != OK)
         return 1;
     share_descriptors(&server);
-    bool uses_tls = options->tls_cert != NULL || options->admin_tls_cert != NULL;
+    bool uses_tls = options->tls_cert != NULL || options->admin_tls_cert != NULL ||
+                    options->website_tls_cert != NULL;
     server.signal_fd = signals_to_descriptor(uses_tls, &server.signals);
     if (server.signal_fd < 0) {
         fprintf(stderr, "shale: cannot start: signalfd failed\n");

@@ -17,6 +17,9 @@ struct console_options {
     const char *region;
     const char *s3_url; /* the public S3 endpoint, for share links */
     bool s3_has_tls;
+    const char *website_domain;           /* NULL: websites are not served */
+    const _Atomic uint32_t *website_port; /* 0 until it listens; NULL: that of the S3 listener */
+    bool website_has_tls;
     bool refuses_unsigned_payload;
     uint64_t day_ms; /* of lifecycle rules; 0: a day */
     struct oidc_options oidc;

@@ -53,11 +53,21 @@ static json_t *s3_port(const struct admin *admin)
     return admin_json_number(port);
 }
 
+static json_t *describe_websites(const struct console_options *options)
+{
+    if (options->website_domain == NULL)
+        return json_null();
+    json_t *port = options->website_port != NULL ? admin_json_number(*options->website_port)
+                                                 : s3_port(options->admin);
+    return json_pack("{s:s, s:o, s:b}", "domain", options->website_domain, "port", port, "tls",
+                     options->website_has_tls);
+}
+
 static json_t *describe(struct io *io, const struct console_request *request,
                         const struct console_session *session, const char *user)
 {
     const struct console_options *options = &request->console->options;
-    return json_pack("{s:o, s:b, s:s, s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:s?, s:o, s:b, s:b}",
+    return json_pack("{s:o, s:b, s:s, s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:s?, s:o, s:b, s:b, s:o}",
                      "user", console_text_or_null(slice_of_text(user)), "root", user[0] == '\0',
                      "method", session->access_key.bytes > 0 ? "key" : "oidc", "access_key",
                      console_text_or_null(session->access_key), "subject",
@@ -68,7 +78,8 @@ static json_t *describe(struct io *io, const struct console_request *request,
                      "link_seconds_max", admin_json_number(session_link_seconds_max(io, session)),
                      "s3_url", options->s3_url, "s3_port", s3_port(options->admin), "s3_tls",
                      options->s3_has_tls, "needs_payload_hash",
-                     options->refuses_unsigned_payload && !request->exchange->head.tls);
+                     options->refuses_unsigned_payload && !request->exchange->head.tls, "website",
+                     describe_websites(options));
 }
 
 static bool has_server_info(struct io *io, const struct console_request *request,

@@ -1,6 +1,8 @@
 // Runs the client-side tests of versitygw against one server; run.sh starts both.
 //
-// usage: suite ENDPOINT RESULTS [REGEX]
+// usage: suite ENDPOINT WEBSITE_URL RESULTS [REGEX]
+//
+// WEBSITE_URL is the pattern that the server prints, such as http://BUCKET.sites.test:9002/.
 //
 // For each test whose name matches, writes a line "PASS NAME" or "FAIL NAME CAUSE" to RESULTS. The
 // suite's own output goes to stdout and stderr. The credentials are SHALE_ROOT_USER and
@@ -8,8 +10,12 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log"
+	"net"
+	"net/http"
+	"net/url"
 	"os"
 	"regexp"
 	"runtime"
@@ -26,8 +32,8 @@ const first = "ListBuckets_empty_success"
 // Most of a run is spent waiting for retention periods to end.
 const concurrency = 4
 
-// These test other services: IAM, STS and website hosting.
-var elsewhere = regexp.MustCompile("^(IAM|S3IAM|WebsiteHosting)")
+// These test other services: IAM and STS.
+var elsewhere = regexp.MustCompile("^(IAM|S3IAM)")
 
 // These see the buckets of all other tests.
 var alone = regexp.MustCompile("^ListBuckets_")
@@ -72,22 +78,38 @@ func chosen(tests integration.IntTests, only *regexp.Regexp) []string {
 	return names
 }
 
+// The host names of websites have no DNS records; the server is on loopback.
+func dialLoopback(ctx context.Context, network, address string) (net.Conn, error) {
+	_, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort("127.0.0.1", port))
+}
+
 func main() {
-	if len(os.Args) < 3 {
-		log.Fatal("usage: suite ENDPOINT RESULTS [REGEX]")
+	if len(os.Args) < 4 {
+		log.Fatal("usage: suite ENDPOINT WEBSITE_URL RESULTS [REGEX]")
 	}
 	only := regexp.MustCompile("")
-	if len(os.Args) > 3 {
-		only = regexp.MustCompile(os.Args[3])
+	if len(os.Args) > 4 {
+		only = regexp.MustCompile(os.Args[4])
 	}
-	results, err := os.Create(os.Args[2])
+	results, err := os.Create(os.Args[3])
+	if err != nil {
+		log.Fatal(err)
+	}
+	website, err := url.Parse(os.Args[2])
 	if err != nil {
 		log.Fatal(err)
 	}
 	conf := integration.NewS3Conf(integration.WithAccess(os.Getenv("SHALE_ROOT_USER")),
 		integration.WithSecret(os.Getenv("SHALE_ROOT_PASSWORD")), integration.WithRegion("us-east-1"),
 		integration.WithEndpoint(os.Args[1]), integration.WithTLSStatus(true),
-		integration.WithVersioningEnabled())
+		integration.WithVersioningEnabled(), integration.WithWebsiteScheme(website.Scheme),
+		integration.WithWebsiteDomain(strings.TrimPrefix(website.Hostname(), "BUCKET.")),
+		integration.WithWebsitePort(website.Port()))
+	conf.Config().HTTPClient.(*http.Client).Transport.(*http.Transport).DialContext = dialLoopback
 	tests := integration.GetIntTests()
 	names := chosen(tests, only)
 	failures := make([]error, len(names))

@@ -32,6 +32,7 @@ export SHALE_ROOT_USER=suite SHALE_ROOT_PASSWORD=suite-secret-0123456789
 export AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null
 export AWS_EC2_METADATA_DISABLED=true
 "$shale" server "$drive" --address 127.0.0.1:0 --admin-address 127.0.0.1:0 \
+    --website-address 127.0.0.1:0 --website-domain sites.test \
     --region us-east-1 --refuse-small-chunks >"$work/server.out" 2>"$work/server.log" &
 server=$!
 until grep -qx ready "$work/server.out"; do
@@ -40,10 +41,11 @@ until grep -qx ready "$work/server.out"; do
 done
 endpoint=$(sed -n 's/^s3: //p' "$work/server.out")
 admin=$(sed -n 's/^admin: //p' "$work/server.out")
+websites=$(sed -n 's/^websites: //p' "$work/server.out")
 ln -sf "$PWD/$here/admin_shim.sh" "$work/versitygw"
 export SHIM_SHALE=$shale SHIM_ADMIN_ADDRESS=${admin#http://} SHIM_STATE=$drive.users
 mkdir "$SHIM_STATE"
-(cd "$work" && ./suite "$endpoint" results.txt "${1:-}" >suite.out 2>&1) ||
+(cd "$work" && ./suite "$endpoint" "$websites" results.txt "${1:-}" >suite.out 2>&1) ||
     fail "the suite exited early: $(tail -n 3 "$work/suite.out")"
 [ -s "$work/results.txt" ] || fail "no test matches '${1:-}'"
 python3 "$here/compare.py" tests/data/foreign_excused.txt "$work/results.txt" ${1:+--partial}

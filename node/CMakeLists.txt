@@ -12,3 +12,4 @@ shale_library(node
 
 add_subdirectory(admin)
 add_subdirectory(console)
+add_subdirectory(mc)

@@ -37,7 +37,7 @@ void admin_respond_json(struct io *io, struct exchange *exchange, unsigned statu
 void admin_respond_error(struct io *io, struct exchange *exchange, unsigned status,
                          const char *message)
 {
-    admin_respond_json(io, exchange, status, json_pack("{s:s}", "error", message));
+    admin_respond_json(io, exchange, status, json_pack("{s:o}", "error", admin_json_text(message)));
 }
 
 json_t *admin_json_text(const char *text)

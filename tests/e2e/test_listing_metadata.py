@@ -68,6 +68,7 @@ def test_details_are_authorized_for_each_object(site):
     assert {entry[1:] for entry in details(page(user, bucket, VERSIONS))} == {(None, None)}
 
 
+@pytest.mark.full
 def test_large_details_continue_on_the_next_page(site):
     bucket, maker = site.bucket(), 2000 * "&"
     keys = [f"{number:03}" for number in range(110)]

@@ -4,6 +4,7 @@
  * a head without credentials, our signer signs it, and the verifier must agree and hand out what
  * was sent. */
 #include "base/bytes.h"
+#include "s3/admin_request.h"
 #include "s3/request.h"
 #include "s3/signer.h"
 #include "s3/sigv4.h"
@@ -69,6 +70,16 @@ static void check_as_sent(const struct s3_head *head)
     assert((error == S3_OK) == s3_request_is_verified(request));
     if (error == S3_OK)
         read_all(request);
+}
+
+static void check_as_admin(const struct s3_head *head)
+{
+    AUTO(s3_request) request = NULL;
+    if (!s3_is_admin_request(head) || s3_request_new_admin(head, NULL, &request) != S3_OK ||
+        s3_request_credential(request)->kind != S3_AUTH_V4_HEADER)
+        return;
+    enum s3_error error = s3_auth_verify(request, SLICE_LITERAL(SECRET), NULL, T0, NULL);
+    assert((error == S3_OK) == s3_request_is_verified(request));
 }
 
 static bool has_parameter(struct slice target, const char *name)
@@ -151,6 +162,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     if (s3_head_check(&head, &failure, &framing) != S3_OK)
         return 0;
     check_as_sent(&head);
+    check_as_admin(&head);
     check_signed(&head, headers);
     return 0;
 }

@@ -1,0 +1,344 @@
+/* See mc_api.h. */
+#include "mc_api.h"
+
+#include "admin_json.h"
+#include "base/mem.h"
+#include "mc_call.h"
+#include "mc_crypto.h"
+#include "s3/admin_request.h"
+#include "s3/sigv4.h"
+
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <stdatomic.h>
+
+enum {
+    BODY_BYTES_MAX = 32 << 10, /* a key with the largest policy */
+    REQUESTS_MAX = 32,         /* that have a complete body; half of them are reserved for root */
+};
+#define COMMAND_TIMEOUT_NS (30 * IO_NS_PER_S)
+
+struct mc_api {
+    struct mc_api_options options;
+    struct lane *lane; /* one thread, so one key derivation has its 64 MiB at a time */
+    _Atomic uint32_t request_count;
+};
+
+enum { ENCRYPTED_REQUEST = 1, ENCRYPTED_RESPONSE = 2, NO_CONTENT = 4 };
+
+static const struct command {
+    const char *method, *name;
+    mc_command_fn *run;
+    unsigned flags;
+} COMMANDS[] = {
+    {"GET", "info", mc_show_server, 0},
+    {"PUT", "set-bucket-quota", mc_set_quota, 0},
+    {"GET", "get-bucket-quota", mc_show_quota, 0},
+    {"PUT", "add-user", mc_add_user, ENCRYPTED_REQUEST},
+    {"DELETE", "remove-user", mc_remove_user, 0},
+    {"GET", "list-users", mc_list_users, ENCRYPTED_RESPONSE},
+    {"GET", "user-info", mc_show_user, 0},
+    {"PUT", "set-user-status", mc_set_user_status, 0},
+    {"PUT", "update-group-members", mc_update_members, 0},
+    {"GET", "groups", mc_list_groups, 0},
+    {"GET", "group", mc_show_group, 0},
+    {"PUT", "set-group-status", mc_set_group_status, 0},
+    {"PUT", "add-canned-policy", mc_add_policy, 0},
+    {"DELETE", "remove-canned-policy", mc_remove_policy, 0},
+    {"GET", "list-canned-policies", mc_list_policies, 0},
+    {"GET", "info-canned-policy", mc_show_policy, 0},
+    {"PUT", "set-user-or-group-policy", mc_set_policies, 0},
+    {"POST", "idp/builtin/policy/attach", mc_attach_policies,
+     ENCRYPTED_REQUEST | ENCRYPTED_RESPONSE},
+    {"POST", "idp/builtin/policy/detach", mc_detach_policies,
+     ENCRYPTED_REQUEST | ENCRYPTED_RESPONSE},
+    {"GET", "idp/builtin/policy-entities", mc_list_entities, ENCRYPTED_RESPONSE},
+    {"PUT", "add-service-account", mc_add_key, ENCRYPTED_REQUEST | ENCRYPTED_RESPONSE},
+    {"POST", "update-service-account", mc_update_key, ENCRYPTED_REQUEST | NO_CONTENT},
+    {"DELETE", "delete-service-account", mc_remove_key, NO_CONTENT},
+    {"GET", "list-service-accounts", mc_list_keys, ENCRYPTED_RESPONSE},
+    {"GET", "list-access-keys-bulk", mc_list_keys_of_users, ENCRYPTED_RESPONSE},
+    {"GET", "info-service-account", mc_show_key, ENCRYPTED_RESPONSE},
+    {"GET", "info-access-key", mc_show_key, ENCRYPTED_RESPONSE},
+};
+
+struct request {
+    struct mc_api *api;
+    struct exchange *exchange;
+    const struct command *command;
+    struct principal *principal; /* on the reactor of the connection */
+    struct mc_call call;
+    struct bytes body, plaintext, response;
+    struct mc_header header; /* of the message in work; the response has the request's suite */
+    char secret[S3_SECRET_BYTES_MAX + 1];
+};
+
+static void erase(struct bytes *bytes)
+{
+    if (bytes->bytes > 0)
+        OPENSSL_cleanse(bytes->data, bytes->bytes);
+    bytes_deinit(bytes);
+}
+
+static void request_deinit(struct request *request)
+{
+    principal_free(request->principal);
+    json_decref(request->call.query);
+    erase(&request->body);
+    erase(&request->plaintext);
+    erase(&request->response);
+    OPENSSL_cleanse(request->secret, sizeof request->secret);
+}
+
+enum err mc_api_new(struct io *io, const struct mc_api_options *options, struct mc_api **out_api)
+{
+    AUTO(mc_api) api = mem_new(struct mc_api);
+    api->options = *options;
+    if (!options->disabled)
+        TRY(lane_new(io, "mc", 1, &api->lane));
+    *out_api = TAKE(api);
+    return OK;
+}
+
+void mc_api_free(struct mc_api *api)
+{
+    if (api == NULL)
+        return;
+    lane_free(api->lane);
+    mem_free(api);
+}
+
+/* --- reading the request --- */
+
+static bool find_command(struct request *request, struct slice path)
+{
+    struct slice prefix = SLICE_LITERAL("/minio/admin/v3/");
+    bool has_prefix = slice_starts_with(path, prefix);
+    for (size_t i = 0; has_prefix && i < sizeof COMMANDS / sizeof COMMANDS[0]; i++)
+        if (slice_equal_text(request->exchange->head.method, COMMANDS[i].method) &&
+            slice_equal_text(slice_skip(path, prefix.bytes), COMMANDS[i].name))
+            request->command = &COMMANDS[i];
+    if (request->api->options.disabled)
+        mc_fail(&request->call, 403, "AccessDenied",
+                "cannot run mc admin commands: the server was started with --no-mc-admin; use "
+                "shale admin or the console");
+    else if (slice_starts_with(path, SLICE_LITERAL("/minio/admin/v4/")))
+        /* On this status, clients repeat the request with version 3. */
+        mc_fail(&request->call, 426, "XMinioAdminVersionMismatch",
+                "version 4 of the admin protocol is not supported by Shale; use version 3");
+    else if (request->command == NULL)
+        mc_fail(&request->call, 501, "NotImplemented",
+                "this command is not supported by Shale, which has mc quota and mc admin info, "
+                "user, group, policy and accesskey; for other tasks, use shale admin or the "
+                "console");
+    return request->call.status == 0;
+}
+
+static bool accept_s3(struct request *request, enum s3_error error,
+                      const struct s3_failure *failure)
+{
+    if (error != S3_OK)
+        mc_fail(&request->call, s3_error_status(error), s3_error_code(error), "%.*s",
+                SLICE_PRINT(s3_failure_message(failure, error)));
+    return error == S3_OK;
+}
+
+static bool authenticate(struct io *io, struct request *request, struct principal **out_principal)
+{
+    AUTO_VALUE(s3_failure) failure = {0};
+    struct gateway *gateway = node_gateway(request->api->options.admin->node);
+    return accept_s3(
+        request,
+        principal_of_admin_request(io, gateway, request->exchange, &failure, out_principal),
+        &failure);
+}
+
+static bool read_query(struct request *request, struct slice text)
+{
+    AUTO_VALUE(bytes) arena = {.max = S3_TARGET_BYTES_MAX};
+    struct s3_pair pairs[S3_QUERY_PAIRS_MAX];
+    uint32_t count = 0;
+    json_t *query = request->call.query = json_object();
+    if (!accept_s3(request, s3_uri_split_query(text, &arena, pairs, S3_QUERY_PAIRS_MAX, &count),
+                   NULL))
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        AUTO_STRING name = slice_to_text(pairs[i].name);
+        AUTO_STRING value = slice_to_text(pairs[i].value);
+        if (json_object_get(query, name) == NULL)
+            (void)json_object_set_new(query, name, json_array()); /* a failure shows below */
+        if (strlen(name) + strlen(value) != pairs[i].name.bytes + pairs[i].value.bytes ||
+            json_array_append_new(json_object_get(query, name), json_string(value)) != 0)
+            MC_REFUSE(&request->call, "cannot parse the request: a parameter is not UTF-8 text");
+    }
+    return request->call.status == 0;
+}
+
+static bool read_body(struct io *io, struct request *request)
+{
+    enum err err = admin_read_body(io, request->exchange, &request->body);
+    if (err == ERR_LIMIT)
+        mc_fail(&request->call, 413, "EntityTooLarge",
+                "cannot read the request: its body exceeds %d bytes", BODY_BYTES_MAX);
+    else if (err != OK)
+        mc_fail(&request->call, 400, "IncompleteBody", "cannot read the request: it is incomplete");
+    request->call.text = bytes_slice(&request->body);
+    return err == OK &&
+           accept_s3(request, principal_check_body(request->principal, request->call.text), NULL);
+}
+
+/* --- encryption --- */
+
+struct cipher_job {
+    const struct request *request;
+    bool encrypts;
+    struct slice in;
+    struct bytes *out;
+    enum err result;
+};
+
+static void run_cipher_job(struct lane *lane, void *argument)
+{
+    struct cipher_job *job = argument;
+    const struct mc_header *header = &job->request->header;
+    uint8_t key[MC_KEY_BYTES];
+    assert(lane_is_current(lane));
+    job->result = mc_derive_key(header, slice_of_text(job->request->secret), key);
+    if (job->result == OK)
+        job->result = (job->encrypts ? mc_encrypt : mc_decrypt)(header, key, job->in, job->out);
+    OPENSSL_cleanse(key, sizeof key);
+}
+
+static bool run_cipher(struct io *io, struct request *request, struct cipher_job *job)
+{
+    enum err err = job->encrypts ? OK : mc_header_parse(job->in, &request->header);
+    if (err == OK)
+        err = lane_run(io, request->api->lane, run_cipher_job, job);
+    if (err == OK)
+        err = job->result;
+    if (err == ERR_INVALID)
+        MC_REFUSE(&request->call,
+                  "cannot decrypt the request: it is not encrypted with the signer's secret key");
+    else if (err != OK)
+        mc_fail(&request->call, 503, "ServiceUnavailable", "cannot %s: %s",
+                job->encrypts ? "encrypt the response" : "decrypt the request", err_text(err));
+    return err == OK;
+}
+
+static bool decrypt_request(struct io *io, struct request *request)
+{
+    struct cipher_job job = {
+        .request = request, .in = bytes_slice(&request->body), .out = &request->plaintext};
+    bool done = run_cipher(io, request, &job);
+    request->call.text = bytes_slice(&request->plaintext);
+    return done;
+}
+
+static void encrypt_response(struct io *io, struct request *request)
+{
+    struct bytes plaintext = request->response;
+    struct cipher_job job = {.request = request,
+                             .encrypts = true,
+                             .in = bytes_slice(&plaintext),
+                             .out = &request->response};
+    request->response = (struct bytes){.max = EXCHANGE_BODY_BYTES_MAX};
+    io_random(io, request->header.salt, MC_SALT_BYTES);
+    io_random(io, request->header.nonce, MC_NONCE_BYTES);
+    (void)run_cipher(io, request, &job); /* the call has the failure */
+    erase(&plaintext);
+}
+
+/* --- running it --- */
+
+/* On reactor 0, which owns the admin API. A principal cannot change reactors, so the request is
+ * authenticated again. */
+static void run_command(struct io *io, void *argument)
+{
+    struct request *request = argument;
+    struct mc_call *call = &request->call;
+    AUTO_VALUE(admin_caller) caller = {.principal = NULL};
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + COMMAND_TIMEOUT_NS);
+    if (authenticate(io, request, &caller.principal)) {
+        admin_caller_describe(&caller, request->exchange->peer,
+                              slice_of_text(principal_access_key(caller.principal)));
+        /* Like a federated user, a session must not obtain a key that outlives it. */
+        caller.is_federated = principal_is_session(caller.principal);
+        call->io = io;
+        call->caller = &caller;
+        json_auto_t *response = request->command->run(call);
+        call->caller = NULL;
+        AUTO_STRING text = json_dumps(response, JSON_COMPACT);
+        bytes_append(&request->response, slice_of_text(text));
+        if (request->response.overflow)
+            mc_fail(call, 500, "InternalError", "cannot send the response: it is too large");
+    }
+    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+}
+
+static void run_admitted(struct io *io, struct request *request)
+{
+    unsigned flags = request->command->flags;
+    if (!accept_s3(request, principal_find_secret(io, request->principal, request->secret), NULL) ||
+        ((flags & ENCRYPTED_REQUEST) != 0 && !decrypt_request(io, request)))
+        return;
+    io_call(io, io_reactor(io, 0), run_command, request);
+    if (request->call.status == 0 && (flags & ENCRYPTED_RESPONSE) != 0)
+        encrypt_response(io, request);
+}
+
+static void admit(struct io *io, struct request *request)
+{
+    const struct principal *principal = request->principal;
+    bool is_root = principal_is_root(principal) && !principal_is_limited(principal);
+    if (atomic_fetch_add(&request->api->request_count, 1) < REQUESTS_MAX / (is_root ? 1 : 2))
+        run_admitted(io, request);
+    else
+        mc_fail(&request->call, 503, "SlowDown",
+                "cannot run the command: too many admin requests are in progress; try again");
+    atomic_fetch_sub(&request->api->request_count, 1);
+}
+
+static void respond(struct io *io, const struct request *request)
+{
+    const struct mc_call *call = &request->call;
+    struct exchange *exchange = request->exchange;
+    if (call->status != 0) {
+        AUTO_STRING id = mem_format("%016" PRIx64, exchange->request_id);
+        admin_respond_json(io, exchange, call->status,
+                           json_pack("{s:s, s:o, s:s}", "Code", call->code, "Message",
+                                     admin_json_text(call->message), "RequestId", id));
+        return;
+    }
+    unsigned flags = request->command->flags;
+    exchange_header_text(exchange, "Content-Type",
+                         (flags & ENCRYPTED_RESPONSE) != 0 ? "application/octet-stream"
+                                                           : "application/json");
+    exchange_header_text(exchange, "Cache-Control", "no-store");
+    (void)exchange_respond(io, exchange, (flags & NO_CONTENT) != 0 ? 204 : 200,
+                           bytes_slice(&request->response)); /* the client left */
+}
+
+bool mc_api_serve(struct io *io, struct mc_api *api, struct exchange *exchange)
+{
+    if (!s3_is_admin_request(&exchange->head))
+        return false;
+    struct slice target = exchange->head.target;
+    struct slice path = slice_first(target, slice_find(target, '?'));
+    AUTO_VALUE(request)
+    request = {
+        .api = api,
+        .exchange = exchange,
+        .call = {.exchange = exchange,
+                 .admin = api->options.admin,
+                 .version = api->options.version},
+        .body = {.max = BODY_BYTES_MAX},
+        .plaintext = {.max = BODY_BYTES_MAX},
+        .response = {.max = EXCHANGE_BODY_BYTES_MAX},
+    };
+    io_set_request(io, exchange->request_id);
+    if (find_command(&request, path) && authenticate(io, &request, &request.principal) &&
+        read_query(&request, slice_skip(target, path.bytes + 1)) && read_body(io, &request))
+        admit(io, &request);
+    respond(io, &request);
+    return true;
+}

@@ -74,6 +74,8 @@ static const struct operation table[S3_OP_END] = {
     [S3_OP_PUT_BUCKET_OWNERSHIP] = {.run = op_put_bucket_ownership},
     [S3_OP_DELETE_BUCKET_OWNERSHIP] = {.run = op_delete_bucket_ownership},
     [S3_OP_GET_BUCKET_NOTIFICATION] = {.run = op_not_configured},
+    [S3_OP_LISTEN_BUCKET] = {.run = op_listen_notification},
+    [S3_OP_LISTEN_SERVICE] = {.run = op_listen_notification},
     [S3_OP_GET_BUCKET_LOGGING] = {.run = op_not_configured},
     [S3_OP_GET_BUCKET_REQUEST_PAYMENT] = {.run = op_not_configured},
     [S3_OP_GET_BUCKET_ACCELERATE] = {.run = op_not_configured},

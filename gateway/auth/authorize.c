@@ -165,6 +165,10 @@ enum s3_error authorize_request(struct io *io, struct context *context)
         return S3_OK;
     if (row->action == NULL || operation == S3_OP_LIST_BUCKETS || operation == S3_OP_CREATE_BUCKET)
         return caller_is_known(context) ? S3_OK : S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
+    if (operation == S3_OP_LISTEN_SERVICE)
+        return caller_is_known(context)
+                   ? authorize_operation(io, context, &(struct request_details){0})
+                   : S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
     enum s3_error error = context_bucket(io, context);
     if (error == S3_NO_SUCH_BUCKET && !caller_is_known(context))
         return S3_FAIL(S3_ACCESS_DENIED, "anonymous request"); /* do not reveal bucket names */
@@ -234,6 +238,22 @@ enum s3_error authorize_header(struct io *io, struct context *context, const cha
         AUTO_VALUE(policy_values)
         values = decision_values(io, context, &context->bucket, row_of(context)->keys, &details);
         struct s3_policy_question question = decision_question(&values, action);
+        TRY(decision_make(&question, &decision));
+    }
+    *out_shown = decision.denied_by == NULL;
+    return S3_OK;
+}
+
+enum s3_error authorize_listener(struct io *io, struct context *context,
+                                 const struct bucket *bucket, bool *out_shown)
+{
+    const struct s3_operation_policy *row = s3_operation_policy(S3_OP_LISTEN_BUCKET);
+    struct request_details details = {0};
+    const char *actions[] = {row->action, row->extra[0].action};
+    struct decision decision = {0};
+    AUTO_VALUE(policy_values) values = decision_values(io, context, bucket, row->keys, &details);
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0] && decision.denied_by == NULL; i++) {
+        struct s3_policy_question question = decision_question(&values, actions[i]);
         TRY(decision_make(&question, &decision));
     }
     *out_shown = decision.denied_by == NULL;

@@ -37,3 +37,8 @@ enum s3_error authorize_header(struct io *io, struct context *context, const cha
 /* AssumeRole needs no Allow, since it grants nothing new, but is refused by a Deny. */
 enum s3_error authorize_assume_role(struct io *io, struct context *context,
                                     const struct role_request *role);
+
+/* Whether a listener to all buckets sees the events of this one: no policy explicitly denies it
+ * s3:ListenBucketNotification or s3:ListBucket there. */
+enum s3_error authorize_listener(struct io *io, struct context *context,
+                                 const struct bucket *bucket, bool *out_shown);

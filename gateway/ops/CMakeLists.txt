@@ -17,5 +17,6 @@ shale_module(gateway_ops
             op_put_object_tagging.c op_put_public_access_block.c op_security_token.c
             op_restore_object.c op_upload_part.c op_upload_part_copy.c
             op_bucket_website.c
-    USES PkgConfig::CRYPTO
+            op_listen_notification.c
+    USES gateway_events PkgConfig::CRYPTO
     EXPORTS gateway_object)

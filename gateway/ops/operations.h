@@ -68,3 +68,5 @@ operation_fn op_preflight; /* bucket, object and service; not verified */
 /* Settings that cannot be made yet: the documented answer of a bucket or object without them
  * (not_configured.c). */
 operation_fn op_not_configured;
+/* ListenBucketNotification and ListenNotification. */
+operation_fn op_listen_notification;

@@ -41,6 +41,7 @@ struct gateway {
     struct gateway_reactor *reactors;
     unsigned reactor_count;
     _Atomic unsigned streams;       /* answers under way that need several pieces (object_read.c) */
+    _Atomic unsigned listeners;     /* see op_listen_notification.c */
     _Atomic uint32_t extra_extents; /* that readers hold beyond their first page (object_read.c) */
 };
 

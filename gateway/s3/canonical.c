@@ -15,7 +15,7 @@ static int compare_pairs(const void *left, const void *right)
     const struct encoded_pair *a = left;
     const struct encoded_pair *b = right;
     int order = slice_compare(a->name, b->name);
-    /* Only admin requests repeat a name. MinIO's clients sign the values in the order sent. */
+    /* Admin requests and listeners repeat names. MinIO's clients sign them in the order sent. */
     return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
 }
 

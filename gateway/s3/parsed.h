@@ -57,6 +57,7 @@ struct s3_request {
     struct s3_chunk_signing *chunk_signing; /* in memory that core dumps leave out; or NULL */
     struct s3_form *form; /* of a browser's upload; the view above is made of it */
     bool is_verified;
+    bool ignores_age; /* of the signature */
 };
 
 /* NULL when absent. */

@@ -112,6 +112,9 @@ static enum s3_error check_query(const struct s3_request *request, struct s3_fai
     for (uint32_t i = 0; i < request->query_count; i++) {
         struct slice name = request->query[i].name;
         bool is_amz = slice_equal_nocase(slice_first(name, 6), SLICE_LITERAL("x-amz-"));
+        /* A listener repeats it for each kind of event. */
+        if (request->method == S3_GET && slice_equal_text(name, "events"))
+            continue;
         for (uint32_t j = 0; j < i; j++) {
             struct slice other = request->query[j].name;
             if (is_amz ? slice_equal_nocase(name, other) : slice_equal(name, other))
@@ -414,6 +417,16 @@ struct slice s3_request_query(const struct s3_request *request, const char *name
     assert(request->is_verified);
     const struct s3_pair *pair = query_find(request, name);
     return pair == NULL ? (struct slice){0} : pair->value;
+}
+
+struct slice s3_request_query_at(const struct s3_request *request, const char *name, uint32_t index)
+{
+    assert(request->is_verified);
+    for (uint32_t i = 0; i < request->query_count; i++) {
+        if (slice_equal_text(request->query[i].name, name) && index-- == 0)
+            return request->query[i].value;
+    }
+    return (struct slice){0};
 }
 
 static bool is_metadata(const struct view_header *header)

@@ -39,6 +39,7 @@ static const char *const plain_parameters[] = {
     "prefix",
     "select-type",
     "start-after",
+    "suffix",
     "upload-id-marker",
     "versionId",
     "version-id-marker",

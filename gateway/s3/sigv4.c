@@ -378,6 +378,12 @@ static enum s3_error check_version(const struct s3_request *request, struct s3_f
     return S3_OK;
 }
 
+void s3_auth_ignore_age(struct s3_request *request)
+{
+    assert(!request->is_verified);
+    request->ignores_age = true;
+}
+
 enum s3_error s3_auth_verify(struct s3_request *request, struct slice secret,
                              struct s3_signing_cache *cache, uint64_t now_ms,
                              struct s3_failure *failure)
@@ -390,7 +396,8 @@ enum s3_error s3_auth_verify(struct s3_request *request, struct slice secret,
     if (!known)
         secret = slice_of_text(dummy_secret);
     TRY(check_version(request, failure));
-    TRY(check_time(request, now_ms, failure));
+    if (!request->ignores_age)
+        TRY(check_time(request, now_ms, failure));
     if (request->form != NULL)
         TRY(verify_form(request, secret, known, cache, failure));
     else if (s3_auth_is_v2(request->credential.kind))

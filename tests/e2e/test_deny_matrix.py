@@ -235,6 +235,9 @@ SETTINGS = {  # before the test, and what the test sets
 COPY = {"x-amz-copy-source": "BUCKET/KEY"}
 OPERATIONS = {
     "ListBuckets": Operation("GET service", "ListAllMyBuckets"),
+    # An unknown event is refused after the authorization, where a known one would begin an endless response.
+    "ListenNotification": Operation("GET service events=unknown", "ListenNotification", status=400),
+    "ListenBucketNotification": Operation("GET bucket events=unknown", "ListenBucketNotification", status=400),
     "CreateBucket": Operation("PUT new", "CreateBucket", NEW_BUCKET),
     "HeadBucket": Operation("HEAD bucket", "ListBucket"),
     "DeleteBucket": Operation("DELETE bucket", "DeleteBucket"),
@@ -515,7 +518,7 @@ def cases():
     for hosts in ("one_host", "three_hosts"):
         for kind in sample:
             for name in OPERATIONS:
-                if kind == "bucket" and re.search("Buckets$|CreateBucket|BucketPolicy", name):
+                if kind == "bucket" and re.search("Buckets$|ListenNotification|CreateBucket|BucketPolicy", name):
                     continue  # these have no bucket policy to be denied by, or replace it
                 is_default = (hosts, kind) == ("one_host", "session") or name in sample[kind]
                 yield pytest.param(hosts, kind, name, marks=() if is_default else pytest.mark.full)

@@ -3,7 +3,8 @@
  * PUT ?newthing must not overwrite the object).
  *
  * Source: S3 API Reference, "Actions", Amazon S3 part, without directory-bucket sessions; and all
- * actions of STS, the Security Token Service, as one operation. */
+ * actions of STS, the Security Token Service, as one operation. The two Listen operations are
+ * MinIO's. */
 #pragma once
 #include <stdint.h>
 
@@ -19,9 +20,11 @@ enum s3_scope {
  * requires     "" or a further query parameter or x-amz-* header that must be present; rows that
  *              require something stand before the plain row */
 #define S3_OPERATION_LIST(X)                                                                       \
+    X(S3_OP_LISTEN_SERVICE, "ListenNotification", S3_GET, S3_SCOPE_SERVICE, "", "events")          \
     X(S3_OP_LIST_BUCKETS, "ListBuckets", S3_GET, S3_SCOPE_SERVICE, "", "")                         \
     X(S3_OP_PREFLIGHT_SERVICE, "OptionsService", S3_OPTIONS, S3_SCOPE_SERVICE, "", "")             \
     X(S3_OP_SECURITY_TOKEN, "SecurityToken", S3_POST, S3_SCOPE_SERVICE, "", "")                    \
+    X(S3_OP_LISTEN_BUCKET, "ListenBucketNotification", S3_GET, S3_SCOPE_BUCKET, "", "events")      \
     X(S3_OP_LIST_OBJECTS_V2, "ListObjectsV2", S3_GET, S3_SCOPE_BUCKET, "", "list-type")            \
     X(S3_OP_LIST_OBJECTS, "ListObjects", S3_GET, S3_SCOPE_BUCKET, "", "")                          \
     X(S3_OP_LIST_OBJECT_VERSIONS, "ListObjectVersions", S3_GET, S3_SCOPE_BUCKET, "versions", "")   \

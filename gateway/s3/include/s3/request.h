@@ -144,6 +144,9 @@ uint64_t s3_request_signed_ms(const struct s3_request *request);
 struct slice s3_request_header(const struct s3_request *request, const char *name);
 /* Decoded value of a query parameter (exact letter case); data is NULL when absent. */
 struct slice s3_request_query(const struct s3_request *request, const char *name);
+/* The same for occurrence `index`, from 0, of `events`, which a GET can repeat. */
+struct slice s3_request_query_at(const struct s3_request *request, const char *name,
+                                 uint32_t index);
 /* Number of x-amz-meta-* headers (hoisted ones included), each name once. */
 uint32_t s3_request_metadata_count(const struct s3_request *request);
 /* `out_name` in lower case without the prefix x-amz-meta-. */

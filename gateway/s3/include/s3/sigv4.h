@@ -63,6 +63,8 @@ void s3_signing_cache_deinit(struct s3_signing_cache *cache);
 enum s3_error s3_auth_verify(struct s3_request *request, struct slice secret,
                              struct s3_signing_cache *cache, uint64_t now_ms,
                              struct s3_failure *failure);
+/* Make s3_auth_verify skip the checks of time, for a request that passed them when it arrived. */
+void s3_auth_ignore_age(struct s3_request *request);
 
 /* What the chunk signatures of the verified request chain on; its payload mode is
  * S3_PAYLOAD_CHUNKS_SIGNED or S3_PAYLOAD_CHUNKS_SIGNED_TRAILER. */

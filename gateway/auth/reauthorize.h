@@ -1,0 +1,8 @@
+/* Authorization of requests that outlast the rights with which they began. */
+#pragma once
+#include "context.h"
+
+/* Authenticate and authorize a request without a body again, as if it arrived now, except that its
+ * signature may have aged. Replaces context->request, whose slices become invalid, and
+ * context->bucket. After an error the request must end. */
+enum s3_error reauthorize(struct io *io, struct context *context);

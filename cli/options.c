@@ -349,6 +349,11 @@ const struct flag server_flags[] = {
      .takes_empty = true,
      .default_value = "127.0.0.1:9001",
      .help = "Address for health checks, metrics and the admin API."},
+    {.name = "no-mc-admin",
+     FIELD(no_mc_admin),
+     .help =
+         "Refuse mc admin and mc quota commands on the S3 port, so that only the admin listener "
+         "and the console accept administrative requests."},
     {.name = "admin-host",
      .value = "NAME",
      .set = set_admin_host,

@@ -27,6 +27,7 @@ struct server_options {
     const char *admin_tls_key;
     bool admin_requires_credentials;
     bool no_console;
+    bool no_mc_admin;
     const char *console_address; /* NULL: the console is on the admin listener */
     const char *console_s3_url;
     const char *console_client_id, *console_client_secret; /* for OpenID Connect */

@@ -9,6 +9,7 @@
 #include "gateway/http.h"
 #include "gateway/proxy_filter.h"
 #include "gateway/target_transport.h"
+#include "mc_api.h"
 #include "minio_health.h"
 #include "node/node.h"
 #include "places.h"
@@ -48,6 +49,7 @@ struct server {
     struct admin admin;
     struct http_server *admin_listener;
     struct console_listener console;
+    struct mc_api *mc;
     struct website_listener websites;
     struct gauge *fibers;
     struct gauge *pool_used;
@@ -69,7 +71,7 @@ static void serve_client(struct io *io, void *context, struct exchange *exchange
     struct node *node = server->websites.node;
     if (website_listener_intercept(io, &server->websites, exchange))
         return;
-    if (!minio_health_serve(io, node, exchange))
+    if (!minio_health_serve(io, node, exchange) && !mc_api_serve(io, server->mc, exchange))
         gateway_serve(io, node_gateway(node), exchange);
 }
 
@@ -318,6 +320,11 @@ static void server_fiber(struct io *io, void *argument)
     enum err err = admin_init(io, &server->admin);
     server->console.admin = &server->admin;
     server->console.website_port = &server->websites.port;
+    struct mc_api_options mc = {.admin = &server->admin,
+                                .version = SHALE_VERSION,
+                                .disabled = server->options->no_mc_admin};
+    if (err == OK)
+        err = mc_api_new(io, &mc, &server->mc);
     if (err == OK)
         err = console_listener_start(io, server->options, &options, &server->console);
     if (err == OK)
@@ -330,6 +337,7 @@ static void server_fiber(struct io *io, void *argument)
         http_server_stop(io, server->admin_listener, io_now_ns(io) + IO_NS_PER_S);
     }
     console_listener_stop(io, &server->console);
+    mc_api_free(server->mc);
     admin_deinit(&server->admin);
     website_listener_deinit(&server->websites);
     mem_free(server->bound_address);

@@ -202,9 +202,9 @@ def test_admin_requests_and_a_bucket_named_minio_are_kept_apart(site):
         assert site.root.must("GET", "minio", key).body == key.encode()
 
 
-def test_the_flag_turns_it_off_and_a_region_does_not(new_server, tmp_path):
+def test_the_flag_turns_it_off_and_a_region_does_not(new_server):
     for flags, status in ((["--no-mc-admin"], 403), (["--region", "eu-1"], 200)):
-        server = new_server(tmp_path / flags[0][2:], flags)
+        server = new_server(flags=flags).start()
         signer = Signer(server.signer.access_key, server.signer.secret_key, "")
         response = request(server, "GET", "minio", "admin/v3/groups", headers=AGENT, signer=signer)
         assert (response.status, b"--no-mc-admin" in response.body) == (status, status == 403)

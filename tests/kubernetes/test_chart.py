@@ -121,6 +121,28 @@ def test_the_ingress_streams_bodies_of_any_size():
     assert annotations(**own) == default | {"nginx.org/client-max-body-size": "5g", "team": "storage"}
 
 
+def test_websites_have_a_service_and_an_ingress_of_their_own():
+    values = {"websites.enabled": "true", "websites.domain": "sites.example.org", "websites.ingress.enabled": "true"}
+    values |= {"websites.ingress.hosts": "{www.example.org}", "defaultOwnership": "ObjectWriter"}
+    objects = make(3, **values, corsOrigins="{https://a.example.org,*}")
+    (ingress,) = of_kind(objects, "Ingress")
+    (service,) = [one for one in of_kind(objects, "Service") if one["metadata"]["name"] == "shale-websites"]
+    for one in (ingress, service):
+        kubernetes_validate.validate(one, "1.31", strict=True)
+    assert [rule["host"] for rule in ingress["spec"]["rules"]] == ["*.sites.example.org", "www.example.org"]
+    backend = ingress["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]
+    assert backend == {"name": "shale-websites", "port": {"name": "http"}}
+    assert service["spec"]["ports"] == [{"name": "http", "port": 80, "targetPort": "websites"}]
+    assert {"port": "websites"} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"][0]["ports"]
+    (container,) = of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"]
+    assert {"name": "websites", "containerPort": 9002} in container["ports"]
+    expected = {"SHALE_WEBSITE_ADDRESS": ":9002", "SHALE_WEBSITE_DOMAIN": "sites.example.org"}
+    expected |= {"SHALE_DEFAULT_OWNERSHIP": "ObjectWriter", "SHALE_CORS_ORIGIN": "https://a.example.org,*"}
+    assert expected.items() <= {one["name"]: one.get("value") for one in container["env"]}.items()
+    with pytest.raises(AssertionError, match="without websites.enabled"):
+        make(3, **{"websites.ingress.enabled": "true"})
+
+
 def test_the_plain_files_are_the_charts():
     values = settings({"replicas": 4, "existingSecret": "shale"})  # which is the user's
     made = call(HELM, "template", "shale", CHART, "--kube-version", "1.31.0", *values)

@@ -65,6 +65,24 @@ ingress:
   annotations: {}
   tls: [] # - {hosts: [s3.example.org], secretName: s3-tls}
 
+# Object ownership of new buckets. ObjectWriter allows ACLs such as public-read.
+defaultOwnership: "" # default: BucketOwnerEnforced
+
+# Origins whose pages can call buckets that have no CORS rules, such as https://app.example.org.
+corsOrigins: []
+
+# Static websites, over plain HTTP on port 9002 and behind the service RELEASE-shale-websites.
+websites:
+  enabled: false
+  domain: "" # serves each bucket as BUCKET.DOMAIN
+  service: {type: ClusterIP, port: 80, annotations: {}}
+  ingress:
+    enabled: false # routes *.DOMAIN and the hosts below
+    className: ""
+    hosts: [] # custom host names; each is served from the bucket of the same name
+    annotations: {}
+    tls: [] # - {hosts: ["*.sites.example.org"], secretName: sites-tls}
+
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 4Gi}

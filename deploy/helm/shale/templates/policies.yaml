@@ -32,6 +32,9 @@ spec:
     - ports:
         - {port: s3}
         - {port: admin}
+        {{- if (.Values.websites | default dict).enabled }}
+        - {port: websites}
+        {{- end }}
     - from:
         - podSelector:
             matchLabels:

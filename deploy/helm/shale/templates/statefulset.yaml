@@ -2,6 +2,7 @@
 {{- $domain := include "shale.domain" . }}
 {{- /* `helm upgrade --reuse-values` lacks the defaults that are newer than the release. */}}
 {{- $admin := .Values.admin | default dict }}
+{{- $websites := .Values.websites | default dict }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -134,6 +135,22 @@ spec:
             - name: SHALE_TRUSTED_PROXY
               value: {{ join "," . | quote }}
             {{- end }}
+            {{- with .Values.defaultOwnership }}
+            - name: SHALE_DEFAULT_OWNERSHIP
+              value: {{ . }}
+            {{- end }}
+            {{- with .Values.corsOrigins }}
+            - name: SHALE_CORS_ORIGIN
+              value: {{ join "," . | quote }}
+            {{- end }}
+            {{- if $websites.enabled }}
+            - name: SHALE_WEBSITE_ADDRESS
+              value: ":9002"
+            {{- end }}
+            {{- with $websites.domain }}
+            - name: SHALE_WEBSITE_DOMAIN
+              value: {{ . | quote }}
+            {{- end }}
             {{- range $setting, $value := .Values.settings }}
             - name: {{ $setting }}
               value: {{ $value | quote }}
@@ -141,6 +158,9 @@ spec:
           ports:
             - {name: s3, containerPort: 9000}
             - {name: admin, containerPort: 9001}
+            {{- if $websites.enabled }}
+            - {name: websites, containerPort: 9002}
+            {{- end }}
             - {name: hosts, containerPort: 9100}
           # A pod that is waiting for other pods counts as live: a restart would not help.
           livenessProbe:

@@ -284,6 +284,13 @@ def test_the_endpoint_offers_nothing_of_the_s3_api(new_site, server, s3):
     assert site.get("/") == (404, "NoSuchKey")
 
 
+def test_encrypted_pages_are_served(new_site):
+    site = new_site(BOTH)
+    for key in ("index.html", "error.html"):
+        site.put(key, ServerSideEncryption="AES256")
+    assert [site.get("/"), site.get("/missing")] == [(200, "index.html"), (404, "error.html")]
+
+
 def test_error_pages_escape_the_request(new_site):
     response = new_site(INDEX).send("/", {"Origin": "a", "Access-Control-Request-Method": "<script>"}, "OPTIONS")
     assert (response.status, response.headers["Content-Type"]) == (400, "text/html; charset=utf-8")

@@ -10,7 +10,6 @@ static const struct setting {
     const char *root;    /* of the document */
     const char *content; /* of the root: a literal, already XML */
 } settings[] = {
-    {S3_OP_GET_BUCKET_NOTIFICATION, S3_OK, NULL, "NotificationConfiguration", ""},
     {S3_OP_GET_BUCKET_LOGGING, S3_OK, NULL, "BucketLoggingStatus", ""},
     {S3_OP_GET_BUCKET_ACCELERATE, S3_OK, NULL, "AccelerateConfiguration", ""},
     {S3_OP_GET_BUCKET_REQUEST_PAYMENT, S3_OK, NULL, "RequestPaymentConfiguration",

@@ -42,6 +42,8 @@ operation_fn op_get_bucket_tagging;
 operation_fn op_put_bucket_tagging;
 operation_fn op_delete_bucket_tagging;
 operation_fn op_get_bucket_cors;
+operation_fn op_get_bucket_notification;
+operation_fn op_put_bucket_notification;
 operation_fn op_put_bucket_cors;
 operation_fn op_delete_bucket_cors;
 operation_fn op_get_bucket_ownership;

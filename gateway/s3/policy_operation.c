@@ -132,6 +132,7 @@ static const struct s3_operation_policy table[S3_OP_END] = {
     [S3_OP_PUT_BUCKET_OWNERSHIP] = {.action = "s3:PutBucketOwnershipControls"},
     [S3_OP_DELETE_BUCKET_OWNERSHIP] = {.action = "s3:PutBucketOwnershipControls"},
     [S3_OP_GET_BUCKET_NOTIFICATION] = {.action = "s3:GetBucketNotification"},
+    [S3_OP_PUT_BUCKET_NOTIFICATION] = {.action = "s3:PutBucketNotification"},
     /* "s3:List*" matches these too, and must not reveal keys where listing is denied. */
     [S3_OP_LISTEN_BUCKET] = {.action = "s3:ListenBucketNotification",
                              .extra = {{"s3:ListBucket", S3_WHEN_ALWAYS, true}}},

@@ -74,6 +74,9 @@ class Webhook(http.server.ThreadingHTTPServer):
     def handle_error(self, request, client_address):
         """Tests kill the hosts that are connected."""
 
+    def status_for(self, _body):
+        return self.status
+
     def records(self):
         """Those that it has confirmed, in the order of their arrival."""
         return records_of(request.body for request in list(self.requests) if request.status // 100 == 2)
@@ -86,8 +89,8 @@ class _WebhookHandler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_POST(self):
-        hook, status = self.server, self.server.status
-        body = self.rfile.read(int(self.headers["Content-Length"]))
+        hook, body = self.server, self.rfile.read(int(self.headers["Content-Length"]))
+        status = hook.status_for(body)
         hook.requests.append(
             types.SimpleNamespace(
                 path=self.path, headers=self.headers, body=body, status=status, port=self.client_address[1]

@@ -271,6 +271,9 @@ OPERATIONS = {
     "DeleteBucketEncryption": Operation("DELETE bucket encryption", "PutEncryptionConfiguration"),
     "GetBucketEncryption": Operation("GET bucket encryption", "GetEncryptionConfiguration", status=404),
     "GetBucketReplication": Operation("GET bucket replication", "GetReplicationConfiguration", status=404),
+    "PutBucketNotificationConfiguration": Operation(
+        "PUT bucket notification", "PutBucketNotification", body="<NotificationConfiguration/>"
+    ),
     "GetBucketNotificationConfiguration": Operation("GET bucket notification", "GetBucketNotification"),
     "GetBucketLogging": Operation("GET bucket logging", "GetBucketLogging"),
     "GetBucketRequestPayment": Operation("GET bucket requestPayment", "GetBucketRequestPayment"),

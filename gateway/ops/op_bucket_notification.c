@@ -1,0 +1,91 @@
+/* GetBucketNotificationConfiguration and PutBucketNotificationConfiguration. */
+#include "context_events.h"
+#include "gateway/event_sender.h"
+#include "meta/features.h"
+#include "notification_rules.h"
+#include "operations.h"
+#include "xml_body.h"
+
+enum s3_error op_get_bucket_notification(struct io *io, struct context *context)
+{
+    TRY(context_bucket(io, context));
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    struct event_rules rules;
+    TRY(s3_error_from(context_event_rules(io, context, &value, &rules), "notification rules"));
+    AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
+    notification_write(&document, &rules);
+    return context_respond_xml(io, context, 200, &document);
+}
+
+static enum s3_error parse_skip(struct context *context, bool *out_skips)
+{
+    static const char name[] = "x-amz-skip-destination-validation";
+    struct slice value = s3_request_header(context->request, name);
+    *out_skips = slice_equal_nocase(value, SLICE_LITERAL("true"));
+    if (value.data == NULL || *out_skips || slice_equal_nocase(value, SLICE_LITERAL("false")))
+        return S3_OK;
+    return S3_FAIL_SAY(&context->failure, S3_INVALID_ARGUMENT, "%s must be true or false.", name);
+}
+
+static enum s3_error send_test(struct io *io, struct context *context,
+                               const struct notification_test *test)
+{
+    const struct gateway_options *options = &context->gateway->options;
+    AUTO_VALUE(bytes) cause = {.max = EVENT_ERROR_BYTES_MAX};
+    enum err err = ERR_UNSUPPORTED;
+    if (options->event_transport != NULL)
+        err = event_send_test(
+            io, options->meta, options->event_transport, slice_of_text(test->target->name),
+            slice_of_text(context->bucket.name), context->exchange->request_id, &cause);
+    if (err == OK || meta_err_passes(err))
+        return s3_error_from(err, "event target lookup");
+    /* The cause can name internal hosts, which only administrators may know. */
+    return notification_bad_destination(
+        &context->failure, test->arn,
+        context->is_root && cause.bytes > 0
+            ? bytes_slice(&cause)
+            : SLICE_LITERAL("the target did not accept the test event; an administrator can see "
+                            "why with `shale admin targets test`"));
+}
+
+static enum s3_error check_size(struct context *context, const struct event_rules *rules)
+{
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    if (event_rules_encode(&value, rules) == OK)
+        return S3_OK;
+    return S3_FAIL_SAY(&context->failure, S3_MAX_MESSAGE_LENGTH_EXCEEDED,
+                       "The notification configuration is too large; use fewer or shorter rules.");
+}
+
+enum s3_error op_put_bucket_notification(struct io *io, struct context *context)
+{
+    struct meta_client *meta = context->gateway->options.meta;
+    TRY(context_bucket(io, context));
+    bool skips_tests = false;
+    TRY(parse_skip(context, &skips_tests));
+    AUTO(body_parser) parser = NULL;
+    const struct body *body;
+    TRY(xml_body_read(io, context, BODY_NOTIFICATION, &parser, &body));
+    uint32_t level = 0;
+    TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
+    if (level < FEATURE_LEVEL_8)
+        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
+                           "Event notifications need format version 8; finish the upgrade first.");
+
+    AUTO(event_target_list) targets = NULL;
+    AUTO(notification_plan) plan = NULL;
+    uint64_t nonce = 0;
+    io_random(io, &nonce, sizeof nonce);
+    TRY(s3_error_from(meta_event_target_list(io, meta, &targets), "event targets"));
+    TRY(notification_plan_new(&body->notification, targets, nonce, &context->failure, &plan));
+    plan->rules.bucket = slice_of_text(context->bucket.name);
+    plan->rules.owner = slice_of_text(context->bucket.owner);
+    TRY(check_size(context, &plan->rules));
+    for (uint32_t i = 0; i < plan->test_count && !skips_tests; i++)
+        TRY(send_test(io, context, &plan->tests[i]));
+
+    /* If a target was removed meanwhile, the client gets 503, and its retry names the target. */
+    enum err err = meta_event_rules_put(io, meta, context->bucket.id, &plan->rules);
+    TRY(context_written(context, &(struct write_conditions){0}, err, "notification rules put"));
+    return context_respond_empty(io, context, 200);
+}

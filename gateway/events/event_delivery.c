@@ -115,7 +115,7 @@ static void send_chain(struct io *io, struct delivery *delivery, uint16_t head)
         const struct event *event = &round->page->events[i];
         if (send_event(io, delivery, event) != OK) {
             round->failures += !delivery->is_stopped;
-            return; /* the rest of the chain waits for this event */
+            return; /* I70: the rest of the chain waits for this event */
         }
         round->delivered[round->delivered_count++] = event->position;
     }
@@ -243,7 +243,7 @@ static void run_rounds(struct io *io, void *argument)
     const struct round *round = &delivery->round;
     uint64_t backoff_ms = BACKOFF_MS_MIN;
     delivery->fibers[0] = io_self(io);
-    while (!delivery->is_stopped) {
+    while (!delivery->is_stopped && !io_canceled(io)) {
         if (!delivery->has_work) {
             io_set_deadline(io, 0);
             (void)signal_wait(io, &delivery->wanted, 0); /* the loop checks why it ended */

@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-/* --- appending --- */
+/* --- appending (I68) --- */
 
 void event_note(struct change *change, enum event_type type, uint64_t bucket_id, struct slice key,
                 const struct version_row *row)
@@ -53,7 +53,7 @@ static enum event_type refine_type(enum event_type noted, enum event_type reques
 static enum err append(struct change *change, struct target_row *row, const struct event *event)
 {
     struct event_backlog *backlog = &row->target.backlog;
-    if (backlog->events >= row->target.backlog_max) {
+    if (backlog->events >= row->target.backlog_max) { /* I71 */
         bool is_read = event->type == EVENT_ACCESSED_GET || event->type == EVENT_ACCESSED_HEAD;
         if (row->target.when_full == EVENT_FULL_REJECT && !is_read)
             return FAIL(ERR_BUSY, "event queue is full target=%s", row->target.name);
@@ -115,7 +115,7 @@ enum err events_commit(struct change *change, const struct command *command, str
     return OK;
 }
 
-/* --- removing --- */
+/* --- removing (I69) --- */
 
 static void remove_event(struct change *change, struct event_backlog *backlog, struct slice key,
                          size_t bytes)

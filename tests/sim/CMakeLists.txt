@@ -5,7 +5,7 @@ add_executable(sim_slow sim_slow.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_slow PRIVATE node gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_versions.c
                sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
-               sim_admin.c sim_committed.c
+               sim_admin.c sim_committed.c sim_events.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c)
 target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 meta meta_format
                       storaged storaged_format kv runtime_sim base PkgConfig::CRYPTO)
@@ -49,6 +49,7 @@ shale_sim_seeds(cluster_versions "quick;full" 1001 sim_cluster --versions --faul
 shale_sim_seeds(node_encrypted "quick;full" 2001 sim_node --encrypt)
 shale_sim_seeds(cluster_encrypted "quick;full" 2001 sim_cluster --encrypt --versions --faults 3)
 shale_sim_seeds(growth_encrypted "quick;full" 2001 sim_cluster --encrypt --growth --faults 3)
+shale_sim_seeds(cluster_events "quick;full" 1 sim_cluster --events --faults 3)
 # Seeds that found faults: a table kept on drives that were closed, drives that were forgotten while
 # their host was cut off, and drives refused because their start was tried twice.
 foreach(seed 41000371 41000799 51000638)

@@ -4,11 +4,12 @@
  * are whole. In the end everything is whole, and every host gives every object bit for bit.
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
- *             [--promise SCENARIO,...] [--growth] [--encrypt]
+ *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
  * changes its profiles, and --faults is the number of such steps (sim_growth.h).
+ * --events adds event notifications to the random faults (sim_events.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once. */
@@ -16,6 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "sim_events.h"
 #include "sim_growth.h"
 #include "sim_scenarios.h"
 #include "sim_versions.h"
@@ -210,6 +212,16 @@ void operation_run(struct io *io, struct operation *operation)
 struct host *some_host(struct world *world)
 {
     return &world->hosts[draw(world, world->host_count)];
+}
+
+void request_insist(struct io *io, struct world *world, const struct request *request)
+{
+    struct operation operation = {.request = *request};
+    while (operation.status != 200 && operation.status != 409) { /* 409: the bucket exists */
+        operation.host = some_host(world);
+        operation_run(io, &operation);
+        (void)io_sleep_ms(io, 50); /* never canceled here */
+    }
 }
 
 /* Success, certainly no effect, or nobody knows. */
@@ -648,7 +660,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool encrypts, verbose, versions, growth;
+    bool encrypts, verbose, versions, growth, events;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -659,6 +671,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         bool *flag = strcmp(argv[i], "--verbose") == 0    ? &given.verbose
                      : strcmp(argv[i], "--encrypt") == 0  ? &given.encrypts
                      : strcmp(argv[i], "--versions") == 0 ? &given.versions
+                     : strcmp(argv[i], "--events") == 0   ? &given.events
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
                                                           : NULL;
         if (flag != NULL) {
@@ -678,7 +691,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                                                              : NULL;
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
-                 "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth]");
+                 "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -691,12 +704,16 @@ static struct arguments parse_arguments(int argc, char **argv)
                 PROMISE_HOSTS_MAX);
         exit(2);
     }
+    if (given.events && (given.growth || given.scenarios != 0)) {
+        fprintf(stderr, "sim_cluster: --events cannot be combined with --promise or --growth\n");
+        exit(2);
+    }
     return given;
 }
 
 /* Adds the counts of the seed to those of `totals`. */
 static void run_seed(const struct arguments *given, uint64_t seed, struct world *totals,
-                     struct growth_counts *growth)
+                     struct growth_counts *growth, struct event_counts *event_counts)
 {
     struct world *world = mem_new(struct world);
     unsigned hosts = (unsigned)given->hosts;
@@ -707,6 +724,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
     make_world(world);
+    struct event_world *events = given->events ? events_start(world, event_counts) : NULL;
     if (given->growth)
         growth_run(world, hosts, (unsigned)given->faults, growth);
     else if (given->scenarios != 0)
@@ -714,6 +732,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     else
         live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults);
     free_world(world);
+    events_free(events);
     totals->acknowledged += world->acknowledged;
     totals->unknown += world->unknown;
     totals->refused += world->refused;
@@ -731,14 +750,19 @@ int main(int argc, char **argv)
     struct arguments given = parse_arguments(argc, argv);
     struct world *totals = mem_new(struct world);
     struct growth_counts growth = {0};
+    struct event_counts events = {0};
     log_set_level(given.verbose ? LOG_INFO : LOG_ERROR);
     for (uint64_t seed = given.base; seed < given.base + given.seeds; seed++) {
         fprintf(stderr, "seed %" PRIu64 "\r", seed);
-        run_seed(&given, seed, totals, &growth);
+        run_seed(&given, seed, totals, &growth, &events);
     }
     printf("sim_cluster: %" PRIu64 " seeds, %" PRIu64 " writes acknowledged, %" PRIu64
            " unknown, %" PRIu64 " refused, %" PRIu64 " reads verified,",
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
+    if (given.events)
+        printf(" %" PRIu64 " events delivered, %" PRIu64 " repeated, %" PRIu64 " dropped, %" PRIu64
+               " writes with 503,",
+               events.delivered, events.repeated, events.dropped, events.refused_writes);
     if (given.growth) {
         growth_print(&growth);
     } else if (given.scenarios != 0) {

@@ -101,6 +101,8 @@ struct operation {
 
 /* Ask `operation->host`; status 0: no answer. */
 void operation_run(struct io *io, struct operation *operation);
+/* Repeat a PUT through any host until it succeeds, or its bucket exists. */
+void request_insist(struct io *io, struct world *world, const struct request *request);
 struct host *some_host(struct world *world);
 uint64_t draw(struct world *world, uint64_t bound);
 _Noreturn void die(const struct world *world, const char *what, const char *of);

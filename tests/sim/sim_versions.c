@@ -16,17 +16,6 @@ enum { LOCKED_MAX = 60, LOCKED_KEYS = 3, LOCKED_BYTES_MAX = 60000 };
                   "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>"                \
                   "</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>")
 
-/* Until it is done. */
-static void insist(struct io *io, struct world *world, const struct request *request)
-{
-    struct operation operation = {.request = *request};
-    while (operation.status != 200 && operation.status != 409) { /* 409: the bucket exists */
-        operation.host = some_host(world);
-        operation_run(io, &operation);
-        (void)io_sleep_ms(io, 50); /* never canceled here */
-    }
-}
-
 void versions_prepare(struct io *io, struct world *world)
 {
     const struct request requests[] = {
@@ -45,7 +34,7 @@ void versions_prepare(struct io *io, struct world *world)
         {.method = "PUT", .target = "/aging?versioning", .body = VERSIONING},
     };
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++)
-        insist(io, world, &requests[i]);
+        request_insist(io, world, &requests[i]);
     world->clients_running++;
     if (io_spawn(io, lifecycle_client_fiber, world) != OK)
         die(world, "no fiber", "");

@@ -22,6 +22,7 @@ import sync_mutants
 
 SECONDS_MAX = 600
 LIVES = ("sim_cluster", "--seeds", "60", "--base", "1")
+EVENTS = (*LIVES, "--events", "--faults", "3")
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 
 
@@ -39,6 +40,21 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 
 
 MUTANTS = (
+    Mutant("marker-has-no-event", "meta/state/state_version.c",
+           "event_note(change, EVENT_REMOVED_MARKER, bucket_id, key, &marker);", "", EVENTS),
+    Mutant("refused-write-keeps-its-rows", "meta/state/state_event_queue.c", "result->kind = RESULT_QUEUE_FULL;",
+           "result->kind = RESULT_QUEUE_FULL, change->keep = true;", EVENTS),
+    Mutant("failed-event-is-acknowledged", "gateway/events/event_delivery.c",
+           "round->failures += !delivery->is_stopped;", "round->delivered[round->delivered_count++] = event->position;",
+           EVENTS),
+    Mutant("event-overtakes-a-failed-one", "gateway/events/event_delivery.c", "return; /* I70", "continue; /* I70",
+           EVENTS),
+    Mutant("one-key-is-sent-in-parallel", "gateway/events/event_delivery.c", "uint64_t hash = key_hash(event);",
+           "uint64_t hash = key_hash(event) + i;", EVENTS),
+    Mutant("backlog-has-no-limit", "meta/state/state_event_queue.c", "backlog->events >= row->target.backlog_max",
+           "backlog->events >= EVENT_BACKLOG_MAX", EVENTS),
+    Mutant("full-queue-drops-unasked", "meta/state/state_event_queue.c",
+           "row->target.when_full == EVENT_FULL_REJECT && !is_read", "false && !is_read", EVENTS),
     Mutant("backup-holds-nothing", "meta/state/state_backup.c", "    if (!holds.enabled)\n", "    if (true)\n",
            ("sim_backup", "1", "2", "reencoded")),
     Mutant("collected-before-the-catalog", "storaged/repair/collector.c",

@@ -2,7 +2,7 @@
  * it, and the next leader starts again from the oldest unacknowledged events.
  *
  * An event is sent only after all earlier events of its key were confirmed by the target or have
- * left the queue. That holds for each host by itself, so a deposed leader that is still
+ * left the queue (I70). That holds for each host by itself, so a deposed leader that is still
  * sending causes duplicates, but never a first delivery out of order. */
 #pragma once
 #include "gateway/event_sender.h"

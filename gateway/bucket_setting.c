@@ -1,6 +1,7 @@
 /* See gateway/bucket_setting.h. */
 #include "gateway/bucket_setting.h"
 
+#include "notification_rules.h"
 #include "object_lock.h"
 #include "ownership.h"
 #include "public_access.h"
@@ -108,6 +109,22 @@ enum s3_error bucket_setting_encode(enum bucket_config_kind kind, struct slice d
     assert(out->bytes == 0);
     TRY(encode(kind, document, failure, out));
     return out->overflow ? S3_FAIL(S3_MAX_MESSAGE_LENGTH_EXCEEDED, "setting too large") : S3_OK;
+}
+
+enum s3_error bucket_setting_encode_notification(const struct bucket *bucket, struct slice document,
+                                                 const struct event_target_list *targets,
+                                                 struct s3_failure *failure, struct bytes *out)
+{
+    AUTO(body_parser) parser = body_parser_new(BODY_NOTIFICATION, failure);
+    AUTO(notification_plan) plan = NULL;
+    const struct body *body = NULL;
+    TRY(body_parser_read(parser, document, &body));
+    TRY(notification_plan_new(&body->notification, targets, 0, failure, &plan));
+    plan->rules.bucket = slice_of_text(bucket->name);
+    plan->rules.owner = slice_of_text(bucket->owner);
+    if (plan->rules.count > 0 && event_rules_encode(out, &plan->rules) != OK)
+        return S3_FAIL(S3_MAX_MESSAGE_LENGTH_EXCEEDED, "notification rules too large");
+    return S3_OK;
 }
 
 bool bucket_setting_blocks_public_policy(struct slice public_access_block)

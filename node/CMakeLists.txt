@@ -10,6 +10,7 @@ shale_library(node
     USES cluster cluster_metadata PkgConfig::CRYPTO
     EXPORTS node_backup gateway kv meta storaged runtime)
 
+add_subdirectory(provision)
 add_subdirectory(admin)
 add_subdirectory(console)
 add_subdirectory(mc)

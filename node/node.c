@@ -110,6 +110,11 @@ bool node_ready(const struct node *node)
            readiness_checks_pass(node->readiness);
 }
 
+bool node_reads_only(const struct node *node)
+{
+    return node->reads_only;
+}
+
 bool node_must_restart(const struct node *node)
 {
     return atomic_load(&node->fence.superseded);

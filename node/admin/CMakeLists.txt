@@ -6,9 +6,10 @@ shale_module(node_admin
             admin_recovery.c admin_removal.c admin_rights.c admin_storage.c admin_usage.c
             login_limiter.c minio_health.c process_metrics.c request_log.c socket_owner.c
             usage_metrics.c
-            admin_bucket_class.c admin_kms.c admin_kms_status.c
+            admin_bucket_class.c
+            admin_provision.c provision_apply.c provision_step.c admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c
-    USES cluster erasure PkgConfig::CRYPTO m
-    EXPORTS node notify http PkgConfig::JANSSON)
+    USES cluster erasure kms PkgConfig::CRYPTO m
+    EXPORTS node node_provision notify http PkgConfig::JANSSON)
 set_source_files_properties(process_metrics.c PROPERTIES
     COMPILE_DEFINITIONS SHALE_VERSION="${PROJECT_VERSION}")

@@ -14,7 +14,8 @@ struct admin {
     struct node *node;            /* NULL until it serves */
     const struct http_server *s3; /* NULL until it listens, and when it stops */
     struct readiness_report readiness;
-    struct list running; /* requests */
+    const char *provisioning; /* why provisioning delays readiness; NULL: it does not */
+    struct list running;      /* requests */
     struct signal request_ended;
     bool releases_node;
 };

@@ -1,7 +1,7 @@
 /* The stored form of a bucket's settings, for callers that need it without making a request. */
 #pragma once
 #include "base/bytes.h"
-#include "meta/types.h"
+#include "meta/events.h"
 #include "s3/error.h"
 
 /* Validate the XML document that the S3 operation for `kind` takes, and append the value that the
@@ -11,6 +11,11 @@
  */
 enum s3_error bucket_setting_encode(enum bucket_config_kind kind, struct slice document,
                                     struct s3_failure *failure, struct bytes *out);
+
+/* The same for the notification rules of `bucket`, whose destinations must be among `targets`. */
+enum s3_error bucket_setting_encode_notification(const struct bucket *bucket, struct slice document,
+                                                 const struct event_target_list *targets,
+                                                 struct s3_failure *failure, struct bytes *out);
 
 /* Whether a stored public access block forbids public bucket policies. */
 bool bucket_setting_blocks_public_policy(struct slice public_access_block);

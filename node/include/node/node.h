@@ -78,6 +78,8 @@ struct backup_runner *node_backup(struct node *node);
 struct cluster *node_cluster(const struct node *node);         /* NULL: this host is alone */
 uint64_t node_seconds(struct io *io, const struct node *node); /* since it serves */
 bool node_ready(const struct node *node);
+/* The node started without a metadata quorum, and refuses every write. */
+bool node_reads_only(const struct node *node);
 /* The node has learned that its metadata was recovered elsewhere, and refuses every request. Stop
  * it and start it again: it then rejoins. From any reactor. */
 bool node_must_restart(const struct node *node);

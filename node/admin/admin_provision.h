@@ -1,0 +1,6 @@
+/* POST /provision: apply a provisioning file to the running cluster. */
+#pragma once
+#include "admin.h"
+
+/* The body is {"file": PATH, "inputs": BUNDLE, "dry_run": BOOLEAN}; see plan_files.h. */
+admin_route_fn admin_provision;

@@ -1,0 +1,24 @@
+/* Comparing, checking and applying one step of a provisioning plan. Each function sets `cause` when
+ * it fails with ERR_INVALID, and can fail as meta/client.h describes. */
+#pragma once
+#include "admin.h"
+#include "plan.h"
+
+struct step_run {
+    struct io *io;
+    const struct admin *admin;
+    struct meta_client *meta;
+    const struct provision_step *step;
+    char *cause; /* owned by the caller */
+};
+
+enum step_state {
+    STEP_CURRENT, /* the stored state is the declared one */
+    STEP_MISSING, /* nothing is stored yet */
+    STEP_DIFFERENT,
+};
+
+/* Compare the step with the stored state. ERR_INVALID: they cannot be reconciled. */
+enum err provision_step_examine(struct step_run *run, enum step_state *out_state);
+/* Store the step's value. ERR_EXISTS: another host has just created the item. */
+enum err provision_step_apply(struct step_run *run);

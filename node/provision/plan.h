@@ -1,0 +1,81 @@
+/* A provisioning file as a list of steps, each of which declares the value
+ * of one thing. Reading a plan validates everything that does not depend on a server's state;
+ * node/admin/provision_apply.h checks the rest and applies it. */
+#pragma once
+#include "base/bytes.h"
+#include "meta/types.h"
+
+#include <jansson.h>
+
+enum {
+    PROVISION_FILE_BYTES_MAX = 1 << 20,
+    PROVISION_INPUT_BYTES_MAX = 4 << 20, /* of the file and all that it refers to */
+    PROVISION_STEPS_MAX = 20000,
+};
+
+enum step_kind {
+    /* Something that the file uses but does not declare must exist. */
+    STEP_NEEDS_POLICY,
+    STEP_NEEDS_GROUP,
+    STEP_NEEDS_CLASS,
+    STEP_NEEDS_CUSTOM_CLASS,
+    STEP_NEEDS_KMS_KEY,
+    STEP_NEEDS_TARGET,
+
+    STEP_POLICY, /* `value`: the document */
+    STEP_GROUP,  /* `fields`: those of its record (gateway/permissions.h) that are declared */
+    STEP_USER,   /* likewise */
+    STEP_KEY,    /* `name`: the access key; `fields`: user; `value`: the secret key */
+    STEP_KMS_KEY,
+    STEP_TARGET, /* `value`: the JSON of gateway/target_definition.h */
+    STEP_BUCKET,
+    STEP_BUCKET_CONFIG,       /* `value`: as stored for `config`; empty: not set */
+    STEP_BUCKET_QUOTA,        /* `fields`: bytes, objects or both; 0: no limit */
+    STEP_BUCKET_CLASS,        /* `value`: its name */
+    STEP_BUCKET_NOTIFICATION, /* `value`: the XML; the stored form has the ids of the targets */
+};
+
+struct provision_step {
+    enum step_kind kind;
+    char *origin; /* "FILE:LINE" */
+    char *name;
+    char *subject; /* for messages: "bucket photos: cors" */
+    struct bytes value;
+    json_t *fields;
+    enum bucket_config_kind config;
+    bool only_if_set; /* a bucket that does not have the config keeps it that way */
+    bool is_public;   /* a policy that the bucket's stored public access block could forbid */
+};
+
+/* The steps are in an order in which they can be applied. */
+struct provision_plan {
+    struct provision_step *steps;
+    uint32_t step_count;
+};
+
+/* An empty plan. */
+struct provision_plan *provision_plan_new(void);
+/* Wipes the secrets. Accepts NULL. */
+void provision_plan_free(struct provision_plan *plan);
+DEFINE_AUTO(provision_plan, provision_plan_free)
+
+enum input_kind { INPUT_FILE, INPUT_SECRET_FILE, INPUT_VARIABLE };
+
+/* Supplies the file and whatever it refers to. */
+struct provision_source {
+    /* Append the input to `out`, which has room for PROVISION_FILE_BYTES_MAX. On failure, set
+     * *out_cause, which the caller releases with mem_free. */
+    enum err (*read)(void *context, enum input_kind kind, const char *name, struct bytes *out,
+                     char **out_cause);
+    void *context;
+};
+
+/* Add the steps of the file `path` to an empty plan. body_library_init must have been called.
+ * out_error  on ERR_INVALID, "FILE:LINE: cause"; release it with mem_free. */
+enum err provision_plan_read(struct provision_plan *plan, const struct provision_source *source,
+                             const char *path, char **out_error);
+
+/* Add the buckets of a comma-separated list that the plan does not have yet. `origin` names the
+ * list in messages. Errors as provision_plan_read. */
+enum err provision_plan_add_buckets(struct provision_plan *plan, const char *origin,
+                                    const char *list, char **out_error);

@@ -1,0 +1,163 @@
+/* The sections `policies`, `groups` and `users` of a provisioning file. See plan_reader.h. */
+#include "plan_reader.h"
+
+#include "base/mem.h"
+#include "base/secret_file.h"
+#include "gateway/permissions.h"
+#include "node/credentials.h"
+#include "s3/web_token.h"
+
+static enum err check_name(struct plan_reader *reader, const struct tree_node *node)
+{
+    if (permissions_name_is_valid(slice_of_text(node->text)))
+        return OK;
+    return reader_fail(reader, node,
+                       "invalid name '%.80s'; expected 1 to 64 letters, digits or . _ @ + = -",
+                       node->text);
+}
+
+enum err plan_read_policy(struct plan_reader *reader, const struct tree_node *key,
+                          const struct tree_node *value)
+{
+    AUTO(s3_policy) policy = NULL;
+    struct provision_step *step = NULL;
+    TRY(check_name(reader, key));
+    if (permissions_built_in(slice_of_text(key->text)).data != NULL)
+        return reader_fail(reader, key, "built-in policies cannot be changed; choose another name");
+    TRY(reader_policy(reader, value, slice_of(NULL, 0), &policy));
+    TRY(reader_add_step(reader, STEP_POLICY, key, &step));
+    bytes_append(&step->value, s3_policy_text(policy));
+    return OK;
+}
+
+/* --- records --- */
+
+typedef enum err item_check_fn(struct plan_reader *reader, const struct tree_node *item);
+
+static enum err check_policy(struct plan_reader *reader, const struct tree_node *item)
+{
+    TRY(check_name(reader, item));
+    if (permissions_built_in(slice_of_text(item->text)).data != NULL ||
+        permissions_template(slice_of_text(item->text)).data != NULL)
+        return OK;
+    return reader_require(reader, STEP_NEEDS_POLICY, "policies", item, item->text);
+}
+
+static enum err check_group(struct plan_reader *reader, const struct tree_node *item)
+{
+    TRY(check_name(reader, item));
+    return reader_require(reader, STEP_NEEDS_GROUP, "groups", item, item->text);
+}
+
+static enum err check_subject(struct plan_reader *reader, const struct tree_node *item)
+{
+    size_t bytes = strlen(item->text);
+    if (bytes > 0 && bytes <= WEB_SUBJECT_BYTES_MAX && strchr(item->text, ',') == NULL)
+        return OK;
+    return reader_fail(reader, item, "expected 1 to %d characters without a comma",
+                       WEB_SUBJECT_BYTES_MAX);
+}
+
+/* Copy the list `field` into the record, if it is declared. */
+static enum err read_list(struct plan_reader *reader, const struct tree_node *settings,
+                          const char *field, item_check_fn *check, json_t *record)
+{
+    const struct tree_node *list = reader_setting(reader, settings, field);
+    if (list == NULL)
+        return OK;
+    if (reader_count(list) > PERMISSIONS_NAMES_MAX)
+        return reader_fail(reader, list, "at most %d entries are allowed", PERMISSIONS_NAMES_MAX);
+    json_t *names = json_array();
+    (void)json_object_set_new(record, field, names); /* fails only without memory */
+    for (uint32_t i = 0; i < reader_count(list); i++) {
+        const char *text = NULL;
+        TRY(reader_text(reader, reader_item(list, i), &text));
+        TRY(check(reader, reader_item(list, i)));
+        for (uint32_t j = 0; j < i; j++) {
+            if (strcmp(reader_item(list, j)->text, text) == 0)
+                return reader_fail(reader, reader_item(list, i), "'%.80s' is repeated", text);
+        }
+        (void)json_array_append_new(names, json_string_nocheck(text)); /* likewise */
+    }
+    return OK;
+}
+
+/* The caller has refused the keys that its kind of record does not have. */
+static enum err read_record(struct plan_reader *reader, enum step_kind kind,
+                            const struct tree_node *key, const struct tree_node *settings)
+{
+    struct provision_step *step = NULL;
+    TRY(check_name(reader, key));
+    TRY(reader_add_step(reader, kind, key, &step));
+    json_t *record = step->fields = json_object();
+    TRY(read_list(reader, settings, "policies", check_policy, record));
+    TRY(read_list(reader, settings, "groups", check_group, record));
+    TRY(read_list(reader, settings, "subjects", check_subject, record));
+    const struct tree_node *node = reader_setting(reader, settings, "disabled");
+    bool disabled = false;
+    if (node != NULL) {
+        TRY(reader_bool(reader, node, &disabled));
+        (void)json_object_set_new(record, "disabled", json_boolean(disabled)); /* as above */
+    }
+    return OK;
+}
+
+enum err plan_read_group(struct plan_reader *reader, const struct tree_node *key,
+                         const struct tree_node *value)
+{
+    TRY(reader_mapping(reader, value, "policies"));
+    return read_record(reader, STEP_GROUP, key, value);
+}
+
+/* --- users and their keys --- */
+
+static enum err add_key(struct plan_reader *reader, const struct tree_node *node,
+                        const char *access_key, const char *secret_key)
+{
+    struct provision_step *step = NULL;
+    if (!credentials_are_valid(access_key, secret_key))
+        return reader_fail(reader, node,
+                           "access_key must have 3 to 128 printable characters and secret_key 8 to "
+                           "128, without spaces; access_key must not contain '/', ',' or '='");
+    for (uint32_t i = 0; i < reader->plan->step_count; i++) {
+        const struct provision_step *other = &reader->plan->steps[i];
+        if (other->kind == STEP_KEY && strcmp(other->name, access_key) == 0)
+            return reader_fail(reader, node, "the access key %s is already declared at %s",
+                               access_key, other->origin);
+    }
+    TRY(reader_add_step(reader, STEP_KEY, node, &step));
+    mem_free(step->name);
+    mem_free(step->subject);
+    step->name = mem_format("%s", access_key);
+    step->subject = mem_format("user %s: key %s", reader->name, access_key);
+    step->fields = json_pack("{s:s}", "user", reader->name);
+    bytes_append_text(&step->value, secret_key);
+    return OK;
+}
+
+static enum err read_key(struct plan_reader *reader, const struct tree_node *node)
+{
+    TRY(reader_mapping(reader, node, "access_key, secret_key"));
+    const struct tree_node *access_node = tree_get(node, "access_key");
+    const struct tree_node *secret_node = tree_get(node, "secret_key");
+    if (access_node == NULL || secret_node == NULL)
+        return reader_fail(reader, node, "a key needs access_key and secret_key");
+    AUTO_STRING access_key = NULL;
+    char *secret_key = NULL;
+    TRY(reader_secret(reader, access_node, &access_key));
+    TRY(reader_secret(reader, secret_node, &secret_key));
+    enum err err = add_key(reader, node, access_key, secret_key);
+    secret_free(secret_key);
+    return err;
+}
+
+enum err plan_read_user(struct plan_reader *reader, const struct tree_node *key,
+                        const struct tree_node *value)
+{
+    TRY(reader_mapping(reader, value, "policies, groups, keys, subjects, disabled"));
+    TRY(read_record(reader, STEP_USER, key, value));
+    const struct tree_node *keys = reader_setting(reader, value, "keys");
+    for (uint32_t i = 0; keys != NULL && i < reader_count(keys); i++)
+        TRY(read_key(reader, reader_item(keys, i)));
+    return OK;
+}

@@ -1,0 +1,90 @@
+/* What the readers of a provisioning file's sections share. Every function that fails has set
+ * `error`, and returns ERR_INVALID. */
+#pragma once
+#include "plan.h"
+#include "s3/error.h"
+#include "s3/policy.h"
+#include "yaml_tree.h"
+
+struct plan_reader {
+    struct provision_plan *plan;
+    const struct provision_source *source;
+    struct yaml_tree tree;
+    const struct tree_node *root;
+    json_t *paths; /* an array that owns the file names of the tree */
+    size_t input_bytes;
+    /* What is being read: "bucket", "photos", "cors". Each can be NULL. */
+    const char *noun, *name, *setting;
+    char *error;
+};
+
+/* --- plan_reader.c --- */
+
+/* Fail with a message about `node`. */
+enum err reader_fail(struct plan_reader *reader, const struct tree_node *node, const char *format,
+                     ...) __attribute__((format(printf, 3, 4)));
+/* Fail with the message of an S3 error, unless `error` is S3_OK. */
+enum err reader_check(struct plan_reader *reader, const struct tree_node *node, enum s3_error error,
+                      const struct s3_failure *failure);
+/* `node` must be null, or a mapping with none but the `keys`, which ", " separates. */
+enum err reader_mapping(struct plan_reader *reader, const struct tree_node *node, const char *keys);
+/* The value of `key`, or NULL. Later messages and steps are about that setting. */
+const struct tree_node *reader_setting(struct plan_reader *reader, const struct tree_node *mapping,
+                                       const char *key);
+/* `node` must be a scalar that is not null. */
+enum err reader_text(struct plan_reader *reader, const struct tree_node *node,
+                     const char **out_text);
+/* Whether `node` is the scalar `word`, in any letter case. */
+bool reader_is_word(const struct tree_node *node, const char *word);
+/* Whether `node` spells `value`: true, yes or on; false, no or off. */
+bool reader_is_bool(const struct tree_node *node, bool value);
+/* `node` must spell true or false. */
+enum err reader_bool(struct plan_reader *reader, const struct tree_node *node, bool *out_value);
+/* Where a list is expected, a single item can stand for it. These count and index either form. */
+uint32_t reader_count(const struct tree_node *node);
+const struct tree_node *reader_item(const struct tree_node *node, uint32_t index);
+/* If *node is {file: PATH}, replace it with the document in that file. */
+enum err reader_include(struct plan_reader *reader, const struct tree_node **node);
+/* Append to `out` the input that `reference` names: a path relative to its own file, or a variable.
+ */
+enum err reader_input(struct plan_reader *reader, enum input_kind kind,
+                      const struct tree_node *reference, struct bytes *out);
+/* A scalar, {env: NAME} or {file: PATH}. Release *out_secret with secret_free. */
+enum err reader_secret(struct plan_reader *reader, const struct tree_node *node, char **out_secret);
+/* Add a step about what is being read. *out_step is valid until the next one is added. */
+enum err reader_add_step(struct plan_reader *reader, enum step_kind kind,
+                         const struct tree_node *node, struct provision_step **out_step);
+/* Add a STEP_NEEDS step for `name`, unless the top-level `section` (NULL: none) declares it. */
+enum err reader_require(struct plan_reader *reader, enum step_kind kind, const char *section,
+                        const struct tree_node *node, const char *name);
+
+/* --- plan.c --- */
+
+/* Append a step that takes `origin` and `subject`. */
+struct provision_step *plan_append(struct provision_plan *plan, enum step_kind kind, char *origin,
+                                   const char *name, char *subject);
+
+/* --- plan_document.c --- */
+
+/* Append the XML document `root` of the S3 API, whose content `node` gives as the AWS CLI's JSON
+ * would. If `member` is not NULL, `node` is the value of that sole member. */
+enum err reader_xml(struct plan_reader *reader, const char *root, const char *member,
+                    const struct tree_node *node, struct bytes *out);
+/* Validate a policy: a mapping, JSON text, or {file: PATH}. `bucket` is as in s3_policy_new. */
+enum err reader_policy(struct plan_reader *reader, const struct tree_node *node,
+                       struct slice bucket, struct s3_policy **out_policy);
+
+/* --- one entry of a section, whose name is reader->name and whose line is that of `key` --- */
+
+typedef enum err entry_fn(struct plan_reader *reader, const struct tree_node *key,
+                          const struct tree_node *value);
+entry_fn plan_read_policy, plan_read_group, plan_read_user; /* plan_access.c */
+entry_fn plan_read_bucket;                                  /* plan_bucket.c */
+entry_fn plan_read_kms_key, plan_read_target;               /* plan_services.c */
+
+/* The setting `notifications` of a bucket. */
+enum err plan_read_notifications(struct plan_reader *reader, const struct tree_node *rules);
+
+#define BUCKET_NAME_RULE                                                                           \
+    "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, starts and ends "     \
+    "with a letter or digit, and is not an IP address or reserved by S3"

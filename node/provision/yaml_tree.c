@@ -1,0 +1,271 @@
+/* See yaml_tree.h. The tree is built from libyaml's events, because its loader has no limits. */
+#include "yaml_tree.h"
+
+#include "base/mem.h"
+#include "base/own.h"
+#include "base/secret_file.h"
+
+#include <yaml.h>
+
+enum { ANCHORS_MAX = 256 };
+
+struct builder {
+    struct yaml_tree *tree;
+    const char *file;
+    struct slice text;
+    yaml_parser_t parser;
+    yaml_event_t event; /* the current one */
+    /* Only complete nodes are listed, so an alias cannot form a cycle. */
+    const struct tree_node *anchors[ANCHORS_MAX];
+    uint32_t anchor_count;
+    char *error;
+};
+
+static enum err fail(struct builder *builder, size_t line, const char *cause)
+{
+    builder->error = mem_format("%s:%zu: %s", builder->file, line, cause);
+    return ERR_INVALID;
+}
+
+static enum err fail_here(struct builder *builder, const char *cause)
+{
+    return fail(builder, builder->event.start_mark.line + 1, cause);
+}
+
+static enum err fail_syntax(struct builder *builder)
+{
+    const yaml_parser_t *parser = &builder->parser;
+    struct slice before = slice_first(builder->text, parser->problem_offset);
+    size_t line = parser->problem_mark.line + 1;
+    for (size_t i = 0; parser->error == YAML_READER_ERROR && i < before.bytes; i++)
+        line += before.data[i] == '\n'; /* an encoding error has only an offset */
+    const char *problem = parser->problem != NULL ? parser->problem : "out of memory";
+    const char *remedy = "";
+    if (parser->error == YAML_READER_ERROR)
+        remedy = "; save the file as UTF-8 text";
+    else if (strstr(problem, "cannot start any token") != NULL)
+        remedy = "; indent with spaces, not tabs, and quote values that start with a symbol";
+    else if (parser->context != NULL && strstr(parser->context, "alias") != NULL)
+        remedy = "; quote a value that starts with *";
+    AUTO_STRING context = parser->context == NULL ? mem_format("%s", "")
+                                                  : mem_format(" %s from line %zu", parser->context,
+                                                               parser->context_mark.line + 1);
+    AUTO_STRING cause = mem_format("invalid YAML: %s%s%s", problem, context, remedy);
+    return fail(builder, line, cause);
+}
+
+static enum err advance(struct builder *builder)
+{
+    yaml_event_delete(&builder->event);
+    return yaml_parser_parse(&builder->parser, &builder->event) == 1 ? OK : fail_syntax(builder);
+}
+
+static enum err begin_node(struct builder *builder, enum tree_kind kind, const yaml_char_t *anchor,
+                           const yaml_char_t *tag, struct tree_node **out_node)
+{
+    struct tree_node *node = mem_new(struct tree_node);
+    *node = (struct tree_node){
+        .kind = kind,
+        .file = builder->file,
+        .line = (uint32_t)builder->event.start_mark.line + 1,
+        .anchor = anchor != NULL ? mem_format("%s", (const char *)anchor) : NULL,
+        .weight = 1,
+        .next = builder->tree->nodes,
+    };
+    *out_node = builder->tree->nodes = node;
+    if (tag != NULL && strcmp((const char *)tag, YAML_STR_TAG) != 0)
+        return fail_here(builder, "YAML tags are not supported; quote a value that starts with !");
+    return OK;
+}
+
+static enum err read_scalar(struct builder *builder, struct tree_node **out_node)
+{
+    __auto_type scalar = &builder->event.data.scalar;
+    TRY(begin_node(builder, TREE_TEXT, scalar->anchor, scalar->tag, out_node));
+    struct tree_node *node = *out_node;
+    if (memchr(scalar->value, '\0', scalar->length) != NULL)
+        return fail_here(builder, "the value contains a NUL character");
+    node->text = mem_copy(scalar->value, scalar->length);
+    node->weight += (uint32_t)scalar->length;
+    node->is_plain = scalar->style == YAML_PLAIN_SCALAR_STYLE && scalar->tag == NULL;
+    if (node->is_plain &&
+        (node->text[0] == '\0' || strcmp(node->text, "~") == 0 || strcmp(node->text, "null") == 0))
+        node->kind = TREE_NULL;
+    return OK;
+}
+
+static enum err add_item(struct builder *builder, struct tree_node *node, struct tree_item item)
+{
+    static_assert(TREE_ITEMS_MAX == 4096, "the message names the limit");
+    node->weight += item.value->weight + (item.key != NULL ? item.key->weight : 0);
+    if (node->height <= item.value->height)
+        node->height = item.value->height + 1;
+    if (node->count == TREE_ITEMS_MAX)
+        return fail_here(builder, "a list or mapping has more than 4096 entries");
+    if (node->weight > TREE_WEIGHT_MAX || node->height > TREE_DEPTH_MAX)
+        return fail_here(builder, "the aliases make the document too large or too deep");
+    if ((node->count & (node->count - 1)) == 0) /* full at each power of two */
+        node->items = mem_resize(node->items, (2 * (size_t)node->count + 1) * sizeof item);
+    node->items[node->count++] = item;
+    return OK;
+}
+
+/* A mapping's own keys win over merged ones, and earlier sources over later ones. */
+static enum err merge(struct builder *builder, struct tree_node *node,
+                      const struct tree_node *sources)
+{
+    bool several = sources->kind == TREE_LIST;
+    for (uint32_t i = 0; i < (several ? sources->count : 1); i++) {
+        const struct tree_node *source = several ? sources->items[i].value : sources;
+        if (source->kind != TREE_MAPPING)
+            return fail(builder, node->line, "<< must name a mapping or a list of mappings");
+        for (uint32_t j = 0; j < source->count; j++) {
+            if (tree_get(node, source->items[j].key->text) == NULL)
+                TRY(add_item(builder, node, source->items[j]));
+        }
+    }
+    return OK;
+}
+
+static enum err read_node(struct builder *builder, uint32_t depth,
+                          const struct tree_node **out_node);
+
+/* NOLINTNEXTLINE(misc-no-recursion): bounded by TREE_DEPTH_MAX */
+static enum err read_list(struct builder *builder, uint32_t depth, struct tree_node **out_node)
+{
+    __auto_type start = &builder->event.data.sequence_start;
+    TRY(begin_node(builder, TREE_LIST, start->anchor, start->tag, out_node));
+    TRY(advance(builder));
+    while (builder->event.type != YAML_SEQUENCE_END_EVENT) {
+        struct tree_item item = {0};
+        TRY(read_node(builder, depth + 1, &item.value));
+        TRY(add_item(builder, *out_node, item));
+    }
+    return OK;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): bounded by TREE_DEPTH_MAX */
+static enum err read_mapping(struct builder *builder, uint32_t depth, struct tree_node **out_node)
+{
+    __auto_type start = &builder->event.data.mapping_start;
+    const struct tree_node *merged = NULL;
+    TRY(begin_node(builder, TREE_MAPPING, start->anchor, start->tag, out_node));
+    TRY(advance(builder));
+    while (builder->event.type != YAML_MAPPING_END_EVENT) {
+        struct tree_item item = {0};
+        TRY(read_node(builder, depth + 1, &item.key));
+        if (item.key->text == NULL)
+            return fail(builder, item.key->line, "a key must be text, not a list or mapping");
+        bool merges = item.key->is_plain && strcmp(item.key->text, "<<") == 0;
+        if (merges ? merged != NULL : tree_get(*out_node, item.key->text) != NULL) {
+            AUTO_STRING cause = mem_format("the key '%.80s' is repeated", item.key->text);
+            return fail(builder, item.key->line, cause);
+        }
+        TRY(read_node(builder, depth + 1, &item.value));
+        if (merges)
+            merged = item.value;
+        else
+            TRY(add_item(builder, *out_node, item));
+    }
+    return merged != NULL ? merge(builder, *out_node, merged) : OK;
+}
+
+static enum err read_alias(struct builder *builder, const struct tree_node **out_node)
+{
+    const char *name = (const char *)builder->event.data.alias.anchor;
+    for (uint32_t i = builder->anchor_count; i-- > 0;) {
+        *out_node = builder->anchors[i];
+        if (strcmp((*out_node)->anchor, name) == 0)
+            return advance(builder);
+    }
+    return fail_here(builder,
+                     "the alias names no earlier anchor; quote a value that starts with *");
+}
+
+/* From the node's first event to the one after its last.
+ * NOLINTNEXTLINE(misc-no-recursion): bounded by TREE_DEPTH_MAX */
+static enum err read_node(struct builder *builder, uint32_t depth,
+                          const struct tree_node **out_node)
+{
+    struct tree_node *node = NULL;
+    yaml_event_type_t type = builder->event.type;
+    if (depth > TREE_DEPTH_MAX)
+        return fail_here(builder, "lists and mappings are nested too deeply");
+    if (type == YAML_ALIAS_EVENT)
+        return read_alias(builder, out_node);
+    if (type == YAML_SEQUENCE_START_EVENT) {
+        TRY(read_list(builder, depth, &node));
+    } else if (type == YAML_MAPPING_START_EVENT) {
+        TRY(read_mapping(builder, depth, &node));
+    } else {
+        assert(type == YAML_SCALAR_EVENT);
+        TRY(read_scalar(builder, &node));
+    }
+    static_assert(ANCHORS_MAX == 256, "the message names the limit");
+    if (node->anchor != NULL && builder->anchor_count == ANCHORS_MAX)
+        return fail(builder, node->line, "the file has more than 256 anchors");
+    if (node->anchor != NULL)
+        builder->anchors[builder->anchor_count++] = node;
+    *out_node = node;
+    return advance(builder);
+}
+
+/* Empty documents are skipped, since templates leave a `---` behind. */
+static enum err read_stream(struct builder *builder, const struct tree_node **out_root)
+{
+    struct tree_node *empty = NULL;
+    TRY(advance(builder));
+    TRY(begin_node(builder, TREE_NULL, NULL, NULL, &empty));
+    const struct tree_node *root = empty;
+    TRY(advance(builder));
+    while (builder->event.type == YAML_DOCUMENT_START_EVENT) {
+        const struct tree_node *document = NULL;
+        TRY(advance(builder));
+        TRY(read_node(builder, 0, &document));
+        if (document->kind != TREE_NULL && root != empty)
+            return fail(builder, document->line, "the file has several documents; merge them");
+        if (document->kind != TREE_NULL)
+            root = document;
+        TRY(advance(builder));
+    }
+    *out_root = root;
+    return OK;
+}
+
+enum err yaml_tree_parse(struct yaml_tree *tree, const char *file, struct slice text,
+                         const struct tree_node **out_root, char **out_error)
+{
+    assert(text.bytes < TREE_WEIGHT_MAX);
+    struct builder builder = {.tree = tree, .file = file, .text = text};
+    int initialized = yaml_parser_initialize(&builder.parser);
+    assert(initialized == 1); /* it fails only without memory */
+    yaml_parser_set_input_string(&builder.parser, text.bytes > 0 ? text.data : (const uint8_t *)"",
+                                 text.bytes);
+    enum err err = read_stream(&builder, out_root);
+    yaml_event_delete(&builder.event);
+    yaml_parser_delete(&builder.parser);
+    if (err != OK)
+        *out_error = builder.error;
+    return err;
+}
+
+void yaml_tree_deinit(struct yaml_tree *tree)
+{
+    while (tree->nodes != NULL) {
+        struct tree_node *node = tree->nodes;
+        tree->nodes = node->next;
+        secret_free(node->text);
+        mem_free(node->anchor);
+        mem_free(node->items);
+        mem_free(node);
+    }
+}
+
+const struct tree_node *tree_get(const struct tree_node *mapping, const char *key)
+{
+    for (uint32_t i = 0; mapping->kind == TREE_MAPPING && i < mapping->count; i++) {
+        if (strcmp(mapping->items[i].key->text, key) == 0)
+            return mapping->items[i].value;
+    }
+    return NULL;
+}

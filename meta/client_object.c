@@ -38,8 +38,11 @@ static enum err check_sums(const struct object_etag *etag, const struct object_c
 
 /* An ETag of more parts than can exist is no version's: the condition cannot hold, and the entry
  * could not carry it. */
-static enum err check_conditions(const struct write_conditions *conditions)
+static enum err check_conditions(struct io *io, struct meta_client *client,
+                                 const struct write_conditions *conditions)
 {
+    if (conditions->kind == CONDITION_IMPORT)
+        return client_require_level(io, client, FEATURE_LEVEL_8);
     if (conditions->kind == CONDITION_ETAG && conditions->etag.part_count > META_PARTS_MAX)
         return FAIL(ERR_PRECONDITION, "ETag has too many parts to match");
     return OK;
@@ -51,7 +54,6 @@ static enum err check_put(const struct object_put *put)
     TRY(check_attributes(put->attributes, put->tags));
     TRY(check_acl(put->protection.acl));
     TRY(check_sums(&put->etag, &put->checksum));
-    TRY(check_conditions(&put->conditions));
     size_t inline_max =
         put->encryption.bytes > 0 ? META_INLINE_ENCRYPTED_BYTES_MAX : META_INLINE_BYTES_MAX;
     if (put->inline_bytes.bytes > inline_max)
@@ -137,6 +139,7 @@ static struct command put_command(enum command_type type, const struct object_pu
 enum err meta_object_put(struct io *io, struct meta_client *client, const struct object_put *put,
                          struct object_written *out_written)
 {
+    TRY(check_conditions(io, client, &put->conditions));
     TRY(check_put(put));
     bool is_protected = object_is_protected(&put->protection);
     struct command command =
@@ -160,7 +163,7 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
     TRY(check_attributes(copy->attributes, copy->tags));
     TRY(check_acl(copy->protection.acl));
     TRY(check_sums(&copy->etag, &copy->checksum));
-    TRY(check_conditions(&copy->conditions));
+    TRY(check_conditions(io, client, &copy->conditions));
     struct command command = {
         .type = object_is_protected(&copy->protection) ? COMMAND_OBJECT_COPY_PROTECTED
                 : copy->replace_etag                   ? COMMAND_OBJECT_COPY_ETAG
@@ -238,7 +241,7 @@ enum err meta_version_delete(struct io *io, struct meta_client *client, uint64_t
                              struct version_deleted *out_deleted)
 {
     TRY(check_key(key));
-    TRY(check_conditions(conditions));
+    TRY(check_conditions(io, client, conditions));
     struct command command = {
         .type = ref->choice == VERSION_CURRENT ? COMMAND_OBJECT_DELETE : COMMAND_VERSION_DELETE,
         .delete = {.bucket_id = bucket_id, .key = key, .conditions = *conditions, .ref = *ref},
@@ -484,7 +487,7 @@ enum err meta_upload_complete(struct io *io, struct meta_client *client,
 {
     TRY(check_key(complete->key));
     TRY(check_sums(&complete->etag, &complete->checksum));
-    TRY(check_conditions(&complete->conditions));
+    TRY(check_conditions(io, client, &complete->conditions));
     if (complete->part_count == 0 || complete->part_count > META_PARTS_MAX)
         return FAIL(ERR_INVALID, "invalid completion parts=%u", complete->part_count);
     struct command command = {

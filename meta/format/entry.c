@@ -54,9 +54,27 @@ static void walk_key(struct codec *codec, struct slice *key)
         codec_fail(codec);
 }
 
+static void walk_version_ref(struct codec *codec, struct version_ref *ref)
+{
+    CODEC_NUMBER(codec, ref->choice, VERSION_STAMPED);
+    codec_number(codec, &ref->stamp, UINT64_MAX);
+}
+
+static void walk_import(struct codec *codec, struct import_request *import)
+{
+    codec_number(codec, &import->modified_ms, UINT64_MAX);
+    CODEC_NUMBER(codec, import->is_null, 1);
+    walk_version_ref(codec, &import->after);
+    codec_number(codec, &import->after_ms, UINT64_MAX);
+    codec_etag(codec, &import->after_etag);
+    codec_slice(codec, &import->marker_attributes, META_ATTRIBUTES_BYTES_MAX);
+}
+
 static void walk_conditions(struct codec *codec, struct write_conditions *conditions)
 {
-    CODEC_NUMBER(codec, conditions->kind, CONDITION_STAMP);
+    CODEC_NUMBER(codec, conditions->kind, CONDITION_IMPORT);
+    if (conditions->kind == CONDITION_IMPORT)
+        walk_import(codec, &conditions->import);
     if (conditions->kind == CONDITION_ETAG)
         codec_etag(codec, &conditions->etag);
     if (conditions->kind == CONDITION_STAMP)
@@ -129,12 +147,6 @@ static void walk_delete(struct codec *codec, struct command_delete *delete)
     codec_number(codec, &delete->bucket_id, UINT64_MAX);
     walk_key(codec, &delete->key);
     walk_conditions(codec, &delete->conditions);
-}
-
-static void walk_version_ref(struct codec *codec, struct version_ref *ref)
-{
-    CODEC_NUMBER(codec, ref->choice, VERSION_STAMPED);
-    codec_number(codec, &ref->stamp, UINT64_MAX);
 }
 
 static void walk_lock(struct codec *codec, struct command_lock *lock)

@@ -79,7 +79,16 @@ enum err version_judge(const struct version *version, const struct write_conditi
  * whose bytes and blocks are given up. Fills time, origin and flags; the caller took the references
  * of the new one's blocks before. */
 enum err version_replace(struct change *change, uint64_t bucket_id, struct slice key,
-                         const struct version *old, struct version_row *row, struct result *result);
+                         const struct version *old, const struct write_conditions *conditions,
+                         struct version_row *row, struct result *result);
+
+/* --- state_import.c --- */
+/* Check an import against the key, whose `current` version the caller has read, and change
+ * `*versioning` from the bucket's state to the one under which the version is written.
+ * ERR_PRECONDITION, or ERR_LOCKED if it would replace a locked version. */
+enum err import_admit(struct change *change, uint64_t bucket_id, struct slice key,
+                      const struct version *current, const struct import_request *import,
+                      enum bucket_versioning *versioning);
 
 /* --- state_version.c --- */
 enum err apply_version_delete(struct change *change, const struct command_delete *command,
@@ -96,8 +105,8 @@ enum err version_make_way(struct change *change, uint64_t bucket_id, struct slic
                           const struct version *old, enum bucket_versioning versioning);
 /* Put a delete marker before all versions of the key. */
 void version_mark_deleted(struct change *change, uint64_t bucket_id, struct slice key,
-                          enum bucket_versioning versioning, uint64_t former_ms,
-                          struct version_deleted *out_deleted);
+                          enum bucket_versioning versioning, uint64_t modified_ms,
+                          struct slice attributes, struct version_deleted *out_deleted);
 /* The one that `ref` means, and where its row is. Not there: exists is false. */
 enum err version_find(struct change *change, uint64_t bucket_id, struct slice key,
                       const struct version_ref *ref, struct version *out_version,

@@ -31,6 +31,7 @@ enum err version_judge(const struct version *version, const struct write_conditi
     bool on_present = conditions->modified_ms != 0 || conditions->has_bytes;
     switch (conditions->kind) {
     case CONDITION_NONE:
+    case CONDITION_IMPORT: /* import_admit checks it, since it also concerns delete markers */
         break;
     case CONDITION_ABSENT:
         holds = !version->exists;
@@ -84,18 +85,30 @@ enum err version_release(struct change *change, uint64_t bucket_id, const struct
     return change_check(change, FAIL(ERR_CORRUPT, "unexpected version layout=%d", row->layout));
 }
 
-enum err version_replace(struct change *change, uint64_t bucket_id, struct slice key,
-                         const struct version *old, struct version_row *row, struct result *result)
+static uint64_t time_of_successor(const struct change *change, const struct version *old,
+                                  const struct write_conditions *conditions)
 {
-    row->modified_ms = change_time_ms(change, old->exists ? old->row.modified_ms : 0);
+    if (conditions->kind == CONDITION_IMPORT)
+        return conditions->import.modified_ms;
+    return change_time_ms(change, old->exists ? old->row.modified_ms : 0);
+}
+
+enum err version_replace(struct change *change, uint64_t bucket_id, struct slice key,
+                         const struct version *old, const struct write_conditions *conditions,
+                         struct version_row *row, struct result *result)
+{
+    bool is_import = conditions->kind == CONDITION_IMPORT;
+    row->modified_ms = time_of_successor(change, old, conditions);
     row->origin_session = change->session;
     row->origin_sequence = change->sequence;
     enum bucket_versioning versioning = VERSIONING_NEVER;
     TRY(bucket_versioning(change, bucket_id, &versioning));
+    if (is_import)
+        TRY(import_admit(change, bucket_id, key, old, &conditions->import, &versioning));
     TRY(version_make_way(change, bucket_id, key, old, versioning));
     row->has_id = versioning == VERSIONING_ENABLED;
     struct lock_default lock = {.mode = LOCK_NONE};
-    if (versioning == VERSIONING_ENABLED)
+    if (versioning == VERSIONING_ENABLED && !is_import)
         TRY(bucket_lock_default(change, bucket_id, &lock));
     bool retains = lock.mode != LOCK_NONE;
     row->lock = (struct object_lock){
@@ -150,7 +163,8 @@ static enum err put_version(struct change *change, const struct command_put *com
                               .acl = command->protection.acl};
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     TRY(put_contents(change, command, &row, &blocks));
-    TRY(version_replace(change, command->bucket_id, command->key, old, &row, result));
+    TRY(version_replace(change, command->bucket_id, command->key, old, &command->conditions, &row,
+                        result));
     return version_lock_new(change, command->bucket_id, command->key, row.stamp,
                             &command->protection.lock);
 }
@@ -218,7 +232,8 @@ static enum err copy_version(struct change *change, const struct command_copy *c
         row.tags = command->tags;
     row.acl = command->protection.acl;
     TRY(copy_contents(change, command, &source->row, &row));
-    TRY(version_replace(change, command->bucket_id, command->key, old, &row, result));
+    TRY(version_replace(change, command->bucket_id, command->key, old, &command->conditions, &row,
+                        result));
     change->event.type = EVENT_CREATED_COPY;
     return version_lock_new(change, command->bucket_id, command->key, row.stamp,
                             &command->protection.lock);
@@ -277,6 +292,9 @@ static enum err delete_version(struct change *change, const struct command_delet
     enum bucket_versioning versioning = VERSIONING_NEVER;
     TRY(version_judge(old, &command->conditions));
     TRY(bucket_versioning(change, command->bucket_id, &versioning));
+    const struct import_request *import = &command->conditions.import;
+    if (command->conditions.kind == CONDITION_IMPORT)
+        TRY(import_admit(change, command->bucket_id, command->key, old, import, &versioning));
     if (old->exists) {
         change_delete(change, &key);
         usage_note_version(change, command->bucket_id, &key, USAGE_REMOVE, &old->row);
@@ -292,7 +310,8 @@ static enum err delete_version(struct change *change, const struct command_delet
     result->version_deleted = (struct version_deleted){.existed = old->exists};
     TRY(version_make_way(change, command->bucket_id, command->key, old, versioning));
     version_mark_deleted(change, command->bucket_id, command->key, versioning,
-                         old->exists ? old->row.modified_ms : 0, &result->version_deleted);
+                         time_of_successor(change, old, &command->conditions),
+                         import->marker_attributes, &result->version_deleted);
     return OK;
 }
 

@@ -217,7 +217,8 @@ static enum err complete_version(struct change *change, const struct command_com
                     &(struct job_row){.kind = JOB_LEFTOVER,
                                       .id = command->upload_id,
                                       .kept = slice_of(completion.kept, sizeof completion.kept)}));
-    TRY(version_replace(change, command->bucket_id, command->key, old, &row, result));
+    TRY(version_replace(change, command->bucket_id, command->key, old, &command->conditions, &row,
+                        result));
     return version_lock_new(change, command->bucket_id, command->key, row.stamp,
                             &upload->protection.lock);
 }

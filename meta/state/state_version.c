@@ -118,12 +118,13 @@ enum err version_make_way(struct change *change, uint64_t bucket_id, struct slic
 }
 
 void version_mark_deleted(struct change *change, uint64_t bucket_id, struct slice key,
-                          enum bucket_versioning versioning, uint64_t former_ms,
-                          struct version_deleted *out_deleted)
+                          enum bucket_versioning versioning, uint64_t modified_ms,
+                          struct slice attributes, struct version_deleted *out_deleted)
 {
     struct version_row marker = {
         .stamp = change_stamp(change),
-        .modified_ms = change_time_ms(change, former_ms),
+        .modified_ms = modified_ms,
+        .attributes = attributes,
         .has_id = versioning == VERSIONING_ENABLED,
         .is_marker = true,
         .layout = LAYOUT_INLINE,

@@ -161,11 +161,25 @@ enum condition_rule {
     CONDITION_PRESENT = 2, /* If-Match: * */
     CONDITION_ETAG = 3,    /* If-Match: etag */
     CONDITION_STAMP = 4,   /* the version read before is still the current one */
+    CONDITION_IMPORT = 5,  /* see struct import_request; feature level 8 */
+};
+/* A version or delete marker that comes from another service. It keeps its modification time, gets
+ * no default retention, and is written only on top of the expected version. */
+struct import_request {
+    uint64_t modified_ms;
+    bool is_null; /* it has no id, whatever the versioning state of the bucket */
+    /* The latest version or delete marker of the key; VERSION_CURRENT: there is none. A null
+     * version must also have this time, in whole seconds, and this ETag, zero for a marker. */
+    struct version_ref after;
+    uint64_t after_ms;
+    struct object_etag after_etag;
+    struct slice marker_attributes; /* of a delete marker, and empty for an object */
 };
 struct write_conditions {
     enum condition_rule kind;
-    struct object_etag etag; /* CONDITION_ETAG */
-    uint64_t stamp;          /* CONDITION_STAMP */
+    struct object_etag etag;      /* CONDITION_ETAG */
+    uint64_t stamp;               /* CONDITION_STAMP */
+    struct import_request import; /* CONDITION_IMPORT */
     /* When not 0: If-Match-Last-Modified-Time of DELETE, compared in whole seconds. */
     uint64_t modified_ms;
     uint64_t bytes; /* If-Match-Size of DELETE, when has_bytes */

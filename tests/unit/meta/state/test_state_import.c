@@ -1,0 +1,138 @@
+/* Imported versions: what apply checks before it writes one. */
+#include "fixture.h"
+#include "meta/features.h"
+
+FIXTURE_SERVER
+
+#define KEY SLICE_LITERAL("key")
+#define NONE ((struct version_ref){.choice = VERSION_CURRENT})
+#define NULL_VERSION ((struct version_ref){.choice = VERSION_NULL})
+#define ID(value) ((struct version_ref){.choice = VERSION_STAMPED, .stamp = (value)})
+
+static void begin(struct world *world, enum bucket_versioning versioning)
+{
+    uint8_t value = (uint8_t)versioning;
+    world_init(world);
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_8), OK);
+    if (versioning != VERSIONING_NEVER)
+        assert_int_equal(meta_bucket_config_put(NULL, world->client, world->bucket_id,
+                                                BUCKET_CONFIG_VERSIONING, slice_of(&value, 1)),
+                         OK);
+}
+
+static enum err put(struct world *world, struct import_request import, uint64_t *out_stamp)
+{
+    struct object_written written = {0};
+    struct object_put request = {.bucket_id = world->bucket_id,
+                                 .key = KEY,
+                                 .etag = {.md5 = {1}},
+                                 .conditions = {.kind = CONDITION_IMPORT, .import = import}};
+    enum err err = meta_object_put(NULL, world->client, &request, &written);
+    if (err == OK)
+        assert_int_equal(written.modified_ms, import.modified_ms);
+    *out_stamp = err == OK ? written.stamp : *out_stamp;
+    return err;
+}
+
+static enum err mark(struct world *world, struct import_request import, uint64_t *out_stamp)
+{
+    struct version_deleted deleted = {0};
+    import.marker_attributes = SLICE_LITERAL("origin");
+    enum err err = meta_version_delete(
+        NULL, world->client, world->bucket_id, KEY, &NONE,
+        &(struct write_conditions){.kind = CONDITION_IMPORT, .import = import}, &deleted);
+    *out_stamp = err == OK ? deleted.stamp : *out_stamp;
+    return err;
+}
+
+static struct import_request after_null(uint64_t ms, bool is_null)
+{
+    return (struct import_request){.modified_ms = 9000,
+                                   .is_null = is_null,
+                                   .after = NULL_VERSION,
+                                   .after_ms = ms,
+                                   .after_etag = {.md5 = {1}}};
+}
+
+static void a_repeated_write_is_refused_even_below_a_marker(void **state)
+{
+    (void)state;
+    struct world world;
+    uint64_t first = 0;
+    uint64_t marker = 0;
+    uint64_t other = 0;
+    begin(&world, VERSIONING_SUSPENDED);
+    struct import_request oldest = {.modified_ms = 2000, .after = NONE};
+    assert_int_equal(put(&world, oldest, &first), OK);
+    assert_int_equal(put(&world, oldest, &other), ERR_PRECONDITION);
+    struct import_request second = {.modified_ms = 1000, .after = ID(first)};
+    assert_int_equal(mark(&world, second, &marker), OK);
+    assert_int_equal(mark(&world, second, &other), ERR_PRECONDITION);
+    assert_int_equal(put(&world, oldest, &other), ERR_PRECONDITION);
+    assert_int_equal(put(&world, (struct import_request){.after = ID(marker)}, &other), OK);
+    world_deinit(&world);
+}
+
+static void only_the_named_null_version_is_replaced(void **state)
+{
+    (void)state;
+    struct world world;
+    uint64_t stamp = 0;
+    begin(&world, VERSIONING_ENABLED);
+    assert_int_equal(
+        put(&world, (struct import_request){.modified_ms = 5500, .is_null = true}, &stamp), OK);
+    struct import_request other_data = after_null(5000, true);
+    other_data.after_etag.md5[0] = 2;
+    assert_int_equal(put(&world, other_data, &stamp), ERR_PRECONDITION);
+    assert_int_equal(put(&world, after_null(4000, true), &stamp), ERR_PRECONDITION);
+    assert_int_equal(put(&world, after_null(5000, true), &stamp), OK);
+    assert_int_equal(put(&world, after_null(9000, false), &stamp), OK);
+    struct import_request above = {.is_null = true, .after = ID(stamp)};
+    assert_int_equal(put(&world, above, &stamp), ERR_PRECONDITION);
+    assert_int_equal(mark(&world, above, &stamp), ERR_PRECONDITION);
+    world_deinit(&world);
+}
+
+static void a_locked_null_version_is_not_replaced(void **state)
+{
+    (void)state;
+    struct world world;
+    uint64_t stamp = 0;
+    uint8_t value[LOCK_DEFAULT_BYTES];
+    begin(&world, VERSIONING_ENABLED);
+    lock_default_encode(&(struct lock_default){.mode = LOCK_NONE}, value);
+    assert_int_equal(meta_bucket_config_put(NULL, world.client, world.bucket_id,
+                                            BUCKET_CONFIG_OBJECT_LOCK,
+                                            slice_of(value, sizeof value)),
+                     OK);
+    assert_int_equal(put(&world, (struct import_request){.is_null = true}, &stamp), OK);
+    assert_int_equal(meta_version_lock(NULL, world.client, world.bucket_id, KEY, &NULL_VERSION,
+                                       &(struct object_lock){.hold = true}, true, false),
+                     OK);
+    assert_int_equal(put(&world, after_null(0, true), &stamp), ERR_LOCKED);
+    assert_int_equal(mark(&world, after_null(0, true), &stamp), ERR_LOCKED);
+    world_deinit(&world);
+}
+
+static void a_bucket_without_versions_takes_only_null_objects(void **state)
+{
+    (void)state;
+    struct world world;
+    uint64_t stamp = 0;
+    begin(&world, VERSIONING_NEVER);
+    assert_int_equal(put(&world, (struct import_request){0}, &stamp), ERR_PRECONDITION);
+    assert_int_equal(put(&world, (struct import_request){.is_null = true}, &stamp), OK);
+    assert_int_equal(mark(&world, after_null(0, true), &stamp), ERR_PRECONDITION);
+    world_deinit(&world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_repeated_write_is_refused_even_below_a_marker),
+        cmocka_unit_test(only_the_named_null_version_is_replaced),
+        cmocka_unit_test(a_locked_null_version_is_not_replaced),
+        cmocka_unit_test(a_bucket_without_versions_takes_only_null_objects),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

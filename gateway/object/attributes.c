@@ -139,7 +139,20 @@ enum s3_error attributes_for_copy(struct context *context, struct slice source, 
     return collected(&collector, out);
 }
 
-static struct slice find_attribute(struct slice attributes, const char *name)
+enum s3_error attributes_add(struct bytes *attributes, const char *name, struct slice value)
+{
+    AUTO_VALUE(collector) collector = {.pairs = {.max = META_ATTRIBUTES_BYTES_MAX}};
+    struct decoder decoder;
+    for (uint64_t count = read_begin(bytes_slice(attributes), &decoder); count > 0; count--) {
+        struct slice former = decode_slice(&decoder);
+        collect(&collector, former, decode_slice(&decoder));
+    }
+    assert(!decoder.failed);
+    collect(&collector, slice_of_text(name), value);
+    return collected(&collector, attributes);
+}
+
+struct slice attributes_find(struct slice attributes, const char *name)
 {
     struct decoder decoder;
     for (uint64_t count = read_begin(attributes, &decoder); count > 0 && !decoder.failed; count--) {
@@ -153,13 +166,13 @@ static struct slice find_attribute(struct slice attributes, const char *name)
 
 struct slice attributes_redirect_location(struct slice attributes)
 {
-    return find_attribute(attributes, redirect_location()->header);
+    return attributes_find(attributes, redirect_location()->header);
 }
 
 static enum s3_error answer_standard(struct context *context, const struct standard *standard,
                                      struct slice attributes)
 {
-    struct slice value = find_attribute(attributes, standard->header);
+    struct slice value = attributes_find(attributes, standard->header);
     struct slice override = slice_of(NULL, 0);
     if (standard->override != NULL)
         override = s3_request_query(context->request, standard->override);

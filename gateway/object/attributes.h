@@ -15,6 +15,11 @@ enum s3_error attributes_from_request(struct context *context, struct bytes *out
 /* What a copy gets when it keeps its source's attributes: all but the redirect location, which is
  * the request's own (S3 CopyObject). Errors as above. */
 enum s3_error attributes_for_copy(struct context *context, struct slice source, struct bytes *out);
+/* Add a pair to attributes that are empty or come from one of the functions above. It is sent in no
+ * response unless it is a standard header or user metadata. S3_METADATA_TOO_LARGE. */
+enum s3_error attributes_add(struct bytes *attributes, const char *name, struct slice value);
+/* The value of the attribute `name`, or an empty slice. */
+struct slice attributes_find(struct slice attributes, const char *name);
 /* Add the attributes as answer headers, with the response-* overrides of the query (GetObject,
  * HeadObject). S3_INVALID_ARGUMENT: an override that cannot be sent; S3_INVALID_REQUEST: overrides
  * on an anonymous request. */

@@ -3,6 +3,7 @@
 
 #include "authorize.h"
 #include "context_events.h"
+#include "imported.h"
 #include "object_lock.h"
 #include "s3/name.h"
 #include "version_id.h"
@@ -41,6 +42,13 @@ enum s3_error delete_key(struct io *io, struct context *context, struct slice ke
         TRY(object_lock_check_time(io, context));
     struct write_conditions conditions = to_metadata(condition);
     conditions.bypass = object_lock_bypasses(context);
+    if (imported_is_requested(context) && ref.choice != VERSION_CURRENT)
+        return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
+                           "An imported delete marker cannot name a version.");
+    AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
+    TRY(imported_conditions(io, context, &conditions));
+    TRY(imported_add_origin(io, context, &attributes));
+    conditions.import.marker_attributes = bytes_slice(&attributes);
     storage_demand_begin(io, context->gateway->options.storage);
     enum err err = meta_version_delete(io, context_event_client(context), context->bucket.id, key,
                                        &ref, &conditions, out_deleted);

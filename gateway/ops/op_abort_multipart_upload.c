@@ -1,10 +1,16 @@
 /* AbortMultipartUpload. */
+#include "imported.h"
 #include "multipart.h"
 #include "operations.h"
 
 enum s3_error op_abort_multipart_upload(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
+    if (imported_is_requested(context)) {
+        AUTO(upload) upload = NULL;
+        TRY(multipart_find(io, context, &upload));
+        TRY(imported_check_upload(io, context, upload));
+    }
     uint64_t id;
     TRY(multipart_id(context, &id));
     enum err err = meta_upload_abort(io, context->gateway->options.meta, context->bucket.id,

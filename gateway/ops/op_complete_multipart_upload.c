@@ -4,6 +4,7 @@
 #include "context_events.h"
 #include "elements.h"
 #include "encryption.h"
+#include "imported.h"
 #include "multipart.h"
 #include "operations.h"
 #include "s3/uri.h"
@@ -96,6 +97,7 @@ static enum s3_error commit(struct io *io, struct context *context, const struct
         .checksum = encryption_convert_checksum(encryption, &completion->etag, &checksum),
     };
     TRY(context_write_conditions(context, &complete.conditions));
+    TRY(imported_conditions(io, context, &complete.conditions));
     struct object_written written;
     enum err err = meta_upload_complete(io, context_event_client(context), &complete, &written);
     if (err == ERR_NOT_FOUND)

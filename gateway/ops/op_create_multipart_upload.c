@@ -3,6 +3,7 @@
 #include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "encryption.h"
+#include "imported.h"
 #include "multipart.h"
 #include "operations.h"
 #include "protection.h"
@@ -83,6 +84,7 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
     TRY(read_kind(context, &kind));
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
     TRY(attributes_from_request(context, &attributes));
+    TRY(imported_add_origin(io, context, &attributes));
     AUTO_VALUE(bytes) tags = {.max = TAGS_BYTES_MAX};
     TRY(tag_set_from_header(context, &tags));
     /* An object that the object quota has no room for would be refused only at completion. */

@@ -2,6 +2,7 @@
 #include "base/text.h"
 #include "bucket_region.h"
 #include "elements.h"
+#include "imported.h"
 #include "listing_token.h"
 #include "operations.h"
 #include "owner.h"
@@ -96,6 +97,7 @@ static enum s3_error list(struct io *io, struct context *context, struct bucket_
 {
     TRY(bucket_filter_init(io, context, &query->filter));
     TRY(query_read(context, query));
+    TRY(imported_probe(io, context));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "ListAllMyBucketsResult", true);
     struct owner owner = owner_of_request(context);

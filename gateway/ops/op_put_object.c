@@ -5,6 +5,7 @@
 #include "context_class.h"
 #include "context_events.h"
 #include "encryption.h"
+#include "imported.h"
 #include "operations.h"
 #include "protection.h"
 #include "quota_check.h"
@@ -16,7 +17,8 @@ static enum s3_error refuse_early(struct io *io, struct context *context, struct
     TRY(context_bucket(io, context));
     TRY(context_refuse_unsupported(context));
     TRY(context_class_requested(io, context, &put->storage_class));
-    return context_write_conditions(context, &put->conditions);
+    TRY(context_write_conditions(context, &put->conditions));
+    return imported_conditions(io, context, &put->conditions);
 }
 
 enum s3_error op_put_object(struct io *io, struct context *context)
@@ -29,6 +31,7 @@ enum s3_error op_put_object(struct io *io, struct context *context)
     TRY(protection_read(io, context, &acl, &put.protection));
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
     TRY(attributes_from_request(context, &attributes));
+    TRY(imported_add_origin(io, context, &attributes));
     AUTO_VALUE(bytes) tags = {.max = TAGS_BYTES_MAX};
     TRY(tag_set_from_header(context, &tags));
 

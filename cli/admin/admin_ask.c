@@ -36,7 +36,7 @@ static bool demands_tls(const struct http_result *result, const struct bytes *bo
 }
 
 /* The root credentials are sent only where they are asked for. ERR_UNSUPPORTED: needs TLS. */
-static enum err ask(struct admin_run *run, const char *method, const char *target,
+enum err admin_call(struct admin_run *run, const char *method, const char *target,
                     struct bytes *out, struct http_result *result)
 {
     TRY(ask_once(run, method, target, slice_of(NULL, 0), out, result));
@@ -96,7 +96,7 @@ int admin_ask(struct admin_run *run, const char *method, const char *target, jso
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
     struct http_result result;
     *out_answer = NULL;
-    enum err err = ask(run, method, target, &text, &result);
+    enum err err = admin_call(run, method, target, &text, &result);
     if (err != OK)
         return complain_unreached(run, err);
     json_t *answer = json_loadb((const char *)text.data, text.bytes, 0, NULL);
@@ -110,7 +110,7 @@ json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_h
 {
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
     struct http_result result;
-    *out_http_status = ask(run, "GET", target, &text, &result) == OK ? result.status : 0;
+    *out_http_status = admin_call(run, "GET", target, &text, &result) == OK ? result.status : 0;
     return *out_http_status == 200 ? json_loadb((const char *)text.data, text.bytes, 0, NULL)
                                    : NULL;
 }
@@ -140,7 +140,7 @@ int admin_show_text(struct admin_run *run, const char *target)
 {
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
     struct http_result result;
-    enum err err = ask(run, "GET", target, &text, &result);
+    enum err err = admin_call(run, "GET", target, &text, &result);
     if (err != OK)
         return complain_unreached(run, err);
     if (result.status == 401)

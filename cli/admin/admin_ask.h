@@ -3,6 +3,7 @@
 #include "admin_show.h"
 #include "admin_target_flags.h"
 #include "base/slice.h"
+#include "gateway/http_client.h"
 #include "runtime/io.h"
 
 enum { ADMIN_CARE = 1, ADMIN_USAGE = 2, ADMIN_UNREACHED = 3 }; /* exit statuses */
@@ -11,6 +12,7 @@ enum { ADMIN_WORDS_MAX = 34, ADMIN_ANSWER_BYTES_MAX = 16 << 20 };
 struct admin_run {
     char *address;            /* this and the next two: see admin_connect.h */
     char *credentials;        /* "USER:PASSWORD", or NULL */
+    size_t user_bytes;        /* of the USER in it */
     struct http_trust *trust; /* NULL: plain HTTP, or the system's authorities */
     const char *words[ADMIN_WORDS_MAX];
     unsigned word_count;
@@ -25,6 +27,10 @@ struct admin_run {
     int status;
 };
 
+/* One request with run->body, which prints nothing. OK for any status; errors of http_client_call,
+ * or ERR_UNSUPPORTED if the listener requires TLS. */
+enum err admin_call(struct admin_run *run, const char *method, const char *target,
+                    struct bytes *out, struct http_result *result);
 /* 0, or the exit status after a line on standard error. */
 int admin_ask(struct admin_run *run, const char *method, const char *target, json_t **out_answer);
 /* A GET that prints nothing. NULL unless it succeeds; *out_http_status is 0 without a response. */

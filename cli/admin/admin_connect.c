@@ -49,6 +49,7 @@ static bool read_credentials(struct admin_run *run, const char *path)
         return false;
     }
     run->credentials = mem_format("%s:%s", user, password);
+    run->user_bytes = strlen(user);
     return true;
 }
 
@@ -56,8 +57,10 @@ static bool set_credentials(struct admin_run *run, const struct admin_connect_op
 {
     if (options->credentials_path != NULL)
         return read_credentials(run, options->credentials_path);
-    if (options->user != NULL && options->password != NULL)
-        run->credentials = mem_format("%s:%s", options->user, options->password);
+    if (options->user == NULL || options->password == NULL)
+        return true;
+    run->credentials = mem_format("%s:%s", options->user, options->password);
+    run->user_bytes = strlen(options->user);
     return true;
 }
 

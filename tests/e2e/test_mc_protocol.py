@@ -202,6 +202,7 @@ def test_admin_requests_and_a_bucket_named_minio_are_kept_apart(site):
         assert site.root.must("GET", "minio", key).body == key.encode()
 
 
+@pytest.mark.full
 def test_the_flag_turns_it_off_and_a_region_does_not(new_server):
     for flags, status in ((["--no-mc-admin"], 403), (["--region", "eu-1"], 200)):
         server = new_server(flags=flags).start()

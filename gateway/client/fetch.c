@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "gateway/http_client.h"
+#include "url_part.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -27,17 +28,6 @@ static void location_deinit(struct location *location)
     curl_url_cleanup(location->url);
     mem_free(location->address);
     mem_free(location->target);
-}
-
-/* `prefix` and the part, or "" if the URL does not have it. */
-static char *url_part(CURLU *url, CURLUPart which, const char *prefix)
-{
-    char *part = NULL;
-    if (curl_url_get(url, which, &part, 0) != CURLUE_OK)
-        return mem_format("%s", "");
-    char *text = mem_format("%s%s", prefix, part);
-    curl_free(part);
-    return text;
 }
 
 /* libcurl resolves "localhost" itself, so no name server can point it elsewhere. */

@@ -2,12 +2,13 @@
 #include "gateway/url.h"
 
 #include "base/mem.h"
+#include "url_part.h"
 
 #include <assert.h>
 #include <curl/curl.h>
 #include <string.h>
 
-static char *url_part(CURLU *url, CURLUPart which, const char *prefix)
+char *url_part(CURLU *url, CURLUPart which, const char *prefix)
 {
     char *part = NULL;
     if (curl_url_get(url, which, &part, 0) != CURLUE_OK)

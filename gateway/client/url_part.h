@@ -1,0 +1,6 @@
+/* Access to libcurl's parsed URLs. */
+#pragma once
+#include <curl/curl.h>
+
+/* `prefix` and the part, or "" if the URL does not have it. The caller frees it with mem_free. */
+char *url_part(CURLU *url, CURLUPart which, const char *prefix);

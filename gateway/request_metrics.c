@@ -89,13 +89,15 @@ void request_metrics_end(struct request_metrics *requests, const struct request_
     counter_add(requests->sent_bytes, outcome->sent_bytes);
 }
 
-static void add_operation(const struct operation_metrics *operation, struct traffic *traffic)
+static void add_operation(const struct operation_metrics *operation, bool has_latency,
+                          struct traffic *traffic)
 {
     const struct histogram *seconds =
         atomic_load_explicit(&operation->seconds, memory_order_acquire);
     if (seconds == NULL)
         return;
-    histogram_add_to(seconds, &traffic->latency);
+    if (has_latency)
+        histogram_add_to(seconds, &traffic->latency);
     for (unsigned error = S3_OK; error < ERROR_COUNT; error++) {
         const struct counter *counter =
             atomic_load_explicit(&operation->answers[error], memory_order_acquire);
@@ -113,7 +115,10 @@ struct traffic request_metrics_sum(const struct request_metrics *requests)
         .received_bytes = counter_value(requests->received_bytes),
         .sent_bytes = counter_value(requests->sent_bytes),
     };
-    for (unsigned i = 0; i < S3_OP_END; i++)
-        add_operation(&requests->operations[i], &traffic);
+    for (unsigned i = 0; i < S3_OP_END; i++) {
+        /* A listener's request lasts as long as its client wants. */
+        bool has_latency = i != S3_OP_LISTEN_BUCKET && i != S3_OP_LISTEN_SERVICE;
+        add_operation(&requests->operations[i], has_latency, &traffic);
+    }
     return traffic;
 }

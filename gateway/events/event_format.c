@@ -215,6 +215,12 @@ void event_format_message(struct bytes *out, const struct event *event,
                   text_of(principal), "requestParameters", "sourceIPAddress", text_of(source),
                   "responseElements", "x-amz-request-id", request_id_of(event->origin.request_id),
                   "x-amz-id-2", HOST_ID, "s3", entity_of(event));
+    if (format->for_listener) {
+        json_object_set_new(record, "eventName", json_sprintf("s3:%s", kind->name));
+        json_object_set_new(json_object_get(json_object_get(record, "s3"), "object"), "key",
+                            text_of(event->key));
+        json_object_set_new(record, "source", json_pack("{so}", "host", text_of(source)));
+    }
     if (event->type == EVENT_TRANSITION)
         json_object_set_new(record, "lifecycleEventData", transition_of(event, format->classes));
     append_document(out, json_pack("{s[o]}", "Records", record));

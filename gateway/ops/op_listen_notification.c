@@ -176,7 +176,8 @@ static enum s3_error add_event(struct io *io, struct listener *listener, struct 
         TRY(s3_error_from(meta_class_names(io, options->meta, &listener->classes), "class names"));
     event.origin.bucket = slice_of_text(bucket->name);
     event.owner = slice_of_text(bucket->owner);
-    struct event_format format = {.region = options->s3.region, .classes = &listener->classes};
+    struct event_format format = {
+        .region = options->s3.region, .classes = &listener->classes, .for_listener = true};
     event_format_message(&listener->lines, &event, &format);
     bytes_append_byte(&listener->lines, '\n');
     return listener->lines.bytes >= SEND_BYTES ? send_lines(io, listener) : S3_OK;

@@ -8,7 +8,7 @@ import time
 import pytest
 import wire
 from console_client import Console, allow, deny
-from receivers import SECONDS, key_of
+from receivers import SECONDS
 from server import Server
 
 WRITES = [("events", "s3:ObjectCreated:*"), ("events", "s3:ObjectRemoved:*")]
@@ -31,7 +31,7 @@ class Listener:
         while line := self.response.readline():
             assert time.monotonic() < until
             if records := json.loads(line)["Records"]:
-                return records[0]["eventName"], records[0]["s3"]["bucket"]["name"], key_of(records[0])
+                return records[0]["eventName"], records[0]["s3"]["bucket"]["name"], records[0]["s3"]["object"]["key"]
         assert self.response.read() == b""
         return None
 
@@ -60,17 +60,17 @@ def put(node, *paths):
 
 
 def test_a_listener_gets_the_events_that_it_asks_for_in_order(node):
-    filters = [("prefix", "a b/"), ("suffix", ".jpg"), ("events", "s3:ObjectCreated:Put")]
+    filters = [("prefix", "a b+ü/"), ("suffix", ".jpg"), ("events", "s3:ObjectCreated:Put")]
     with Listener(node, "one", filters) as some, Listener(node, "one", [*WRITES, ("suffix", "")]) as every:
-        put(node, "two/a b/0.jpg", "one/a b/1.txt", "one/2.jpg")
+        put(node, "two/a b+ü/0.jpg", "one/a b+ü/1.txt", "one/2.jpg")
         node.s3.delete_object(Bucket="one", Key="2.jpg")
-        put(node, "one/a b/3.jpg")
-        assert some.next() == ("ObjectCreated:Put", "one", "a b/3.jpg")
+        put(node, "one/a b+ü/3.jpg")
+        assert some.next() == ("s3:ObjectCreated:Put", "one", "a b+ü/3.jpg")
         assert [every.next()[::2] for _ in range(4)] == [
-            ("ObjectCreated:Put", "a b/1.txt"),
-            ("ObjectCreated:Put", "2.jpg"),
-            ("ObjectRemoved:Delete", "2.jpg"),
-            ("ObjectCreated:Put", "a b/3.jpg"),
+            ("s3:ObjectCreated:Put", "a b+ü/1.txt"),
+            ("s3:ObjectCreated:Put", "2.jpg"),
+            ("s3:ObjectRemoved:Delete", "2.jpg"),
+            ("s3:ObjectCreated:Put", "a b+ü/3.jpg"),
         ]
 
 

@@ -13,6 +13,9 @@ enum err event_name_parse(struct slice name, uint32_t *out_types);
 struct event_format {
     const char *region;                /* NULL: us-east-1 */
     const struct class_names *classes; /* for transitions; may be NULL */
+    /* As MinIO's clients expect: "s3:" before the event's name, the key without URL encoding, and
+     * the address in `source`. */
+    bool for_listener;
 };
 /* Append {"Records":[...]} with one record, on one line. It fits in EVENT_MESSAGE_BYTES_MAX. */
 void event_format_message(struct bytes *out, const struct event *event,

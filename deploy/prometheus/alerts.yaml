@@ -165,6 +165,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: some data cannot be moved"
           description: Run `shale admin rebalance` for the cause and the remedy; see docs/rebalancing.md.
+      - alert: ShaleNotificationTargetFailing
+        expr: max by (job, target) (shale_notification_target_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Events cannot be delivered to the notification target {{ $labels.target }}"
+          description: Run `shale admin targets` for the cause. The events stay queued; see docs/notifications.md.
+      - alert: ShaleNotificationQueueFilling
+        expr: max by (job, target) (shale_notification_queue_events / shale_notification_queue_limit_events) > 0.8
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The queue of the notification target {{ $labels.target }} is {{ $value | humanizePercentage }} full"
+          description: A full queue rejects writes or drops events. Repair the target or raise its limit; see docs/notifications.md.
+      - alert: ShaleNotificationsDropped
+        expr: max by (job, target) (increase(shale_notification_dropped_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Events for the notification target {{ $labels.target }} were dropped"
+          description: Its queue was full or was purged. The receiver has to list the buckets to catch up.
       - alert: ShaleClockOffset
         expr: abs(shale_clock_offset_seconds) > 30
         for: 5m

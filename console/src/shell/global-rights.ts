@@ -16,6 +16,8 @@ const GLOBAL_ACTIONS = {
   configure: "admin:ConfigUpdate",
   dataUsage: "admin:DataUsageInfo",
   setQuota: "admin:SetBucketQuota",
+  listTargets: "admin:ListNotificationTargets",
+  setTarget: "admin:SetNotificationTarget",
   listUsers: "admin:ListUsers",
   createUser: "admin:CreateUser",
   deleteUser: "admin:DeleteUser",

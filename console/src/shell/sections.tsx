@@ -2,6 +2,7 @@
 import {
   mdiAccountGroupOutline,
   mdiAccountOutline,
+  mdiBellOutline,
   mdiDatabaseOutline,
   mdiKeyOutline,
   mdiScriptTextOutline,
@@ -18,6 +19,7 @@ import { PoliciesPage } from "../pages/access/policies-page";
 import { UsersPage } from "../pages/access/users-page";
 import { BucketsSection } from "../pages/buckets/section";
 import { ClusterPage } from "../pages/cluster/cluster-page";
+import { TargetsPage } from "../pages/targets/targets-page";
 import type { GlobalRights } from "./global-rights";
 
 export interface Section {
@@ -87,5 +89,13 @@ export const SECTIONS: Section[] = [
     group: "System",
     offered: (may) => may.serverInfo,
     Page: ClusterPage,
+  },
+  {
+    path: "targets",
+    title: "Notifications",
+    icon: mdiBellOutline,
+    group: "System",
+    offered: (may) => may.listTargets,
+    Page: TargetsPage,
   },
 ];

@@ -24,6 +24,8 @@ const ACTIONS = {
   setBlock: "s3:PutBucketPublicAccessBlock",
   getCors: "s3:GetBucketCORS",
   setCors: "s3:PutBucketCORS",
+  getNotifications: "s3:GetBucketNotification",
+  setNotifications: "s3:PutBucketNotification",
   getLifecycle: "s3:GetLifecycleConfiguration",
   setLifecycle: "s3:PutLifecycleConfiguration",
 };

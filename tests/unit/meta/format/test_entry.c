@@ -164,6 +164,21 @@ static const struct {
                                              .envelope = {(const uint8_t *)"old", 3},
                                              .replacement = {(const uint8_t *)"new", 3}}},
                  1}}},
+    {"with origin",
+     {.type = COMMAND_OBJECT_DELETE,
+      .has_origin = true,
+      .origin = {.bucket = {(const uint8_t *)"b", 1},
+                 .request_id = UINT64_MAX,
+                 .type = EVENT_CREATED_POST},
+      .delete = {.bucket_id = 7, .key = {(const uint8_t *)"k", 1}}}},
+    {"target put",
+     {.type = COMMAND_TARGET_PUT,
+      .target = {.target = {.name = "t", .backlog_max = EVENT_BACKLOG_MAX}}}},
+    {"target remove", {.type = COMMAND_TARGET_REMOVE, .target = {.target = {.name = "t"}}}},
+    {"event ack",
+     {.type = COMMAND_EVENT_ACK, .ack = {.positions = (uint64_t[]){7, 300}, .count = 2}}},
+    {"event discard", {.type = COMMAND_EVENT_DISCARD, .discard = {3, 300}}},
+    {"event access", {.type = COMMAND_EVENT_ACCESS, .event = {.type = EVENT_ACCESSED_GET}}},
     {"expand", {.type = COMMAND_EXPAND}},
     {"usage count", {.type = COMMAND_USAGE_COUNT}},
     {"quota",
@@ -182,6 +197,7 @@ static void commands_are_read_as_written(void **unused)
         AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
         AUTO_VALUE(bytes) again = {.max = ENTRY_BYTES_MAX};
         assert_int_equal(command_encode(&encoded, &cases[i].command), OK);
+        assert_int_equal(command_peek_type(bytes_slice(&encoded)), cases[i].command.type);
         struct command command;
         if (command_decode(bytes_slice(&encoded), &command) != OK)
             fail_msg("%s is not decoded", cases[i].name);
@@ -234,6 +250,7 @@ static void results_are_read_as_written(void **unused)
     (void)unused;
     const struct result results[] = {
         {.outcome = RESULT_STALE},
+        {.outcome = RESULT_APPLIED, .kind = RESULT_QUEUE_FULL, .full_target = "t"},
         {.outcome = RESULT_APPLIED, .err = ERR_PRECONDITION},
         {.outcome = RESULT_APPLIED, .kind = RESULT_STAMP, .written = {1, UINT64_MAX, 0}},
         {.outcome = RESULT_APPLIED,

@@ -4,12 +4,14 @@ add_subdirectory(terminal)
 add_subdirectory(offline)
 add_subdirectory(admin)
 add_subdirectory(bench)
+add_subdirectory(import)
 
 add_executable(shale
     console_listener.c doctor.c main.c meta.c offline_main.c options.c preflight.c server.c
     server_command.c kms_flags.c spare_memory.c vacant.c
     website_listener.c)
-target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_terminal offline node_admin
+target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_import cli_terminal
+    offline node_admin
     node_console node_mc node cluster erasure http http_client runtime_linux PkgConfig::CRYPTO m)
 set_target_properties(shale PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 target_compile_definitions(shale PRIVATE SHALE_VERSION="${PROJECT_VERSION}")

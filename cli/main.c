@@ -2,6 +2,7 @@
 #include "admin_command.h"
 #include "bench.h"
 #include "command.h"
+#include "import_command.h"
 #include "meta.h"
 #include "offline_main.h"
 #include "server_command.h"
@@ -10,8 +11,9 @@
 #include <string.h>
 
 static const struct command *const commands[] = {
-    &server_command, &admin_command,   &doctor_command, &bench_command,
-    &fsck_command,   &extract_command, &meta_command,   NULL,
+    &server_command,  &admin_command, &doctor_command,
+    &import_command,  &bench_command, &fsck_command,
+    &extract_command, &meta_command,  NULL,
 };
 
 static const struct flag flags[] = {

@@ -1,0 +1,148 @@
+/* Imports one bucket: the workers take keys from the merged listings of both sides. */
+#include "import_private.h"
+
+#include "base/mem.h"
+#include "listing.h"
+#include "runtime/sync.h"
+
+enum { UPLOAD_PAGES_MAX = 10000 };
+
+struct scan {
+    struct bucket_job job;
+    struct listing source, destination;
+    struct fiber_mutex mutex; /* of the listings */
+    bool has_failed;
+};
+
+static bool must_stop(const struct import *import)
+{
+    return service_is_down(&import->source) || service_is_down(&import->destination);
+}
+
+/* `*out_key` is NULL at the end. */
+static enum err next_key(struct io *io, struct scan *scan, char **out_key, struct history *source,
+                         struct history *destination)
+{
+    struct worker *main = &scan->job.import->main;
+    const char *theirs = NULL;
+    const char *ours = NULL;
+    main->cause = main->source.cause;
+    TRY(listing_peek(io, &scan->source, &theirs));
+    main->cause = main->destination.cause;
+    TRY(listing_peek(io, &scan->destination, &ours));
+    if (theirs == NULL && ours == NULL)
+        return OK;
+    bool is_theirs = ours == NULL || (theirs != NULL && strcmp(theirs, ours) < 0);
+    *out_key = mem_format("%s", is_theirs ? theirs : ours);
+    TRY(listing_take(io, &scan->destination, *out_key, destination));
+    main->cause = main->source.cause;
+    return listing_take(io, &scan->source, *out_key, source);
+}
+
+static void work(struct io *io, void *argument)
+{
+    struct worker *worker = argument;
+    struct scan *scan = CONTAINER_OF(worker->job, struct scan, job);
+    while (!scan->has_failed && !must_stop(scan->job.import)) {
+        AUTO_STRING key = NULL;
+        AUTO_VALUE(history) source = {0};
+        AUTO_VALUE(history) destination = {0};
+        if (fiber_mutex_lock(io, &scan->mutex) != OK)
+            continue; /* the wait timed out while the holder retries a listing */
+        if (!scan->has_failed && next_key(io, scan, &key, &source, &destination) != OK) {
+            JOB_NOTE(&scan->job, FINDING_FAILED, NULL, "cannot list the remaining objects: %s",
+                     scan->job.import->main.cause);
+            scan->has_failed = true;
+        }
+        fiber_mutex_unlock(io, &scan->mutex);
+        if (key == NULL || scan->has_failed)
+            return;
+        key_sync(io, worker, key, &source, &destination);
+    }
+}
+
+static void copy_objects(struct io *io, struct scan *scan)
+{
+    struct bucket_job *job = &scan->job;
+    struct import *import = job->import;
+    struct fiber_group group;
+    scan->source = (struct listing){
+        .remote = &import->main.source, .bucket = job->name, .versioned = job->versioned};
+    scan->destination = (struct listing){.remote = &import->main.destination,
+                                         .bucket = job->exists ? job->name : NULL,
+                                         .versioned = true};
+    fiber_mutex_init(&scan->mutex);
+    fiber_group_init(&group);
+    for (uint32_t i = 0; i < import->worker_count; i++) {
+        import->workers[i].job = job;
+        if (fiber_group_spawn(io, &group, work, &import->workers[i]) != OK)
+            JOB_NOTE(job, FINDING_FAILED, NULL, "cannot start a worker; lower --parallel");
+    }
+    fiber_group_wait(io, &group);
+    listing_deinit(&scan->source);
+    listing_deinit(&scan->destination);
+}
+
+/* With the import header, the destination aborts only an upload that an import has begun. */
+static enum err abort_upload(struct io *io, struct worker *main, const xmlNode *upload)
+{
+    AUTO_STRING key = NULL;
+    AUTO_STRING query = s3_call_parameter("uploadId", s3_reply_text(upload, "UploadId"));
+    TRY(listing_decode_key(s3_reply_text(upload, "Key"), true, &key));
+    enum err err = worker_call(
+        io, main, &main->destination,
+        (struct remote_request){.method = "DELETE",
+                                .key = key,
+                                .query = query,
+                                .headers = SLICE_LITERAL("x-amz-shale-import: abort\r\n")});
+    return err == ERR_PRECONDITION || err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err abort_uploads(struct io *io, struct worker *main)
+{
+    AUTO_STRING position = mem_format("%s", "");
+    for (unsigned page = 0; page < UPLOAD_PAGES_MAX; page++) {
+        AUTO_STRING query = mem_format("uploads=&encoding-type=url%s", position);
+        TRY(worker_call(io, main, &main->destination,
+                        (struct remote_request){.method = "GET", .query = query}));
+        AUTO_VALUE(s3_reply) reply = s3_reply_parse(bytes_slice(&main->destination.body));
+        for (const xmlNode *node = s3_reply_child(reply.root, "Upload"); node != NULL;
+             node = node->next) {
+            if (s3_reply_is(node, "Upload"))
+                TRY(abort_upload(io, main, node));
+        }
+        if (strcmp(s3_reply_text(reply.root, "IsTruncated"), "true") != 0)
+            break;
+        AUTO_STRING key = NULL;
+        TRY(listing_decode_key(s3_reply_text(reply.root, "NextKeyMarker"), true, &key));
+        AUTO_STRING key_marker = s3_call_parameter("key-marker", key);
+        AUTO_STRING id_marker =
+            s3_call_parameter("upload-id-marker", s3_reply_text(reply.root, "NextUploadIdMarker"));
+        mem_free(position);
+        position = mem_format("&%s&%s", key_marker, id_marker);
+    }
+    return OK;
+}
+
+void bucket_copy(struct io *io, struct import *import, const char *name)
+{
+    struct scan scan = {.job = {.import = import, .name = name}};
+    struct bucket_job *job = &scan.job;
+    uint64_t failures = import->report.findings[FINDING_FAILED];
+    import->main.job = job;
+    if (!must_stop(import) && bucket_prepare(io, job) != OK) {
+        JOB_NOTE(job, FINDING_FAILED, NULL, "cannot import the bucket: %s", import->main.cause);
+        return;
+    }
+    copy_objects(io, &scan);
+    if (must_stop(import)) {
+        JOB_NOTE(job, FINDING_FAILED, NULL, "the import stopped because the %s keeps failing",
+                 service_is_down(&import->source) ? "source" : "destination");
+        return;
+    }
+    if (!import->dry_run && abort_uploads(io, &import->main) != OK)
+        JOB_NOTE(job, FINDING_FAILED, NULL, "cannot abort unfinished uploads: %s",
+                 import->main.cause);
+    bucket_finish(io, job, import->report.findings[FINDING_FAILED] == failures);
+    import->report.buckets_done++;
+}

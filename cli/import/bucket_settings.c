@@ -1,0 +1,411 @@
+/* Copies the settings of a bucket. A setting that the destination already has is replaced only on
+ * request, because nothing tells whether an earlier run or an administrator made it. */
+#include "import_private.h"
+
+#include "base/mem.h"
+#include "equivalence.h"
+#include "properties.h"
+
+#include <inttypes.h>
+
+struct setting {
+    const char *title, *subresource;
+    const char *root; /* of its document; NULL: a policy in JSON */
+    bool by_rule;     /* if the destination refuses the document, its rules are tried one by one */
+    bool is_final;    /* it would act on the copy, or refuse part of it, while the import goes on */
+};
+
+static const struct setting versioning = {
+    .title = "versioning state", .subresource = "versioning", .root = "VersioningConfiguration"};
+static const struct setting ownership = {
+    .title = "object ownership", .subresource = "ownershipControls", .root = "OwnershipControls"};
+static const struct setting block = {.title = "public access block",
+                                     .subresource = "publicAccessBlock",
+                                     .root = "PublicAccessBlockConfiguration"};
+static const struct setting lock = {.title = "object lock configuration",
+                                    .subresource = "object-lock",
+                                    .root = "ObjectLockConfiguration"};
+static const struct setting acl = {
+    .title = "ACL", .subresource = "acl", .root = "AccessControlPolicy"};
+static const struct setting policy = {.title = "bucket policy", .subresource = "policy"};
+static const struct setting after_objects[] = {
+    {.title = "tag set", .subresource = "tagging", .root = "Tagging"},
+    {.title = "CORS configuration", .subresource = "cors", .root = "CORSConfiguration"},
+    {.title = "default encryption",
+     .subresource = "encryption",
+     .root = "ServerSideEncryptionConfiguration"},
+    {.title = "website configuration", .subresource = "website", .root = "WebsiteConfiguration"},
+    {.title = "lifecycle configuration",
+     .subresource = "lifecycle",
+     .root = "LifecycleConfiguration",
+     .by_rule = true,
+     .is_final = true},
+    {.title = "notification configuration",
+     .subresource = "notification",
+     .root = "NotificationConfiguration",
+     .by_rule = true,
+     .is_final = true},
+};
+static const struct setting unsupported[] = {
+    {.title = "replication", .subresource = "replication", .root = "ReplicationConfiguration"},
+    {.title = "access logging", .subresource = "logging", .root = "BucketLoggingStatus"},
+};
+
+/* A setting of one side. Zeroed: there is none. */
+struct document {
+    struct s3_reply xml;
+    json_t *json;
+};
+
+static void document_deinit(struct document *document)
+{
+    s3_reply_deinit(&document->xml);
+    json_decref(document->json);
+}
+
+static bool is_set(const struct document *document)
+{
+    return document->json != NULL || !equivalent_xml(document->xml.root, NULL);
+}
+
+static bool is_same(const struct document *a, const struct document *b)
+{
+    return a->json != NULL && b->json != NULL
+               ? equivalent_json(a->json, b->json)
+               : a->json == b->json && equivalent_xml(a->xml.root, b->xml.root);
+}
+
+/* --- reading and writing --- */
+
+static enum err read_setting(struct io *io, struct bucket_job *job, struct remote *remote,
+                             const struct setting *setting, struct document *document)
+{
+    struct worker *main = &job->import->main;
+    if (remote == &main->destination && !job->exists)
+        return OK;
+    AUTO_STRING query = mem_format("%s=", setting->subresource);
+    enum err err =
+        worker_call(io, main, remote, (struct remote_request){.method = "GET", .query = query});
+    if (err == ERR_UNSUPPORTED ||
+        (err == ERR_NOT_FOUND && strcmp(remote->code, "NoSuchBucket") != 0))
+        return OK;
+    TRY(err);
+    /* A service that does not know the subresource can respond with a listing. */
+    if (setting->root == NULL)
+        document->json = json_loadb((const char *)remote->body.data, remote->body.bytes, 0, NULL);
+    else if (s3_reply_is(remote->reply.root, setting->root))
+        document->xml = s3_reply_parse(bytes_slice(&remote->body));
+    return OK;
+}
+
+static enum err put(struct io *io, struct bucket_job *job, const struct setting *setting,
+                    struct slice headers, struct slice body)
+{
+    struct worker *main = &job->import->main;
+    if (job->import->dry_run)
+        return OK;
+    AUTO_STRING query = mem_format("%s=", setting->subresource);
+    return worker_call(
+        io, main, &main->destination,
+        (struct remote_request){
+            .method = "PUT", .query = query, .headers = headers, .body = body, .with_md5 = true});
+}
+
+static enum err put_document(struct io *io, struct bucket_job *job, const struct setting *setting,
+                             const struct document *document)
+{
+    xmlChar *xml = NULL;
+    int bytes = 0;
+    char *json = document->json != NULL ? json_dumps(document->json, JSON_COMPACT) : NULL;
+    if (json == NULL)
+        xmlDocDumpMemoryEnc(document->xml.xml, &xml, &bytes, "UTF-8");
+    enum err err = put(io, job, setting, slice_of(NULL, 0),
+                       json != NULL ? slice_of_text(json) : slice_of(xml, (size_t)bytes));
+    xmlFree(xml);
+    mem_free(json);
+    return err;
+}
+
+static bool is_refusal(enum err err)
+{
+    return err == ERR_INVALID || err == ERR_UNSUPPORTED;
+}
+
+/* Build the configuration up from nothing, without the rules that the destination refuses. */
+static enum err put_rules(struct io *io, struct bucket_job *job, const struct setting *setting,
+                          const struct document *wanted)
+{
+    AUTO_VALUE(document) accepted = {.xml.xml = xmlNewDoc((const xmlChar *)"1.0")};
+    accepted.xml.root = xmlDocCopyNode(wanted->xml.root, accepted.xml.xml, 2); /* no children */
+    (void)xmlDocSetRootElement(accepted.xml.xml, accepted.xml.root);           /* there was none */
+    unsigned number = 0;
+    for (xmlNode *node = xmlFirstElementChild(wanted->xml.root); node != NULL;
+         node = xmlNextElementSibling(node)) {
+        xmlNode *rule = xmlAddChild(accepted.xml.root, xmlDocCopyNode(node, accepted.xml.xml, 1));
+        enum err err = put_document(io, job, setting, &accepted);
+        number++;
+        if (!is_refusal(err)) {
+            TRY(err);
+            continue;
+        }
+        JOB_NOTE(job, FINDING_DIFFERS, NULL, "cannot copy rule %u (id \"%s%s\") of the %s: %s",
+                 number, s3_reply_text(node, "ID"), s3_reply_text(node, "Id"), setting->title,
+                 job->import->main.cause);
+        xmlUnlinkNode(rule);
+        xmlFreeNode(rule);
+    }
+    job->import->report.settings += accepted.xml.root->children != NULL;
+    return OK;
+}
+
+/* --- deciding --- */
+
+/* Whether a setting that differs between the two sides is to be written now; if not, say why. */
+static bool should_write(struct bucket_job *job, const char *title, bool is_final, bool exists,
+                         bool complete)
+{
+    if (exists && !job->import->replace_settings)
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "the destination has a different %s; --replace-settings replaces it", title);
+    else if (is_final && !(job->import->final && complete))
+        JOB_NOTE(job, FINDING_DIFFERS, NULL, "the %s is deferred until a run with --final%s", title,
+                 job->import->final ? " in which no object fails" : "");
+    else
+        return true;
+    return false;
+}
+
+static void note_error(struct bucket_job *job, const char *title, enum err err)
+{
+    if (err != OK)
+        JOB_NOTE(job, is_refusal(err) ? FINDING_DIFFERS : FINDING_FAILED, NULL,
+                 "cannot copy the %s: %s", title, job->import->main.cause);
+}
+
+/* The source names a key by its own ARN. */
+static void rename_kms_key(const struct import *import, const struct document *document)
+{
+    xmlNode *choice = s3_reply_child(s3_reply_child(document->xml.root, "Rule"),
+                                     "ApplyServerSideEncryptionByDefault");
+    const char *key = s3_reply_text(choice, "KMSMasterKeyID");
+    if (key[0] == '\0')
+        return;
+    AUTO_STRING name = mem_format("%s", properties_kms_key(import, key));
+    xmlNodeSetContent(s3_reply_child(choice, "KMSMasterKeyID")->children, (const xmlChar *)name);
+}
+
+/* ERR_EXISTS: the setting was held back, which has been reported. */
+static enum err copy_setting(struct io *io, struct bucket_job *job, const struct setting *setting,
+                             bool complete)
+{
+    struct worker *main = &job->import->main;
+    AUTO_VALUE(document) wanted = {0};
+    AUTO_VALUE(document) found = {0};
+    TRY(read_setting(io, job, &main->source, setting, &wanted));
+    if (!is_set(&wanted) && setting != &policy)
+        return OK;
+    TRY(read_setting(io, job, &main->destination, setting, &found));
+    rename_kms_key(job->import, &wanted);
+    if (is_same(&wanted, &found))
+        return OK;
+    if (!is_set(&wanted) || (setting == &policy && job->lacks_block)) {
+        JOB_NOTE(job, FINDING_DIFFERS, NULL, "%s",
+                 is_set(&wanted) ? "the bucket policy is not copied without the public access block"
+                                 : "the destination has a bucket policy, but the source has none");
+        return ERR_EXISTS;
+    }
+    if (!should_write(job, setting->title, setting->is_final, is_set(&found), complete))
+        return ERR_EXISTS;
+    enum err err = put_document(io, job, setting, &wanted);
+    if (is_refusal(err) && setting->by_rule)
+        return put_rules(io, job, setting, &wanted);
+    job->import->report.settings += err == OK;
+    return err;
+}
+
+/* False if the destination may lack the source's setting. */
+static bool try_setting(struct io *io, struct bucket_job *job, const struct setting *setting,
+                        bool complete)
+{
+    enum err err = copy_setting(io, job, setting, complete);
+    note_error(job, setting->title, err == ERR_EXISTS ? OK : err);
+    return err == OK;
+}
+
+/* --- before the objects --- */
+
+static const char *ownership_of(const struct document *document)
+{
+    return s3_reply_text(s3_reply_child(document->xml.root, "Rule"), "ObjectOwnership");
+}
+
+static enum err create(struct io *io, struct bucket_job *job)
+{
+    struct worker *main = &job->import->main;
+    AUTO_VALUE(document) controls = {0};
+    enum err err = read_setting(io, job, &main->source, &ownership, &controls);
+    TRY(is_refusal(err) ? OK : err); /* it is reported when the setting is copied */
+    bool is_enforced = strcmp(ownership_of(&controls), "BucketOwnerEnforced") == 0;
+    bool is_preferred = strcmp(ownership_of(&controls), "BucketOwnerPreferred") == 0;
+    /* MinIO has no ACLs, but responds as if everything were private. */
+    job->has_acls = !is_enforced && !job->import->source.is_minio;
+    if (job->has_acls) {
+        AUTO_VALUE(document) grants = {0};
+        err = read_setting(io, job, &main->source, &acl, &grants);
+        TRY(is_refusal(err) ? OK : err);
+        note_error(job, "ACLs", err);
+        job->has_acls = grants.xml.root != NULL;
+    }
+    err = worker_call(io, main, &main->destination, (struct remote_request){.method = "HEAD"});
+    job->exists = err == OK;
+    if (err != ERR_NOT_FOUND || job->import->dry_run)
+        return err == ERR_NOT_FOUND ? OK : err;
+    const char *mode = is_enforced    ? "BucketOwnerEnforced"
+                       : is_preferred ? "BucketOwnerPreferred"
+                                      : "ObjectWriter";
+    AUTO_STRING header =
+        is_enforced || job->has_acls ? mem_format("x-amz-object-ownership: %s\r\n", mode) : NULL;
+    err = worker_call(io, main, &main->destination,
+                      (struct remote_request){.method = "PUT", .headers = slice_of_text(header)});
+    job->exists = err == OK || strcmp(main->destination.code, "BucketAlreadyOwnedByYou") == 0;
+    return job->exists ? OK : err;
+}
+
+/* An imported version says itself whether it has an id, so the state can be set first. */
+static enum err copy_versioning(struct io *io, struct bucket_job *job)
+{
+    struct worker *main = &job->import->main;
+    AUTO_VALUE(document) wanted = {0};
+    AUTO_VALUE(document) found = {0};
+    TRY(read_setting(io, job, &main->source, &versioning, &wanted));
+    TRY(read_setting(io, job, &main->destination, &versioning, &found));
+    const xmlNode *root = wanted.xml.root;
+    const char *status = s3_reply_text(root, "Status");
+    const char *former = s3_reply_text(found.xml.root, "Status");
+    bool is_enabled = strcmp(status, "Enabled") == 0;
+    job->versioned = is_enabled || strcmp(status, "Suspended") == 0;
+    if (s3_reply_child(root, "ExcludedPrefixes") != NULL ||
+        strcmp(s3_reply_text(root, "ExcludeFolders"), "true") == 0 ||
+        strcmp(s3_reply_text(root, "MfaDelete"), "Enabled") == 0)
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "exclusions from versioning and MFA delete are not supported");
+    /* Enabling loses nothing, whoever has suspended it. */
+    if (!job->versioned || strcmp(status, former) == 0 ||
+        !should_write(job, versioning.title, false, former[0] != '\0' && !is_enabled, true))
+        return OK;
+    AUTO_STRING document = mem_format(
+        "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", status);
+    job->import->report.settings++;
+    return put(io, job, &versioning, slice_of(NULL, 0), slice_of_text(document));
+}
+
+/* Whether a public ACL would be accepted. A dry run predicts that from the source. */
+static enum err check_acls(struct io *io, struct bucket_job *job)
+{
+    struct worker *main = &job->import->main;
+    struct remote *remote = job->exists ? &main->destination : &main->source;
+    AUTO_VALUE(document) controls = {0};
+    AUTO_VALUE(document) blocked = {0};
+    if (!job->has_acls || job->lacks_block)
+        return OK;
+    TRY(read_setting(io, job, remote, &ownership, &controls));
+    TRY(read_setting(io, job, remote, &block, &blocked));
+    job->takes_acls = strcmp(ownership_of(&controls), "BucketOwnerEnforced") != 0 &&
+                      strcmp(s3_reply_text(blocked.xml.root, "BlockPublicAcls"), "true") != 0;
+    return OK;
+}
+
+enum err bucket_prepare(struct io *io, struct bucket_job *job)
+{
+    TRY(create(io, job));
+    TRY(copy_versioning(io, job));
+    /* Imported versions are exempt from the default retention. If a lock is missing, the writes
+     * of locked versions fail. */
+    (void)try_setting(io, job, &lock, true);
+    (void)try_setting(io, job, &ownership, true);
+    job->lacks_block = !try_setting(io, job, &block, true);
+    return check_acls(io, job);
+}
+
+/* --- after the objects --- */
+
+static enum err read_grants(struct io *io, struct bucket_job *job, struct remote *remote,
+                            struct bytes *out)
+{
+    AUTO_VALUE(document) document = {0};
+    TRY(read_setting(io, job, remote, &acl, &document));
+    if (document.xml.root != NULL)
+        properties_grants(&job->import->main, remote, NULL, out);
+    return OK;
+}
+
+static enum err copy_acl(struct io *io, struct bucket_job *job)
+{
+    struct worker *main = &job->import->main;
+    AUTO_VALUE(bytes) wanted = {.max = REMOTE_HEADERS_BYTES_MAX};
+    AUTO_VALUE(bytes) found = {.max = REMOTE_HEADERS_BYTES_MAX};
+    TRY(read_grants(io, job, &main->source, &wanted));
+    TRY(read_grants(io, job, &main->destination, &found));
+    if (slice_equal(bytes_slice(&wanted), bytes_slice(&found)) ||
+        !should_write(job, acl.title, false, found.bytes > 0, true))
+        return OK;
+    job->import->report.settings++;
+    return put(io, job, &acl,
+               wanted.bytes > 0 ? bytes_slice(&wanted) : SLICE_LITERAL("x-amz-acl: private\r\n"),
+               slice_of(NULL, 0));
+}
+
+static uint64_t number_of(const json_t *object, const char *name)
+{
+    json_int_t number = json_integer_value(json_object_get(object, name));
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static enum err copy_minio_quota(struct io *io, struct bucket_job *job, bool complete)
+{
+    struct import *import = job->import;
+    struct remote *source = &import->main.source;
+    AUTO_STRING bucket = s3_call_parameter("bucket", job->name);
+    struct remote_request request = {
+        .method = "GET", .bucket = "minio", .key = "admin/v3/get-bucket-quota", .query = bucket};
+    import->main.cause = source->cause;
+    enum err err = remote_call(io, source, &request);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    json_t *quota = json_loadb((const char *)source->body.data, source->body.bytes, 0, NULL);
+    uint64_t wanted = number_of(quota, number_of(quota, "size") > 0 ? "size" : "quota");
+    json_decref(quota);
+    if (wanted == 0)
+        return OK;
+    AUTO_STRING target = mem_format("/buckets/quota?%s", bucket);
+    json_t *usage = NULL;
+    if (job->exists)
+        TRY(admin_remote_call(io, import, "GET", target, NULL, &usage));
+    uint64_t found = number_of(
+        json_object_get(json_array_get(json_object_get(usage, "buckets"), 0), "quota"), "bytes");
+    json_decref(usage);
+    if (found == wanted || !should_write(job, "quota", true, found > 0, complete))
+        return OK;
+    AUTO_STRING change = mem_format("%s&bytes=%" PRIu64, target, wanted);
+    import->report.settings++;
+    return import->dry_run ? OK : admin_remote_call(io, import, "POST", change, NULL, NULL);
+}
+
+void bucket_finish(struct io *io, struct bucket_job *job, bool complete)
+{
+    for (size_t i = 0; i < sizeof after_objects / sizeof after_objects[0]; i++)
+        (void)try_setting(io, job, &after_objects[i], complete);
+    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
+        AUTO_VALUE(document) document = {0};
+        note_error(job, unsupported[i].title,
+                   read_setting(io, job, &job->import->main.source, &unsupported[i], &document));
+        if (is_set(&document))
+            JOB_NOTE(job, FINDING_DIFFERS, NULL, "%s is not supported", unsupported[i].title);
+    }
+    if (job->has_acls)
+        note_error(job, acl.title, copy_acl(io, job));
+    if (job->import->source.is_minio)
+        note_error(job, "quota", copy_minio_quota(io, job, complete));
+    /* Last, because a Deny in it also applies to the import. */
+    (void)try_setting(io, job, &policy, complete);
+}

@@ -1,0 +1,359 @@
+/* See iam_copy.h. Each record is created by one request, so a run can be interrupted anywhere. */
+#include "iam_copy.h"
+
+#include "base/mem.h"
+#include "equivalence.h"
+#include "s3/uri.h"
+
+#define ROOT_ACCOUNTS_USER "root-service-accounts" /* as for `mc admin accesskey create` */
+
+struct copy {
+    struct io *io;
+    struct import *import;
+    const struct iam_export *export;
+    json_t *existing; /* the destination's response to GET /access */
+    /* What the destination now has: for each name in the export, its name there, or null. */
+    json_t *policies, *groups, *users;
+};
+
+static const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+static bool contains(const json_t *names, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        if (slice_equal_text(slice_of_text(json_string_value(json_array_get(names, i))), name))
+            return true;
+    }
+    return false;
+}
+
+static json_t *find_existing(const struct copy *copy, const char *kind, const char *field,
+                             const char *name)
+{
+    const json_t *records = json_object_get(copy->existing, kind);
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        if (strcmp(text_of(json_array_get(records, i), field), name) == 0)
+            return json_array_get(records, i);
+    }
+    return NULL;
+}
+
+static void note(struct copy *copy, enum err err, const char *kind, const char *name,
+                 const char *cause)
+{
+    AUTO_STRING subject = mem_format("%s %s", kind, name);
+    import_report_note(&copy->import->report, err == ERR_IO ? FINDING_FAILED : FINDING_DIFFERS,
+                       subject, NULL, "%s", cause);
+}
+
+static bool post(struct copy *copy, const char *kind, const char *name, const char *target,
+                 const json_t *body)
+{
+    struct import *import = copy->import;
+    enum err err =
+        import->dry_run ? OK : admin_remote_call(copy->io, import, "POST", target, body, NULL);
+    if (err != OK)
+        note(copy, err, kind, name, import->main.cause);
+    import->report.accounts += err == OK;
+    return err == OK;
+}
+
+static void record(json_t *results, const char *name, const char *new_name)
+{
+    (void)json_object_set_new(results, name,
+                              new_name != NULL ? json_string(new_name) : json_null());
+}
+
+/* --- policies --- */
+
+static bool is_stock(json_t *document, const char *action)
+{
+    json_t *stock = json_pack("{s:s, s:{s:s, s:s, s:s}}", "Version", "2012-10-17", "Statement",
+                              "Effect", "Allow", "Action", action, "Resource", "arn:aws:s3:::*");
+    bool same = equivalent_json(document, stock);
+    json_decref(stock);
+    return same;
+}
+
+static bool is_reserved(const char *name)
+{
+    return strcmp(name, "readonly") == 0 || strcmp(name, "readwrite") == 0 ||
+           strcmp(name, "writeonly") == 0;
+}
+
+static bool store_policy(struct copy *copy, const char *name, json_t *document)
+{
+    AUTO_STRING parameter = s3_call_parameter("name", name);
+    AUTO_STRING target = mem_format("/access/policy?%s", parameter);
+    if (!contains(json_object_get(copy->existing, "policies"), name))
+        return post(copy, "policy", name, target, document);
+    json_t *found = NULL;
+    enum err err = admin_remote_call(copy->io, copy->import, "GET", target, NULL, &found);
+    bool same = err == OK && equivalent_json(document, found);
+    json_decref(found);
+    if (err != OK)
+        note(copy, err, "policy", name, copy->import->main.cause);
+    else if (!same && copy->import->replace_settings)
+        return post(copy, "policy", name, target, document);
+    else if (!same)
+        note(copy, ERR_EXISTS, "policy", name,
+             "the destination has a different policy of this name; --replace-settings replaces it");
+    return same;
+}
+
+/* The policy's name at the destination, or NULL. Shale's built-in policies cannot be changed, so
+ * one that differs gets a new name. That includes readonly, which in MinIO cannot list. */
+static const char *import_policy(struct copy *copy, const char *name)
+{
+    json_t *document = json_object_get(copy->export->policies, name);
+    if (json_object_get(copy->policies, name) == NULL) {
+        bool is_built_in = (strcmp(name, "readwrite") == 0 && is_stock(document, "s3:*")) ||
+                           (strcmp(name, "writeonly") == 0 && is_stock(document, "s3:PutObject"));
+        AUTO_STRING new_name =
+            mem_format("%s%s", is_reserved(name) && !is_built_in ? "minio-" : "", name);
+        record(copy->policies, name,
+               is_built_in || store_policy(copy, new_name, document) ? new_name : NULL);
+    }
+    return json_string_value(json_object_get(copy->policies, name));
+}
+
+/* Append the destination's names of the policies in a mapping. False if one is missing. */
+static bool import_attached(struct copy *copy, const json_t *mapping, json_t *names)
+{
+    bool complete = true;
+    for (struct slice rest = slice_of_text(text_of(mapping, "policy")); rest.bytes > 0;) {
+        size_t end = slice_find(rest, ',');
+        AUTO_STRING name = slice_to_text(slice_trim(slice_first(rest, end)));
+        rest = slice_skip(rest, end + 1);
+        if (json_object_get(copy->export->policies, name) == NULL)
+            continue; /* MinIO also ignores a policy that has been deleted */
+        const char *new_name = import_policy(copy, name);
+        if (new_name == NULL)
+            complete = false;
+        else if (!contains(names, new_name))
+            (void)json_array_append_new(names, json_string(new_name));
+    }
+    return complete;
+}
+
+/* --- users and groups --- */
+
+static void append_names(struct bytes *target, const char *parameter, const json_t *names)
+{
+    bytes_append_format(target, "&%s=", parameter);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        bytes_append_text(target, i > 0 ? "," : "");
+        s3_uri_encode(target, slice_of_text(json_string_value(json_array_get(names, i))), false);
+    }
+}
+
+static bool is_disabled(const json_t *entry)
+{
+    const char *status = text_of(entry, "status");
+    return strcmp(status, "enabled") != 0 && strcmp(status, "on") != 0;
+}
+
+/* A user has `groups`, and a group has NULL. True if the destination has exactly this record. */
+static bool store_principal(struct copy *copy, const char *name, json_t *policies, json_t *groups,
+                            bool disabled)
+{
+    const char *kind = groups != NULL ? "user" : "group";
+    const json_t *found = find_existing(copy, groups != NULL ? "users" : "groups", "name", name);
+    if (found != NULL && equivalent_json(policies, json_object_get(found, "policies")) &&
+        (groups == NULL || equivalent_json(groups, json_object_get(found, "groups"))) &&
+        disabled == json_is_true(json_object_get(found, "disabled")))
+        return true;
+    if (found != NULL && !copy->import->replace_settings) {
+        note(copy, ERR_EXISTS, kind, name,
+             "it exists at the destination with other policies, groups or status; "
+             "--replace-settings replaces them");
+        return false;
+    }
+    AUTO_VALUE(bytes) target = {.max = 3 * (size_t)IAM_EXPORT_BYTES_MAX};
+    AUTO_STRING parameter = s3_call_parameter("name", name);
+    bytes_append_format(&target, "/access/%s?%s&disabled=%s", kind, parameter,
+                        disabled ? "true" : "false");
+    append_names(&target, "policies", policies);
+    if (groups != NULL)
+        append_names(&target, "groups", groups);
+    AUTO_STRING text = slice_to_text(bytes_slice(&target));
+    return post(copy, kind, name, text, NULL);
+}
+
+static void import_group(struct copy *copy, const char *name, const json_t *group)
+{
+    json_t *policies = json_array();
+    bool complete =
+        import_attached(copy, json_object_get(copy->export->group_policies, name), policies);
+    if (!complete)
+        note(copy, ERR_INVALID, "group", name, "not imported, because one of its policies was not");
+    bool stored = complete && store_principal(copy, name, policies, NULL, is_disabled(group));
+    record(copy->groups, name, stored ? name : NULL);
+    json_decref(policies);
+}
+
+static void import_user(struct copy *copy, const char *name, const json_t *mapping, bool disabled)
+{
+    json_t *all = copy->export->groups;
+    json_t *policies = json_array();
+    json_t *groups = json_array();
+    bool complete = import_attached(copy, mapping, policies);
+    for (void *at = json_object_iter(all); at != NULL; at = json_object_iter_next(all, at)) {
+        const char *group = json_object_iter_key(at);
+        if (!contains(json_object_get(json_object_iter_value(at), "members"), name))
+            continue;
+        complete = complete && json_is_string(json_object_get(copy->groups, group));
+        (void)json_array_append_new(groups, json_string(group));
+    }
+    if (!complete)
+        note(copy, ERR_INVALID, "user", name,
+             "not imported, because one of its policies or groups was not");
+    bool stored = complete && store_principal(copy, name, policies, groups, disabled);
+    record(copy->users, name, stored ? name : NULL);
+    json_decref(policies);
+    json_decref(groups);
+}
+
+/* --- keys --- */
+
+/* A secret cannot be read back, but a signature shows whether it is the same. */
+static bool has_other_secret(struct copy *copy, const char *access_key, const char *secret_key)
+{
+    struct service service = copy->import->destination;
+    service.access_key = access_key;
+    service.secret_key = secret_key;
+    AUTO_VALUE(remote) remote = remote_of(&service, NULL);
+    return remote_call(copy->io, &remote, &(struct remote_request){.method = "GET"}) != OK &&
+           strcmp(remote.code, "SignatureDoesNotMatch") == 0;
+}
+
+/* Takes `key`, the body of the request. */
+static void store_key(struct copy *copy, const char *user, json_t *key)
+{
+    const char *access_key = text_of(key, "access_key");
+    const json_t *found = find_existing(copy, "keys", "access_key", access_key);
+    bool is_foreign = found != NULL && strcmp(text_of(found, "user"), user) != 0;
+    bool differs = found != NULL && !is_foreign &&
+                   (json_is_true(json_object_get(key, "disabled")) !=
+                        json_is_true(json_object_get(found, "disabled")) ||
+                    has_other_secret(copy, access_key, text_of(key, "secret_key")));
+    AUTO_STRING parameter = s3_call_parameter("user", user);
+    AUTO_STRING target = mem_format("/access/key?%s", parameter);
+    if (is_foreign)
+        note(copy, ERR_EXISTS, "key", access_key, "it belongs to another user at the destination");
+    else if (found == NULL || copy->import->replace_settings)
+        (void)post(copy, "key", access_key, target, key); /* a failure is noted */
+    else if (differs)
+        note(copy, ERR_EXISTS, "key", access_key,
+             "it exists at the destination with another secret or status; --replace-settings "
+             "replaces it");
+    json_decref(key);
+}
+
+/* The destination's user for a service account, or NULL. The export does not name MinIO's root. */
+static const char *parent_of(struct copy *copy, const char *parent)
+{
+    if (json_object_get(copy->users, parent) != NULL)
+        return json_string_value(json_object_get(copy->users, parent));
+    if (strcmp(parent, copy->import->source.access_key) != 0)
+        return NULL;
+    if (json_object_get(copy->users, ROOT_ACCOUNTS_USER) == NULL) {
+        json_t *mapping = json_pack("{s:s}", "policy", "consoleAdmin");
+        import_user(copy, ROOT_ACCOUNTS_USER, mapping, false);
+        json_decref(mapping);
+    }
+    return json_string_value(json_object_get(copy->users, ROOT_ACCOUNTS_USER));
+}
+
+static void import_service_account(struct copy *copy, const char *name, const json_t *account)
+{
+    const char *user = parent_of(copy, text_of(account, "parent"));
+    if (user == NULL) {
+        AUTO_STRING cause = mem_format("not imported, because its parent %.200s was not",
+                                       text_of(account, "parent"));
+        note(copy, ERR_INVALID, "key", name, cause);
+        return;
+    }
+    /* MinIO writes the year 1 or 1970 for "never". Any other text is the destination's to check. */
+    const char *expiration = text_of(account, "expiration");
+    bool expires = expiration[0] != '\0' && strncmp(expiration, "0001-", 5) != 0 &&
+                   strncmp(expiration, "1970-01-01", 10) != 0;
+    json_t *policy = json_object_get(account, "sessionPolicy");
+    if (json_is_object(policy) && json_array_size(json_object_get(policy, "Statement")) == 0 &&
+        text_of(policy, "Version")[0] == '\0')
+        policy = NULL; /* MinIO's empty policy: the parent's rights apply */
+    store_key(copy, user,
+              json_pack("{s:s, s:s, s:b, s:O?, s:s?, s:s, s:s}", "access_key", name, "secret_key",
+                        text_of(account, "secretKey"), "disabled", is_disabled(account), "policy",
+                        policy, "expires", expires ? expiration : NULL, "name",
+                        text_of(account, "name"), "description", text_of(account, "description")));
+}
+
+/* --- the whole --- */
+
+static void report_external(struct copy *copy, const char *kind, json_t *mappings,
+                            const json_t *known)
+{
+    const char *name = NULL;
+    json_t *mapping = NULL;
+    json_object_foreach(mappings, name, mapping)
+    {
+        if (json_object_get(known, name) == NULL && text_of(mapping, "policy")[0] != '\0')
+            note(copy, ERR_UNSUPPORTED, kind, name,
+                 "the policies of an LDAP or OpenID identity are not imported");
+    }
+}
+
+static void import_all(struct copy *copy)
+{
+    const struct iam_export *export = copy->export;
+    const char *name = NULL;
+    json_t *entry = NULL;
+    json_object_foreach(export->policies, name, entry)
+    {
+        /* MinIO's built-in policies are imported only if somebody has them. */
+        if (!is_reserved(name) && strcmp(name, "consoleAdmin") != 0 &&
+            strcmp(name, "diagnostics") != 0)
+            (void)import_policy(copy, name); /* a failure is noted */
+    }
+    json_object_foreach(export->groups, name, entry)
+    {
+        import_group(copy, name, entry);
+    }
+    json_object_foreach(export->users, name, entry)
+    {
+        import_user(copy, name, json_object_get(export->user_policies, name), is_disabled(entry));
+        if (json_is_string(json_object_get(copy->users, name)))
+            store_key(copy, name,
+                      json_pack("{s:s, s:s}", "access_key", name, "secret_key",
+                                text_of(entry, "secretKey")));
+    }
+    json_object_foreach(export->service_accounts, name, entry)
+    {
+        import_service_account(copy, name, entry);
+    }
+    report_external(copy, "user", export->user_policies, export->users);
+    report_external(copy, "user", export->sts_policies, export->users);
+    report_external(copy, "group", export->group_policies, export->groups);
+}
+
+void iam_copy(struct io *io, struct import *import, const struct iam_export *export)
+{
+    struct copy copy = {.io = io, .import = import, .export = export};
+    if (admin_remote_call(io, import, "GET", "/access", NULL, &copy.existing) != OK) {
+        note(&copy, ERR_IO, "IAM", "export", import->main.cause);
+        return;
+    }
+    copy.policies = json_object();
+    copy.groups = json_object();
+    copy.users = json_object();
+    import_all(&copy);
+    json_decref(copy.existing);
+    json_decref(copy.policies);
+    json_decref(copy.groups);
+    json_decref(copy.users);
+}

@@ -1,0 +1,90 @@
+/* What the parts of `shale import` share.
+ *
+ * An import keeps no state of its own. It compares the listings of both sides key by key, and
+ * appends the versions that the destination lacks. Each write stores its origin with the version,
+ * and commits only if the key's latest version is the expected one (gateway/object/imported.h). An
+ * interrupted, repeated or concurrent run therefore cannot duplicate or reorder versions. */
+#pragma once
+#include "admin_ask.h"
+#include "history.h"
+#include "import_report.h"
+#include "remote.h"
+
+#include <openssl/evp.h>
+
+/* The connections and buffers of one fiber. */
+struct worker {
+    struct lane *lane;
+    struct remote source, destination;
+    struct bytes piece, copy_piece; /* object data of the source and of the destination */
+    EVP_MD_CTX *md5;
+    struct bucket_job *job;
+    const char *cause; /* of the last failure: one of the remotes' */
+};
+
+struct import {
+    bool dry_run, final, verify, delete, replace_settings;
+    const char *kms_key; /* replaces the key of every SSE-KMS object, or NULL */
+    struct service source, destination;
+    char *owner; /* the destination's canonical user id */
+    struct admin_run admin;
+    struct worker main; /* lists, and copies settings */
+    struct worker *workers;
+    uint32_t worker_count;
+    struct import_report report;
+};
+
+/* The import of one bucket. */
+struct bucket_job {
+    struct import *import;
+    const char *name;
+    bool exists;      /* at the destination; false only in a dry run */
+    bool versioned;   /* at the source: enabled or suspended */
+    bool has_acls;    /* the source's ACLs are in effect */
+    bool takes_acls;  /* the destination accepts public ACLs */
+    bool lacks_block; /* the source's public access block may not be in effect here */
+};
+
+/* remote_call for one of the worker's remotes, in the bucket of its job; sets worker->cause. */
+static inline enum err worker_call(struct io *io, struct worker *worker, struct remote *remote,
+                                   struct remote_request request)
+{
+    request.bucket = worker->job->name;
+    enum err err = remote_call(io, remote, &request);
+    if (err != OK && request.stream == NULL)
+        worker->cause = remote->cause;
+    return err;
+}
+
+/* Record a finding about `key`, or about the bucket if `key` is NULL. */
+#define JOB_NOTE(job, kind, key, ...)                                                              \
+    import_report_note(&(job)->import->report, kind, (job)->name, key, __VA_ARGS__)
+
+/* --- bucket_copy.c --- */
+
+/* Import one bucket. Failures become findings. */
+void bucket_copy(struct io *io, struct import *import, const char *name);
+
+/* --- bucket_settings.c --- */
+
+/* Create the bucket and copy what its versions depend on. Fills the flags of `job`. */
+enum err bucket_prepare(struct io *io, struct bucket_job *job);
+/* Copy the other settings. Those that act on objects are copied only in a final run in which the
+ * bucket is `complete`. */
+void bucket_finish(struct io *io, struct bucket_job *job, bool complete);
+
+/* --- key_sync.c --- */
+
+/* Bring one key up to date, given its versions on both sides, oldest first. The histories can be
+ * replaced by newer ones. Failures become findings. */
+void key_sync(struct io *io, struct worker *worker, const char *key, struct history *source,
+              struct history *destination);
+
+/* --- admin_remote.c --- */
+
+/* A request to the destination's admin listener. On failure, import->main.cause is set.
+ * body          NULL, or JSON to send.
+ * out_response  NULL, or receives the response, which the caller releases.
+ * ERR_INVALID: the request was refused. ERR_IO: it failed for another reason. */
+enum err admin_remote_call(struct io *io, struct import *import, const char *method,
+                           const char *target, const json_t *body, json_t **out_response);

@@ -1,0 +1,194 @@
+/* See import_run.h. All fibers share one reactor; each worker has a thread for TLS and digests. */
+#include "import_run.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "iam_copy.h"
+#include "runtime/runtime.h"
+#include "runtime/sync.h"
+
+#include <unistd.h>
+
+enum { BUCKET_PAGES_MAX = 1000, TERMINAL_INTERVAL_S = 1, LOG_INTERVAL_S = 10 };
+
+struct run {
+    struct import *import;
+    const struct import_selection *selection;
+    json_t *buckets; /* their names */
+    bool is_over;
+    struct signal ended;
+    int status;
+};
+
+static enum err worker_init(struct io *io, struct import *import, struct worker *worker)
+{
+    TRY(lane_new(io, "import", 1, &worker->lane));
+    worker->source = remote_of(&import->source, worker->lane);
+    worker->destination = remote_of(&import->destination, worker->lane);
+    worker->piece.max = worker->copy_piece.max = REMOTE_PIECE_BYTES;
+    worker->md5 = EVP_MD_CTX_new();
+    assert(worker->md5 != NULL);
+    worker->cause = "an unexpected error occurred";
+    return OK;
+}
+
+static void worker_deinit(struct worker *worker)
+{
+    remote_deinit(&worker->source);
+    remote_deinit(&worker->destination);
+    bytes_deinit(&worker->piece);
+    bytes_deinit(&worker->copy_piece);
+    EVP_MD_CTX_free(worker->md5);
+    if (worker->lane != NULL)
+        lane_free(worker->lane);
+}
+
+static enum err complain(const char *action, const char *cause, const char *remedy)
+{
+    fprintf(stderr, "shale: cannot %s: ", action);
+    admin_print_text(stderr, cause);
+    fprintf(stderr, "; %s\n", remedy);
+    return ERR_INVALID;
+}
+
+/* --- the first requests --- */
+
+/* A wrong address or key is reported at once. */
+static enum err first_call(struct io *io, struct remote *remote, struct remote_request request)
+{
+    uint32_t retries = remote->service->retries;
+    remote->service->retries = 1; /* for another region */
+    enum err err = remote_call(io, remote, &request);
+    remote->service->retries = retries;
+    if (err == ERR_IO && remote->status != 0)
+        err = remote_call(io, remote, &request);
+    return err;
+}
+
+/* A server that ignored the import headers would write without their conditions. */
+static enum err check_destination(struct io *io, struct import *import)
+{
+    struct remote *remote = &import->main.destination;
+    struct remote_request request = {.method = "GET",
+                                     .query = "max-buckets=1",
+                                     .headers = SLICE_LITERAL("x-amz-shale-import: probe\r\n")};
+    if (first_call(io, remote, request) != OK)
+        return complain("import", remote->cause, "check --to and Shale's root credentials");
+    if (!slice_equal_text(remote_header(remote, "x-amz-shale-import"), "probe"))
+        return complain("import", "the destination is not a release of Shale that supports imports",
+                        "check --to, or finish the upgrade first");
+    import->owner =
+        mem_format("%s", s3_reply_text(s3_reply_child(remote->reply.root, "Owner"), "ID"));
+    return OK;
+}
+
+static enum err list_buckets(struct io *io, struct remote *remote, json_t *names)
+{
+    AUTO_STRING query = NULL;
+    for (unsigned page = 0; page < BUCKET_PAGES_MAX; page++) {
+        TRY(first_call(io, remote, (struct remote_request){.method = "GET", .query = query}));
+        const xmlNode *root = remote->reply.root;
+        if (!s3_reply_is(root, "ListAllMyBucketsResult"))
+            return remote_fail(remote, ERR_IO, "the source does not respond like an S3 service");
+        for (const xmlNode *node = s3_reply_child(s3_reply_child(root, "Buckets"), "Bucket");
+             node != NULL; node = node->next) {
+            if (s3_reply_text(node, "Name")[0] != '\0')
+                (void)json_array_append_new(names,
+                                            json_string_nocheck(s3_reply_text(node, "Name")));
+        }
+        const char *token = s3_reply_text(root, "ContinuationToken");
+        if (token[0] == '\0')
+            return OK;
+        mem_free(query);
+        query = s3_call_parameter("continuation-token", token);
+    }
+    return remote_fail(remote, ERR_IO, "the source's list of buckets does not end");
+}
+
+static enum err select_buckets(struct io *io, struct run *run)
+{
+    static const char remedy[] = "check the endpoint, its region and the source's credentials";
+    const struct import_selection *selection = run->selection;
+    struct remote *remote = &run->import->main.source;
+    if (selection->iam_only)
+        return OK;
+    if (selection->bucket_count == 0 && list_buckets(io, remote, run->buckets) != OK)
+        return complain("list the source's buckets", remote->cause, remedy);
+    /* Credentials for single buckets often cannot list all of them. */
+    for (uint32_t i = 0; i < selection->bucket_count; i++) {
+        const char *name = selection->buckets[i];
+        struct remote_request request = {
+            .method = "GET", .bucket = name, .query = "list-type=2&max-keys=1"};
+        AUTO_STRING action = mem_format("read the bucket %s", name);
+        if (first_call(io, remote, request) != OK)
+            return complain(action, remote->cause, remedy);
+        (void)json_array_append_new(run->buckets, json_string_nocheck(name));
+    }
+    remote->service->is_minio =
+        slice_starts_with(remote_header(remote, "Server"), SLICE_LITERAL("MinIO"));
+    return OK;
+}
+
+/* --- the run --- */
+
+static void show_progress(struct io *io, void *argument)
+{
+    struct run *run = argument;
+    uint64_t begun_ns = io_now_ns(io);
+    uint64_t interval_s = isatty(STDERR_FILENO) == 1 ? TERMINAL_INTERVAL_S : LOG_INTERVAL_S;
+    while (signal_wait(io, &run->ended, io_now_ns(io) + interval_s * IO_NS_PER_S) == ERR_TIMEOUT &&
+           !run->is_over)
+        import_report_show(&run->import->report, io_now_ns(io) - begun_ns);
+}
+
+static void copy_all(struct io *io, struct run *run)
+{
+    struct import *import = run->import;
+    struct fiber_group display;
+    fiber_group_init(&display);
+    signal_init(&run->ended);
+    (void)fiber_group_spawn(io, &display, show_progress, run); /* it is the second fiber */
+    import->report.buckets = json_array_size(run->buckets);
+    if (run->selection->iam != NULL)
+        iam_copy(io, import, run->selection->iam);
+    for (size_t i = 0; i < json_array_size(run->buckets); i++)
+        bucket_copy(io, import, json_string_value(json_array_get(run->buckets, i)));
+    run->is_over = true;
+    signal_wake_all(io, &run->ended);
+    fiber_group_wait(io, &display);
+    run->status = import_report_finish(&import->report, import->dry_run, import->final);
+}
+
+static void run_on_reactor(struct io *io, void *argument)
+{
+    struct run *run = argument;
+    struct import *import = run->import;
+    import->workers = mem_alloc_array(import->worker_count, sizeof *import->workers);
+    enum err err = worker_init(io, import, &import->main);
+    for (uint32_t i = 0; i < import->worker_count && err == OK; i++)
+        err = worker_init(io, import, &import->workers[i]);
+    if (err != OK)
+        (void)complain("start", "out of threads", "lower --parallel"); /* the status is set */
+    else if (check_destination(io, import) == OK && select_buckets(io, run) == OK)
+        copy_all(io, run);
+    for (uint32_t i = 0; i < import->worker_count; i++)
+        worker_deinit(&import->workers[i]);
+    worker_deinit(&import->main);
+    mem_free(TAKE(import->workers));
+    mem_free(TAKE(import->owner));
+}
+
+int import_run(struct import *import, const struct import_selection *selection)
+{
+    AUTO(runtime) runtime = NULL;
+    log_set_level(LOG_ERROR);
+    if (runtime_new(&(struct runtime_options){.reactor_count = 1}, &runtime) != OK) {
+        (void)complain("start", "out of threads, memory or file descriptors", "check ulimit");
+        return IMPORT_USAGE;
+    }
+    struct run run = {
+        .import = import, .selection = selection, .buckets = json_array(), .status = IMPORT_USAGE};
+    runtime_run(runtime, run_on_reactor, &run);
+    json_decref(run.buckets);
+    return run.status;
+}

@@ -1,0 +1,243 @@
+/* Brings one key up to date. Versions are only ever appended, oldest first, and the first failure
+ * ends the key, so that the destination always has a prefix of the source's history. */
+#include "import_private.h"
+
+#include "base/mem.h"
+#include "listing.h"
+#include "origin.h"
+#include "properties.h"
+#include "s3/date.h"
+#include "version_copy.h"
+
+enum { ROUNDS_MAX = 4 }; /* for a key that keeps changing */
+
+/* One attempt, based on one listing of each side. */
+struct round {
+    struct io *io;
+    struct worker *worker;
+    struct import *import;
+    const char *key;
+    struct history *source, *destination;
+    size_t first_new;
+    /* The destination's null version, if it is ours and a new one of the source replaces it. */
+    struct listed *superseded;
+    size_t foreign_count, stale_count; /* of the other destination versions without a match */
+};
+
+static enum err confirm(void *context, const struct listed *version, struct listed *copy,
+                        bool *out_same)
+{
+    struct round *round = context;
+    /* A final run also finds a version that was rewritten with the same data in the same second. */
+    *out_same = !round->import->final && strcmp(version->etag, copy->etag) == 0;
+    if (*out_same)
+        return OK;
+    TRY(origin_read(round->io, round->worker, copy));
+    *out_same = origin_names(copy, version);
+    return OK;
+}
+
+static enum err classify(struct round *round)
+{
+    bool adds_null = false;
+    for (size_t i = round->first_new; i < round->source->count; i++)
+        adds_null = adds_null || listed_is_null(&round->source->versions[i]);
+    for (size_t i = 0; i < round->destination->count; i++) {
+        struct listed *copy = &round->destination->versions[i];
+        if (copy->match != NULL)
+            continue;
+        TRY(origin_read(round->io, round->worker, copy));
+        if (!origin_is_ours(round->import, copy))
+            round->foreign_count++;
+        else if (adds_null && listed_is_null(copy))
+            round->superseded = copy;
+        else
+            round->stale_count++;
+    }
+    return OK;
+}
+
+/* The conditions keep a null version that somebody has written since the listing. */
+static enum err delete_copy(struct round *round, const struct listed *copy)
+{
+    struct worker *worker = round->worker;
+    if (round->import->dry_run)
+        return OK;
+    char modified[S3_DATE_HTTP_CHARS + 1];
+    s3_date_format_http(copy->modified_ms, modified);
+    AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
+    bytes_append_format(&headers, "x-amz-if-match-last-modified-time: %s\r\n", modified);
+    if (!copy->is_marker)
+        bytes_append_format(&headers, "if-match: \"%s\"\r\n", copy->etag);
+    AUTO_STRING query = properties_query(worker, &worker->destination, copy, NULL);
+    return worker_call(round->io, worker, &worker->destination,
+                       (struct remote_request){.method = "DELETE",
+                                               .key = copy->key,
+                                               .query = query,
+                                               .headers = bytes_slice(&headers)});
+}
+
+static enum err verify(struct round *round, const struct listed *version, const struct listed *copy)
+{
+    if (!round->import->verify || version->is_marker)
+        return OK;
+    TRY(version_compare(round->io, round->worker, version, copy));
+    round->import->report.verified++;
+    return OK;
+}
+
+static enum err check_present(struct round *round)
+{
+    for (size_t i = 0; i < round->first_new; i++) {
+        const struct listed *version = &round->source->versions[i];
+        if (version->match == NULL || version->is_marker)
+            continue;
+        if (round->import->final)
+            TRY(properties_update(round->io, round->worker, version, version->match));
+        TRY(verify(round, version, version->match));
+    }
+    return OK;
+}
+
+/* `copied` counts the versions written, also if a later one fails. */
+static enum err append_new(struct round *round, size_t *copied)
+{
+    struct import_report *report = &round->import->report;
+    const struct history *destination = round->destination;
+    const struct listed *latest =
+        destination->count > 0 ? &destination->versions[destination->count - 1] : NULL;
+    AUTO_VALUE(listed) written = {0};
+    for (size_t i = round->first_new; i < round->source->count; i++) {
+        const struct listed *version = &round->source->versions[i];
+        /* The write itself replaces a null version only if that is the latest. */
+        if (listed_is_null(version) && round->superseded != NULL && round->superseded != latest)
+            TRY(delete_copy(round, round->superseded));
+        struct listed copy = {0};
+        enum err err = round->import->dry_run
+                           ? OK
+                           : version_copy(round->io, round->worker, version, latest, &copy);
+        if (err == ERR_LOCKED) {
+            JOB_NOTE(round->worker->job, FINDING_SKIPPED, round->key,
+                     "version %s is encrypted with a customer's key (SSE-C); copy it with a client "
+                     "that has the key",
+                     version->id);
+            continue;
+        }
+        TRY(err);
+        ++*copied;
+        report->copied++;
+        report->bytes += version->bytes;
+        if (round->import->dry_run)
+            continue;
+        listed_deinit(&written);
+        written = copy;
+        latest = &written;
+        TRY(verify(round, version, &written));
+    }
+    return OK;
+}
+
+static enum err delete_stale(struct round *round)
+{
+    for (size_t i = 0; i < round->destination->count; i++) {
+        const struct listed *copy = &round->destination->versions[i];
+        if (copy->match != NULL || copy == round->superseded ||
+            !origin_is_ours(round->import, copy))
+            continue;
+        enum err err = round->import->delete ? delete_copy(round, copy) : OK;
+        if (err != ERR_INVALID) /* a refusal, usually because of a lock */
+            TRY(err);
+        if (round->import->delete &&err == OK)
+            round->import->report.deleted++;
+        else
+            JOB_NOTE(round->worker->job, FINDING_DIFFERS, round->key,
+                     "%s %s is no longer at the source; %s",
+                     copy->is_marker ? "delete marker" : "version", copy->id,
+                     err == OK ? "--delete removes it" : round->worker->cause);
+    }
+    return OK;
+}
+
+/* Count and report the source versions that are older than the destination's newest import. */
+static size_t count_present(struct round *round)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < round->first_new; i++) {
+        const struct listed *version = &round->source->versions[i];
+        if (version->match != NULL)
+            count++;
+        else
+            JOB_NOTE(round->worker->job, FINDING_SKIPPED, round->key,
+                     "version %s is missing, and cannot be inserted below newer versions; delete "
+                     "the key's versions at the destination and import again",
+                     version->id);
+    }
+    return count;
+}
+
+/* ERR_STALE: list the key again before acting on what the listing lacks. */
+static enum err run_round(struct round *round, bool is_fresh, size_t *copied)
+{
+    TRY(history_match(round->source, round->destination, confirm, round, &round->first_new));
+    TRY(classify(round));
+    if (round->stale_count > 0 && !is_fresh)
+        return ERR_STALE;
+    size_t copied_before = *copied;
+    size_t new_count = round->source->count - round->first_new;
+    TRY(check_present(round));
+    if (round->foreign_count == 0)
+        TRY(append_new(round, copied));
+    else if (new_count > 0)
+        JOB_NOTE(round->worker->job, FINDING_SKIPPED, round->key,
+                 "the destination has a version or delete marker of this key that was not imported "
+                 "from %s; delete it and import again, or keep it instead of the source's",
+                 round->import->source.address);
+    TRY(delete_stale(round));
+    size_t present = count_present(round);
+    round->import->report.present += present > copied_before ? present - copied_before : 0;
+    return OK;
+}
+
+static enum err list_key(struct io *io, struct worker *worker, struct remote *remote,
+                         const char *key, struct history *history)
+{
+    const struct bucket_job *job = worker->job;
+    bool is_source = remote == &worker->source;
+    AUTO_VALUE(listing)
+    listing = {.remote = remote,
+               .bucket = is_source || job->exists ? job->name : NULL,
+               .versioned = !is_source || job->versioned,
+               .prefix = key};
+    history_deinit(history);
+    worker->cause = remote->cause;
+    return listing_take(io, &listing, key, history);
+}
+
+static bool has_changed(enum err err)
+{
+    return err == ERR_PRECONDITION || err == ERR_NOT_FOUND || err == ERR_STALE;
+}
+
+void key_sync(struct io *io, struct worker *worker, const char *key, struct history *source,
+              struct history *destination)
+{
+    size_t copied = 0;
+    enum err err = ERR_STALE;
+    for (unsigned i = 0; i < ROUNDS_MAX && has_changed(err); i++) {
+        struct round round = {.io = io,
+                              .worker = worker,
+                              .import = worker->job->import,
+                              .key = key,
+                              .source = source,
+                              .destination = destination};
+        /* The destination first: what it has was at the source before the source is listed. */
+        err = i > 0 ? list_key(io, worker, &worker->destination, key, destination) : OK;
+        if (i > 0 && err == OK)
+            err = list_key(io, worker, &worker->source, key, source);
+        if (err == OK)
+            err = run_round(&round, i > 0, &copied);
+    }
+    if (err != OK)
+        JOB_NOTE(worker->job, FINDING_FAILED, key, "%s%s",
+                 has_changed(err) ? "the key keeps changing; " : "", worker->cause);
+}

@@ -1,0 +1,306 @@
+/* See remote.h. */
+#include "remote.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "s3/uri.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum {
+    FAILURES_MAX = 10,
+    RETRY_MS_MIN = 250,
+    RETRY_DOUBLINGS_MAX = 6,
+    CHUNK_BYTES = 1 << 20,
+    INLINE_DIGEST_BYTES_MAX = 64 << 10, /* hashing less is cheaper than a change of threads */
+};
+static_assert(REMOTE_PIECE_BYTES % CHUNK_BYTES == 0);
+#define REQUEST_NS (120 * IO_NS_PER_S)
+
+bool service_is_down(const struct service *service)
+{
+    return service->failures >= FAILURES_MAX;
+}
+
+struct remote remote_of(struct service *service, struct lane *lane)
+{
+    struct http_client_options options = {.address = service->address,
+                                          .https = service->https,
+                                          .trust = service->trust,
+                                          .lane = service->https ? lane : NULL};
+    return (struct remote){.service = service,
+                           .lane = lane,
+                           .client = http_client_new(&options),
+                           .body = {.max = REMOTE_DOCUMENT_BYTES_MAX}};
+}
+
+void remote_deinit(struct remote *remote)
+{
+    http_client_free(remote->client);
+    bytes_deinit(&remote->body);
+    s3_reply_deinit(&remote->reply);
+}
+
+struct slice remote_header(const struct remote *remote, const char *name)
+{
+    return http_client_header(remote->client, name);
+}
+
+enum err remote_fail(struct remote *remote, enum err err, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(remote->cause, sizeof remote->cause, format, arguments); /* can be cut */
+    va_end(arguments);
+    return err;
+}
+
+/* --- the body --- */
+
+/* One attempt to send a request. */
+struct attempt {
+    struct remote *remote;
+    const struct remote_request *request;
+    char payload_hash[S3_CALL_HASH_CHARS + 1];
+    /* A stream is sent as signed chunks (aws-chunked). */
+    struct s3_chunk_signing signing;
+    uint64_t offset;    /* of the next chunk */
+    struct slice piece; /* read, and not yet sent */
+    struct bytes frame;
+    enum err stream_error;
+};
+
+static void attempt_deinit(struct attempt *attempt)
+{
+    bytes_deinit(&attempt->frame);
+}
+
+static enum err compute(struct io *io, struct attempt *attempt, size_t bytes, lane_fn *fn)
+{
+    if (attempt->remote->lane != NULL && bytes > INLINE_DIGEST_BYTES_MAX)
+        return lane_run(io, attempt->remote->lane, fn, attempt);
+    fn(NULL, attempt);
+    return OK;
+}
+
+static void hash_body(struct lane *lane, void *argument)
+{
+    (void)lane;
+    struct attempt *attempt = argument;
+    s3_call_hash(attempt->request->body, attempt->payload_hash);
+}
+
+static uint64_t frame_bytes(uint64_t payload_bytes)
+{
+    int digits = snprintf(NULL, 0, "%" PRIx64, payload_bytes);
+    return (uint64_t)digits + strlen(";chunk-signature=\r\n\r\n") + S3_CALL_HASH_CHARS +
+           payload_bytes;
+}
+
+static uint64_t encoded_bytes(uint64_t bytes)
+{
+    uint64_t rest = bytes % CHUNK_BYTES;
+    return bytes / CHUNK_BYTES * frame_bytes(CHUNK_BYTES) + (rest > 0 ? frame_bytes(rest) : 0) +
+           frame_bytes(0);
+}
+
+static void frame_chunk(struct lane *lane, void *argument)
+{
+    (void)lane;
+    struct attempt *attempt = argument;
+    struct slice chunk = slice_first(attempt->piece, CHUNK_BYTES);
+    attempt->piece = slice_skip(attempt->piece, chunk.bytes);
+    attempt->offset += chunk.bytes;
+    bytes_clear(&attempt->frame);
+    s3_signer_chunk(&attempt->signing, chunk, &attempt->frame);
+    if (attempt->offset == attempt->request->stream->bytes) {
+        s3_signer_chunk(&attempt->signing, slice_of(NULL, 0), &attempt->frame);
+        bytes_append_text(&attempt->frame, "\r\n");
+    }
+}
+
+static enum err next_frame(struct io *io, void *context, struct slice *out_frame)
+{
+    struct attempt *attempt = context;
+    const struct remote_stream *stream = attempt->request->stream;
+    if (attempt->piece.bytes == 0)
+        attempt->stream_error = stream->read(io, stream->context, attempt->offset, &attempt->piece);
+    TRY(attempt->stream_error);
+    TRY(compute(io, attempt, attempt->piece.bytes, frame_chunk));
+    *out_frame = bytes_slice(&attempt->frame);
+    return OK;
+}
+
+/* --- one attempt --- */
+
+static char *target_of(const struct remote_request *request)
+{
+    AUTO_VALUE(bytes) target = {.max = REMOTE_DOCUMENT_BYTES_MAX};
+    bytes_append_byte(&target, '/');
+    s3_uri_encode(&target, slice_of_text(request->bucket), false);
+    if (request->key != NULL) {
+        bytes_append_byte(&target, '/');
+        s3_uri_encode(&target, slice_of_text(request->key), true);
+    }
+    if (request->query != NULL)
+        bytes_append_format(&target, "?%s", request->query);
+    return slice_to_text(bytes_slice(&target));
+}
+
+static void append_md5(struct bytes *headers, struct slice body)
+{
+    uint8_t md5[16];
+    int done = EVP_Digest(body.data, body.bytes, md5, NULL, EVP_md5(), NULL);
+    assert(done == 1);
+    bytes_append_text(headers, "content-md5: ");
+    text_base64(headers, slice_of(md5, sizeof md5));
+    bytes_append_text(headers, "\r\n");
+}
+
+static enum err sign(struct io *io, struct attempt *attempt, const char *target, struct bytes *out)
+{
+    const struct service *service = attempt->remote->service;
+    const struct remote_request *request = attempt->request;
+    AUTO_VALUE(bytes) headers = {.max = out->max};
+    bytes_append(&headers, request->headers);
+    if (service->session_token != NULL)
+        bytes_append_format(&headers, "x-amz-security-token: %s\r\n", service->session_token);
+    if (request->with_md5)
+        append_md5(&headers, request->body);
+    if (request->stream != NULL)
+        bytes_append_format(&headers, "x-amz-decoded-content-length: %" PRIu64 "\r\n",
+                            request->stream->bytes);
+    TRY(compute(io, attempt, request->body.bytes, hash_body));
+    struct s3_signer signer = {.access_key = slice_of_text(service->access_key),
+                               .secret = slice_of_text(service->secret_key),
+                               .region = slice_of_text(service->region),
+                               .now_ms = io_wall_ms(io)};
+    struct s3_call call = {.method = request->method,
+                           .host = slice_of_text(service->address),
+                           .target = target,
+                           .headers = bytes_slice(&headers),
+                           .payload_hash = request->stream != NULL
+                                               ? "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+                                               : attempt->payload_hash};
+    if (!headers.overflow)
+        s3_call_sign(&signer, &call, out, &attempt->signing);
+    return headers.overflow || out->overflow ? FAIL(ERR_LIMIT, "headers too long") : OK;
+}
+
+static enum err exchange(struct io *io, struct attempt *attempt, struct bytes *response)
+{
+    const struct remote_request *request = attempt->request;
+    AUTO_STRING target = target_of(request);
+    AUTO_VALUE(bytes) headers = {.max = 2 * REMOTE_HEADERS_BYTES_MAX};
+    TRY(sign(io, attempt, target, &headers));
+    struct http_upload upload = {.next = next_frame, .context = attempt};
+    if (request->stream != NULL)
+        upload.bytes = encoded_bytes(request->stream->bytes);
+    struct http_call call = {.method = request->method,
+                             .target = target,
+                             .headers = bytes_slice(&headers),
+                             .body = request->body,
+                             .upload = request->stream != NULL ? &upload : NULL,
+                             .response_body = response};
+    struct http_result result;
+    TRY(http_client_call(io, attempt->remote->client, &call, &result));
+    attempt->remote->status = result.status;
+    return OK;
+}
+
+/* A server that expects another region in the signature names it. */
+static bool adopt_region(struct remote *remote)
+{
+    struct service *service = remote->service;
+    const char *region = s3_reply_text(remote->reply.root, "Region");
+    size_t length = strlen(region);
+    if (strcmp(remote->code, "AuthorizationHeaderMalformed") != 0 || length == 0 ||
+        length >= sizeof service->region || strpbrk(region, "/, \t\r\n") != NULL ||
+        strcmp(region, service->region) == 0)
+        return false;
+    memcpy(service->region, region, length + 1);
+    return true;
+}
+
+/* ERR_BUSY: worth a retry. */
+static enum err err_of_response(struct remote *remote)
+{
+    unsigned status = remote->status;
+    if (status == 404)
+        return ERR_NOT_FOUND;
+    if (status == 412)
+        return ERR_PRECONDITION;
+    if (status == 405 || status == 501)
+        return ERR_UNSUPPORTED;
+    /* CompleteMultipartUpload can report an internal error with status 200. */
+    bool transient = status < 300 || status == 408 || status == 429 ||
+                     (status >= 500 && status != 507) ||
+                     strcmp(remote->code, "RequestTimeout") == 0 || adopt_region(remote);
+    return transient ? ERR_BUSY : ERR_INVALID;
+}
+
+static enum err check_response(struct remote *remote, const struct remote_request *request,
+                               struct slice body)
+{
+    if (request->data == NULL || remote->status >= 300)
+        remote->reply = s3_reply_parse(body);
+    const xmlNode *root = remote->reply.root;
+    if (remote->status < 300 && !s3_reply_is(root, "Error"))
+        return OK;
+    const char *message = s3_reply_text(root, "Message");
+    const char *detail = s3_reply_text(root, "Detail");
+    (void)snprintf(remote->code, sizeof remote->code, "%s", s3_reply_text(root, "Code"));
+    return remote_fail(remote, err_of_response(remote), "the %s responded %u%s%s%s%.250s%s%.200s",
+                       remote->service->role, remote->status, remote->code[0] != '\0' ? " " : "",
+                       remote->code, message[0] != '\0' ? ": " : "", message,
+                       detail[0] != '\0' ? " " : "", detail);
+}
+
+static enum err send_once(struct io *io, struct attempt *attempt)
+{
+    struct remote *remote = attempt->remote;
+    const struct remote_request *request = attempt->request;
+    struct bytes *response = request->data != NULL ? request->data : &remote->body;
+    bytes_clear(response);
+    s3_reply_deinit(&remote->reply);
+    remote->reply = (struct s3_reply){0};
+    remote->status = 0;
+    remote->code[0] = '\0';
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + REQUEST_NS);
+    enum err err = exchange(io, attempt, response);
+    (void)io_set_deadline(io, former_ns);
+    if (err == OK)
+        return check_response(remote, request, bytes_slice(response));
+    bool permanent = err == ERR_INVALID || err == ERR_LIMIT || err == ERR_CORRUPT;
+    const char *cause = err == ERR_LIMIT ? "the request or its response is too long"
+                                         : http_client_failure(remote->client);
+    return remote_fail(remote, permanent ? ERR_IO : ERR_BUSY,
+                       "a request to the %s at %s failed: %s", remote->service->role,
+                       remote->service->address, cause);
+}
+
+enum err remote_call(struct io *io, struct remote *remote, const struct remote_request *request)
+{
+    struct service *service = remote->service;
+    bool reads = strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0;
+    assert(reads || service->writable);
+    for (uint32_t retry = 0;; retry++) {
+        AUTO_VALUE(attempt)
+        attempt = {.remote = remote, .request = request, .frame = {.max = 2 * CHUNK_BYTES}};
+        enum err err = send_once(io, &attempt);
+        TRY(attempt.stream_error);
+        if (err != ERR_BUSY) {
+            service->failures = service_is_down(service) ? service->failures : 0;
+            return err;
+        }
+        if (retry >= service->retries || service_is_down(service)) {
+            service->failures++;
+            return ERR_IO;
+        }
+        uint32_t doublings = retry < RETRY_DOUBLINGS_MAX ? retry : RETRY_DOUBLINGS_MAX;
+        TRY(io_sleep_ms(io, (uint64_t)RETRY_MS_MIN << doublings));
+    }
+}

@@ -1,0 +1,77 @@
+/* Signed requests to the source or the destination of an import, with retries. */
+#pragma once
+#include "gateway/http_client.h"
+#include "gateway/s3_call.h"
+
+enum {
+    REMOTE_PIECE_BYTES = 8 << 20, /* the most object data that one request reads */
+    REMOTE_DOCUMENT_BYTES_MAX = 16 << 20,
+    REMOTE_HEADERS_BYTES_MAX = 32 << 10,
+    REMOTE_CAUSE_BYTES_MAX = 600,
+};
+
+/* What all connections to one server share. They run on one reactor. */
+struct service {
+    const char *role; /* "source" or "destination", for messages */
+    char *address;
+    bool https;
+    struct http_trust *trust;
+    const char *access_key, *secret_key;
+    const char *session_token; /* or NULL */
+    char region[64];           /* replaced by the one that the server asks for */
+    bool writable;             /* false: anything but GET and HEAD fails an assertion */
+    bool is_minio;
+    uint32_t retries;  /* of one request */
+    uint32_t failures; /* consecutive requests that used up their retries */
+};
+
+/* Whether so many requests have failed that the import should stop. */
+bool service_is_down(const struct service *service);
+
+/* One connection, used by one fiber at a time. The results are those of the last request. */
+struct remote {
+    struct service *service;
+    struct lane *lane; /* for TLS and digests; NULL: they run on the calling fiber */
+    struct http_client *client;
+    unsigned status; /* 0: no response */
+    char code[64];   /* of an S3 error */
+    char cause[REMOTE_CAUSE_BYTES_MAX];
+    struct bytes body;
+    struct s3_reply reply; /* the body, if it is XML and not object data */
+};
+
+/* Opens no connection. Borrows `service` and `lane`. */
+struct remote remote_of(struct service *service, struct lane *lane);
+/* Accepts a zeroed remote. */
+void remote_deinit(struct remote *remote);
+
+/* A request body of more than one piece. */
+struct remote_stream {
+    uint64_t bytes;
+    /* Supply the next REMOTE_PIECE_BYTES, or the rest. A retry starts again at offset 0. An error
+     * ends the request before the server has the complete body, and is not retried. */
+    enum err (*read)(struct io *io, void *context, uint64_t offset, struct slice *out_piece);
+    void *context;
+};
+
+struct remote_request {
+    const char *method;
+    const char *bucket, *key, *query; /* each can be NULL; only the query is already encoded */
+    struct slice headers;             /* as in struct s3_call; at most REMOTE_HEADERS_MAX */
+    struct slice body;
+    bool with_md5; /* send Content-MD5, which S3 requires with most documents */
+    const struct remote_stream *stream;
+    struct bytes *data; /* receives object data, up to its `max`; NULL: a document is expected */
+};
+enum { REMOTE_HEADERS_MAX = S3_CALL_HEADERS_MAX - 8 };
+
+/* Send the request, and repeat it after network errors and the statuses 408, 429 and 5xx. The
+ * signature covers the body. On failure, remote->cause is a message for the user.
+ * ERR_NOT_FOUND: 404. ERR_PRECONDITION: 412. ERR_UNSUPPORTED: 405 or 501. ERR_INVALID: any other
+ * refusal. ERR_IO: the retries were used up, or cannot help. */
+enum err remote_call(struct io *io, struct remote *remote, const struct remote_request *request);
+/* A header of the last response, or an empty slice. */
+struct slice remote_header(const struct remote *remote, const char *name);
+/* Set remote->cause, and return `err`. */
+enum err remote_fail(struct remote *remote, enum err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));

@@ -1,0 +1,13 @@
+/* Copies and compares the data of one version, with one piece of it in memory. */
+#pragma once
+#include "import_private.h"
+
+/* Write `version` on top of `latest` (see origin_headers), and describe the result in `out_copy`.
+ * ERR_PRECONDITION, ERR_NOT_FOUND: one side has changed since it was listed; the write can also
+ * have succeeded without a response. ERR_LOCKED: the version is encrypted with a customer's key. */
+enum err version_copy(struct io *io, struct worker *worker, const struct listed *version,
+                      const struct listed *latest, struct listed *out_copy);
+
+/* Read both versions and compare every byte. ERR_CORRUPT: they differ. */
+enum err version_compare(struct io *io, struct worker *worker, const struct listed *version,
+                         const struct listed *copy);

@@ -6,11 +6,14 @@
 #include "base/text.h"
 #include "cli/offline.h"
 #include "expand.h"
+#include "kms/key_file.h"
+#include "kms_flags.h"
 #include "places.h"
 #include "runtime/runtime.h"
 #include "runtime/sync.h"
 #include "vacant.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -23,6 +26,8 @@ struct offline_main {
     struct offline_options offline;
     struct fsck_options fsck;
     struct extract_options extract;
+    struct kms_config kms;
+    struct kms_secret customer_key;
     bool is_extract;
     struct command_line line;
     char *directories[OFFLINE_DIRECTORIES_MAX];
@@ -55,6 +60,29 @@ static enum err set_write_id(void *settings, const struct flag_value *value)
         text_parse_u64(slice_skip(text, dash + 1), UINT64_MAX, &extract->write_sequence) != OK)
         return flag_refuse(value, "VOLUME-SEQUENCE, as printed by --list");
     return OK;
+}
+
+/* 32 raw bytes, as aws-cli takes them with fileb://, or their text form. */
+static enum err set_customer_key(void *settings, const struct flag_value *value)
+{
+    struct offline_main *main = settings;
+    uint8_t content[128];
+    FILE *file = fopen(value->text, "re");
+    if (file == NULL)
+        return command_refuse(&extract_command, "cannot read the file of --sse-c-key-file: %s",
+                              strerror(errno));
+    size_t bytes = fread(content, 1, sizeof content, file);
+    (void)fclose(file); /* it was only read */
+    struct slice key = slice_of(content, bytes);
+    struct slice rest = slice_skip(key, KMS_KEY_BYTES);
+    enum err err = OK;
+    if (bytes == KMS_KEY_BYTES || slice_equal_text(rest, "\n") || slice_equal_text(rest, "\r\n"))
+        memcpy(main->customer_key.bytes, content, KMS_KEY_BYTES);
+    else if (bytes == sizeof content || key_file_parse_secret(key, &main->customer_key) != OK)
+        err = flag_refuse(value, "a file with 32 bytes, raw or in Base64 or hexadecimal");
+    explicit_bzero(content, sizeof content);
+    main->extract.customer_key = &main->customer_key;
+    return err;
 }
 
 static enum err check_extract_flags(const struct offline_main *main)
@@ -140,6 +168,8 @@ static enum err check(struct offline_main *main)
     const struct command_line *line = &main->line;
     if (main->is_extract) {
         TRY(check_extract_flags(main));
+        TRY(kms_flags_check(&main->kms, &extract_command));
+        main->extract.kms = main->kms;
         TRY(take_object(main));
     }
     static_assert(OFFLINE_DIRECTORIES_MAX == 512, "the message names the limit");
@@ -363,6 +393,7 @@ static int run_command(const struct command *command, int argc, char **argv)
     int status = main->status;
     for (uint32_t i = 0; i < main->offline.directory_count; i++)
         mem_free(main->directories[i]);
+    kms_secret_deinit(&main->customer_key);
     mem_free(main);
     return status;
 }
@@ -464,13 +495,25 @@ static const struct flag extract_flags[] = {
      .help = "Extract this write from the shard records."},
     {MEMORY_FLAG},
     {TMP_FLAG},
+    {.heading = "Encrypted objects"},
+    KMS_FLAGS(struct offline_main),
+    {.name = "sse-c-key-file",
+     .value = "FILE",
+     .set = set_customer_key,
+     .help = "The key of an SSE-C object: 32 bytes, raw or in Base64 or hexadecimal."},
+    {.name = "ciphertext",
+     FIELD(extract.ciphertext),
+     .help = "Write an encrypted object as it is stored, without decrypting it."},
+    {.heading = "Environment"},
+    KMS_VARIABLES(struct offline_main),
     {0},
 };
 
 static const struct exit_status extract_statuses[] = {
     {OFFLINE_WHOLE, "The complete object was written."},
     {OFFLINE_LOST, "All or part of the object is lost."},
-    {OFFLINE_REFUSED, "More drives are needed, the command could not run, or usage error."},
+    {OFFLINE_REFUSED,
+     "More drives or a key are needed, the command could not run, or usage error."},
     {0},
 };
 

@@ -67,6 +67,12 @@ static bool by_records(const struct extract_options *options)
 
 /* --- pieces --- */
 
+/* How many bytes of the output a piece makes. */
+static uint32_t output_bytes(const struct extract *extract, const struct piece *piece)
+{
+    return extract->decryptor != NULL ? piece->extent.bytes : piece->ref.bytes;
+}
+
 void extract_add_piece(struct extract *extract, const struct piece *piece)
 {
     if (extract->piece_count == extract->piece_capacity) {
@@ -76,7 +82,7 @@ void extract_add_piece(struct extract *extract, const struct piece *piece)
             mem_resize(extract->pieces, extract->piece_capacity * sizeof *extract->pieces);
     }
     extract->pieces[extract->piece_count++] = *piece;
-    extract->bytes = piece->offset + piece->ref.bytes;
+    extract->bytes = piece->offset + output_bytes(extract, piece);
 }
 
 static enum err pieces_of_object(struct extract *extract, const struct object *object)
@@ -88,10 +94,11 @@ static enum err pieces_of_object(struct extract *extract, const struct object *o
         if (page->count == 0)
             return FAIL(ERR_CORRUPT, "object ends at offset=%" PRIu64, offset);
         for (uint32_t i = 0; i < page->count; i++) {
+            const struct extent *extent = &page->extents[i];
             struct piece piece = {
-                .offset = page->extents[i].offset, .ref = page->extents[i].ref, .has_ref = true};
+                .offset = extract->bytes, .ref = extent->ref, .has_ref = true, .extent = *extent};
             extract_add_piece(extract, &piece);
-            offset = extract->bytes;
+            offset = extent->offset + extent->bytes;
         }
     }
     return OK;
@@ -139,9 +146,10 @@ static void assess_piece(const struct extract *extract, struct piece *piece, boo
         piece->lost && verdict.state != BLOCK_LOST && offline_layout_scope(layout).partial;
     if (!piece->lost)
         return;
-    AUTO_STRING range = mem_format(
-        "bytes %" PRIu64 " to %" PRIu64 " (block %" PRIu64 "-%" PRIu64 ")", piece->offset,
-        piece->offset + piece->ref.bytes - 1, piece->ref.id.volume, piece->ref.id.sequence);
+    AUTO_STRING range =
+        mem_format("bytes %" PRIu64 " to %" PRIu64 " (block %" PRIu64 "-%" PRIu64 ")",
+                   piece->offset, piece->offset + output_bytes(extract, piece) - 1,
+                   piece->ref.id.volume, piece->ref.id.sequence);
     if (!piece->elsewhere) {
         offline_complain(options, "lost: %s\n", range);
         return;
@@ -167,6 +175,21 @@ static enum err write_zeros(struct extract *extract, uint64_t bytes)
     return OK;
 }
 
+/* Write one block, or the inline bytes. ERR_MISMATCH: it is ciphertext that cannot be decrypted. */
+static enum err write_stored(struct extract *extract, const struct extent *extent, struct buf *buf,
+                             size_t bytes)
+{
+    if (extract->may_be_ciphertext && chunk_is_ciphertext(slice_of(buf->data, bytes)))
+        return FAIL(ERR_MISMATCH, "block is encrypted");
+    extract->may_be_ciphertext = false; /* all blocks of a write are alike */
+    if (extract->decryptor != NULL) {
+        TRY(chunk_decrypt(extract->decryptor, extent, 0, buf->data, bytes));
+        bytes = extent->bytes;
+    }
+    return extract->options->write(extract->node.io, extract->options->offline.context, buf, 0,
+                                   bytes);
+}
+
 /* ERR_CORRUPT: the block cannot be had after all. */
 static enum err write_piece(struct extract *extract, const struct piece *piece)
 {
@@ -175,8 +198,7 @@ static enum err write_piece(struct extract *extract, const struct piece *piece)
     if (piece->lost || !survey_find(extract->node.survey, piece->ref.id, &block))
         return ERR_CORRUPT; /* told by the caller */
     TRY(survey_read(extract->node.io, extract->node.survey, &block, ref_of(piece), &buf));
-    return extract->options->write(extract->node.io, extract->options->offline.context, buf, 0,
-                                   block.bytes);
+    return write_stored(extract, &piece->extent, buf, block.bytes);
 }
 
 /* Some pieces cannot be read. The object is lost only if more drives would not help. */
@@ -215,10 +237,15 @@ static enum offline_status write_pieces(struct extract *extract)
             return give_up(extract);
         if (err == ERR_CORRUPT) {
             lost = true;
-            err = write_zeros(extract, piece->ref.bytes);
+            err = write_zeros(extract, output_bytes(extract, piece));
         }
         if (err != OK) {
-            extract_complain(extract, err_text(err));
+            extract_complain(extract,
+                             err == ERR_MISMATCH && extract->may_be_ciphertext
+                                 ? "cannot decrypt the object: its data key is stored only in the "
+                                   "metadata; extract it from a metadata replica, or use "
+                                   "--ciphertext to write the encrypted bytes"
+                                 : err_text(err));
             return OFFLINE_REFUSED;
         }
     }
@@ -231,8 +258,8 @@ static enum offline_status write_inline(struct extract *extract, const struct ob
         return OFFLINE_WHOLE;
     AUTO(buf) buf = buf_new(object->inline_bytes.bytes);
     memcpy(buf->data, object->inline_bytes.data, object->inline_bytes.bytes);
-    enum err err = extract->options->write(extract->node.io, extract->options->offline.context, buf,
-                                           0, object->inline_bytes.bytes);
+    struct extent extent = extent_of_inline(object);
+    enum err err = write_stored(extract, &extent, buf, object->inline_bytes.bytes);
     if (err != OK)
         extract_complain(extract, err_text(err));
     return err == OK ? OFFLINE_WHOLE : OFFLINE_REFUSED;
@@ -248,6 +275,8 @@ static void tell_object(const struct extract *extract, const struct object *obje
     report_number(&line, "modified_ms", object->modified_ms);
     if (object->layout == LAYOUT_INLINE)
         report_text(&line, "where", SLICE_LITERAL("metadata"));
+    if (object->encryption.bytes > 0)
+        report_text(&line, "encrypted", SLICE_LITERAL("yes"));
     if (object->upload_id != 0)
         report_number(&line, "upload_id", object->upload_id);
     else if (object->layout == LAYOUT_BLOCKS)
@@ -263,6 +292,10 @@ static enum err find_object(struct extract *extract, struct object **out_object)
     struct version_ref current = {.choice = VERSION_CURRENT};
     TRY(meta_offline_object_find(extract->node.io, extract->node.meta, bucket.id, options->key,
                                  &current, out_object));
+    struct slice envelope = (*out_object)->encryption;
+    if (envelope.bytes > 0 && !options->list && !options->ciphertext &&
+        !extract_open_envelope(extract, envelope))
+        return ERR_MISMATCH;
     if ((*out_object)->layout == LAYOUT_INLINE)
         return OK;
     return pieces_of_object(extract, *out_object);
@@ -295,6 +328,8 @@ static enum offline_status extract_by_metadata(struct extract *extract)
     if (err == ERR_NOT_FOUND)
         return extract_not_found(extract, "object not found in the metadata; use --no-metadata to "
                                           "search for data of a deleted or incomplete object");
+    if (err == ERR_MISMATCH)
+        return OFFLINE_REFUSED; /* the missing key has been named */
     if (err != OK) {
         extract_complain(extract, err == ERR_CORRUPT
                                       ? "the object's metadata is damaged; use --no-metadata to "
@@ -338,6 +373,7 @@ static enum offline_status extract_by_records(struct extract *extract)
                                           "KiB are stored only in the metadata");
     extract_pieces_of_write(extract, &write);
     warn(extract, count - 1);
+    extract->may_be_ciphertext = !extract->options->ciphertext;
     return write_pieces(extract);
 }
 
@@ -381,6 +417,8 @@ enum offline_status extract_run(struct io *io, const struct extract_options *opt
         offline_node_close(&extract->node);
     }
     extract_candidates_deinit(&extract->candidates);
+    if (extract->decryptor != NULL)
+        chunk_decryptor_free(extract->decryptor);
     mem_free(extract->pieces);
     mem_free(extract);
     return status;

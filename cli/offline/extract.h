@@ -1,5 +1,6 @@
 /* What extract.c and its listings share. */
 #pragma once
+#include "gateway/chunk_cipher.h"
 #include "offline_node.h"
 
 enum { EXTRACT_FULL_BLOCK_BYTES = META_BLOCK_BYTES_MAX };
@@ -33,7 +34,8 @@ struct extract_candidates {
 struct piece {
     uint64_t offset;
     struct block_ref ref;
-    bool has_ref; /* with hash and length, from the metadata */
+    bool has_ref;         /* with hash and length, from the metadata */
+    struct extent extent; /* with `has_ref` */
     bool lost;
     bool elsewhere; /* `lost` on these drives only: others may have it */
 };
@@ -45,8 +47,10 @@ struct extract {
     struct extract_candidates candidates;
     struct piece *pieces;
     uint32_t piece_count, piece_capacity;
-    uint64_t bytes;  /* of the object */
-    bool incomplete; /* gaps in what the records number */
+    uint64_t bytes;                    /* of the object */
+    bool incomplete;                   /* gaps in what the records number */
+    struct chunk_decryptor *decryptor; /* NULL: the stored bytes are written */
+    bool may_be_ciphertext;            /* nothing has shown yet that it is not */
 };
 
 void extract_complain(const struct extract *extract, const char *text);
@@ -67,6 +71,11 @@ static inline bool extract_names_one(const struct extract *extract)
     struct slice key = extract->options->key;
     return key.bytes > 0 && key.data[key.bytes - 1] != '/';
 }
+
+/* --- extract_key.c --- */
+
+/* Set extract->decryptor from the object's envelope. False after a complaint. */
+bool extract_open_envelope(struct extract *extract, struct slice encoded);
 
 /* --- extract_records.c: what the records say --- */
 

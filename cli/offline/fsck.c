@@ -6,6 +6,7 @@
 #include "offline_node.h"
 
 #include "base/mem.h"
+#include "kms/records.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -344,6 +345,20 @@ static enum err check_extents(struct fsck *fsck, const struct bucket *bucket,
     return OK;
 }
 
+/* Whether an envelope is well formed and names a stored key version, which needs no key. */
+static enum err check_envelope(const struct fsck *fsck, struct slice encoded)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct kms_envelope envelope;
+    struct kms_key_version version;
+    TRY(kms_envelope_decode(encoded, &envelope));
+    if (envelope.mode == KMS_MODE_CUSTOMER)
+        return OK;
+    TRY(meta_offline_setting_find(fsck->node.io, fsck->node.meta, SETTING_KMS_KEY_VERSION,
+                                  kms_setting_id(envelope.key_name, envelope.key_version), &value));
+    return kms_key_version_decode(bytes_slice(&value), &version);
+}
+
 static enum err check_version(struct fsck *fsck, const struct bucket *bucket,
                               const struct list_entry *entry)
 {
@@ -355,6 +370,8 @@ static enum err check_version(struct fsck *fsck, const struct bucket *bucket,
         meta_offline_object_find(fsck->node.io, fsck->node.meta, bucket->id, key, &ref, &object);
     if (err == OK && object->layout != LAYOUT_INLINE)
         err = check_extents(fsck, bucket, object, &verdict);
+    if (err == OK && object->encryption.bytes > 0)
+        err = check_envelope(fsck, object->encryption);
     if (err == ERR_CANCELED)
         return err;
     if (err != OK) {

@@ -19,6 +19,9 @@ enum {
 };
 static_assert(FLAG_BYTES + CHUNK_SALT_BYTES + TAG_BYTES == CHUNK_TRAILER_BYTES);
 
+/* The start of every salt. The other 88 bits suffice, since a data key serves only one upload. */
+static const uint8_t MARKER[4] = {0xe5, 'S', 'S', 'E'};
+
 struct chunk_encryptor {
     EVP_CIPHER_CTX *cipher;
     uint8_t salt[CHUNK_SALT_BYTES];
@@ -73,6 +76,14 @@ static void transform(EVP_CIPHER_CTX *cipher, const uint8_t *in, size_t bytes, u
     assert((size_t)written == bytes);
 }
 
+bool chunk_is_ciphertext(struct slice block)
+{
+    struct slice chunk = slice_first(block, CHUNK_BYTES);
+    return chunk.bytes > CHUNK_TRAILER_BYTES &&
+           memcmp(chunk.data + chunk.bytes - TAG_BYTES - CHUNK_SALT_BYTES, MARKER, sizeof MARKER) ==
+               0;
+}
+
 /* --- encryption --- */
 
 struct chunk_encryptor *chunk_encryptor_new(const uint8_t data_key[CHUNK_KEY_BYTES],
@@ -83,7 +94,8 @@ struct chunk_encryptor *chunk_encryptor_new(const uint8_t data_key[CHUNK_KEY_BYT
     encryptor->cipher = cipher_new(true);
     encryptor->part_number = part_number;
     memcpy(encryptor->salt, salt, CHUNK_SALT_BYTES);
-    set_key(encryptor->cipher, data_key, salt);
+    memcpy(encryptor->salt, MARKER, sizeof MARKER);
+    set_key(encryptor->cipher, data_key, encryptor->salt);
     return encryptor;
 }
 

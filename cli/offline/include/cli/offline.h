@@ -4,6 +4,8 @@
  * Both run in the simulator too; what they print goes to a function. */
 #pragma once
 #include "base/slice.h"
+#include "kms/config.h"
+#include "kms/envelope.h"
 #include "kv/kv.h"
 #include "runtime/io.h"
 
@@ -50,8 +52,11 @@ struct extract_options {
     /* Which one, by the records alone: of an upload, or with this first block. 0: the newest. */
     uint64_t upload_id;
     uint64_t write_volume, write_sequence;
-    bool list;  /* only print what there is */
-    bool holes; /* zeros for what is lost, and OFFLINE_LOST */
+    bool list;             /* only print what there is */
+    bool holes;            /* zeros for what is lost, and OFFLINE_LOST */
+    struct kms_config kms; /* master keys beside the generated one, which is on the drives */
+    const struct kms_secret *customer_key; /* for SSE-C, or NULL */
+    bool ciphertext;                       /* write an encrypted object as it is stored */
     /* Takes the object's bytes in order. */
     enum err (*write)(struct io *io, void *context, struct buf *buf, size_t offset, size_t bytes);
 };

@@ -16,7 +16,8 @@ enum {
 };
 
 struct chunk_encryptor;
-/* Begin one object (part_number 0) or part. `salt` is random and never used again. */
+/* Begin one object (part_number 0) or part. `salt` is random and never used again; its first
+ * four bytes are replaced by the marker of chunk_is_ciphertext. */
 struct chunk_encryptor *chunk_encryptor_new(const uint8_t data_key[CHUNK_KEY_BYTES],
                                             const uint8_t salt[CHUNK_SALT_BYTES],
                                             uint32_t part_number);
@@ -29,6 +30,10 @@ size_t chunk_encrypt(struct chunk_encryptor *encryptor, struct slice *plain, uin
                      size_t room);
 /* Write the trailer of the last chunk. At least one byte was encrypted. */
 void chunk_encrypt_finish(struct chunk_encryptor *encryptor, uint8_t out[CHUNK_TRAILER_BYTES]);
+
+/* Whether a block begins with an encrypted chunk, for tools that have no metadata. Random plaintext
+ * is mistaken for one with a probability of 2^-32. */
+bool chunk_is_ciphertext(struct slice block);
 
 struct chunk_decryptor;
 /* For any chunks of one version, in any order. */

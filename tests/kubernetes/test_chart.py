@@ -158,3 +158,20 @@ def test_trusted_proxies_reach_the_server():
     (workload,) = of_kind(make(3, trustedProxies="{10.0.0.0/8,fd00::/8}"), "StatefulSet")
     variables = workload["spec"]["template"]["spec"]["containers"][0]["env"]
     assert {"name": "SHALE_TRUSTED_PROXY", "value": "10.0.0.0/8,fd00::/8"} in variables
+
+
+def test_master_keys_reach_the_server():
+    values = {
+        "keySecretName": "key",
+        "vault.address": "https://vault",
+        "vault.secretName": "login",
+        "vault.caConfigMap": "ca",
+    }
+    (workload,) = of_kind(make(3, **{f"encryption.{name}": value for name, value in values.items()}), "StatefulSet")
+    pod = workload["spec"]["template"]["spec"]
+    variables = {one["name"]: one.get("value") for one in pod["containers"][0]["env"]}
+    mounts = {one["mountPath"]: one["name"] for one in pod["containers"][0]["volumeMounts"]}
+    volumes = {one["name"]: one.get("secret", one.get("configMap")) for one in pod["volumes"]}
+    assert variables["SHALE_KMS_VAULT_ADDRESS"] == "https://vault"
+    for variable, source in (("KEY_FILE", "key"), ("VAULT_TOKEN_PATH", "login"), ("VAULT_CA", "ca")):
+        assert source in volumes[mounts[variables[f"SHALE_KMS_{variable}"].rpartition("/")[0]]].values()

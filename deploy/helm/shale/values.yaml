@@ -38,6 +38,19 @@ tls:
   # A Secret of type kubernetes.io/tls that enables HTTPS for S3. Renewals need no restart.
   secretName: ""
 
+# The master key of encryption at rest (docs/keys.md). Without one, a generated key on the drives is
+# used. Other --kms flags go into `settings`.
+encryption:
+  # A Secret with the key file as master.key. Changes need no restart.
+  keySecretName: ""
+  vault:
+    address: ""
+    # A Secret with `token`, or with `secret-id` if roleId is set.
+    secretName: ""
+    roleId: ""
+    # A ConfigMap with the CA certificates of Vault as ca.crt.
+    caConfigMap: ""
+
 # The admin port, 9001, which serves health, metrics and `shale admin`.
 admin:
   # A Secret of type kubernetes.io/tls. For the ServiceMonitor it needs a ca.crt, and a certificate

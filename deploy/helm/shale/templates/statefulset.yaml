@@ -2,6 +2,14 @@
 {{- $domain := include "shale.domain" . }}
 {{- /* `helm upgrade --reuse-values` lacks the defaults that are newer than the release. */}}
 {{- $admin := .Values.admin | default dict }}
+{{- $encryption := .Values.encryption | default dict }}
+{{- $vault := $encryption.vault | default dict }}
+{{- if and (or $vault.secretName $vault.roleId $vault.caConfigMap) (not $vault.address) }}
+{{- fail "cannot use encryption.vault without encryption.vault.address" }}
+{{- end }}
+{{- if and $vault.address (not $vault.secretName) }}
+{{- fail "cannot use encryption.vault without encryption.vault.secretName" }}
+{{- end }}
 {{- $websites := .Values.websites | default dict }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -131,6 +139,27 @@ spec:
             - name: SHALE_WEB_IDENTITY_KEYS
               value: /identity/keys.json
             {{- end }}
+            {{- if $encryption.keySecretName }}
+            - name: SHALE_KMS_KEY_FILE
+              value: /kms/master.key
+            {{- end }}
+            {{- if $vault.address }}
+            - name: SHALE_KMS_VAULT_ADDRESS
+              value: {{ $vault.address | quote }}
+            {{- if $vault.roleId }}
+            - name: SHALE_KMS_VAULT_ROLE_ID
+              value: {{ $vault.roleId | quote }}
+            - name: SHALE_KMS_VAULT_SECRET_ID_FILE
+              value: /vault/secret-id
+            {{- else }}
+            - name: SHALE_KMS_VAULT_TOKEN_PATH
+              value: /vault/token
+            {{- end }}
+            {{- if $vault.caConfigMap }}
+            - name: SHALE_KMS_VAULT_CA
+              value: /vault-ca/ca.crt
+            {{- end }}
+            {{- end }}
             {{- with .Values.trustedProxies }}
             - name: SHALE_TRUSTED_PROXY
               value: {{ join "," . | quote }}
@@ -192,17 +221,38 @@ spec:
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- if $encryption.keySecretName }}
+            - {name: kms, mountPath: /kms, readOnly: true}
+            {{- end }}
+            {{- if $vault.secretName }}
+            - {name: vault, mountPath: /vault, readOnly: true}
+            {{- end }}
+            {{- if $vault.caConfigMap }}
+            - {name: vault-ca, mountPath: /vault-ca, readOnly: true}
+            {{- end }}
             {{- if $admin.tlsSecretName }}
             - {name: admin-tls, mountPath: /admin-tls, readOnly: true}
             {{- end }}
             {{- if .Values.webIdentity.configMap }}
             - {name: identity, mountPath: /identity, readOnly: true}
             {{- end }}
-      {{- if or .Values.tls.secretName $admin.tlsSecretName .Values.webIdentity.configMap }}
+      {{- if or $encryption.keySecretName $vault.address .Values.tls.secretName $admin.tlsSecretName .Values.webIdentity.configMap }}
       volumes:
         {{- if .Values.tls.secretName }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secretName }}, defaultMode: 0440}
+        {{- end }}
+        {{- with $encryption.keySecretName }}
+        - name: kms
+          secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with $vault.secretName }}
+        - name: vault
+          secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with $vault.caConfigMap }}
+        - name: vault-ca
+          configMap: {name: {{ . }}}
         {{- end }}
         {{- with $admin.tlsSecretName }}
         - name: admin-tls

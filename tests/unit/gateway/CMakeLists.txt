@@ -2,6 +2,7 @@ add_subdirectory(s3)
 
 shale_unit_test(exchange USES exchange runtime s3 base Threads::Threads)
 shale_unit_test(chunk_cipher USES chunk_cipher base)
+shale_unit_test(kms_formats USES kms base)
 shale_unit_test(forwarded USES exchange s3 base)
 shale_unit_test(fetch USES http_client KERNEL)
 shale_unit_test(target_definition USES notify base)

@@ -501,6 +501,8 @@ ABSENT(meta_bucket_create, struct slice name, struct slice owner, struct slice r
        struct bucket *out_bucket)
 ABSENT(meta_bucket_list, struct slice prefix, struct slice after, uint32_t max,
        struct bucket_page **out_page)
+ABSENT(meta_event_feed_read, struct event_cursor *cursor, struct event_page **out_page,
+       bool *out_lost)
 ABSENT(meta_event_report_access, const struct event *event)
 ABSENT(meta_event_rules_put, uint64_t bucket_id, const struct event_rules *rules)
 ABSENT(meta_event_target_find, struct slice name, struct event_target *out_target,

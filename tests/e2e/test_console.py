@@ -485,6 +485,30 @@ def test_lifecycle_and_cors_rules_are_added_and_other_rules_stay_as_they_are(pag
     assert sorted(rule["AllowedMethods"]) == ["GET", "HEAD", "PUT"]
 
 
+@pytest.mark.full
+def test_a_website_is_configured_and_keeps_its_routing_rules(page, s3, bucket):
+    page.go("buckets", bucket, "website")
+    page.click("Enable website")
+    page.submit("Save website")
+    page.shows("The index document is index.html", "This server does not serve websites")
+    theirs = {"Condition": {"KeyPrefixEquals": "a/"}, "Redirect": {"ReplaceKeyPrefixWith": ""}}
+    configuration = {"IndexDocument": {"Suffix": "index.html"}, "RoutingRules": [theirs]}
+    s3.put_bucket_website(Bucket=bucket, WebsiteConfiguration=configuration)
+    page.click("Add rule")
+    page.fill({"Only after error": "404", "Replacement": "#!/"})
+    page.submit("Save rule")
+    page.shows("/* after error 404", "301 to /#!/*")
+    page.click("Edit website")
+    page.fill({"Error document": "<404>.html"})
+    page.submit("Save website")
+    stored = s3.get_bucket_website(Bucket=bucket)
+    added = {"Condition": {"HttpErrorCodeReturnedEquals": "404"}, "Redirect": {"ReplaceKeyPrefixWith": "#!/"}}
+    assert (stored["ErrorDocument"], stored["RoutingRules"]) == ({"Key": "<404>.html"}, [theirs, added])
+    page.click("Turn off")
+    page.submit("Turn off website")
+    page.shows("Enable website")
+
+
 def test_policies_users_and_groups_are_managed_and_a_decision_is_explained(page, admin, bucket):
     page.go("policies", "new")
     document = {"Version": "2012-10-17", "Statement": [deny("s3:GetObject", Sid="NoReading")]}

@@ -15,6 +15,8 @@ export interface Session {
   s3_port: number;
   s3_tls: boolean;
   needs_payload_hash: boolean;
+  /** null if the server has no website endpoint. */
+  website: { domain: string; port: number | null; tls: boolean } | null;
 }
 
 type EndReason = "expired" | "signed-out";

@@ -10,6 +10,7 @@ import { CorsTab } from "../bucket-settings/cors-tab";
 import { GeneralTab } from "../bucket-settings/general-tab";
 import { LifecycleTab } from "../bucket-settings/lifecycle-tab";
 import { NotificationsTab } from "../bucket-settings/notifications-tab";
+import { WebsiteTab } from "../bucket-settings/website-tab";
 import { BUCKETS_CRUMB, folderLink } from "../links";
 import { ObjectBrowser } from "../objects/browser";
 import type { BucketProps, BucketState } from "./bucket-state";
@@ -22,6 +23,7 @@ function settingsTabs({ may }: BucketState, hasQuota: boolean) {
     { path: "access", text: "Access", Tab: AccessTab, offered: may.getPolicy || may.getBlock },
     { path: "lifecycle", text: "Lifecycle", Tab: LifecycleTab, offered: may.getLifecycle },
     { path: "cors", text: "CORS", Tab: CorsTab, offered: may.getCors },
+    { path: "website", text: "Website", Tab: WebsiteTab, offered: may.getWebsite },
     { path: "notifications", text: "Notifications", Tab: NotificationsTab, offered: may.getNotifications },
     {
       path: "settings",

@@ -26,6 +26,9 @@ const ACTIONS = {
   setCors: "s3:PutBucketCORS",
   getNotifications: "s3:GetBucketNotification",
   setNotifications: "s3:PutBucketNotification",
+  getWebsite: "s3:GetBucketWebsite",
+  setWebsite: "s3:PutBucketWebsite",
+  deleteWebsite: "s3:DeleteBucketWebsite",
   getLifecycle: "s3:GetLifecycleConfiguration",
   setLifecycle: "s3:PutLifecycleConfiguration",
 };

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "places.h"
 #include "preflight.h"
+#include "startup_provision.h"
 #include "table.h"
 
 #include <errno.h>
@@ -275,6 +276,11 @@ int doctor_main(const struct server_options *options)
     look_at_clock(&doctor);
     for (unsigned i = 0; i < PREFLIGHT_CHECKS; i++)
         note_said(&doctor, preflight_checks[i].name, preflight_checks[i].run(options),
+                  "check passed");
+    AUTO(provision_plan) plan = NULL;
+    if (options->provision != NULL || options->buckets != NULL)
+        note_said(&doctor, "provisioning",
+                  startup_provision_read(options->provision, options->buckets, &plan),
                   "check passed");
     look_at_drives(&doctor);
     log_set_sink(NULL, NULL);

@@ -283,6 +283,13 @@ static enum err set_console_s3_url(void *settings, const struct flag_value *valu
     return OK;
 }
 
+/* Keeping only the last value would silently drop what the others declare. */
+static enum err refuse_repetition(void *settings, const struct flag_value *value)
+{
+    (void)settings;
+    return value->repeated ? flag_refuse(value, "the flag only once") : OK;
+}
+
 /* --- the table --- */
 
 #define FIELD(member) FLAG_FIELD(struct server_options, member)
@@ -417,6 +424,20 @@ const struct flag server_flags[] = {
      FIELD(website_tls_key),
      .needs = "website-tls-cert",
      .help = "Private key for --website-tls-cert (PEM, unencrypted)."},
+
+    {.heading = "Provisioning"},
+    {.name = "buckets",
+     .value = "NAME,...",
+     FIELD(buckets),
+     .set = refuse_repetition,
+     .takes_empty = true,
+     .help = "Create these buckets at start-up, unless they exist. The flag cannot be repeated."},
+    {.name = "provision",
+     .value = "FILE",
+     FIELD(provision),
+     .set = refuse_repetition,
+     .help = "Apply the buckets, users, keys and policies of this YAML or JSON file before serving "
+             "requests. The flag cannot be repeated."},
 
     {.heading = "Reverse proxies"},
     {.name = "trusted-proxy",

@@ -39,6 +39,8 @@ struct server_options {
     const char *root_user;
     const char *root_password;
     struct initial_credentials initial_root;
+    const char *provision; /* a file, or NULL */
+    const char *buckets;   /* separated by commas, or NULL */
     const char *region;
     const char *domains[OPTIONS_DOMAINS_MAX];
     uint32_t domain_count;

@@ -18,6 +18,7 @@
 #include "request_log.h"
 #include "runtime/runtime.h"
 #include "spare_memory.h"
+#include "startup_provision.h"
 #include "website_listener.h"
 
 #include <inttypes.h>
@@ -46,6 +47,7 @@ struct server {
     struct kv_provider *kv;
     struct metrics *metrics;
     struct request_log *requests; /* NULL: none */
+    struct provision_plan *plan;  /* NULL: none, or already applied */
     struct admin admin;
     struct http_server *admin_listener;
     struct console_listener console;
@@ -249,6 +251,21 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
     return OK;
 }
 
+/* A signal ends the process at once, as during the node's start: the next start continues. */
+static enum err provision(struct io *io, struct server *server)
+{
+    if (server->plan == NULL)
+        return OK;
+    end_by_signal(server, SIG_UNBLOCK);
+    enum err err = startup_provision_apply(io, &server->admin, server->plan);
+    end_by_signal(server, SIG_BLOCK);
+    server->restarts = err == ERR_FENCED && node_must_restart(server->admin.node);
+    server->was_removed = node_was_removed(server->admin.node);
+    if (err == OK)
+        provision_plan_free(TAKE(server->plan));
+    return server->restarts ? OK : err;
+}
+
 static enum err run_node(struct io *io, struct server *server, const struct http_server *admin)
 {
     const struct server_options *options = server->options;
@@ -306,6 +323,8 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     struct spare_memory *spare = NULL;
     enum err err = spare_memory_start(io, node_gateway(node), &spare);
     if (err == OK)
+        err = provision(io, server);
+    if (err == OK && !server->restarts)
         err = serve(io, server, node, admin);
     spare_memory_stop(io, spare);
     admin_release_node(io, &server->admin);
@@ -432,7 +451,8 @@ int server_main(const struct server_options *options)
                        .proxies = &options->proxies},
     };
     log_set_level(options->log_level);
-    if (preflight(options) != OK)
+    if (preflight(options) != OK ||
+        startup_provision_read(options->provision, options->buckets, &server.plan) != OK)
         return 1;
     share_descriptors(&server);
     bool uses_tls = options->tls_cert != NULL || options->admin_tls_cert != NULL ||
@@ -446,6 +466,7 @@ int server_main(const struct server_options *options)
     run(&server);
     kv_provider_rocks_free(server.kv);
     close(server.signal_fd);
+    provision_plan_free(server.plan);
     if (server.was_removed || server.admin.readiness.was_removed) {
         fprintf(stderr, "shale: this host was removed from its cluster\n");
         return SERVER_EXIT_REMOVED;

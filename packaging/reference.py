@@ -15,8 +15,9 @@ INTRODUCTION = """\
 <!-- Generated from the option tables in cli/ by `./dev docs`. Do not edit. -->
 # Configuration reference
 
-Shale is configured with flags and environment variables; it has no configuration file. `shale COMMAND --help` and
-the manual pages (`man shale-server`) contain the same information as this page.
+Shale is configured with flags and environment variables, and buckets and users can be declared in a
+[provisioning file](provisioning.md). `shale COMMAND --help` and the manual pages (`man shale-server`) contain the same
+information as this page.
 
 - Write a value as `--flag VALUE` or `--flag=VALUE`. A value can start with a dash.
 - Flags and operands can be mixed. After `--`, every argument is an operand.

@@ -8,6 +8,7 @@
 #include "admin_kms_command.h"
 #include "admin_people.h"
 #include "admin_profile_command.h"
+#include "admin_provision_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_recovery_command.h"
 #include "admin_removal_command.h"
@@ -198,6 +199,7 @@ struct handler {
     bool text_only; /* the response has no JSON form */
     bool estimates; /* it takes --dry-run and --allow-lower-parity */
     bool defines;   /* a notification target, so it takes TARGET_FLAGS */
+    bool previews;  /* it takes --dry-run alone */
     bool continues; /* in the background, so it takes --wait */
 };
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
@@ -463,6 +465,15 @@ static const struct action actions[] = {
      .operands = "NAME",
      RUN(admin_policy, .once = true),
      .help = "Delete a policy."},
+    {.heading = "Provisioning commands"},
+    {.name = "provision check",
+     .operands = "FILE",
+     RUN(admin_provision_check, .once = true, .text_only = true),
+     .help = "Validate a provisioning file and list what it declares. No server is needed."},
+    {.name = "provision apply",
+     .operands = "FILE",
+     RUN(admin_provision_apply, .once = true, .previews = true),
+     .help = "Apply a provisioning file. With --dry-run, only list what would change."},
     {0},
 };
 
@@ -516,7 +527,8 @@ static const struct flag flags[] = {
      .help = "Make `rebalance wait` give up after this time, with exit status 1."},
     {.name = "dry-run",
      FIELD(run.dry_run),
-     .help = "Change nothing; show the bytes to move and the resulting capacity and tolerance."},
+     .help = "Change nothing; show what would change, such as the bytes to move and the "
+             "resulting capacity and tolerance."},
     {.name = "allow-lower-parity",
      FIELD(run.allow_lower_parity),
      .help = "Allow a change after which the data tolerates fewer failures."},
@@ -575,9 +587,10 @@ static enum err take_words(struct admin_settings *settings, const struct command
         run->watch = false;
     }
     /* Ignoring --dry-run would make the very change that the operator wanted to avoid. */
-    if ((run->dry_run || run->allow_lower_parity) && !settings->handler->estimates)
+    bool refuses_dry_run = run->dry_run && !settings->handler->previews;
+    if ((refuses_dry_run || run->allow_lower_parity) && !settings->handler->estimates)
         return command_refuse(&admin_command, "'%s' does not take %s", line->action->name,
-                              run->dry_run ? "--dry-run" : "--allow-lower-parity");
+                              refuses_dry_run ? "--dry-run" : "--allow-lower-parity");
     if (run->timeout_s != 0 && !settings->handler->waits)
         command_warn("--timeout has no effect on '%s'", line->action->name);
     if (run->wait && !settings->handler->continues)

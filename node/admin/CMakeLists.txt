@@ -7,7 +7,8 @@ shale_module(node_admin
             login_limiter.c minio_health.c process_metrics.c request_log.c socket_owner.c
             usage_metrics.c
             admin_bucket_class.c
-            admin_provision.c provision_apply.c provision_step.c admin_kms.c admin_kms_status.c
+            admin_provision.c provision_apply.c provision_step.c
+            startup_provision.c admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c
     USES cluster erasure kms PkgConfig::CRYPTO m
     EXPORTS node node_provision notify http PkgConfig::JANSSON)

@@ -9,6 +9,7 @@
 #include "admin_kms.h"
 #include "admin_login.h"
 #include "admin_profiles.h"
+#include "admin_provision.h"
 #include "admin_rebalance.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
@@ -51,6 +52,8 @@ static void show_ready(struct io *io, const struct admin *admin, struct exchange
     char writes[STORAGE_WRITES_TEXT_BYTES];
     if (admin->node == NULL || !node_ready(admin->node) || admin->s3 == NULL) {
         const char *reason = admin->readiness.reason;
+        if (reason[0] == '\0' && admin->provisioning != NULL)
+            reason = admin->provisioning;
         AUTO_STRING text = mem_format("not ready\n%s%s", reason, reason[0] != '\0' ? "\n" : "");
         respond_text(io, exchange, 503, text);
     } else if (!http_server_accepts(admin->s3)) {
@@ -154,6 +157,7 @@ static const struct route {
     {"/targets/test", NULL, admin_test_target, false, true, true},
     {"/targets/purge", NULL, admin_purge_target, false, true, true},
     {"/targets/remove", NULL, admin_remove_target, false, true, true},
+    {"/provision", NULL, admin_provision, false, true, true},
     {"/access", admin_list_access, NULL, false, true, true},
     {"/access/user", NULL, admin_set_user, false, true, true},
     {"/access/group", NULL, admin_set_group, false, true, true},

@@ -55,6 +55,7 @@ static const struct rule {
     {"POST", "/kms/key/disable", NULL, NULL, ADMIN_KMS_MANAGE_KEY},
     {"POST", "/kms/key/enable", NULL, NULL, ADMIN_KMS_MANAGE_KEY},
     {"POST", "/kms/rewrap", NULL, NULL, ADMIN_KMS_MANAGE_KEY},
+    {"POST", "/provision", NULL, NULL, ALL_ACTIONS},
     {"GET", "/where", NULL, NULL, ADMIN_INSPECT_DATA},
     {"GET", "/affected", NULL, NULL, ADMIN_INSPECT_DATA},
     {"GET", "/buckets/usage", NULL, NULL, ADMIN_DATA_USAGE_INFO},

@@ -1,7 +1,7 @@
 /* Applies a provisioning plan (node/provision/plan.h) to a running node.
  *
  * All steps are first checked against the current state, so a plan that conflicts with it changes
- * nothing. A step writes only if its value differs from the stored one, and no step removes a
+ * nothing (I72). A step writes only if its value differs from the stored one, and no step removes a
  * bucket, object, user or key. Applying a plan again, or on several hosts at once, is therefore
  * safe, and completes an attempt that was interrupted. */
 #pragma once

@@ -123,6 +123,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/targets/test": "targets test nobody",
         "/targets/purge": "targets purge hook",
         "/targets/remove": "targets remove hook",
+        "/provision": f"provision apply {tmp_path}/shale.yaml",
         "/access": "user",
         "/access/user": "user set ann readonly",
         "/access/group": "group set people",
@@ -131,6 +132,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/access/keys": "key list ann",
         "/access/remove": "user remove ann",
     }
+    (tmp_path / "shale.yaml").write_text("buckets: [photos]")
     quiet = {"/access/user", "/access/group", "/access/remove"}
     assert set(commands) == set(API["paths"])
     for path, command in commands.items():

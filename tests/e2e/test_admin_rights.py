@@ -41,6 +41,7 @@ ROUTES = {
     "POST backup/now": "ConfigUpdate",
     "POST backup/schedule": "*",
     "POST backup/disable": "*",
+    "POST provision": "*",
     "GET where?bucket=none&key=k": "InspectData",
     "GET affected": "InspectData",
     "GET buckets/usage": "DataUsageInfo",

@@ -1,0 +1,74 @@
+/* See admin_provision_command.h. */
+#include "admin_provision_command.h"
+
+#include "base/mem.h"
+#include "base/secret_file.h"
+#include "plan_files.h"
+#include "s3/body.h"
+
+/* NULL after a line on standard error. `bundle` is as in provision_local_source. */
+static struct provision_plan *read_plan(const char *path, json_t *bundle)
+{
+    AUTO(provision_plan) plan = provision_plan_new();
+    AUTO_STRING error = NULL;
+    struct provision_source source = provision_local_source(bundle);
+    body_library_init();
+    if (provision_plan_read(plan, &source, path, &error) == OK)
+        return TAKE(plan);
+    fprintf(stderr, "shale: %s\n", error);
+    return NULL;
+}
+
+int admin_provision_check(struct admin_run *run)
+{
+    AUTO(provision_plan) plan = read_plan(run->words[2], NULL);
+    if (plan == NULL)
+        return ADMIN_CARE;
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        const struct provision_step *step = &plan->steps[i];
+        if (step->kind >= STEP_POLICY)
+            printf("%s\n", step->subject);
+        else if (step->kind != STEP_NEEDS_CLASS)
+            printf("%s: %s must exist on the server\n", step->subject, step->name);
+    }
+    puts("The file is valid.");
+    return 0;
+}
+
+static int show_changes(const json_t *response, FILE *out)
+{
+    const json_t *changes = json_object_get(response, "changes");
+    json_int_t count = json_integer_value(json_object_get(response, "change_count"));
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const char *change = json_string_value(json_array_get(changes, i));
+        admin_print_text(out, change != NULL ? change : "");
+        fputc('\n', out);
+    }
+    if (count == 0)
+        fputs("Nothing to change.\n", out);
+    else
+        fprintf(out, "%s %" JSON_INTEGER_FORMAT " %s.\n",
+                json_is_true(json_object_get(response, "dry_run")) ? "Would make" : "Made", count,
+                count == 1 ? "change" : "changes");
+    return 0;
+}
+
+int admin_provision_apply(struct admin_run *run)
+{
+    json_t *inputs = json_object();
+    AUTO(provision_plan) plan = read_plan(run->words[2], inputs);
+    if (plan == NULL) {
+        json_decref(inputs);
+        return ADMIN_CARE;
+    }
+    json_t *request = json_pack("{s:s, s:o, s:b}", "file", run->words[2], "inputs", inputs,
+                                "dry_run", run->dry_run);
+    char *body = json_dumps(request, JSON_COMPACT);
+    json_decref(request);
+    json_t *response = NULL;
+    run->body = slice_of_text(body);
+    int status = admin_ask(run, "POST", "/provision", &response);
+    run->body = slice_of(NULL, 0);
+    secret_free(body);
+    return status != 0 ? status : admin_show(run, response, show_changes);
+}

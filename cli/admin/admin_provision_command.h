@@ -1,0 +1,8 @@
+/* `shale admin provision check|apply FILE`. Each returns the exit status. */
+#pragma once
+#include "admin_ask.h"
+
+/* Validates the file without contacting a server. */
+int admin_provision_check(struct admin_run *run);
+/* Sends the file, with the files and variables that it names, to the server. */
+int admin_provision_apply(struct admin_run *run);

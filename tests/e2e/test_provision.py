@@ -1,0 +1,261 @@
+"""--buckets, --provision and `shale admin provision`, against the promises of docs/provisioning.md."""
+
+import base64
+import contextlib
+import http.client
+import json
+import re
+import subprocess
+import types
+
+import botocore.exceptions
+import pytest
+import wire
+from server import BINARY, ROOT, NotStarted, Server
+
+APP_SECRET = "app-secret-0123456789"
+EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/provisioning.md").read_text(), re.S)[1]
+EVERYTHING = ROOT / "tests/fuzz/corpus/provision/everything.yaml"
+
+
+def admin(server, *words, status=0, **variables):
+    command = [BINARY, "admin", "--address", f"127.0.0.1:{server.admin_port}", *words]
+    done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=60)
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def apply(server, tmp_path, text, *flags, status=0, **variables):
+    (tmp_path / "file.yaml").write_text(text)
+    return admin(server, "provision", "apply", tmp_path / "file.yaml", *flags, status=status, **variables)
+
+
+def status_as(server, access_key, secret_key, method, target):
+    client = types.SimpleNamespace(port=server.port, signer=wire.Signer(access_key, secret_key))
+    return wire.request(client, method, *target[1:].split("/", 1)).status
+
+
+def send(port, method, target, body=""):
+    """The status and body of the response to a request without credentials."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request(method, target, body)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+
+
+def anonymous_status(server, method, target):
+    return send(server.port, method, target)[0]
+
+
+def buckets(server):
+    return [bucket["Name"] for bucket in server.client().list_buckets()["Buckets"]]
+
+
+def error_code(call, **arguments):
+    with pytest.raises(botocore.exceptions.ClientError) as raised:
+        call(**arguments)
+    return raised.value.response["Error"]["Code"]
+
+
+def assert_example_applies(server):
+    assert status_as(server, "app", APP_SECRET, "PUT", "/assets/logo") == 200
+    assert status_as(server, "app", APP_SECRET, "PUT", "/backups/logo") == 403
+    assert (anonymous_status(server, "GET", "/assets/logo"), anonymous_status(server, "GET", "/assets")) == (200, 403)
+    assert server.client().get_bucket_versioning(Bucket="backups")["Status"] == "Enabled"
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("provision")
+    server = Server(folder / "drive", folder / "server.log").start()
+    yield server
+    server.kill9()
+
+
+def test_a_start_applies_the_file_once_and_deletes_nothing(new_server, tmp_path):
+    file = tmp_path / "shale.yaml"
+    file.write_text(EXAMPLE)
+    (tmp_path / "secret").write_text(APP_SECRET + "\n")
+    flags = ["--provision", str(file), "--buckets", "extra, assets", "--default-ownership", "ObjectWriter"]
+    server = new_server(flags=[*flags, "--refuse-unsigned-payload", "--region", "us-east-1"])
+    server.environment = {"APP_SECRET_KEY_FILE": str(tmp_path / "secret")}
+    server.start()
+    assert buckets(server) == ["assets", "backups", "extra", "scratch"]
+    assert_example_applies(server)
+    server.client().put_object(Bucket="extra", Key="public", ACL="public-read")
+    assert "nothing to change" not in server.log()
+
+    changes = server.log().count("provision: add")
+    assert "provision: nothing to change" in server.restart().log()
+    assert (server.log().count("provision: add"), server.log().count("provision: change")) == (changes, 0)
+
+    file.write_text("buckets: [other]")
+    assert buckets(server.restart()) == ["assets", "backups", "extra", "other", "scratch"]
+    assert_example_applies(server)
+    assert APP_SECRET not in server.log()
+
+    server.stop()
+    file.write_text("users:\n  ann: {policies: [absent]}\n")
+    with pytest.raises(NotStarted, match=r"(?s)status 1.*shale.yaml:2: user ann: policies: policy 'absent' does not"):
+        server.start()
+
+
+@pytest.mark.parametrize(
+    ("flags", "message"),
+    [
+        (["--buckets", "good,Bad"], "--buckets: bucket Bad: a bucket name has"),
+        (["--provision", "absent.yaml"], "cannot read absent.yaml: No such file"),
+        (["--provision", "/dev/zero"], "exceeds 1 MiB"),
+    ],
+)
+def test_invalid_flags_are_refused_before_a_drive_is_touched(new_server, flags, message):
+    server = new_server(flags=flags)
+    with pytest.raises(NotStarted, match=message):
+        server.start()
+    assert list(server.directories[0].iterdir()) == []
+
+
+def test_every_setting_reads_back_through_the_api(running):
+    variables = {"APP_SECRET_KEY": APP_SECRET}
+    assert "The file is valid" in admin(running, "provision", "check", EVERYTHING, **variables)
+    preview = admin(running, "provision", "apply", EVERYTHING, "--dry-run", **variables)
+    assert "add bucket records: object_lock\n" in preview
+    assert "records" not in buckets(running)
+    assert admin(running, "provision", "apply", EVERYTHING, **variables) == preview.replace("Would make", "Made")
+    assert admin(running, "provision", "apply", EVERYTHING, **variables) == "Nothing to change.\n"
+
+    s3, records, site = running.client(), {"Bucket": "records"}, {"Bucket": "site"}
+    lock = s3.get_object_lock_configuration(**records)["ObjectLockConfiguration"]
+    assert lock["Rule"] == {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 30}}
+    assert s3.get_bucket_versioning(**records)["Status"] == "Enabled"
+    assert "Status" not in s3.get_bucket_versioning(**site)
+    assert s3.put_object(**records, Key="a")["SSEKMSKeyId"].endswith("records")
+    assert s3.put_object(**site, Key="a")["ServerSideEncryption"] == "AES256"
+    tags = {tag["Key"]: tag["Value"] for tag in s3.get_bucket_tagging(**records)["TagSet"]}
+    assert tags == {"country": "no", "version": "1.10", "owner": "Zoë"}
+    assert all(s3.get_public_access_block(**records)["PublicAccessBlockConfiguration"].values())
+    (rule,) = s3.get_bucket_lifecycle_configuration(**records)["Rules"]
+    assert rule["Filter"] == {"And": {"Prefix": "a&b/", "Tags": [{"Key": "kind", "Value": "log"}]}}
+    assert rule["Transitions"] == [{"Days": 30, "StorageClass": "GLACIER"}]
+    assert s3.get_bucket_cors(**site)["CORSRules"] == [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET", "HEAD"]}]
+    (routing,) = s3.get_bucket_website(**site)["RoutingRules"]
+    assert routing == {"Condition": {"KeyPrefixEquals": "docs/"}, "Redirect": {"ReplaceKeyPrefixWith": "manual/"}}
+    (notification,) = s3.get_bucket_notification_configuration(**site)["QueueConfigurations"]
+    assert notification["QueueArn"].endswith(":hook") and notification["Events"] == ["s3:ObjectRemoved:*"]
+    assert notification["Filter"]["Key"]["FilterRules"] == [{"Name": "prefix", "Value": "never/"}]
+    ownership = s3.get_bucket_ownership_controls(**site)["OwnershipControls"]
+    assert ownership == {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
+    assert json.loads(running.admin("/buckets/quota?bucket=records")[1])["quota"] == {"bytes": 3 << 29, "objects": 1000}
+    assert json.loads(running.admin("/buckets/class?bucket=records")[1])["class"] == "STANDARD_IA"
+    users = {user.pop("name"): user for user in json.loads(running.admin("/access")[1])["users"]}
+    assert users["job"] == {"policies": [], "groups": [], "subjects": ["repo:org/app:*"], "disabled": True}
+    assert [status_as(running, "ann-key", APP_SECRET, "PUT", f"/site/{key}") for key in ("ann/a", "b")] == [200, 403]
+
+
+def test_changes_replace_only_what_is_declared(running, tmp_path):
+    s3, bucket = running.client(), {"Bucket": "changing"}
+    (tmp_path / "cors.json").write_text('{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}]}')
+    user = "users: {bob: {policies: readonly, keys: {access_key: bob, secret_key: %s}}}\n"
+    settings = "{versioning: true, tags: {a: b}, cors: {file: cors.json}}"
+    apply(running, tmp_path, user % "first-secret" + f"buckets: {{changing: {settings}}}")
+    assert status_as(running, "bob", "first-secret", "GET", "/changing") == 200
+
+    output = apply(running, tmp_path, user % "second-secret" + "buckets: {changing: {versioning: false, tags: none}}")
+    expected = ["user bob: key bob", "bucket changing: versioning", "bucket changing: tags"]
+    assert output.splitlines() == [*(f"change {subject}" for subject in expected), "Made 3 changes."]
+    assert [status_as(running, "bob", key, "GET", "/changing") for key in ("first-secret", "second-secret")] == [
+        403,
+        200,
+    ]
+    assert s3.get_bucket_versioning(**bucket)["Status"] == "Suspended"
+    assert error_code(s3.get_bucket_tagging, **bucket) == "NoSuchTagSet"
+    assert s3.get_bucket_cors(**bucket)["CORSRules"][0]["AllowedMethods"] == ["GET"]
+
+
+def test_targets_and_rules_can_be_changed(running, tmp_path):
+    text = "targets: {queue: {url: '%s'}}\nbuckets: {watched: {notifications: %s}}"
+    rule = "{target: queue, events: 's3:ObjectCreated:*'}"
+    apply(running, tmp_path, text % ("http://127.0.0.1:1/a", rule))
+    changed = text % ("http://127.0.0.1:1/b", "none")
+    expected = ["change target queue", "change bucket watched: notifications"]
+    for flags in (["--dry-run"], []):
+        assert apply(running, tmp_path, changed, *flags).splitlines()[:-1] == expected
+    assert apply(running, tmp_path, changed) == "Nothing to change.\n"
+    assert "QueueConfigurations" not in running.client().get_bucket_notification_configuration(Bucket="watched")
+    other_type = "targets: {queue: {url: 'nats://127.0.0.1:1', subject: s}}"
+    assert "cannot change" in apply(running, tmp_path, other_type, status=1)
+
+
+def test_anonymous_levels(running, tmp_path):
+    requests = [("GET", "/open/kept"), ("GET", "/open"), ("PUT", "/open/new"), ("DELETE", "/open/new")]
+    apply(running, tmp_path, "buckets: [open]")
+    running.client().put_object(Bucket="open", Key="kept")
+    for level, allowed in {
+        "read": "y---",
+        "download": "yy--",
+        "upload": "--y-",
+        "public": "yyyy",
+        "none": "----",
+    }.items():
+        apply(running, tmp_path, f"buckets: {{open: {{anonymous: {level}}}}}")
+        assert "".join("y" if anonymous_status(running, *one) < 300 else "-" for one in requests) == allowed, level
+
+
+def test_a_policy_that_denies_root_does_not_block_provisioning(running, tmp_path):
+    deny = {"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::sealed"}}
+    apply(running, tmp_path, json.dumps({"buckets": {"sealed": {"policy": deny}}}))
+    assert error_code(running.client().get_bucket_tagging, Bucket="sealed") == "AccessDenied"
+    assert "Made 1 change." in apply(running, tmp_path, "buckets: {sealed: {tags: {a: b}}}")
+
+
+def test_a_conflict_with_the_stored_state_changes_nothing(running, tmp_path):
+    user = "users: {%s: {keys: {access_key: %s, secret_key: long-enough}}}"
+    apply(running, tmp_path, "buckets: {fixed: {object_lock: true, public_access_block: true}}")
+    apply(running, tmp_path, user % ("holder", "taken"))
+    running.client().create_bucket(Bucket="granted", ObjectOwnership="ObjectWriter", ACL="public-read")
+    transition = "{Status: Enabled, Transitions: {Days: 1, StorageClass: STANDARD}}"
+    for text, message in [
+        ("buckets: {fixed: {object_lock: false}}", "cannot be turned off"),
+        ("buckets: {fixed: {versioning: suspended}}", "requires versioning"),
+        ("buckets: {fixed: {anonymous: read}}", "blocks public policies"),
+        ("buckets: {fixed: {storage_class: ABSENT}}", "ABSENT does not exist"),
+        (f"buckets: {{fixed: {{lifecycle: [{transition}]}}}}", "cannot transition to STANDARD"),
+        ("buckets: {granted: {ownership: BucketOwnerEnforced}}", "ACL has grants"),
+        ("buckets: {fixed: {encryption: {kms_key: absent}}}", "KMS key absent does not exist"),
+        ("buckets: {fixed: {notifications: {target: absent, events: 's3:ObjectCreated:*'}}}", "target absent does"),
+        ("users: {new: {groups: [absent]}}", "group 'absent' does not exist"),
+        (user % ("new", "taken"), "belongs to the user holder"),
+        (user % ("new", "e2e-access-key"), "root access key"),
+    ]:
+        output = apply(running, tmp_path, "groups: [untouched]\n" + text, status=1)
+        assert "file.yaml:2: " in output and message in output
+    assert "untouched" not in running.admin("/access")[1]
+
+
+def test_a_request_cannot_read_the_files_or_variables_of_the_server(running, tmp_path):
+    (tmp_path / "secret").write_text(APP_SECRET)
+    for reference in (f"{{file: {tmp_path}/secret}}", "{env: PATH}"):
+        text = f"users: {{eve: {{keys: {{access_key: eve, secret_key: {reference}}}}}}}"
+        body = {"file": "f", "inputs": {"file:f": base64.b64encode(text.encode()).decode()}}
+        status, response = send(running.admin_port, "POST", "/provision", json.dumps(body))
+        assert status == 400 and "the request lacks" in response
+
+
+@pytest.mark.full
+def test_all_hosts_of_a_cluster_start_with_the_file(new_cluster, tmp_path):
+    (tmp_path / "shale.yaml").write_text(EXAMPLE)
+    (tmp_path / "cluster-secret").write_text("s" * 32 + "\n")
+    cluster = new_cluster(3, drives=1, flags=["--provision", str(tmp_path / "shale.yaml")])
+    for host in cluster.hosts:
+        host.environment = {"APP_SECRET_KEY": APP_SECRET, "SHALE_CLUSTER_SECRET_FILE": str(tmp_path / "cluster-secret")}
+    for host in cluster.start().hosts:
+        assert_example_applies(host)
+
+    # The first host starts alone, and the quorum arrives after a step's timeout would have passed.
+    cluster.kill9()
+    for host in cluster.hosts:
+        host.flags += ["--buckets", "late"]
+    for host in cluster.start(order=[2, 0], pause=11).hosts[::2]:
+        assert "late" in buckets(host)
+    assert "provision: nothing to change" in cluster.hosts[1].start().log()
+    assert_example_applies(cluster.hosts[1])

@@ -307,6 +307,13 @@ static bool is_steward(void *context)
                                                 storage_identity_of(node->storage)->node_id;
 }
 
+static enum err start_kms(struct io *io, const struct node_options *options, struct node *node)
+{
+    const char *directories[STORAGE_DRIVES_MAX];
+    uint32_t count = list_serving(io, node, directories);
+    return node_kms_start(io, node, options, directories, count, is_steward, &node->kms);
+}
+
 /* Expiration also needs a time that the cluster agrees on. */
 static bool runs_expiry(void *context)
 {
@@ -401,7 +408,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(root_sync_start(io, &node->root_sync));
         TRY(cluster_clock_settle(io, node->cluster.clock));
     }
-    TRY(node_kms_start(io, node, options, is_steward, &node->kms));
+    TRY(start_kms(io, options, node));
     struct gateway_options gateway = {
         .meta = node->meta_client,
         .storage = node->storage_client,

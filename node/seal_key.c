@@ -12,19 +12,105 @@
 
 enum { KEY_AT = 12, CRC_AT = KEY_AT + META_SEAL_KEY_BYTES, FILE_BYTES = CRC_AT + 4, VERSION = 1 };
 static const char magic[8] = "SHALEKEY";
+#define FORMER_FILE "seal-key.former"
+
+static bool decode(const uint8_t content[FILE_BYTES], uint8_t key[META_SEAL_KEY_BYTES])
+{
+    bool good = memcmp(content, magic, sizeof magic) == 0 && load_u32(content + 8) == VERSION &&
+                load_u32(content + CRC_AT) == crc32c_update(0, slice_of(content, CRC_AT));
+    if (good)
+        memcpy(key, content + KEY_AT, META_SEAL_KEY_BYTES);
+    return good;
+}
+
+static void encode(const uint8_t key[META_SEAL_KEY_BYTES], uint8_t content[FILE_BYTES])
+{
+    memcpy(content, magic, sizeof magic);
+    store_u32(content + 8, VERSION);
+    memcpy(content + KEY_AT, key, META_SEAL_KEY_BYTES);
+    store_u32(content + CRC_AT, crc32c_update(0, slice_of(content, CRC_AT)));
+}
 
 enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES])
 {
     uint8_t content[FILE_BYTES];
     size_t bytes = 0;
     TRY(drive_file_read(io, directory, "seal-key", content, sizeof content, &bytes));
-    bool good = bytes == FILE_BYTES && memcmp(content, magic, sizeof magic) == 0 &&
-                load_u32(content + 8) == VERSION &&
-                load_u32(content + CRC_AT) == crc32c_update(0, slice_of(content, CRC_AT));
-    if (good)
-        memcpy(key, content + KEY_AT, META_SEAL_KEY_BYTES);
+    bool good = bytes == FILE_BYTES && decode(content, key);
     OPENSSL_cleanse(content, sizeof content);
     return good ? OK : FAIL(ERR_CORRUPT, "seal-key is damaged directory=%s", directory);
+}
+
+/* --- keys that were replaced --- */
+
+void former_seal_keys_deinit(struct former_seal_keys *former)
+{
+    OPENSSL_cleanse(former, sizeof *former);
+}
+
+static void add_former(struct former_seal_keys *former, const uint8_t key[META_SEAL_KEY_BYTES])
+{
+    for (uint32_t i = 0; i < former->count; i++) {
+        if (CRYPTO_memcmp(former->keys[i], key, META_SEAL_KEY_BYTES) == 0)
+            return;
+    }
+    if (former->count < FORMER_SEAL_KEYS_MAX)
+        former->count++;
+    memcpy(former->keys[former->count - 1], key, META_SEAL_KEY_BYTES);
+}
+
+enum err seal_key_read_former(struct io *io, const char *directory, struct former_seal_keys *former)
+{
+    uint8_t content[FORMER_SEAL_KEYS_MAX * FILE_BYTES];
+    uint8_t key[META_SEAL_KEY_BYTES];
+    size_t bytes = 0;
+    enum err err = drive_file_read(io, directory, FORMER_FILE, content, sizeof content, &bytes);
+    for (size_t at = 0; err == OK && at + FILE_BYTES <= bytes; at += FILE_BYTES) {
+        if (decode(content + at, key))
+            add_former(former, key);
+    }
+    OPENSSL_cleanse(content, sizeof content);
+    OPENSSL_cleanse(key, sizeof key);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err keep_former(struct io *io, const char *directory,
+                            const uint8_t key[META_SEAL_KEY_BYTES])
+{
+    uint8_t content[FORMER_SEAL_KEYS_MAX * FILE_BYTES];
+    AUTO_VALUE(former_seal_keys) former = {0};
+    TRY(seal_key_read_former(io, directory, &former));
+    add_former(&former, key);
+    for (size_t i = 0; i < former.count; i++)
+        encode(former.keys[i], content + i * FILE_BYTES);
+    enum err err = drive_file_write(io, directory, FORMER_FILE,
+                                    slice_of(content, (size_t)former.count * FILE_BYTES));
+    OPENSSL_cleanse(content, sizeof content);
+    if (err == OK)
+        log_warn("node: replacing another seal key, which is kept in " FORMER_FILE " directory=%s",
+                 directory);
+    return err;
+}
+
+/* --- the current key --- */
+
+/* Credentials can be created again, but objects that were encrypted under the generated master key
+ * cannot. The key that this overwrites may be their last one. */
+static enum err write_key(struct io *io, const char *directory,
+                          const uint8_t key[META_SEAL_KEY_BYTES])
+{
+    uint8_t stored[META_SEAL_KEY_BYTES];
+    uint8_t content[FILE_BYTES];
+    enum err err = OK;
+    if (seal_key_read(io, directory, stored) == OK &&
+        CRYPTO_memcmp(stored, key, sizeof stored) != 0)
+        err = keep_former(io, directory, stored);
+    encode(key, content);
+    if (err == OK)
+        err = drive_file_write(io, directory, "seal-key", slice_of(content, sizeof content));
+    OPENSSL_cleanse(stored, sizeof stored);
+    OPENSSL_cleanse(content, sizeof content);
+    return err;
 }
 
 bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t count)
@@ -40,18 +126,11 @@ bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t c
 enum err seal_key_spread(struct io *io, const char *const *directories, uint32_t count,
                          const uint8_t key[META_SEAL_KEY_BYTES])
 {
-    uint8_t content[FILE_BYTES];
     enum err result = ERR_FENCED;
-    memcpy(content, magic, sizeof magic);
-    store_u32(content + 8, VERSION);
-    memcpy(content + KEY_AT, key, META_SEAL_KEY_BYTES);
-    store_u32(content + CRC_AT, crc32c_update(0, slice_of(content, CRC_AT)));
     for (uint32_t i = 0; i < count && !io_canceled(io); i++) {
-        enum err err =
-            drive_file_write(io, directories[i], "seal-key", slice_of(content, sizeof content));
+        enum err err = write_key(io, directories[i], key);
         result = result == OK ? OK : err; /* a drive that fails does not hold up the others */
     }
-    OPENSSL_cleanse(content, sizeof content);
     return io_canceled(io) ? ERR_CANCELED : result;
 }
 

@@ -11,11 +11,26 @@ enum err seal_key_establish(struct io *io, struct meta_client *meta, const char 
                             uint32_t count, bool renews, uint8_t key[META_SEAL_KEY_BYTES]);
 /* A drive has a key, whether or not it is the one in force. */
 bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t count);
-/* Write it where it is missing. OK when one drive took it. */
+/* Write it where it is missing or differs; another key is first added to `seal-key.former`. OK when
+ * one drive took it. */
 enum err seal_key_spread(struct io *io, const char *const *directories, uint32_t count,
                          const uint8_t key[META_SEAL_KEY_BYTES]);
 /* The key on one drive. ERR_NOT_FOUND, ERR_CORRUPT. */
 enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES]);
+
+enum { FORMER_SEAL_KEYS_MAX = 8 };
+
+/* Distinct seal keys that were replaced. When it is full, another one takes the last place. */
+struct former_seal_keys {
+    uint32_t count;
+    uint8_t keys[FORMER_SEAL_KEYS_MAX][META_SEAL_KEY_BYTES];
+};
+/* Erases the keys. */
+void former_seal_keys_deinit(struct former_seal_keys *former);
+/* Add the intact ones of one drive to *former. A drive without any is no error. */
+enum err seal_key_read_former(struct io *io, const char *directory,
+                              struct former_seal_keys *former);
+
 /* An independent key for each `purpose`. */
 void seal_key_derive(const uint8_t key[META_SEAL_KEY_BYTES], const char *purpose,
                      uint8_t out_key[32]);

@@ -29,11 +29,15 @@ static bool unwrap_with_generated_key(const struct extract *extract,
 {
     const struct offline_options *offline = &extract->options->offline;
     const struct kms_config none = {0};
+    AUTO_VALUE(former_generated_keys) former = {0};
+    former_generated_keys_read(extract->node.io, offline->directories, offline->directory_count,
+                               &former);
     for (uint32_t i = 0; i < offline->directory_count; i++) {
         AUTO_VALUE(kms_secret) generated = {0};
-        if (generated_key_read(extract->node.io, offline->directories[i], &generated) != OK)
-            continue;
-        AUTO(master_keys) masters = master_keys_new(&none, &generated);
+        enum err err = generated_key_read(extract->node.io, offline->directories[i], &generated);
+        AUTO(master_keys) masters = master_keys_new(&none, err == OK ? &generated : NULL);
+        for (uint32_t j = 0; j < former.count; j++)
+            master_keys_add_former(masters, &former.keys[j]);
         if (master_keys_unwrap(extract->node.io, masters, envelope->key_name, envelope->key_version,
                                version, out_key, &(struct kms_failure){0}) == OK)
             return true;

@@ -25,6 +25,8 @@ struct master_keys {
     const struct kms_config *config;
     struct lane *lane;
     struct local_key generated; /* of KMS_PROVIDER_NONE if there is none */
+    struct local_key former[KMS_FORMER_KEYS_MAX];
+    uint32_t former_count;
     struct local_key file[KEY_FILE_KEYS_MAX];
     uint32_t file_count;
     struct vault *vault;
@@ -53,6 +55,13 @@ struct master_keys *master_keys_new(const struct kms_config *config,
     if (generated_key != NULL)
         local_key_init(&masters->generated, KMS_PROVIDER_GENERATED, "", generated_key);
     return masters;
+}
+
+void master_keys_add_former(struct master_keys *masters, const struct kms_secret *generated_key)
+{
+    if (masters->former_count < KMS_FORMER_KEYS_MAX)
+        local_key_init(&masters->former[masters->former_count++], KMS_PROVIDER_GENERATED, "",
+                       generated_key);
 }
 
 void master_keys_free(struct master_keys *masters)
@@ -157,6 +166,9 @@ void master_keys_report(const struct master_keys *masters, struct kms_report *ou
         report.held[report.held_count++] = masters->file[i].master;
     if (masters->vault_identity.provider != KMS_PROVIDER_NONE)
         report.held[report.held_count++] = masters->vault_identity;
+    for (uint32_t i = 0; i < masters->former_count && report.held_count < KMS_REPORT_MASTERS_MAX;
+         i++)
+        report.held[report.held_count++] = masters->former[i].master;
     memcpy(report.problem,
            masters->file_problem[0] != '\0' ? masters->file_problem : masters->vault_problem,
            sizeof report.problem);
@@ -179,6 +191,10 @@ static const struct local_key *find_local(const struct master_keys *masters,
     for (uint32_t i = 0; i < masters->file_count; i++) {
         if (kms_master_equal(&masters->file[i].master, master))
             return &masters->file[i];
+    }
+    for (uint32_t i = 0; i < masters->former_count; i++) {
+        if (kms_master_equal(&masters->former[i].master, master))
+            return &masters->former[i];
     }
     bool is_generated = master->provider == KMS_PROVIDER_GENERATED &&
                         kms_master_equal(&masters->generated.master, master);

@@ -30,7 +30,8 @@ static void find_missing_master(const struct kms_inventory *inventory, struct km
                    missing->provider == KMS_PROVIDER_FILE ? "add it to the file of --kms-key-file"
                    : missing->provider == KMS_PROVIDER_VAULT
                        ? "set the --kms-vault flags to that Vault"
-                       : "restore the seal-key file from another drive or a backup");
+                       : "copy the earlier seal-key file to seal-key.former on one of its drives "
+                         "and restart it, or restore a backup");
 }
 
 static enum err find_disagreement(struct io *io, struct kms *kms, struct kms_report *report)

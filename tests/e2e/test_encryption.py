@@ -7,12 +7,13 @@ import itertools
 import json
 import pathlib
 import random
+import subprocess
 
 import pytest
 import wire
 from access_site import Request, allow, deny, running_site
 from botocore.exceptions import ClientError
-from server import Server
+from server import BINARY, Server
 from test_clients import Aws
 from wire import eventually
 
@@ -361,6 +362,39 @@ def test_another_form_of_a_key_id_does_not_evade_a_deny(site, bucket):
 
 
 # --- the drives ---
+
+
+def test_a_seal_key_that_is_put_back_is_not_overwritten_and_opens_the_objects(tmp_path):
+    """Without the key, the server creates another one, which then wins over the one that returns."""
+    server = Server(tmp_path / "drive", tmp_path / "log")
+    path = tmp_path / "drive" / "seal-key"
+    where = {"Bucket": "kept", "Key": "k"}
+    try:
+        s3 = server.start().client()
+        s3.create_bucket(Bucket="kept")
+        s3.put_object(**where, Body=b"data", **MODES["s3"])
+        server.stop()
+        original = path.read_bytes()
+        path.unlink()
+
+        s3 = server.start().client()
+        unavailable = (503, "KMS.KeyUnavailableException")
+        assert failure(s3.get_object, **where) == failure(s3.put_object, **where, **MODES["s3"]) == unavailable
+        assert s3.head_object(**where)["ContentLength"] == 4
+        server.stop()
+        path.with_suffix(".former").write_bytes(original)
+        subprocess.run([BINARY, "extract", "-o", tmp_path / "out", path.parent, "kept/k"], check=True)
+        assert (tmp_path / "out").read_bytes() == b"data"
+        path.with_suffix(".former").replace(path)
+
+        assert read(server.start().client(), "kept", "k", "s3") == b"data"
+        assert original in path.with_suffix(".former").read_bytes()
+        assert eventually(lambda: json.loads(server.admin("/kms")[1])["state"] == "ok", 60)
+        server.stop()
+        path.with_suffix(".former").unlink()
+        assert read(server.start().client(), "kept", "k", "s3") == b"data"
+    finally:
+        server.kill9()
 
 
 def places_of(directories, needles):

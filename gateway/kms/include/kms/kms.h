@@ -11,7 +11,7 @@
 
 struct kms;
 
-enum { KMS_MESSAGE_BYTES = 320, KMS_HOSTS_MAX = 16 };
+enum { KMS_MESSAGE_BYTES = 320, KMS_HOSTS_MAX = 16, KMS_FORMER_KEYS_MAX = 8 };
 
 /* Why a call failed, as "cannot X: cause; remedy". It contains no secret, path or address, so it
  * can be sent to an S3 client. Empty for errors of the metadata service. */
@@ -33,6 +33,8 @@ struct kms_options {
     struct metrics *metrics;
     uint64_t host_id;
     const struct kms_secret *generated_key; /* the same on every host; copied */
+    const struct kms_secret *former_keys;   /* earlier generated keys; copied */
+    uint32_t former_key_count;
     struct kms_config config;
     struct kms_cluster cluster;
 };

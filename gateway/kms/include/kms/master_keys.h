@@ -10,6 +10,9 @@ struct master_keys;
  * master_keys_refresh next. */
 struct master_keys *master_keys_new(const struct kms_config *config,
                                     const struct kms_secret *generated_key);
+/* Add a key that was the generated one earlier, for what is still wrapped by it. Copied; keys
+ * beyond the first KMS_FORMER_KEYS_MAX are not used. */
+void master_keys_add_former(struct master_keys *masters, const struct kms_secret *generated_key);
 /* Erases the keys. */
 void master_keys_free(struct master_keys *masters);
 DEFINE_AUTO(master_keys, master_keys_free)

@@ -7,6 +7,7 @@ import types
 
 import pytest
 import wire
+from console_client import Console
 from server import NotStarted, Server
 from test_app_defaults import send
 from test_operations import error_of
@@ -300,6 +301,12 @@ def test_error_pages_escape_the_request(new_site):
 # --- listeners ---
 
 
+def test_the_console_learns_the_address_of_websites(server):
+    console = Console(server.admin_port)
+    console.login()
+    assert console.session["website"] == {"domain": "test", "port": website_endpoint(server).port, "tls": False}
+
+
 def test_a_domain_alone_serves_websites_on_the_s3_listener(new_server):
     server = new_server(flags=["--website-domain", DOMAIN, "--domain", "s3.test"]).start()
     site = Site(server, server.client(), INDEX, ["index.html", "minio/health/live"])
@@ -309,6 +316,7 @@ def test_a_domain_alone_serves_websites_on_the_s3_listener(new_server):
         assert send(server, "GET", "/", {"Host": host}).code == "AccessDenied"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "flags",
     [

@@ -7,6 +7,7 @@ import {
   mdiKeyOutline,
   mdiScriptTextOutline,
   mdiServerOutline,
+  mdiShieldKeyOutline,
   mdiShieldSearch,
 } from "@mdi/js";
 import type { ComponentType } from "preact";
@@ -19,6 +20,7 @@ import { PoliciesPage } from "../pages/access/policies-page";
 import { UsersPage } from "../pages/access/users-page";
 import { BucketsSection } from "../pages/buckets/section";
 import { ClusterPage } from "../pages/cluster/cluster-page";
+import { KeysPage } from "../pages/keys/keys-page";
 import { TargetsPage } from "../pages/targets/targets-page";
 import type { GlobalRights } from "./global-rights";
 
@@ -97,5 +99,13 @@ export const SECTIONS: Section[] = [
     group: "System",
     offered: (may) => may.listTargets,
     Page: TargetsPage,
+  },
+  {
+    path: "encryption",
+    title: "Encryption keys",
+    icon: mdiShieldKeyOutline,
+    group: "System",
+    offered: (may) => may.kmsStatus,
+    Page: KeysPage,
   },
 ];

@@ -199,6 +199,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is rejecting requests because the reachable clocks disagree"
           description: Correct the wrong clock, or start the offline hosts so that a majority can agree.
+      - alert: ShaleKeyUnavailable
+        expr: shale_kms_problem > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use a master key"
+          description: Requests for encrypted objects fail. Run `shale admin kms status` for the cause; see docs/keys.md.
+      - alert: ShaleKeyChangeIncomplete
+        expr: shale_kms_master_key_differs > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is configured with a master key that the cluster does not use"
+          description: Give all hosts the same master key, and keep the former one; see docs/keys.md.
       - alert: ShaleCertificateExpires
         expr: shale_tls_certificate_expiry_seconds - time() < 14 * 86400
         for: 1h

@@ -105,7 +105,7 @@ enum err agreement_replace(struct io *io, struct kms *kms, const struct kms_mast
     TRY(meta_setting_put(io, kms->meta, SETTING_KMS_MASTER, 0, &expected_slice,
                          bytes_slice(&value)));
     if (!kms_master_equal(former, master))
-        log_info("kms: the cluster's master key is now %s", kms_master_text(master, text));
+        log_info("kms: the cluster now uses %s", kms_master_text(master, text));
     return OK;
 }
 

@@ -25,7 +25,8 @@ static void find_missing_master(const struct kms_inventory *inventory, struct km
         return;
     char text[KMS_MASTER_TEXT_BYTES];
     (void)snprintf(report->problem, sizeof report->problem,
-                   "cannot read or write encrypted objects: this host does not have %s; %s",
+                   "cannot %s encrypted objects: this host does not have %s; %s",
+                   missing == &inventory->master ? "read or write" : "read some",
                    kms_master_text(missing, text),
                    missing->provider == KMS_PROVIDER_FILE ? "add it to the file of --kms-key-file"
                    : missing->provider == KMS_PROVIDER_VAULT

@@ -21,6 +21,7 @@ from key_management import (
     write_keys,
 )
 from server import Server
+from test_alerts import assert_fire, scrape
 from test_backup import admin, destroy_replicas, restore, shale
 from test_cluster_readiness import leader_of
 from test_encryption import KEY, OTHER_KEY, SSE, customer_key
@@ -155,6 +156,7 @@ def test_a_missing_or_wrong_key_destroys_nothing(new_host, tmp_path, noise):
     s3 = host.client()
     assert write(s3, "secret", noise[:50_000], **SSE_S3) is write(s3, "plain", b"plain") is None
     assert "generated master key" not in host.log()
+    healthy = scrape([host])
     for text, cause in ((None, "No such file"), ("right:short\n", "line 1"), (key_line("wrong"), "master key right")):
         host.stop()
         path.unlink() if text is None else path.write_text(text)
@@ -169,6 +171,8 @@ def test_a_missing_or_wrong_key_destroys_nothing(new_host, tmp_path, noise):
         kms(host, "key", "create", "another", status=1)
         assert read(s3, "plain") == b"plain"
         assert s3.list_objects_v2(Bucket=BUCKET)["KeyCount"] == 2
+
+    assert_fire(["ShaleKeyUnavailable", "ShaleKeyChangeIncomplete"], healthy, scrape([host]), tmp_path)
 
     # The operator gives the key up for lost, and later finds it.
     kms(host, "rewrap", "force")
@@ -238,7 +242,7 @@ def test_one_host_never_decides_the_master_key(new_cluster, tmp_path):
 @pytest.mark.full
 def test_repair_scrub_and_reencoding_need_no_key(new_host, tmp_path, noise):
     path = write_keys(tmp_path / "master.key", "master")
-    host = started(new_host(4), "--kms-key-file", path, "--redundancy", "2+1")
+    host = started(new_host(4), "--kms-key-file", path, "--redundancy", "2+1", "--rebalance-delay", 0)
     bodies = {f"k{size}": noise[:size] for size in (20_000, 300_000, 2_000_000)}
     assert not any(write(host.client(), key, body, **SSE_S3) for key, body in bodies.items())
     host.stop()
@@ -247,7 +251,7 @@ def test_repair_scrub_and_reencoding_need_no_key(new_host, tmp_path, noise):
     host.directories[0].mkdir()
     host.start()
     assert read(host.client(), "k20000") == UNAVAILABLE
-    admin(host, "rebalance", "wait", "--timeout", "120")
+    assert eventually(lambda: "moved placement group slots" in host.log(), 120)
     admin(host, "redundancy", "set", "2+2")
 
     def is_reencoded(key):

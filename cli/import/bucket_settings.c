@@ -381,8 +381,7 @@ static enum err copy_minio_quota(struct io *io, struct bucket_job *job, bool com
     json_t *usage = NULL;
     if (job->exists)
         TRY(admin_remote_call(io, import, "GET", target, NULL, &usage));
-    uint64_t found = number_of(
-        json_object_get(json_array_get(json_object_get(usage, "buckets"), 0), "quota"), "bytes");
+    uint64_t found = number_of(json_object_get(usage, "quota"), "bytes");
     json_decref(usage);
     if (found == wanted || !should_write(job, "quota", true, found > 0, complete))
         return OK;

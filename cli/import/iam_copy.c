@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "equivalence.h"
+#include "s3/date.h"
 #include "s3/uri.h"
 
 #define ROOT_ACCOUNTS_USER "root-service-accounts" /* as for `mc admin accesskey create` */
@@ -31,10 +32,10 @@ static bool contains(const json_t *names, const char *name)
     return false;
 }
 
-static json_t *find_existing(const struct copy *copy, const char *kind, const char *field,
-                             const char *name)
+static json_t *find_record(const json_t *response, const char *kind, const char *field,
+                           const char *name)
 {
-    const json_t *records = json_object_get(copy->existing, kind);
+    const json_t *records = json_object_get(response, kind);
     for (size_t i = 0; i < json_array_size(records); i++) {
         if (strcmp(text_of(json_array_get(records, i), field), name) == 0)
             return json_array_get(records, i);
@@ -162,7 +163,8 @@ static bool store_principal(struct copy *copy, const char *name, json_t *policie
                             bool disabled)
 {
     const char *kind = groups != NULL ? "user" : "group";
-    const json_t *found = find_existing(copy, groups != NULL ? "users" : "groups", "name", name);
+    const json_t *found =
+        find_record(copy->existing, groups != NULL ? "users" : "groups", "name", name);
     if (found != NULL && equivalent_json(policies, json_object_get(found, "policies")) &&
         (groups == NULL || equivalent_json(groups, json_object_get(found, "groups"))) &&
         disabled == json_is_true(json_object_get(found, "disabled")))
@@ -231,26 +233,56 @@ static bool has_other_secret(struct copy *copy, const char *access_key, const ch
            strcmp(remote.code, "SignatureDoesNotMatch") == 0;
 }
 
+static uint64_t expiry_s(const json_t *key)
+{
+    uint64_t ms = 0;
+    return s3_date_parse_extended(slice_of_text(text_of(key, "expires")), &ms) ? ms / 1000 : 0;
+}
+
+static bool same_options(const json_t *a, const json_t *b)
+{
+    json_t *left = json_object_get(a, "policy");
+    json_t *right = json_object_get(b, "policy");
+    bool same_policy = json_is_object(left) && json_is_object(right)
+                           ? equivalent_json(left, right)
+                           : json_is_object(left) == json_is_object(right);
+    return same_policy && expiry_s(a) == expiry_s(b) &&
+           json_is_true(json_object_get(a, "disabled")) ==
+               json_is_true(json_object_get(b, "disabled"));
+}
+
+/* Report it if the user's key at the destination is not the same as `key`. */
+static void compare_key(struct copy *copy, const char *user_parameter, const json_t *key)
+{
+    const char *access_key = text_of(key, "access_key");
+    AUTO_STRING target = mem_format("/access/keys?%s", user_parameter);
+    json_t *response = NULL;
+    enum err err = admin_remote_call(copy->io, copy->import, "GET", target, NULL, &response);
+    const json_t *found = find_record(response, "keys", "access_key", access_key);
+    if (err != OK)
+        note(copy, err, "key", access_key, copy->import->main.cause);
+    else if (!same_options(key, found) ||
+             has_other_secret(copy, access_key, text_of(key, "secret_key")))
+        note(copy, ERR_EXISTS, "key", access_key,
+             "it exists at the destination with another secret, status, policy or expiry; "
+             "--replace-settings replaces it");
+    json_decref(response);
+}
+
 /* Takes `key`, the body of the request. */
 static void store_key(struct copy *copy, const char *user, json_t *key)
 {
     const char *access_key = text_of(key, "access_key");
-    const json_t *found = find_existing(copy, "keys", "access_key", access_key);
+    const json_t *found = find_record(copy->existing, "keys", "access_key", access_key);
     bool is_foreign = found != NULL && strcmp(text_of(found, "user"), user) != 0;
-    bool differs = found != NULL && !is_foreign &&
-                   (json_is_true(json_object_get(key, "disabled")) !=
-                        json_is_true(json_object_get(found, "disabled")) ||
-                    has_other_secret(copy, access_key, text_of(key, "secret_key")));
     AUTO_STRING parameter = s3_call_parameter("user", user);
     AUTO_STRING target = mem_format("/access/key?%s", parameter);
     if (is_foreign)
         note(copy, ERR_EXISTS, "key", access_key, "it belongs to another user at the destination");
     else if (found == NULL || copy->import->replace_settings)
         (void)post(copy, "key", access_key, target, key); /* a failure is noted */
-    else if (differs)
-        note(copy, ERR_EXISTS, "key", access_key,
-             "it exists at the destination with another secret or status; --replace-settings "
-             "replaces it");
+    else
+        compare_key(copy, parameter, key);
     json_decref(key);
 }
 

@@ -251,11 +251,18 @@ void properties_grants(struct worker *worker, const struct remote *remote, const
 
 /* --- reading --- */
 
-/* A HEAD has no error document, and S3 has no error code for a missing customer key. */
-static bool needs_customer_key(const struct remote *remote, bool was_head)
+/* S3 has no error code for a missing customer key, and a HEAD has no message, so ask again. */
+static bool needs_customer_key(struct io *io, struct worker *worker, struct remote *remote,
+                               const char *key, const char *query)
 {
+    struct remote_request request = {.method = "GET",
+                                     .key = key,
+                                     .query = query,
+                                     .headers = SLICE_LITERAL("range: bytes=0-0\r\n")};
+    if (remote->reply.root == NULL && worker_call(io, worker, remote, request) == OK)
+        return false;
     const char *message = s3_reply_text(remote->reply.root, "Message");
-    return remote->status == 400 && (was_head || strcasestr(message, "encryption") != NULL);
+    return remote->status == 400 && strcasestr(message, "Server Side Encryption") != NULL;
 }
 
 static enum err read_head(struct io *io, struct worker *worker, struct remote *remote,
@@ -270,7 +277,8 @@ static enum err read_head(struct io *io, struct worker *worker, struct remote *r
                                                        .query = query,
                                                        .headers = slice_of_text(headers),
                                                        .data = data});
-    if (err == ERR_INVALID && needs_customer_key(remote, data == NULL))
+    if (err == ERR_INVALID && remote->status == 400 &&
+        needs_customer_key(io, worker, remote, version->key, query))
         return ERR_LOCKED;
     TRY(err);
     /* Unless it has an id, the version can be replaced by one with the same data. Services do not

@@ -3,6 +3,7 @@
 import datetime
 import itertools
 import json
+import subprocess
 import threading
 
 import botocore.exceptions
@@ -21,7 +22,7 @@ from importing import (
     total,
     versions,
 )
-from server import Server
+from server import ACCESS_KEY, BINARY, SECRET_KEY, Server
 
 MIB = 1 << 20
 LATER = datetime.datetime.now(datetime.UTC).replace(microsecond=0) + datetime.timedelta(days=2)
@@ -304,3 +305,35 @@ def test_a_destination_that_ignores_the_import_headers_is_refused(server, bucket
 
     with proxy(target.port, older) as to:
         assert "finish the upgrade first" in run_import(server.url, target, bucket, to=to, status=2)
+
+
+@pytest.mark.full
+def test_objects_with_a_customer_key_are_skipped_and_reported(new_server, target, copied, noise):
+    source = new_server(flags=["--allow-sse-c-over-http"]).start()
+    s3 = source.client()
+    s3.create_bucket(Bucket="customer")
+    for key, data in (("large", noise + b"x"), ("small", b"x")):
+        s3.put_object(Bucket="customer", Key=key, Body=data, SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
+    output = run_import(source.url, target, status=1)
+    assert [(kind, "SSE-C" in text) for kind, text in findings(output)] == [("skipped", True)] * 2
+    assert versions(copied, "customer") == {}
+
+
+@pytest.mark.full
+def test_notification_rules_are_copied_where_their_target_exists(new_server, target, copied):
+    source = new_server().start()
+    s3 = source.client()
+    s3.create_bucket(Bucket="notifying")
+    keys = {"SHALE_ROOT_USER": ACCESS_KEY, "SHALE_ROOT_PASSWORD": SECRET_KEY}
+    for host, name in ((source, "missing"), (source, "known"), (target, "known")):
+        command = [BINARY, "admin", "--address", f"{host.address}:{host.admin_port}", "targets", "add", name]
+        subprocess.run([*command, f"{source.url}/hook"], env=keys, check=True, timeout=60)
+    rules = [
+        {"Id": name, "QueueArn": f"arn:minio:sqs::{name}:webhook", "Events": [event]}
+        for name, event in (("missing", "s3:ObjectRemoved:*"), ("known", "s3:ObjectCreated:*"))
+    ]
+    s3.put_bucket_notification_configuration(
+        Bucket="notifying", NotificationConfiguration={"QueueConfigurations": rules}
+    )
+    assert 'rule 1 (id "missing")' in run_import(source.url, target, "--final", status=3)
+    assert setting(copied, "bucket_notification_configuration", "notifying") == {"QueueConfigurations": rules[1:]}

@@ -1,0 +1,266 @@
+"""`shale import` from a real MinIO into three hosts, and the shell blocks of docs/moving-from-minio.md."""
+
+import base64
+import datetime
+import json
+import os
+import re
+import socket
+import subprocess
+import threading
+import urllib.request
+
+import botocore.exceptions
+import pytest
+from importing import (
+    client_of,
+    findings,
+    inventory,
+    put_history,
+    put_parts,
+    run_import,
+    set_versioning,
+    setting,
+    start_import,
+    total,
+)
+from programs import program
+from server import ACCESS_KEY, BINARY, ROOT, SECRET_KEY
+from wire import eventually
+
+from cluster import Cluster
+
+pytestmark = [pytest.mark.full, pytest.mark.apps]
+MIB = 1 << 20
+KEYS = ("minio-root", "minio-password")
+
+
+class MinIO:
+    def __init__(self, folder):
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            address = f"127.0.0.1:{probe.getsockname()[1]}"
+        self.folder, self.url = folder, f"http://{address}"
+        self.environment = {"HOME": str(folder), "MC_HOST_old": f"http://{':'.join(KEYS)}@{address}"}
+        self.environment["PATH"] = os.pathsep.join(
+            [str(BINARY.parent), os.path.dirname(program("mc")), os.environ["PATH"]]
+        )
+        variables = {"MINIO_ROOT_USER": KEYS[0], "MINIO_ROOT_PASSWORD": KEYS[1], "MINIO_CI_CD": "1"}
+        variables |= {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off"}
+        variables["MINIO_KMS_SECRET_KEY"] = "vault-key:" + base64.b64encode(os.urandom(32)).decode()
+        with open(folder / "minio.log", "wb") as log:
+            command = [program("minio"), "server", "--address", address, folder / "data"]
+            self.process = subprocess.Popen(command, env=self.environment | variables, stdout=log, stderr=log)
+        self.s3 = client_of(self.url, *KEYS)
+
+    def is_ready(self):
+        try:
+            return urllib.request.urlopen(f"{self.url}/minio/health/cluster", timeout=10).status == 200
+        except OSError:
+            return False
+
+    def mc(self, *words):
+        subprocess.run([program("mc"), *words], env=self.environment, cwd=self.folder, check=True, timeout=120)
+
+    def policy_file(self, *statements):
+        (self.folder / "policy.json").write_text(json.dumps({"Version": "2012-10-17", "Statement": statements}))
+        return "policy.json"
+
+
+@pytest.fixture
+def minio(tmp_path):
+    (tmp_path / "minio").mkdir()
+    started = MinIO(tmp_path / "minio")
+    try:
+        assert eventually(started.is_ready, 120)
+        yield started
+    finally:
+        started.process.kill()
+        started.process.wait()
+
+
+@pytest.fixture(scope="module")
+def hosts(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("import"), 3, 1)
+    try:
+        yield cluster.start().hosts
+    finally:
+        cluster.kill9()
+
+
+def run(minio, host, *words, **options):
+    return run_import(minio.url, host, *words, keys=KEYS, **options)
+
+
+def statement(effect, action, resource, **more):
+    return {"Effect": effect, "Action": [action], "Resource": [f"arn:aws:s3:::{resource}"], **more}
+
+
+def error_of(call, **arguments):
+    try:
+        call(**arguments)
+    except botocore.exceptions.ClientError as error:
+        return error.response["Error"]["Code"]
+    return None
+
+
+def test_buckets_arrive_with_their_history_properties_and_settings(minio, hosts, noise):
+    s3 = minio.s3
+    s3.create_bucket(Bucket="history")
+    put_history(s3, "history")
+    s3.create_bucket(Bucket="plain")
+    properties = {
+        "ContentType": "text/x",
+        "ContentLanguage": "de",
+        "Metadata": {"a_b": "1", "ab": "2"},
+        "Tagging": "a=b",
+    }
+    for key in ("a b+c/ö%41", "dir/", "dir-", "dir0/x"):
+        s3.put_object(Bucket="plain", Key=key, Body=b"" if key.endswith("/") else b"x", **properties)
+    s3.put_object(Bucket="plain", Key="reduced", Body=b"x", StorageClass="REDUCED_REDUNDANCY")
+    s3.put_object(Bucket="plain", Key="streamed", Body=noise * 2 + b"x", **properties)
+    s3.put_object(Bucket="plain", Key="sse-s3", Body=noise[:70000], ServerSideEncryption="AES256")
+    s3.put_object(Bucket="plain", Key="sse-kms", Body=b"x", ServerSideEncryption="aws:kms", SSEKMSKeyId="vault-key")
+    parts = [noise + b"x", noise[: 5 * MIB], b"end"]
+    put_parts(s3, "plain", "parts", parts, **properties)
+    put_parts(s3, "plain", "encrypted parts", parts[1:], ServerSideEncryption="AES256")
+    minio.mc("ilm", "rule", "add", "old/plain", "--prefix", "tmp/", "--expire-days", "3")
+    minio.mc("quota", "set", "old/plain", "--size", "1GiB")
+    minio.mc("anonymous", "set", "download", "old/plain/dir0")
+    minio.mc("tag", "set", "old/plain", "team=a")
+    minio.mc("encrypt", "set", "sse-kms", "vault-key", "old/plain")
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    s3.put_object(Bucket="locked", Key="free", Body=b"x")
+    until = datetime.datetime.now(datetime.UTC).replace(microsecond=0) + datetime.timedelta(days=1)
+    lock = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": until, "ObjectLockLegalHoldStatus": "ON"}
+    s3.put_object(Bucket="locked", Key="held", Body=b"x", **lock)
+    minio.mc("retention", "set", "--default", "compliance", "30d", "old/locked")
+
+    # Without its key, the object must fail instead of arriving in clear.
+    output = run(minio, hosts[0], "--final", status=1)
+    assert [text.split(":")[0] for kind, text in findings(output) if kind != "differs"] == ["plain/sse-kms"]
+    copied = hosts[2].client()
+    assert error_of(copied.head_object, Bucket="plain", Key="sse-kms") == "404"
+    assert hosts[0].admin("/kms/key/create?name=vault-key", "POST")[0] == 200
+    assert total(run(minio, hosts[1], "--final", "--verify"), "versions copied") == 1
+
+    for bucket in ("history", "plain", "locked"):
+        assert inventory(copied, bucket) == inventory(s3, bucket)
+        assert setting(copied, "bucket_versioning", bucket) == setting(s3, "bucket_versioning", bucket)
+    assert setting(copied, "object_lock_configuration", "locked") == setting(s3, "object_lock_configuration", "locked")
+    assert setting(copied, "bucket_tagging", "plain") == {"TagSet": [{"Key": "team", "Value": "a"}]}
+    assert setting(copied, "bucket_lifecycle_configuration", "plain")["Rules"][0]["Expiration"] == {"Days": 3}
+    assert "vault-key" in json.dumps(setting(copied, "bucket_encryption", "plain"))
+    assert json.loads(hosts[2].admin("/buckets/quota?bucket=plain")[1])["quota"]["bytes"] == 1 << 30
+    assert urllib.request.urlopen(f"{hosts[2].url}/plain/dir0/x", timeout=60).read() == b"x"
+    assert total(run(minio, hosts[2], "--final"), "bucket settings written") == 0
+
+
+def test_runs_that_are_killed_beside_a_writer_converge(minio, hosts):
+    """More versions than a page of a listing holds, with a key that spans two pages."""
+    s3, copied = minio.s3, hosts[1].client()
+    s3.create_bucket(Bucket="busy")
+    set_versioning(s3, "busy", "Enabled")
+
+    def write(number):
+        key = f"key-{number % 23}"
+        if number % 7 == 0 and number >= 23:  # MinIO adds no marker to a key without versions
+            s3.delete_object(Bucket="busy", Key=key)
+        else:
+            s3.put_object(Bucket="busy", Key=key, Body=str(number).encode())
+
+    def listing(client):
+        pages = list(client.get_paginator("list_object_versions").paginate(Bucket="busy"))
+        return [
+            [(one["Key"], one.get("ETag"), one["IsLatest"], one["LastModified"].replace(microsecond=0))
+             for page in pages for one in page.get(kind, [])]
+            for kind in ("Versions", "DeleteMarkers")
+        ]  # fmt: skip
+
+    def count():
+        return 0 if error_of(copied.head_bucket, Bucket="busy") else sum(map(len, listing(copied)))
+
+    for number in range(900):
+        write(number)
+    writer = threading.Thread(target=lambda: [write(number) for number in range(900, 1100)])
+    writer.start()
+    for host, goal in zip(hosts, (50, 300, 600), strict=True):
+        with start_import(minio.url, host, "--parallel", 3, keys=KEYS) as process:
+            assert eventually(lambda goal=goal: count() >= goal, 300)
+            process.kill()
+    writer.join()
+    run(minio, hosts[0])
+    assert listing(copied) == listing(s3) and count() == 1100
+    assert total(run(minio, hosts[0]), "versions already present") == 1100
+
+
+def test_users_keep_their_keys_and_exactly_their_rights(minio, hosts):
+    mc = minio.mc
+    minio.s3.create_bucket(Bucket="rights")
+    for key in ("public", "secret"):
+        minio.s3.put_object(Bucket="rights", Key=key, Body=b"x")
+    for user in ("reader", "member", "gone", "special", "former"):
+        mc("admin", "user", "add", "old", user, f"{user}-password")
+    mc("admin", "user", "disable", "old", "gone")
+    mc("admin", "policy", "create", "old", "no-secret", minio.policy_file(statement("Deny", "s3:*", "rights/secret")))
+    unknown = statement("Deny", "s3:GetObject", "rights/*", Condition={"StringEquals": {"ldap:user": ["x"]}})
+    mc("admin", "policy", "create", "old", "by-ldap", minio.policy_file(unknown))
+    mc("admin", "policy", "attach", "old", "readonly", "--user", "reader")
+    mc("admin", "policy", "attach", "old", "readwrite", "by-ldap", "--user", "special")
+    mc("admin", "group", "add", "old", "staff", "member", "gone")
+    mc("admin", "policy", "attach", "old", "readwrite", "no-secret", "--group", "staff")
+    mc("admin", "group", "add", "old", "alumni", "former")
+    mc("admin", "policy", "attach", "old", "readwrite", "--group", "alumni")
+    mc("admin", "group", "disable", "old", "alumni")
+    limit = ["--policy", minio.policy_file(statement("Allow", "s3:GetObject", "rights/*"))]
+    tomorrow = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=2)).strftime("%Y-%m-%d")
+    accounts = {
+        "full": ["member"],
+        "limited": ["member", *limit, "--expiry", tomorrow],
+        "off": ["member"],
+        "of-root": [KEYS[0]],
+    }
+    for name, words in accounts.items():
+        mc("admin", "user", "svcacct", "add", "old", *words, "--access-key", name, "--secret-key", f"{name}-password")
+    mc("admin", "user", "svcacct", "disable", "old", "off")
+    mc("admin", "cluster", "iam", "export", "old")
+    archive = minio.folder / "old-iam-info.zip"
+
+    run(minio, hosts[0], "--iam", archive, "--dry-run")
+    assert json.loads(hosts[0].admin("/access")[1])["users"] == []
+    for _ in range(2):
+        output = run(minio, hosts[0], "--iam", archive, status=3)
+        assert [text.split(":")[0] for _, text in findings(output)] == ["policy by-ldap", "user special"]
+    assert total(output, "users, groups, policies, keys") == 0
+
+    def rights(url, name):
+        s3 = client_of(url, name, f"{name}-password")
+        return [
+            error_of(s3.get_object, Bucket="rights", Key="public") is None,
+            error_of(s3.get_object, Bucket="rights", Key="secret") is None,
+            error_of(s3.list_objects_v2, Bucket="rights") is None,
+            error_of(s3.put_object, Bucket="rights", Key="new", Body=b"") is None,
+        ]
+
+    for name in ("reader", "member", "gone", "former", *accounts):
+        assert rights(hosts[2].url, name) == rights(minio.url, name), name
+    assert rights(hosts[2].url, "limited") == [True, False, False, False]
+    assert not any(rights(hosts[2].url, "special"))
+    keys = json.loads(hosts[2].admin("/access/keys?user=member")[1])["keys"]
+    assert [key["expires"][:10] for key in keys if key["access_key"] == "limited"] == [tomorrow]
+
+
+def test_the_shell_blocks_of_the_manual_move_a_minio(minio, new_server):
+    new = new_server().start()
+    minio.s3.create_bucket(Bucket="photos")
+    put_history(minio.s3, "photos")
+    minio.mc("ilm", "rule", "add", "old/photos", "--expire-days", "30")
+    minio.mc("admin", "user", "add", "old", "app", "app-password")
+    minio.mc("admin", "policy", "attach", "old", "readwrite", "--user", "app")
+    variables = {"OLD_ENDPOINT": minio.url, "OLD_USER": KEYS[0], "OLD_PASSWORD": KEYS[1], "NEW_ENDPOINT": new.url}
+    variables |= {"NEW_ADMIN": f"{new.address}:{new.admin_port}", "NEW_USER": ACCESS_KEY, "NEW_PASSWORD": SECRET_KEY}
+    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/moving-from-minio.md").read_text(), re.M | re.S)
+    script = "set -euo pipefail\n" + "\n".join(blocks)
+    subprocess.run(["bash", "-c", script], env=minio.environment | variables, cwd=minio.folder, check=True, timeout=300)
+    app = client_of(new.url, "app", "app-password")
+    assert inventory(app, "photos") == inventory(minio.s3, "photos")
+    assert setting(app, "bucket_lifecycle_configuration", "photos") is not None

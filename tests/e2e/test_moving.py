@@ -1,10 +1,10 @@
-"""The shell blocks of docs/moving-from-minio.md, between two servers."""
+"""The shell blocks of docs/moving-from-minio.md, between two servers. test_import_minio.py runs those that need mc."""
 
 import os
 import re
 import subprocess
 
-from server import ACCESS_KEY, ROOT, SECRET_KEY
+from server import ACCESS_KEY, BINARY, ROOT, SECRET_KEY
 
 PAGE = ROOT / "docs/moving-from-minio.md"
 
@@ -20,8 +20,11 @@ def test_the_objects_of_another_server_are_copied(new_server, noise, tmp_path):
     names = {f"{side}_{what}": value for side in ("OLD", "NEW") for what, value in
              (("USER", ACCESS_KEY), ("PASSWORD", SECRET_KEY))}  # fmt: skip
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "OLD_ENDPOINT": old.url, "NEW_ENDPOINT": new.url}
+    environment["PATH"] = f"{BINARY.parent}:{environment['PATH']}"
+    environment["NEW_ADMIN"] = f"{new.address}:{new.admin_port}"
     blocks = re.findall(r"^```sh\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
-    assert len(blocks) == 2
+    blocks = [block for block in blocks if not block.startswith("mc ")]
+    assert len(blocks) == 3
     script = "set -euo pipefail\n" + "\n".join(blocks)
     subprocess.run(["bash", "-c", script], env=environment | names, check=True, timeout=200)
     copied = new.client()

@@ -137,6 +137,7 @@ def test_a_listener_that_falls_behind_is_told(node):
         assert len(lines) < 20_000 and "skipped" in json.loads(lines[-1])["Err"]
 
 
+@pytest.mark.full
 def test_listeners_are_limited_and_end_cleanly_at_shutdown(node):
     with contextlib.ExitStack() as stack:
 

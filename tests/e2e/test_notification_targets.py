@@ -111,6 +111,7 @@ def test_an_update_changes_what_is_given_and_never_redirects_a_secret(node, hook
     assert "no target of this name" in targets(node, "show", "moving", status=1)
 
 
+@pytest.mark.full
 def test_only_a_2xx_status_confirms_an_event(node, hook):
     targets(node, "add", "status", hook.url)
     with Webhook() as other:
@@ -124,6 +125,7 @@ def test_only_a_2xx_status_confirms_an_event(node, hook):
     targets(node, "test", "status")
 
 
+@pytest.mark.full
 def test_https_trusts_the_stored_ca(node, authority):
     with Webhook(authority.pair) as hook:
         targets(node, "add", "secure", hook.url)
@@ -168,6 +170,7 @@ def test_a_failing_target_is_visible_and_loses_nothing_silently(node, hook, tmp_
     assert "down" not in "".join(json.loads(node.admin("/cluster")[1])["actions"])
 
 
+@pytest.mark.full
 def test_queued_events_are_discarded_only_on_request(node, hook):
     hook.status = 500
     targets(node, "add", "gone", hook.url)

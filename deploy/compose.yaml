@@ -3,6 +3,7 @@
 #   ./dev image && docker load -i build/image/shale.tar
 #   export SHALE_CLUSTER_SECRET=$(openssl rand -hex 32) SHALE_ROOT_USER=operator SHALE_ROOT_PASSWORD=...
 #   docker compose -f deploy/compose.yaml up --detach
+# To create buckets, also export SHALE_BUCKETS=a,b; for settings and users, edit provision.yaml.
 # S3 is served on ports 9001 to 9004. In production, use one machine per host; see docs/clusters.md.
 x-host: &host
   image: shale:latest
@@ -12,6 +13,9 @@ x-host: &host
     SHALE_CLUSTER_SECRET: ${SHALE_CLUSTER_SECRET:?generate one with openssl rand -hex 32}
     SHALE_ROOT_USER: ${SHALE_ROOT_USER:?set the root access key}
     SHALE_ROOT_PASSWORD: ${SHALE_ROOT_PASSWORD:?set the root secret key}
+    SHALE_BUCKETS: ${SHALE_BUCKETS:-}
+    SHALE_PROVISION: /provision.yaml
+  configs: [{source: provision, target: /provision.yaml}]
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -40,6 +44,10 @@ services:
     hostname: shale4
     ports: ["9004:9000"]
     volumes: ["data4:/data"]
+
+configs:
+  provision:
+    file: ./provision.yaml
 
 volumes:
   data1:

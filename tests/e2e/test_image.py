@@ -100,8 +100,13 @@ def test_it_runs_by_itself_and_its_health_check_tells(image, tmp_path):
 
 def test_the_hosts_of_the_compose_file_are_one_cluster(image, tmp_path):
     given = {"SHALE_CLUSTER_SECRET": SECRET, "SHALE_ROOT_USER": ACCESS_KEY, "SHALE_ROOT_PASSWORD": SECRET_KEY}
+    given["SHALE_BUCKETS"] = "photos"
     text = (ROOT / "deploy/compose.yaml").read_text()
-    services = yaml.safe_load(re.sub(r"\$\{(\w+):\?[^}]*\}", lambda match: given[match[1]], text))["services"]
+    compose = yaml.safe_load(re.sub(r"\$\{(\w+):[?-][^}]*\}", lambda match: given[match[1]], text))
+    services = compose["services"]
+    for config in services["shale1"]["configs"]:
+        source = ROOT / "deploy" / compose["configs"][config["source"]]["file"]
+        (image.root / config["target"].lstrip("/")).write_text(source.read_text())
     assert [service["read_only"] for service in services.values()] == [True] * 4
     network = Network(len(services))
     hosts = []
@@ -117,7 +122,6 @@ def test_the_hosts_of_the_compose_file_are_one_cluster(image, tmp_path):
             hosts[-1].start()
         for host in hosts:
             assert eventually(host.is_ready, 60), host.log()
-        hosts[0].client().create_bucket(Bucket="photos")
         hosts[1].client().put_object(Bucket="photos", Key="key", Body=bytes(3_000_000))
         hosts[2].kill9()
         assert hosts[3].client().get_object(Bucket="photos", Key="key")["ContentLength"] == 3_000_000

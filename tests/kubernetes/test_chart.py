@@ -50,6 +50,28 @@ def test_pods_keep_to_the_restricted_standard():
         assert context["readOnlyRootFilesystem"] is True
 
 
+def test_pods_get_the_provisioning_file_and_restart_when_it_changes():
+    def render(objects):
+        values = {"provision.secretName": "keys", "provision.content.buckets.uploads.quota.objects": objects}
+        made = make(3, **values)
+        for one in made:
+            kubernetes_validate.validate(one, "1.31", strict=True)
+        return made, of_kind(made, "StatefulSet")[0]["spec"]["template"]
+
+    made, template = render(5000000)
+    (container,) = template["spec"]["containers"]
+    secrets = {one["name"]: one["secret"]["secretName"] for one in template["spec"]["volumes"]}
+    mounted = {one["mountPath"]: secrets.get(one["name"]) for one in container["volumeMounts"]}
+    (path,) = [one["value"] for one in container["env"] if one["name"] == "SHALE_PROVISION"]
+    folder, _, name = path.rpartition("/")
+    (secret,) = [one for one in of_kind(made, "Secret") if one["metadata"]["name"] == mounted[folder]]
+    content = yaml.safe_load(base64.b64decode(secret["data"][name]))
+    assert content == {"buckets": {"uploads": {"quota": {"objects": 5000000}}}}
+    assert mounted["/secrets"] == "keys"
+    assert render(1)[1]["metadata"]["annotations"] != template["metadata"]["annotations"]
+    assert "without provision.content" in refusal(SECRETS | {"provision.secretName": "keys"})
+
+
 def test_one_may_be_away_only_where_others_go_on():
     assert [len(of_kind(make(replicas), "PodDisruptionBudget")) for replicas in (1, 2, 3)] == [0, 0, 1]
 

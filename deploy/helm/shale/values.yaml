@@ -27,6 +27,12 @@ clusterSecret: "" # 32 to 256 characters; it cannot be changed while pods run
 # A Secret with the keys root-user, root-password and cluster-secret, instead of the values above.
 existingSecret: ""
 
+# Buckets, users, keys and policies that every pod applies before it becomes ready.
+provision:
+  content: {} # a provisioning file, such as {buckets: [uploads]}; see docs/provisioning.md
+  # A Secret whose keys the content can name as {file: /secrets/KEY}.
+  secretName: ""
+
 # Additional `shale server` options as environment variables, such as SHALE_REDUNDANCY: 4+2
 settings: {}
 

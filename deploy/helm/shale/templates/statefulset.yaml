@@ -11,6 +11,7 @@
 {{- fail "cannot use encryption.vault without encryption.vault.secretName" }}
 {{- end }}
 {{- $websites := .Values.websites | default dict }}
+{{- $provision := .Values.provision | default dict }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -32,9 +33,15 @@ spec:
     metadata:
       labels:
         {{- include "shale.labels" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+      {{- if or .Values.podAnnotations $provision.content }}
       annotations:
+        {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- with $provision.content }}
+        # Pods apply the file when they start, so a change must restart them.
+        shale/provision-checksum: {{ toJson . | sha256sum | quote }}
+        {{- end }}
       {{- end }}
     spec:
       automountServiceAccountToken: false
@@ -160,6 +167,10 @@ spec:
               value: /vault-ca/ca.crt
             {{- end }}
             {{- end }}
+            {{- if $provision.content }}
+            - name: SHALE_PROVISION
+              value: /provision/provision.json
+            {{- end }}
             {{- with .Values.trustedProxies }}
             - name: SHALE_TRUSTED_PROXY
               value: {{ join "," . | quote }}
@@ -236,8 +247,22 @@ spec:
             {{- if .Values.webIdentity.configMap }}
             - {name: identity, mountPath: /identity, readOnly: true}
             {{- end }}
-      {{- if or $encryption.keySecretName $vault.address .Values.tls.secretName $admin.tlsSecretName .Values.webIdentity.configMap }}
+            {{- if $provision.content }}
+            - {name: provision, mountPath: /provision, readOnly: true}
+            {{- end }}
+            {{- if $provision.secretName }}
+            - {name: provision-secrets, mountPath: /secrets, readOnly: true}
+            {{- end }}
+      {{- if or $provision.content $encryption.keySecretName $vault.address .Values.tls.secretName $admin.tlsSecretName .Values.webIdentity.configMap }}
       volumes:
+        {{- if $provision.content }}
+        - name: provision
+          secret: {secretName: {{ $name }}-provision, defaultMode: 0440}
+        {{- end }}
+        {{- with $provision.secretName }}
+        - name: provision-secrets
+          secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- end }}
         {{- if .Values.tls.secretName }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secretName }}, defaultMode: 0440}

@@ -1,0 +1,11 @@
+# What the hosts of compose.yaml create when they start; see docs/provisioning.md.
+buckets:
+#  uploads:
+#    versioning: true
+
+users:
+#  app:
+#    policies: [readwrite]
+#    keys:
+#      - access_key: app
+#        secret_key: {file: /run/secrets/app-secret-key}

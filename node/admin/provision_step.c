@@ -234,14 +234,13 @@ static enum err post(struct step_run *run, admin_route_fn *route, const char *ta
         explicit_bzero(memory.answer.data, memory.answer.bytes); /* it can repeat a secret key */
         return OK;
     }
-    /* The next attempt explains a 404 or 409 that is more than a concurrent change. */
-    if (status >= 500 || status == 404 || status == 409)
-        return ERR_BUSY;
     json_t *response = json_loadb((const char *)memory.answer.data, memory.answer.bytes, 0, NULL);
     char *cause =
         slice_to_text(slice_of_text(json_string_value(json_object_get(response, "error"))));
     json_decref(response);
-    return conflict(run, cause);
+    enum err err = conflict(run, cause);
+    /* The step was checked, so a 404 or 409 follows from a concurrent change. */
+    return status >= 500 || status == 404 || status == 409 ? ERR_BUSY : err;
 }
 
 static enum err post_named(struct step_run *run, admin_route_fn *route, const char *path)

@@ -45,6 +45,10 @@ static enum err fail_syntax(struct builder *builder)
         remedy = "; save the file as UTF-8 text";
     else if (strstr(problem, "cannot start any token") != NULL)
         remedy = "; indent with spaces, not tabs, and quote values that start with a symbol";
+    else if (strstr(problem, "mapping values are not allowed") != NULL)
+        remedy = "; check the indentation, and that an ordinary space follows each colon";
+    else if (strstr(problem, "invalid Unicode character escape") != NULL)
+        remedy = "; write the character itself instead of a surrogate pair";
     else if (parser->context != NULL && strstr(parser->context, "alias") != NULL)
         remedy = "; quote a value that starts with *";
     AUTO_STRING context = parser->context == NULL ? mem_format("%s", "")

@@ -1,6 +1,7 @@
 """--buckets, --provision and `shale admin provision`, against the promises of docs/provisioning.md."""
 
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -12,6 +13,8 @@ import botocore.exceptions
 import pytest
 import wire
 from server import BINARY, ROOT, NotStarted, Server
+from test_rolling_upgrade import release, start_previous, switch
+from wire import eventually
 
 APP_SECRET = "app-secret-0123456789"
 EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/provisioning.md").read_text(), re.S)[1]
@@ -152,6 +155,7 @@ def test_every_setting_reads_back_through_the_api(running):
     assert [status_as(running, "ann-key", APP_SECRET, "PUT", f"/site/{key}") for key in ("ann/a", "b")] == [200, 403]
 
 
+@pytest.mark.full
 def test_changes_replace_only_what_is_declared(running, tmp_path):
     s3, bucket = running.client(), {"Bucket": "changing"}
     (tmp_path / "cors.json").write_text('{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}]}')
@@ -172,6 +176,7 @@ def test_changes_replace_only_what_is_declared(running, tmp_path):
     assert s3.get_bucket_cors(**bucket)["CORSRules"][0]["AllowedMethods"] == ["GET"]
 
 
+@pytest.mark.full
 def test_targets_and_rules_can_be_changed(running, tmp_path):
     text = "targets: {queue: {url: '%s'}}\nbuckets: {watched: {notifications: %s}}"
     rule = "{target: queue, events: 's3:ObjectCreated:*'}"
@@ -186,6 +191,7 @@ def test_targets_and_rules_can_be_changed(running, tmp_path):
     assert "cannot change" in apply(running, tmp_path, other_type, status=1)
 
 
+@pytest.mark.full
 def test_anonymous_levels(running, tmp_path):
     requests = [("GET", "/open/kept"), ("GET", "/open"), ("PUT", "/open/new"), ("DELETE", "/open/new")]
     apply(running, tmp_path, "buckets: [open]")
@@ -259,3 +265,22 @@ def test_all_hosts_of_a_cluster_start_with_the_file(new_cluster, tmp_path):
         assert "late" in buckets(host)
     assert "provision: nothing to change" in cluster.hosts[1].start().log()
     assert_example_applies(cluster.hosts[1])
+
+
+@pytest.mark.full
+def test_a_file_delays_readiness_until_the_upgrade_is_complete(new_cluster, tmp_path):
+    (tmp_path / "shale.yaml").write_text("buckets: {secret: {encryption: sse-s3}}")
+    first, second, third = start_previous(new_cluster, release(4)).hosts
+    first.flags += ["--buckets", "plain"]
+    switch(first, [])
+    assert buckets(third) == ["plain"]
+
+    second.flags += ["--provision", str(tmp_path / "shale.yaml")]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        started = pool.submit(switch, second, [])
+        assert eventually(lambda: "finish the upgrade first" in second.log(), 60)
+        assert second.admin("/health/ready")[0] == 503
+        assert buckets(first) == ["plain"]
+        switch(third, [])
+        started.result()
+    assert third.client().put_object(Bucket="secret", Key="k")["ServerSideEncryption"] == "AES256"

@@ -60,6 +60,7 @@ static void errors_name_the_line_and_the_cause(void **state)
         {"\nbucket: [one]", "d/f:2: ", "unknown key 'bucket'"},
         {"buckets:\n\tone:", "d/f:2: ", "not tabs"},
         {"\n\nbuckets: [\xe9]", "d/f:3: ", "UTF-8"},
+        {"buckets:\xc2\xa0\n  one:", "d/f:2: ", "ordinary space"},
         {"buckets: [one]\n---\nusers: [ann]", "d/f:3: ", "several documents"},
         {"buckets:\n  one:\n  one:", "d/f:3: ", "'one' is repeated"},
         {"buckets:\n  - name: one", "d/f:2: ", "without a dash"},

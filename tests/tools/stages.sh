@@ -237,6 +237,7 @@ install_programs() {
 
 stage_apps() {
     build
+    need ansible
     install_programs
     e2e_parallel apps
 }

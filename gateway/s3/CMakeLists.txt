@@ -5,7 +5,7 @@ shale_library(s3
             document_lifecycle.c document_notification.c document_object_lock.c
             document_ownership_controls.c document_public_access_block.c document_restore.c
             document_tagging.c document_versioning.c document_website.c encoded_word.c error.c
-            form.c head.c hmac.c json_text.c lifecycle.c lifecycle_document.c lifecycle_transition.c
+            form.c head.c json_text.c lifecycle.c lifecycle_document.c lifecycle_transition.c
             lock.c name.c payload.c policy.c policy_action.c policy_admin.c policy_condition.c
             policy_key.c policy_match.c policy_operation.c policy_parse.c policy_prefixes.c
             policy_principal.c policy_resource.c post_policy.c post_request.c range.c request.c

@@ -1,7 +1,7 @@
 /* Key derivation and the strings to sign of requests, chunks and trailers. */
 #include "chain.h"
+#include "base/hmac.h"
 #include "base/text.h"
-#include "hmac.h"
 #include "s3/sigv4.h"
 #include <assert.h>
 #include <stdio.h>

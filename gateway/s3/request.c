@@ -1,8 +1,8 @@
 /* From a head to a request: target, addressing, the table of headers, and the accessors. */
 #include "s3/request.h"
+#include "base/hmac.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "hmac.h"
 #include "parsed.h"
 #include "s3/admin_request.h"
 #include "s3/name.h"

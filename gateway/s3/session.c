@@ -2,8 +2,8 @@
 #include "s3/session.h"
 
 #include "base/encode.h"
+#include "base/hmac.h"
 #include "base/text.h"
-#include "hmac.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>

@@ -1,9 +1,9 @@
 /* Signing, written apart from the verifier: it works on raw text, not on a parsed request. */
 #include "s3/signer.h"
+#include "base/hmac.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "chain.h"
-#include "hmac.h"
 #include "s3/date.h"
 #include "s3/sigv4.h"
 #include "s3/uri.h"

@@ -1,10 +1,10 @@
 /* Verification: time, coverage, signature, in this order; and the cache of keys. */
 #include "s3/sigv4.h"
 #include "base/hash.h"
+#include "base/hmac.h"
 #include "base/text.h"
 #include "canonical.h"
 #include "chain.h"
-#include "hmac.h"
 #include "parsed.h"
 #include "s3/date.h"
 #include <assert.h>

@@ -3,9 +3,9 @@
  * early leaves nothing. */
 #include "cluster.h"
 
+#include "base/hmac.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "hmac.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

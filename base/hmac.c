@@ -4,7 +4,7 @@
  * replace them look their method up and allocate each time, which cost more than the hashing of a
  * request's few hundred bytes. */
 #define OPENSSL_SUPPRESS_DEPRECATED
-#include "hmac.h"
+#include "base/hmac.h"
 #include "base/err.h"
 #include <assert.h>
 #include <openssl/crypto.h>

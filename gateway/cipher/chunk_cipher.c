@@ -2,6 +2,7 @@
 #include "gateway/chunk_cipher.h"
 
 #include "base/encode.h"
+#include "base/hmac.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -52,9 +53,8 @@ static void set_key(EVP_CIPHER_CTX *cipher, const uint8_t *data_key, const uint8
     uint8_t input[1 + CHUNK_SALT_BYTES] = {LABEL_CHUNKS};
     uint8_t key[CHUNK_KEY_BYTES];
     memcpy(input + 1, salt, CHUNK_SALT_BYTES);
-    int done =
-        HMAC(EVP_sha256(), data_key, CHUNK_KEY_BYTES, input, sizeof input, key, NULL) != NULL;
-    done &= EVP_CipherInit_ex(cipher, NULL, NULL, key, NULL, -1);
+    hmac_sha256(slice_of(data_key, CHUNK_KEY_BYTES), slice_of(input, sizeof input), key);
+    int done = EVP_CipherInit_ex(cipher, NULL, NULL, key, NULL, -1);
     OPENSSL_cleanse(key, sizeof key);
     assert(done == 1);
 }

@@ -5,10 +5,11 @@
  * once, with a fixed nonce. */
 #include "key_wrap.h"
 
+#include "base/hmac.h"
+
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 enum { TAG_AT = KMS_SALT_BYTES + KMS_KEY_BYTES, TAG_BYTES = KMS_WRAPPED_BYTES - TAG_AT };
 
@@ -19,9 +20,7 @@ void kms_secret_deinit(struct kms_secret *secret)
 
 void kms_derive(const struct kms_secret *key, struct slice purpose, struct kms_secret *out_key)
 {
-    const uint8_t *done = HMAC(EVP_sha256(), key->bytes, KMS_KEY_BYTES, purpose.data, purpose.bytes,
-                               out_key->bytes, NULL);
-    assert(done != NULL);
+    hmac_sha256(slice_of(key->bytes, KMS_KEY_BYTES), purpose, out_key->bytes);
 }
 
 static EVP_CIPHER_CTX *cipher_new(const struct kms_secret *wrapping_key, const uint8_t *salt,

@@ -71,6 +71,25 @@ def check_classes_wait_for_the_upgrade(upgraded, other):
     s3.delete_bucket(Bucket="classes")
 
 
+def check_encryption_waits_for_the_upgrade(upgraded):
+    s3 = upgraded.client()
+    where = {"Bucket": "old", "Key": "encrypted"}
+    rules = [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]
+    s3.put_object(Bucket="load", Key="source", Body=b"x")
+    for call, parameters in [
+        (s3.put_object, where | {"ServerSideEncryption": "AES256"}),
+        (s3.create_multipart_upload, where | {"ServerSideEncryption": "aws:kms"}),
+        (s3.copy_object, where | {"CopySource": "load/source", "ServerSideEncryption": "AES256"}),
+        (s3.put_bucket_encryption, {"Bucket": "old", "ServerSideEncryptionConfiguration": {"Rules": rules}}),
+    ]:
+        with pytest.raises(ClientError, match="NotImplemented.*finish the upgrade first"):
+            call(**parameters)
+    s3.delete_object(Bucket="load", Key="source")
+    s3.delete_bucket_encryption(Bucket="old")
+    status, text = upgraded.admin("/kms/key/create?name=early", "POST")
+    assert (status, "finish the upgrade first" in str(text)) == (409, True)
+
+
 @pytest.mark.parametrize("version", REVISIONS)
 def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
     previous = release(version)
@@ -92,6 +111,7 @@ def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
         assert metrics_of(first, "old") == {"usage_ready": 0}
     if version < 7:
         check_classes_wait_for_the_upgrade(first, second)
+    check_encryption_waits_for_the_upgrade(first)
     switch(second, [])
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
 

@@ -10,6 +10,11 @@ static enum s3_error authenticate(struct io *io, struct context *context)
     if (s3_request_credential(context->request)->kind != S3_AUTH_V4_HEADER)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "An admin request must have a Signature Version 4 in its headers.");
+    /* The User-Agent is not signed, so without this check an upload that was signed for a bucket
+     * named minio could be sent as an admin command. */
+    if (s3_request_credential(context->request)->region.bytes > 0)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "An admin request must be signed with an empty region.");
     TRY(access_authenticate(io, context));
     if (s3_request_payload(context->request)->mode != S3_PAYLOAD_SIGNED)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,

@@ -209,3 +209,14 @@ def test_the_flag_turns_it_off_and_a_region_does_not(new_server):
         signer = Signer(server.signer.access_key, server.signer.secret_key, "")
         response = request(server, "GET", "minio", "admin/v3/groups", headers=AGENT, signer=signer)
         assert (response.status, b"--no-mc-admin" in response.body) == (status, status == 403)
+
+
+def test_a_signature_for_an_upload_cannot_run_a_command(site):
+    group = unique("staff")
+    for region, status in [("us-east-1", 403), ("", 200)]:
+        signer = Signer(site.root.access_key, site.root.secret_key, region)
+        body = json.dumps({"group": group}).encode()
+        response = site.connection().request(
+            "PUT", "/minio/admin/v3/update-group-members", [], AGENT, body, signer=signer
+        )
+        assert (response.status, group in call(site.root, "GET", "groups")[1]) == (status, status == 200)

@@ -253,6 +253,14 @@ enum s3_error attributes_to_answer(struct context *context, struct slice attribu
     return S3_OK;
 }
 
+static bool is_sent_to_clients(struct slice name)
+{
+    for (unsigned i = 0; i < STANDARD_COUNT; i++)
+        if (slice_equal_text(name, standards[i].header))
+            return true;
+    return slice_starts_with(name, SLICE_LITERAL("x-amz-meta-"));
+}
+
 void attributes_for_each(struct slice attributes,
                          void (*found)(void *context, struct slice name, struct slice value),
                          void *context)
@@ -261,7 +269,7 @@ void attributes_for_each(struct slice attributes,
     for (uint64_t count = read_begin(attributes, &decoder); count > 0 && !decoder.failed; count--) {
         struct slice name = decode_slice(&decoder);
         struct slice value = decode_slice(&decoder);
-        if (!decoder.failed)
+        if (!decoder.failed && is_sent_to_clients(name))
             found(context, name, value);
     }
 }

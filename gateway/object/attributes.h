@@ -26,7 +26,7 @@ struct slice attributes_find(struct slice attributes, const char *name);
 enum s3_error attributes_to_answer(struct context *context, struct slice attributes);
 /* The same with only those that a cache takes over from a 304 (RFC 9110 §15.4.5). */
 enum s3_error attributes_to_not_modified(struct context *context, struct slice attributes);
-/* Call `found` with each stored name and value. */
+/* Call `found` with the name and value of each standard header and each item of user metadata. */
 void attributes_for_each(struct slice attributes,
                          void (*found)(void *context, struct slice name, struct slice value),
                          void *context);

@@ -4,6 +4,7 @@ import xml.etree.ElementTree as ET
 
 import pytest
 from access_site import allow, deny, running_site
+from wire import eventually
 
 V2, VERSIONS = {"list-type": "2"}, {"versions": ""}
 
@@ -45,6 +46,15 @@ def test_each_version_has_its_own_metadata_and_tags(site):
     assert details(page(site.root, bucket, V2)) == [latest]
     assert details(page(site.root, bucket, VERSIONS)) == [latest, ("a", "<null>", "v=0"), ("b", "gone", "v=2")]
     assert b"UserMetadata" not in site.root.must("GET", bucket, query=V2).body
+
+
+def test_the_origin_of_an_imported_version_is_not_listed(site):
+    assert eventually(lambda: site.hosts[0].metrics().get("shale_feature_level", 0) >= 8, 60)
+    bucket = site.bucket()
+    imported = {"x-amz-shale-import": "origin", "x-amz-shale-import-time": "1000", "x-amz-shale-import-null": "1"}
+    site.root.must("PUT", bucket, "a", headers=imported | {"x-amz-meta-made-by": "ann", "content-type": "text/plain"})
+    metadata = page(site.root, bucket, V2).find("{*}Contents/{*}UserMetadata")
+    assert [element.tag.split("}")[1] for element in metadata] == ["content-type", "X-Amz-Meta-Made-By"]
 
 
 def test_details_are_authorized_for_each_object(site):

@@ -4,6 +4,7 @@
  * console is signed for PRINCIPAL_HOST and wrapped in a ticket. */
 #include "base/codec.h"
 #include "base/mem.h"
+#include "gateway/key_options.h"
 #include "relay.h"
 #include "s3/name.h"
 #include "s3/uri.h"
@@ -254,13 +255,33 @@ static bool is_sign_in_key(const struct console_request *request, const struct i
     return slice_equal(slice_of(fingerprint, sizeof fingerprint), request->session.fingerprint);
 }
 
-static void respond_link_of_key(struct io *io, const struct console_request *request,
-                                const struct order *order)
+/* A link stops working when its key expires, so it must not claim a later end. */
+static enum err limit_to_key(struct io *io, struct meta_client *meta, const struct identity *key,
+                             struct order *order)
 {
+    AUTO_VALUE(key_limits) limits = {0};
+    TRY(key_limits_load(io, meta, key, &limits));
+    if (limits.expires_ms == 0)
+        return OK;
+    uint64_t expires_s = limits.expires_ms / 1000;
+    uint64_t now_s = io_wall_ms(io) / 1000;
+    if (expires_s <= now_s)
+        return FAIL(ERR_NOT_FOUND, "the access key has expired");
+    if (order->seconds > expires_s - now_s)
+        order->seconds = expires_s - now_s;
+    return OK;
+}
+
+static void respond_link_of_key(struct io *io, const struct console_request *request,
+                                struct order *order)
+{
+    struct meta_client *meta = node_meta_client(request->node);
     struct identity *identity = OPENSSL_secure_zalloc(sizeof *identity);
-    enum err err = identity == NULL ? ERR_BUSY
-                                    : meta_identity_find(io, node_meta_client(request->node),
-                                                         request->session.access_key, identity);
+    enum err err = identity == NULL
+                       ? ERR_BUSY
+                       : meta_identity_find(io, meta, request->session.access_key, identity);
+    if (err == OK)
+        err = limit_to_key(io, meta, identity, order);
     if (err == OK && is_sign_in_key(request, identity))
         respond_link(io, request, order,
                      &(struct credentials){.access_key = request->session.access_key,

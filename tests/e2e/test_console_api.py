@@ -7,6 +7,7 @@ import json
 import re
 import socket
 import ssl
+import time
 import urllib.parse
 import zlib
 
@@ -342,6 +343,19 @@ def test_links_do_one_thing_until_they_expire(server, root, s3, bucket):
     assert root.follow(preview | {"method": "PUT"}, b"x").status == 405
     brief = root.link("share", bucket, "in", seconds=1)
     assert eventually(lambda: b"expired" in root.follow(brief).body)
+
+
+def test_a_link_does_not_claim_to_outlive_its_key(server, root, s3, bucket):
+    assert eventually(lambda: server.metrics().get("shale_feature_level", 0) >= 8, 60)
+    s3.put_object(Bucket=bucket, Key="k", Body=b"data")
+    end = int(time.time()) + 3600
+    options = {"expires": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end))}
+    key = root.ok("POST", f"api/admin/access/key?user={root.add_user(allow('s3:GetObject')).name}", options)
+    user = Console(root.port).login(key["access_key"], key["secret_key"])
+    link = user.link("share", bucket, "k", seconds=WEEK)
+    assert link["expires_ms"] / 1000 == pytest.approx(end, abs=1)  # the clock can tick while it is signed
+    assert user.follow(link).body == b"data"
+    assert user.link("share", bucket, "k", seconds=60)["expires_ms"] / 1000 <= time.time() + 60
 
 
 def test_a_link_can_name_a_version(root, s3, bucket):

@@ -475,6 +475,12 @@ def test_lifecycle_and_cors_rules_are_added_and_other_rules_stay_as_they_are(pag
     assert after["Rules"] == [*before, added]
     assert minimum.items() <= after.items()
 
+    page.click("Add rule")
+    page.fill({"Name": "limit", "Older versions to keep": "3"})
+    page.shows("all other older versions are deleted")
+    page.submit("Save rule")
+    page.shows("All objects: delete all but 3 older versions.")
+
     page.click("CORS")
     page.shows("No CORS rules")
     page.click("Add rule", "PUT")

@@ -23,15 +23,19 @@ export function LifecycleDialog({ bucket, stored, mayPreview, save }: Props) {
   // A preview is shown only while it describes the rule in the form.
   const [previewed, setPreviewed] = useState<LifecycleRule>();
   const change = (changes: Partial<LifecycleRule>) => setRule({ ...rule, ...changes });
-  const number = (field: NumberField, label: string) => (
+  const number = (field: NumberField, label: string, hint?: string) => (
     <TextField
       label={label}
+      hint={hint}
       type="number"
       min={0}
       value={rule[field]}
       onChange={(value) => change({ [field]: value })}
     />
   );
+  const keptHint = rule.noncurrentDays
+    ? "These are kept regardless of their age."
+    : "Without a number of days, all other older versions are deleted, regardless of their age.";
   const preview = mayPreview && (
     <Button icon={mdiEyeOutline} onClick={() => setPreviewed(rule)}>
       Preview
@@ -77,7 +81,7 @@ export function LifecycleDialog({ bucket, stored, mayPreview, save }: Props) {
       )}
       <div class="columns">
         {number("noncurrentDays", "Delete older versions after (days)")}
-        {number("noncurrentKept", "Older versions to keep regardless")}
+        {number("noncurrentKept", "Older versions to keep", keptHint)}
       </div>
       <details open={Boolean(stored && stored.transitions.length + stored.noncurrentTransitions.length > 0)}>
         <summary>Move to other storage classes</summary>

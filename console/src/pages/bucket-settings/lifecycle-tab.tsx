@@ -31,7 +31,8 @@ function describe(rule: LifecycleRule): string {
     rule.expireDays && `expire after ${days(rule.expireDays)}`,
     rule.expireDate && `expire from ${rule.expireDate.slice(0, 10)}`,
     rule.noncurrentDays && `delete older versions after ${days(rule.noncurrentDays)}`,
-    rule.noncurrentKept && `keep ${formatCount(Number(rule.noncurrentKept), "older version")}`,
+    rule.noncurrentKept &&
+      `${rule.noncurrentDays ? "keep" : "delete all but"} ${formatCount(Number(rule.noncurrentKept), "older version")}`,
     rule.expireMarkers && "remove unused delete markers",
     rule.abortDays && `abort incomplete uploads after ${days(rule.abortDays)}`,
   ].filter(Boolean);

@@ -222,7 +222,8 @@ static enum err fail_vault(struct master_keys *masters, struct slice name, enum 
                    err == ERR_CLOSED ? "Vault is unavailable; try again later"
                                      : "Vault refuses it; an administrator must check the transit "
                                        "key and the token's policy");
-    (void)snprintf(failure->detail, sizeof failure->detail, "%s", cause);
+    (void)snprintf(failure->detail, sizeof failure->detail, "%.*s", (int)sizeof failure->detail - 1,
+                   cause);
     return err;
 }
 

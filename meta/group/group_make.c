@@ -71,9 +71,13 @@ static struct meta_server *choose_source(const struct meta_group *group)
 {
     struct meta_server *source = group->leader;
     const struct raft_membership *membership = raft_membership_get(group->leader->raft, NULL);
+    struct raft_status leader;
+    raft_status_get(group->leader->raft, &leader);
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
+        /* The copy must catch up from the leader's log, which is short if the leader is new. */
         if (server != group->leader && !server->failed &&
+            server->applied >= leader.compacted_index &&
             raft_membership_is_voter(membership, server->options.replica_id) &&
             server->applied + GROUP_LAG_MAX >= group->leader->applied)
             source = server; /* the leader has enough to do */

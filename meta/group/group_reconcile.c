@@ -11,6 +11,8 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#define STOP_LEADERLESS_NS (5 * IO_NS_PER_S)
+
 void group_reconcile_wake(struct meta_group *group)
 {
     if (group->reconciler == NULL)
@@ -444,18 +446,26 @@ void meta_group_begin_stop(struct meta_group *group)
     group->reconciler->host_stops = true;
 }
 
-/* When a whole cluster is shut down, the last hosts have no quorum to complete their calls. */
-static bool abandons_calls(const struct reconciler *r)
+/* When a whole cluster is shut down, the last hosts have no quorum to complete their calls. Neither
+ * has a single host that lost too many drives. `led_ns` is when it last had a leader. */
+static bool abandons_calls(struct io *io, const struct reconciler *r, uint64_t led_ns)
 {
-    return r->host_stops && r->group->hosts != NULL && !group_hosts_hope(r->group);
+    if (!r->host_stops)
+        return false;
+    if (r->group->hosts != NULL)
+        return !group_hosts_hope(r->group);
+    return io_now_ns(io) - led_ns >= STOP_LEADERLESS_NS;
 }
 
 static void reconcile_until_end(struct io *io, struct reconciler *r)
 {
+    uint64_t led_ns = io_now_ns(io);
     while (!r->stopping) {
         bool soon = reconcile(io, r);
+        if (group_leads(r->group))
+            led_ns = io_now_ns(io);
         group_voters_publish(r);
-        group_expire(r->group, abandons_calls(r) ? UINT64_MAX : io_now_ns(io));
+        group_expire(r->group, abandons_calls(io, r, led_ns) ? UINT64_MAX : io_now_ns(io));
         uint64_t wait_ms = soon ? RECONCILE_SOON_MS : RECONCILE_IDLE_MS;
         if (signal_wait(io, &r->wake, io_now_ns(io) + wait_ms * IO_NS_PER_MS) == ERR_CANCELED)
             return;

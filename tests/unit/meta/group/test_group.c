@@ -886,6 +886,29 @@ static void a_failed_log_of_the_leader_costs_no_answer(void **state)
 }
 
 /* Writes go on after seconds, not when the drive answers at last. */
+static void stop_without_quorum_story(struct io *io, struct world *world)
+{
+    begin(io, world);
+    for (unsigned i = 0; i < 2; i++)
+        world->drives[i].usable = false;
+    announce_drives(io, world);
+    CHECK(io_sleep_ms(io, 10000) == OK);
+    meta_group_begin_stop(world->group);
+    /* Background work may make many calls before it notices the stop. */
+    uint64_t began_ns = io_now_ns(io);
+    uint64_t value = 0;
+    for (unsigned i = 0; i < 10; i++)
+        CHECK(get_value(io, world, SLICE_LITERAL("key"), &value) == ERR_TIMEOUT);
+    CHECK(io_now_ns(io) - began_ns < 30 * SECOND_NS);
+    group_stop(io, world);
+}
+
+static void calls_do_not_delay_the_stop_of_a_host_without_a_quorum(void **state)
+{
+    (void)state;
+    tell(3, stop_without_quorum_story);
+}
+
 static void hanging_log_story(struct io *io, struct world *world)
 {
     begin(io, world);
@@ -1625,6 +1648,7 @@ int main(void)
         cmocka_unit_test(drives_that_are_added_get_voters_while_the_group_serves),
         cmocka_unit_test(an_emptied_drive_of_the_leader_gets_a_new_replica),
         cmocka_unit_test(a_failed_log_of_the_leader_costs_no_answer),
+        cmocka_unit_test(calls_do_not_delay_the_stop_of_a_host_without_a_quorum),
         cmocka_unit_test(replicas_that_lacked_something_go_on_by_themselves),
         cmocka_unit_test(a_full_drive_gets_its_replica_when_space_returns),
         cmocka_unit_test(a_hopeless_drive_is_tried_three_times_an_hour),

@@ -94,11 +94,14 @@ static bool can_send(struct io *io, const struct delivery *delivery)
            (round->delivered_count > 0 || round->failures < ROUND_FAILURES_MAX);
 }
 
-static enum err send_event(struct io *io, struct delivery *delivery, const struct event *event)
+static enum err send_event(struct io *io, struct delivery *delivery, uint16_t index)
 {
+    const struct event_page *page = delivery->round.page;
+    const struct event *event = &page->events[index];
     AUTO_VALUE(bytes) body = {.max = EVENT_MESSAGE_BYTES_MAX};
     struct event_format format = {.region = delivery->options->region,
-                                  .classes = &delivery->round.classes};
+                                  .classes = &delivery->round.classes,
+                                  .envelope = event_page_envelope(page, index)};
     event_format_message(&body, event, &format);
     char id[5 * 17];
     (void)snprintf(id, sizeof id, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64,
@@ -113,7 +116,7 @@ static void send_chain(struct io *io, struct delivery *delivery, uint16_t head)
     struct round *round = &delivery->round;
     for (uint16_t i = head; i != NO_EVENT && can_send(io, delivery); i = round->successors[i]) {
         const struct event *event = &round->page->events[i];
-        if (send_event(io, delivery, event) != OK) {
+        if (send_event(io, delivery, i) != OK) {
             round->failures += !delivery->is_stopped;
             return; /* I70: the rest of the chain waits for this event */
         }

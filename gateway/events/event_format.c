@@ -123,13 +123,13 @@ static json_t *text_of(struct slice text)
     return json_stringn((const char *)encoded.data, encoded.bytes);
 }
 
-/* As in a form: a space is "+". Amazon leaves the slashes. */
-static json_t *key_of(struct slice key)
+/* As in a form: a space is "+". Amazon leaves the slashes, and MinIO encodes them. */
+static json_t *key_of(struct slice key, bool keeps_slashes)
 {
     AUTO_VALUE(bytes) encoded = {.max = (size_t)3 * META_KEY_BYTES_MAX};
     while (key.bytes > 0) {
         size_t space = slice_find(key, ' ');
-        s3_uri_encode(&encoded, slice_first(key, space), true);
+        s3_uri_encode(&encoded, slice_first(key, space), keeps_slashes);
         if (space < key.bytes)
             bytes_append_byte(&encoded, '+');
         key = slice_skip(key, space + 1);
@@ -152,7 +152,7 @@ static json_t *request_id_of(uint64_t request_id)
 static json_t *object_of(const struct event *event)
 {
     unsigned flags = kinds[event->type].flags;
-    json_t *object = json_pack("{so}", "key", key_of(event->key));
+    json_t *object = json_pack("{so}", "key", key_of(event->key, true));
     if ((flags & HAS_SIZE) != 0)
         json_object_set_new(object, "size", json_integer((json_int_t)event->bytes));
     if ((flags & HAS_ETAG) != 0)
@@ -197,6 +197,31 @@ static void append_document(struct bytes *out, json_t *document)
     json_decref(document);
 }
 
+/* What MinIO's listeners and targets have in common. Takes `key`. */
+static void use_minio_names(json_t *record, const struct kind *kind, json_t *key,
+                            struct slice source)
+{
+    json_object_set_new(record, "eventName", json_sprintf("s3:%s", kind->name));
+    json_object_set_new(json_object_get(json_object_get(record, "s3"), "object"), "key", key);
+    json_object_set_new(record, "source", json_pack("{so}", "host", text_of(source)));
+}
+
+/* Takes `record`. */
+static json_t *minio_message_of(json_t *record, const struct event *event)
+{
+    json_t *parameters = json_object_get(record, "requestParameters");
+    json_object_update(parameters, json_object_get(record, "userIdentity"));
+    json_object_set(parameters, "region", json_object_get(record, "awsRegion"));
+    json_object_set_new(record, "eventVersion", json_string("2.0"));
+    json_object_set_new(record, "eventSource", json_string("minio:s3"));
+    AUTO_VALUE(bytes) path = {.max = META_BUCKET_NAME_BYTES_MAX + 1 + META_KEY_BYTES_MAX};
+    bytes_append(&path, event->origin.bucket);
+    bytes_append_byte(&path, '/');
+    bytes_append(&path, event->key);
+    return json_pack("{sO so s[o]}", "EventName", json_object_get(record, "eventName"), "Key",
+                     text_of(bytes_slice(&path)), "Records", record);
+}
+
 void event_format_message(struct bytes *out, const struct event *event,
                           const struct event_format *format)
 {
@@ -215,15 +240,15 @@ void event_format_message(struct bytes *out, const struct event *event,
                   text_of(principal), "requestParameters", "sourceIPAddress", text_of(source),
                   "responseElements", "x-amz-request-id", request_id_of(event->origin.request_id),
                   "x-amz-id-2", HOST_ID, "s3", entity_of(event));
-    if (format->for_listener) {
-        json_object_set_new(record, "eventName", json_sprintf("s3:%s", kind->name));
-        json_object_set_new(json_object_get(json_object_get(record, "s3"), "object"), "key",
-                            text_of(event->key));
-        json_object_set_new(record, "source", json_pack("{so}", "host", text_of(source)));
-    }
+    bool is_minio = format->envelope == EVENT_ENVELOPE_MINIO;
+    if (format->for_listener)
+        use_minio_names(record, kind, text_of(event->key), source);
+    else if (is_minio)
+        use_minio_names(record, kind, key_of(event->key, false), source);
     if (event->type == EVENT_TRANSITION)
         json_object_set_new(record, "lifecycleEventData", transition_of(event, format->classes));
-    append_document(out, json_pack("{s[o]}", "Records", record));
+    append_document(out, is_minio ? minio_message_of(record, event)
+                                  : json_pack("{s[o]}", "Records", record));
 }
 
 void event_format_test(struct bytes *out, struct slice bucket, uint64_t time_ms,

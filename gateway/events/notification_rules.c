@@ -143,6 +143,8 @@ static enum s3_error resolve_destination(struct planner *planner,
     if (given->kind != NOTIFICATION_FUNCTION && !is_minio)
         add_test(planner->plan, target, given->arn);
     rule->target_id = target->id;
+    if (is_minio)
+        rule->types |= EVENT_RULE_MINIO;
     *out_is_minio = is_minio;
     return S3_OK;
 }
@@ -233,7 +235,7 @@ static bool share_an_end(struct slice a, struct slice b, bool at_start)
 
 static bool overlap(const struct event_rule *a, const struct event_rule *b)
 {
-    return (a->types & b->types) != 0 &&
+    return (a->types & b->types & ~EVENT_RULE_MINIO) != 0 &&
            share_an_end(a->prefixes[DECODED], b->prefixes[DECODED], true) &&
            share_an_end(a->suffixes[DECODED], b->suffixes[DECODED], false);
 }

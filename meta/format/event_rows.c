@@ -1,6 +1,8 @@
 /* See event_rows.h. Also the pure functions of meta/events.h. */
 #include "event_rows.h"
 
+#include "meta/event_envelope.h"
+
 #include <assert.h>
 #include <ctype.h>
 
@@ -126,23 +128,44 @@ void event_row_encode(struct bytes *out, const struct event *event)
     codec_event(&codec, &copy);
 }
 
-enum err event_row_decode(struct slice value, struct event *out_event)
+/* Amazon's is stored by omission. */
+void event_row_add_envelope(struct bytes *row, const struct event_rule *rule)
+{
+    if ((rule->types & EVENT_RULE_MINIO) != 0)
+        bytes_append_byte(row, EVENT_ENVELOPE_MINIO);
+}
+
+static enum err decode_event_row(struct slice value, struct event *out_event,
+                                 enum event_envelope *out_envelope)
 {
     struct codec codec = codec_reader(value);
     *out_event = (struct event){0};
     codec_version(&codec, ROW_VERSION);
     codec_event(&codec, out_event);
+    *out_envelope = EVENT_ENVELOPE_AMAZON;
+    if (codec.in.rest.bytes > 0) {
+        CODEC_NUMBER(&codec, *out_envelope, EVENT_ENVELOPE_MINIO);
+        if (*out_envelope == EVENT_ENVELOPE_AMAZON)
+            codec_fail(&codec);
+    }
     return codec_finish(&codec, "event row");
 }
 
-/* --- pages: `memory` holds position u64, length u32 and value of each event --- */
+enum err event_row_decode(struct slice value, struct event *out_event)
+{
+    enum event_envelope envelope;
+    return decode_event_row(value, out_event, &envelope);
+}
+
+/* --- pages: `memory` holds position u64, length u32 and value of each event, and then a byte for
+ * the envelope of each --- */
 
 enum { FRAME_BYTES = 12 };
 
 struct event_page *event_page_new(uint32_t max)
 {
     struct event_page *page = mem_new(struct event_page);
-    page->memory.max = (size_t)max * (FRAME_BYTES + EVENT_ROW_BYTES_MAX);
+    page->memory.max = (size_t)max * (FRAME_BYTES + EVENT_ROW_BYTES_MAX + 1);
     return page;
 }
 
@@ -158,17 +181,27 @@ void event_page_add(struct event_page *page, uint64_t position, struct slice val
 
 enum err event_page_finish(struct event_page *page)
 {
+    /* Before decoding, since growing can move the memory that the events borrow. */
+    uint8_t *envelopes = page->count > 0 ? bytes_extend(&page->memory, page->count) : NULL;
     if (page->memory.overflow)
         return FAIL(ERR_CORRUPT, "event rows are too large");
     struct slice rest = bytes_slice(&page->memory);
     page->events = mem_alloc_array(page->count, sizeof *page->events);
     for (uint32_t i = 0; i < page->count; i++) {
         struct slice value = slice_of(rest.data + FRAME_BYTES, load_u32(rest.data + 8));
-        TRY(event_row_decode(value, &page->events[i]));
+        enum event_envelope envelope;
+        TRY(decode_event_row(value, &page->events[i], &envelope));
+        envelopes[i] = (uint8_t)envelope;
         page->events[i].position = load_u64(rest.data);
         rest = slice_skip(rest, FRAME_BYTES + value.bytes);
     }
     return OK;
+}
+
+enum event_envelope event_page_envelope(const struct event_page *page, uint32_t index)
+{
+    assert(index < page->count);
+    return (enum event_envelope)page->memory.data[page->memory.bytes - page->count + index];
 }
 
 void event_page_free(struct event_page *page)

@@ -2,6 +2,7 @@
 #include "state_events.h"
 
 #include "apply.h"
+#include "meta/event_envelope.h"
 #include "read.h"
 
 #include <assert.h>
@@ -50,7 +51,8 @@ static enum event_type refine_type(enum event_type noted, enum event_type reques
 }
 
 /* ERR_BUSY: the queue is full, and the event must not be dropped. */
-static enum err append(struct change *change, struct target_row *row, const struct event *event)
+static enum err append(struct change *change, struct target_row *row, const struct event_rule *rule,
+                       const struct event *event)
 {
     struct event_backlog *backlog = &row->target.backlog;
     if (backlog->events >= row->target.backlog_max) { /* I71 */
@@ -62,6 +64,7 @@ static enum err append(struct change *change, struct target_row *row, const stru
     }
     AUTO_VALUE(bytes) value = {.max = EVENT_ROW_BYTES_MAX};
     event_row_encode(&value, event);
+    event_row_add_envelope(&value, rule);
     struct row_key key = row_key_2(TABLE_EVENT, row->target.id, ++row->last_position);
     change_put(change, &key, &value);
     if (backlog->events == 0)
@@ -81,7 +84,7 @@ static enum err append_for_rule(struct change *change, const struct event_rules 
     event.origin.bucket = rules->bucket; /* a command need not have an origin */
     event.owner = rules->owner;
     event.rule_id = rule->id;
-    enum err err = append(change, &row, &event);
+    enum err err = append(change, &row, rule, &event);
     if (err != OK) {
         result->kind = RESULT_QUEUE_FULL;
         memcpy(result->full_target, row.target.name, sizeof result->full_target);

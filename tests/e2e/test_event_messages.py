@@ -151,6 +151,31 @@ def test_every_operation_has_its_event(node):
     assert objects[-2:] == [key | {"versionId": marker["VersionId"]}, key | {"versionId": put["VersionId"]}]
 
 
+def test_rules_with_minios_arn_get_minios_envelope_even_after_their_removal(node):
+    with Webhook() as hook:
+        hook.status = 503
+        targets(node, "add", "both", hook.url)
+        node.s3.create_bucket(Bucket="both")
+        queue = {"QueueArn": "arn:minio:sqs::both:webhook", "Events": [CREATED]}
+        function = {"LambdaFunctionArn": "arn:aws:lambda:us-east-1:1:function:both", "Events": [REMOVED]}
+        configure(node, "both", QueueConfigurations=[queue], LambdaFunctionConfigurations=[function])
+        node.s3.put_object(Bucket="both", Key="in/a b+ü", Body=b"x")
+        node.s3.delete_object(Bucket="both", Key="in/a b+ü")
+        configure(node, "both")
+        hook.status = 200
+        await_records(hook, "both", 2)
+        minio, amazon = [json.loads(sent.body) for sent in hook.requests if sent.status == 200]
+    (record,) = minio.pop("Records")
+    assert minio == {"EventName": "s3:ObjectCreated:Put", "Key": "both/in/a b+ü"}
+    assert (record["eventName"], record["eventSource"]) == ("s3:ObjectCreated:Put", "minio:s3")
+    assert (record["s3"]["object"]["key"], record["s3"]["object"]["size"]) == ("in%2Fa+b%2B%C3%BC", 1)
+    assert record["requestParameters"]["principalId"] == ACCESS_KEY
+    assert record["source"]["host"] == "127.0.0.1"
+    (record,) = amazon.pop("Records")
+    assert amazon == {}
+    assert (record["eventName"], record["s3"]["object"]["key"]) == ("ObjectRemoved:Delete", "in/a+b%2B%C3%BC")
+
+
 @pytest.mark.full
 def test_lifecycle_rules_have_their_own_events(node):
     add_rule(node, "aging", "hook", [REMOVED, "s3:LifecycleExpiration:*", "s3:LifecycleTransition"])

@@ -124,7 +124,7 @@ def test_mc_event_adds_lists_and_removes_rules(cluster, tmp_path):
         assert [(one["arn"], one["suffix"]) for one in listed] == [(arn, ".jpg"), (arn, ".png")]
         (tmp_path / "a.jpg").write_text("x")
         mc[1].run("cp", tmp_path / "a.jpg", "s/rules")
-        assert eventually(lambda: "ObjectCreated:Put" in [one["eventName"] for one in hook.records()], SECONDS)
+        assert eventually(lambda: "s3:ObjectCreated:Put" in [one["eventName"] for one in hook.records()], SECONDS)
         mc[2].run("event", "rm", "s/rules", arn, "--suffix", ".png", "--event", "put")
         assert mc[0].run("event", "ls", "s/rules").count(arn) == 1
         mc[2].run("event", "rm", "s/rules", "--force")

@@ -60,9 +60,13 @@ static void try_rows(struct slice input)
     }
     if (event_row_decode(input, &event) == OK) {
         event_row_encode(&out, &event);
+        if (out.bytes < input.bytes)
+            event_row_add_envelope(&out, &(struct event_rule){.types = EVENT_RULE_MINIO});
         assert(slice_equal(bytes_slice(&out), input));
         assert(out.bytes <= EVENT_ROW_BYTES_MAX);
         event_format_message(&out, &event, &(struct event_format){.region = NULL});
+        event_format_message(&out, &event,
+                             &(struct event_format){.envelope = EVENT_ENVELOPE_MINIO});
     }
     (void)target_row_decode(input, &target);        /* it must only be safe */
     (void)target_config_row_decode(input, &config); /* likewise */

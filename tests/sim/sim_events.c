@@ -85,7 +85,8 @@ static struct arrival parse_message(const struct world *world, const struct even
     struct arrival arrival = {.key = (unsigned)(key[0] - '0'),
                               .stamp = strtoull(version, NULL, 16),
                               .bytes = (uint64_t)bytes,
-                              .is_marker = strcmp(name, "ObjectRemoved:DeleteMarkerCreated") == 0};
+                              .is_marker =
+                                  strcmp(name, "s3:ObjectRemoved:DeleteMarkerCreated") == 0};
     snprintf(arrival.sequencer, sizeof arrival.sequencer, "%s", sequencer);
     snprintf(arrival.id, sizeof arrival.id, "%s", message->id);
     json_decref(root);

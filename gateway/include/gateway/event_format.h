@@ -1,7 +1,7 @@
 /* Event names and messages in S3's format (Amazon S3 User Guide, "Event message structure"). */
 #pragma once
 #include "meta/class_names.h"
-#include "meta/events.h"
+#include "meta/event_envelope.h"
 
 enum { EVENT_MESSAGE_BYTES_MAX = 16 << 10 };
 
@@ -16,8 +16,10 @@ struct event_format {
     /* As MinIO's clients expect: "s3:" before the event's name, the key without URL encoding, and
      * the address in `source`. */
     bool for_listener;
+    enum event_envelope envelope; /* of a message for a target */
 };
-/* Append {"Records":[...]} with one record, on one line. It fits in EVENT_MESSAGE_BYTES_MAX. */
+/* Append {"Records":[...]} with one record, on one line; MinIO's envelope adds "EventName" and
+ * "Key". It fits in EVENT_MESSAGE_BYTES_MAX. */
 void event_format_message(struct bytes *out, const struct event *event,
                           const struct event_format *format);
 /* Append the s3:TestEvent message. */

@@ -67,6 +67,7 @@ static void configurations_get_amazons_verdict(void **state)
         {CREATED(BOTH("images", ".jpg")) CREATED(BOTH("images", ".png")), S3_OK, ""},
         {CREATED("") QUEUE(HOOK, "ObjectRemoved:*", ""), S3_OK, ""},
         {TO(MINIO_HOOK) TO("arn:minio:sqs::bus:nats"), S3_OK, ""},
+        {TO(MINIO_HOOK) QUEUE(MINIO_HOOK, "ObjectRemoved:*", ""), S3_OK, ""},
         {QUEUE(HOOK, "Replication:*", ""), S3_OK, ""},
         {CREATED("") CREATED(PREFIX("images")), S3_INVALID_ARGUMENT, "ambiguously defined"},
         {CREATED(SUFFIX("jpg")) QUEUE(HOOK, "ObjectCreated:Put", SUFFIX("pg")), S3_INVALID_ARGUMENT,
@@ -261,9 +262,14 @@ static void the_longest_fields_fit_in_a_message(void **state)
                                          .principal = slice_of(text, EVENT_PRINCIPAL_BYTES_MAX),
                                          .source = slice_of(text, EVENT_SOURCE_BYTES_MAX)},
                               .key = slice_of(text, sizeof text),
-                              .rule_id = slice_of(text, EVENT_RULE_ID_BYTES_MAX)};
+                              .rule_id = slice_of(text, EVENT_RULE_ID_BYTES_MAX),
+                              .owner = slice_of(text, 64)};
         AUTO_STRING message = message_of(&event);
         assert_non_null(strstr(message, "sequencer"));
+        AUTO_VALUE(bytes) minio = {.max = EVENT_MESSAGE_BYTES_MAX};
+        event_format_message(&minio, &event,
+                             &(struct event_format){.envelope = EVENT_ENVELOPE_MINIO});
+        assert_false(minio.overflow);
     }
 }
 

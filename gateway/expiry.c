@@ -32,7 +32,8 @@ struct scan {
     struct hash128 rules_hash;
     uint64_t now_ms;
     uint64_t expired, moved;
-    uint64_t unmoved; /* transitions that failed */
+    uint64_t postponed; /* expirations whose event did not fit into its queue */
+    uint64_t unmoved;   /* transitions that failed */
     enum err unmoved_cause;
     struct bytes key;
     struct key_state state; /* of `key` */
@@ -99,6 +100,11 @@ static enum err expire(struct io *io, struct scan *scan, struct expire_request *
     enum err err = meta_expire(io, meta, request);
     *out_gone = err == OK || err == ERR_NOT_FOUND;
     scan->expired += err == OK;
+    /* The notification rules need not select the other keys, and never select uploads. */
+    if (err == ERR_BUSY && meta_client_full_target(meta) != NULL) {
+        scan->postponed++;
+        return OK;
+    }
     if (err == ERR_STALE)
         return load_rules(io, scan);
     return *out_gone || err == ERR_PRECONDITION || err == ERR_LOCKED ? OK : err;
@@ -317,6 +323,10 @@ static enum err scan_bucket(struct io *io, const struct expiry_options *options,
         log_warn("lifecycle: cannot move some versions to their storage class; the next pass "
                  "retries bucket=%s count=%" PRIu64 " cause=%s",
                  bucket->name, scan.unmoved, err_text(scan.unmoved_cause));
+    if (scan.postponed > 0)
+        log_warn("lifecycle: cannot expire some versions: the queue of a notification target is "
+                 "full; see `shale admin targets` bucket=%s count=%" PRIu64,
+                 bucket->name, scan.postponed);
     if (scan.expired > 0)
         log_info("lifecycle: applied expiration rules bucket=%s count=%" PRIu64, bucket->name,
                  scan.expired);

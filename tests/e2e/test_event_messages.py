@@ -211,6 +211,32 @@ def test_a_full_queue_names_its_target_and_outlives_the_bucket(node):
 
 
 @pytest.mark.full
+def test_a_full_queue_postpones_only_the_expirations_that_it_selects(node):
+    s3, at = node.s3, {"Bucket": "postponed"}
+
+    def keys():
+        return [entry["Key"] for entry in s3.list_objects_v2(**at).get("Contents", [])]
+
+    with Webhook() as hook:
+        hook.status = 503
+        targets(node, "add", "tiny", hook.url, "--max-events", "1")
+        s3.create_bucket(**at)
+        queue = {"QueueArn": "arn:minio:sqs::tiny:webhook", "Events": ["s3:LifecycleExpiration:*"]}
+        configure(node, "postponed", QueueConfigurations=[queue | {"Filter": key_filter(prefix="a")}])
+        for key in ("a1", "a2", "b"):
+            s3.put_object(**at, Key=key, Body=b"")
+        s3.create_multipart_upload(**at, Key="upload")
+        actions = {"Expiration": {"Days": 1}, "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}}
+        rules = [{"Status": "Enabled", "Filter": {}, **actions}]
+        s3.put_bucket_lifecycle_configuration(**at, LifecycleConfiguration={"Rules": rules})
+        assert eventually(lambda: keys() == ["a2"], SECONDS), keys()
+        assert eventually(lambda: "Uploads" not in s3.list_multipart_uploads(**at), SECONDS)
+        hook.status = 200
+        assert eventually(lambda: hook.keys() == ["a1", "a2"], SECONDS)
+        assert keys() == []
+
+
+@pytest.mark.full
 def test_events_that_a_target_always_rejects_delay_only_their_keys(node):
     class Picky(Webhook):
         def status_for(self, body):

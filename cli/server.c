@@ -123,6 +123,8 @@ static void announce(const struct server *server, const struct http_server *s3,
         puts(strcmp(minio_password, node_root_password(node)) == 0
                  ? "secret key: as given by MINIO_ROOT_PASSWORD"
                  : "secret key: as set earlier; MINIO_ROOT_PASSWORD was not applied");
+    else if (server->options->root_user == NULL)
+        puts("secret key: as set earlier");
     else
         printf("secret key: as given by SHALE_ROOT_PASSWORD\n");
     website_listener_announce(&server->websites, server->options, s3);

@@ -61,6 +61,10 @@ def test_minio_variables_apply_to_the_first_start_only(new_server, tmp_path):
     assert not (server.directories[0] / "root-credentials").exists()
     assert "are not used" not in server.log()
 
+    server.environment = {}
+    announced = server.restart().log_path.with_suffix(".out").read_text()
+    assert "secret key: as set earlier\n" in announced and "SHALE_ROOT_PASSWORD" not in announced
+
     server.environment = {"MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY}
     server.restart()
     assert (s3_status(server, *MINIO.values()), s3_status(server, ACCESS_KEY, SECRET_KEY)) == (200, 403)

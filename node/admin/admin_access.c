@@ -722,7 +722,10 @@ void admin_remove_access(struct io *io, const struct admin *admin, struct exchan
         revoke_user(&wish, name);
     if (wish.status == 0) {
         enum err err = meta_access_put(io, wish.meta, kinds[i].kind, name, slice_of(NULL, 0));
-        if (err == ERR_NOT_FOUND)
+        if (err == ERR_NOT_FOUND && kinds[i].kind == ACCESS_POLICY &&
+            permissions_template(name).data != NULL)
+            refuse(&wish, 409, "built-in policies cannot be removed");
+        else if (err == ERR_NOT_FOUND)
             refuse(&wish, 404, "%s '%.*s' does not exist", kinds[i].parameter, SLICE_PRINT(name));
         else
             (void)worked(&wish, err);

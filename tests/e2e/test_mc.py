@@ -131,6 +131,9 @@ def test_the_built_in_policies(site, mc):
     bucket = site.bucket()
     (mc.home / "file").write_text("data")
     users = {}
+    for policy in ("writeonly", "diagnostics"):
+        assert "built-in policies cannot be removed" in mc.error(f"admin policy rm s {policy}")
+    assert "does not exist" in mc.error("admin policy rm s unknown")
     for policy in ("writeonly", "diagnostics", "consoleAdmin"):
         mc.text(f"admin user add s {policy}-user password1")
         mc.text(f"admin policy attach s {policy} --user {policy}-user")
@@ -204,6 +207,8 @@ def test_other_commands_are_refused_and_store_nothing(mc):
         done = mc.run(f"admin {line}")
         assert done.returncode != 0, done
         assert "not supported by Shale" in done.stdout + done.stderr, done
+    for kind in ("iam", "bucket"):  # mc discards the server's message, as docs/mc.md says
+        assert "Failed to parse server response" in mc.error(f"admin cluster {kind} export s")
     assert mc.text("ls --recursive s/minio") == ""
     (mc.home / "file").write_text("data")
     mc.text("cp file s/minio/admin/v3/info")

@@ -1,7 +1,7 @@
 # shale import.
 shale_module(cli_import
-    SOURCES admin_remote.c bucket_copy.c bucket_settings.c equivalence.c history.c iam_copy.c
-            iam_export.c import_command.c import_report.c import_run.c key_sync.c listing.c origin.c
-            properties.c remote.c version_copy.c
+    SOURCES admin_remote.c bucket_copy.c bucket_settings.c denial.c equivalence.c history.c
+            iam_copy.c iam_export.c import_command.c import_report.c import_run.c key_sync.c
+            listing.c minio_policy.c origin.c properties.c remote.c version_copy.c
     USES runtime_linux PkgConfig::ZIP
     EXPORTS cli_admin http_client s3_call PkgConfig::CRYPTO)

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "equivalence.h"
+#include "minio_policy.h"
 #include "properties.h"
 
 #include <inttypes.h>
@@ -202,18 +203,12 @@ static enum err copy_setting(struct io *io, struct bucket_job *job, const struct
     AUTO_VALUE(document) wanted = {0};
     AUTO_VALUE(document) found = {0};
     TRY(read_setting(io, job, &main->source, setting, &wanted));
-    if (!is_set(&wanted) && setting != &policy)
+    if (!is_set(&wanted))
         return OK;
     TRY(read_setting(io, job, &main->destination, setting, &found));
     rename_kms_key(job->import, &wanted);
     if (is_same(&wanted, &found))
         return OK;
-    if (!is_set(&wanted) || (setting == &policy && job->lacks_block)) {
-        JOB_NOTE(job, FINDING_DIFFERS, NULL, "%s",
-                 is_set(&wanted) ? "the bucket policy is not copied without the public access block"
-                                 : "the destination has a bucket policy, but the source has none");
-        return ERR_EXISTS;
-    }
     if (!should_write(job, setting->title, setting->is_final, is_set(&found), complete))
         return ERR_EXISTS;
     enum err err = put_document(io, job, setting, &wanted);
@@ -284,6 +279,7 @@ static enum err copy_versioning(struct io *io, struct bucket_job *job)
     const char *former = s3_reply_text(found.xml.root, "Status");
     bool is_enabled = strcmp(status, "Enabled") == 0;
     job->versioned = is_enabled || strcmp(status, "Suspended") == 0;
+    job->hides_versioning = root == NULL;
     if (s3_reply_child(root, "ExcludedPrefixes") != NULL ||
         strcmp(s3_reply_text(root, "ExcludeFolders"), "true") == 0 ||
         strcmp(s3_reply_text(root, "MfaDelete"), "Enabled") == 0)
@@ -366,8 +362,11 @@ static enum err copy_minio_quota(struct io *io, struct bucket_job *job, bool com
     struct import *import = job->import;
     struct remote *source = &import->main.source;
     AUTO_STRING bucket = s3_call_parameter("bucket", job->name);
-    struct remote_request request = {
-        .method = "GET", .bucket = "minio", .key = "admin/v3/get-bucket-quota", .query = bucket};
+    struct remote_request request = {.method = "GET",
+                                     .bucket = "minio",
+                                     .key = "admin/v3/get-bucket-quota",
+                                     .query = bucket,
+                                     .admin_operation = "GetBucketQuota"};
     import->main.cause = source->cause;
     enum err err = remote_call(io, source, &request);
     if (err != OK)
@@ -390,8 +389,77 @@ static enum err copy_minio_quota(struct io *io, struct bucket_job *job, bool com
     return import->dry_run ? OK : admin_remote_call(io, import, "POST", change, NULL, NULL);
 }
 
+/* Reduce MinIO's policy to what it granted there, which can be nothing. False: it is unusable. */
+static bool adapt_minio_policy(struct bucket_job *job, struct document *document)
+{
+    json_auto_t *numbers = json_array();
+    minio_policy_remove_signed_allows(document->json, numbers);
+    for (size_t i = 0; i < json_array_size(numbers); i++)
+        JOB_NOTE(
+            job, FINDING_DIFFERS, NULL,
+            "statement %" JSON_INTEGER_FORMAT " of the bucket policy is left out, because it "
+            "could give signed users rights that MinIO did not; grant those in a user's policy",
+            json_integer_value(json_array_get(numbers, i)));
+    const char *action = minio_policy_translate(document->json, false);
+    if (action != NULL)
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "cannot copy the bucket policy: a wildcard treats %s differently from its plain "
+                 "action; list the actions by name",
+                 action);
+    const json_t *statements = json_object_get(document->json, "Statement");
+    if (statements != NULL && json_array_size(statements) == 0)
+        json_decref(TAKE(document->json));
+    return action == NULL;
+}
+
+/* Whether a policy that differs between the two sides is to be written now; if not, say why. */
+static bool should_write_policy(struct bucket_job *job, const struct document *wanted, bool exists,
+                                bool complete)
+{
+    if (!is_set(wanted))
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "the destination has a bucket policy, but the source has none to copy");
+    else if (job->lacks_block)
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "the bucket policy is not copied without the public access block");
+    else if (!should_write(job, policy.title, false, exists, complete))
+        return false;
+    else if (minio_policy_has_deny(wanted->json) && !(job->import->final && complete))
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "the bucket policy is deferred until a run with --final%s, because its Deny would "
+                 "also apply to the import",
+                 job->import->final ? " in which nothing fails" : "");
+    else
+        return true;
+    return false;
+}
+
+static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete)
+{
+    struct import *import = job->import;
+    AUTO_VALUE(document) wanted = {0};
+    AUTO_VALUE(document) found = {0};
+    TRY(read_setting(io, job, &import->main.source, &policy, &wanted));
+    TRY(read_setting(io, job, &import->main.destination, &policy, &found));
+    if (import->source.is_minio && !adapt_minio_policy(job, &wanted))
+        return OK;
+    if (!is_same(&wanted, &found)) {
+        if (!should_write_policy(job, &wanted, is_set(&found), complete))
+            return OK;
+        TRY(put_document(io, job, &policy, &wanted));
+        import->report.settings++;
+    }
+    if (import->source.is_minio && minio_policy_has_deny(wanted.json))
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "a Deny in the bucket policy now also applies to signed users, including root and "
+                 "later imports; MinIO applied it only to anonymous requests");
+    return OK;
+}
+
 void bucket_finish(struct io *io, struct bucket_job *job, bool complete)
 {
+    const uint64_t *failures = &job->import->report.findings[FINDING_FAILED];
+    uint64_t former_failures = *failures;
     for (size_t i = 0; i < sizeof after_objects / sizeof after_objects[0]; i++)
         (void)try_setting(io, job, &after_objects[i], complete);
     for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
@@ -405,6 +473,6 @@ void bucket_finish(struct io *io, struct bucket_job *job, bool complete)
         note_error(job, acl.title, copy_acl(io, job));
     if (job->import->source.is_minio)
         note_error(job, "quota", copy_minio_quota(io, job, complete));
-    /* Last, because a Deny in it also applies to the import. */
-    (void)try_setting(io, job, &policy, complete);
+    /* Last, because a Deny in it also applies to this run and to any repetition. */
+    note_error(job, policy.title, copy_policy(io, job, complete && *failures == former_failures));
 }

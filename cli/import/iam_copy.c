@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "equivalence.h"
+#include "minio_policy.h"
 #include "s3/date.h"
 #include "s3/uri.h"
 
@@ -86,8 +87,24 @@ static bool is_reserved(const char *name)
            strcmp(name, "writeonly") == 0;
 }
 
-static bool store_policy(struct copy *copy, const char *name, json_t *document)
+/* Rewrite `document` for Shale. False if that is impossible, which is reported. */
+static bool translate(struct copy *copy, const char *kind, const char *name, json_t *document)
 {
+    const char *action = minio_policy_translate(document, true);
+    if (action == NULL)
+        return true;
+    AUTO_STRING cause = mem_format("not imported, because a wildcard treats %s differently from "
+                                   "its plain action; list the actions by name",
+                                   action);
+    note(copy, ERR_INVALID, kind, name, cause);
+    return false;
+}
+
+static bool store_policy(struct copy *copy, const char *name, const json_t *original)
+{
+    json_auto_t *document = json_deep_copy(original);
+    if (!translate(copy, "policy", name, document))
+        return false;
     AUTO_STRING parameter = s3_call_parameter("name", name);
     AUTO_STRING target = mem_format("/access/policy?%s", parameter);
     if (!contains(json_object_get(copy->existing, "policies"), name))
@@ -318,10 +335,13 @@ static void import_service_account(struct copy *copy, const char *name, const js
     if (json_is_object(policy) && json_array_size(json_object_get(policy, "Statement")) == 0 &&
         text_of(policy, "Version")[0] == '\0')
         policy = NULL; /* MinIO's empty policy: the parent's rights apply */
+    json_auto_t *translated = json_deep_copy(policy);
+    if (!translate(copy, "key", name, translated))
+        return;
     store_key(copy, user,
               json_pack("{s:s, s:s, s:b, s:O?, s:s?, s:s, s:s}", "access_key", name, "secret_key",
                         text_of(account, "secretKey"), "disabled", is_disabled(account), "policy",
-                        policy, "expires", expires ? expiration : NULL, "name",
+                        translated, "expires", expires ? expiration : NULL, "name",
                         text_of(account, "name"), "description", text_of(account, "description")));
 }
 

@@ -76,7 +76,8 @@ static const struct flag flags[] = {
     {.variable = "SHALE_IMPORT_ACCESS_KEY",
      FIELD(import.source.access_key),
      .has_file = true,
-     .help = "Access key of the source. It needs only read permissions."},
+     .help = "Access key of the source. It needs `s3:Get*` and `s3:List*`, and in MinIO also "
+             "`admin:GetBucketQuota`."},
     {.variable = "SHALE_IMPORT_SECRET_KEY",
      FIELD(import.source.secret_key),
      .secret = true,

@@ -38,11 +38,12 @@ struct import {
 struct bucket_job {
     struct import *import;
     const char *name;
-    bool exists;      /* at the destination; false only in a dry run */
-    bool versioned;   /* at the source: enabled or suspended */
-    bool has_acls;    /* the source's ACLs are in effect */
-    bool takes_acls;  /* the destination accepts public ACLs */
-    bool lacks_block; /* the source's public access block may not be in effect here */
+    bool exists;           /* at the destination; false only in a dry run */
+    bool versioned;        /* at the source: enabled or suspended */
+    bool hides_versioning; /* the source did not report its state, so it may have more versions */
+    bool has_acls;         /* the source's ACLs are in effect */
+    bool takes_acls;       /* the destination accepts public ACLs */
+    bool lacks_block;      /* the source's public access block may not be in effect here */
 };
 
 /* remote_call for one of the worker's remotes, in the bucket of its job; sets worker->cause. */
@@ -69,8 +70,8 @@ void bucket_copy(struct io *io, struct import *import, const char *name);
 
 /* Create the bucket and copy what its versions depend on. Fills the flags of `job`. */
 enum err bucket_prepare(struct io *io, struct bucket_job *job);
-/* Copy the other settings. Those that act on objects are copied only in a final run in which the
- * bucket is `complete`. */
+/* Copy the other settings. Those that act on objects, and a policy with a Deny, are copied only in
+ * a final run in which the bucket is `complete`. */
 void bucket_finish(struct io *io, struct bucket_job *job, bool complete);
 
 /* --- key_sync.c --- */

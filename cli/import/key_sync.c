@@ -139,21 +139,26 @@ static enum err append_new(struct round *round, size_t *copied)
 
 static enum err delete_stale(struct round *round)
 {
+    bool is_uncertain = round->worker->job->hides_versioning;
+    bool deletes = round->import->delete &&!is_uncertain;
+    const char *advice = is_uncertain ? "it is kept even with --delete, because the source does "
+                                        "not respond to GetBucketVersioning"
+                                      : "--delete removes it";
     for (size_t i = 0; i < round->destination->count; i++) {
         const struct listed *copy = &round->destination->versions[i];
         if (copy->match != NULL || copy == round->superseded ||
             !origin_is_ours(round->import, copy))
             continue;
-        enum err err = round->import->delete ? delete_copy(round, copy) : OK;
+        enum err err = deletes ? delete_copy(round, copy) : OK;
         if (err != ERR_INVALID) /* a refusal, usually because of a lock */
             TRY(err);
-        if (round->import->delete &&err == OK)
+        if (deletes && err == OK)
             round->import->report.deleted++;
         else
             JOB_NOTE(round->worker->job, FINDING_DIFFERS, round->key,
                      "%s %s is no longer at the source; %s",
                      copy->is_marker ? "delete marker" : "version", copy->id,
-                     err == OK ? "--delete removes it" : round->worker->cause);
+                     err == OK ? advice : round->worker->cause);
     }
     return OK;
 }
@@ -175,11 +180,29 @@ static size_t count_present(struct round *round)
     return count;
 }
 
+/* Whether an earlier run has copied a version with an id. Valid after classify. */
+static bool has_imported_history(const struct round *round)
+{
+    for (size_t i = 0; i < round->destination->count; i++) {
+        const struct listed *copy = &round->destination->versions[i];
+        if (!listed_is_null(copy) && (copy->match != NULL || origin_is_ours(round->import, copy)))
+            return true;
+    }
+    return false;
+}
+
 /* ERR_STALE: list the key again before acting on what the listing lacks. */
 static enum err run_round(struct round *round, bool is_fresh, size_t *copied)
 {
     TRY(history_match(round->source, round->destination, confirm, round, &round->first_new));
     TRY(classify(round));
+    /* The listing shows the current version as a null version, which would replace a real one. */
+    if (round->worker->job->hides_versioning && has_imported_history(round)) {
+        JOB_NOTE(round->worker->job, FINDING_FAILED, round->key,
+                 "cannot compare the versions imported earlier: the source does not respond to "
+                 "GetBucketVersioning; correct that and import again");
+        return OK;
+    }
     if (round->stale_count > 0 && !is_fresh)
         return ERR_STALE;
     size_t copied_before = *copied;

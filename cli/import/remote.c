@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "denial.h"
 #include "s3/uri.h"
 
 #include <inttypes.h>
@@ -253,10 +254,14 @@ static enum err check_response(struct remote *remote, const struct remote_reques
     const char *message = s3_reply_text(root, "Message");
     const char *detail = s3_reply_text(root, "Detail");
     (void)snprintf(remote->code, sizeof remote->code, "%s", s3_reply_text(root, "Code"));
-    return remote_fail(remote, err_of_response(remote), "the %s responded %u%s%s%s%.250s%s%.200s",
-                       remote->service->role, remote->status, remote->code[0] != '\0' ? " " : "",
-                       remote->code, message[0] != '\0' ? ": " : "", message,
-                       detail[0] != '\0' ? " " : "", detail);
+    AUTO_STRING reason =
+        mem_format("%s%s%.250s%s%.200s", remote->code, message[0] != '\0' ? ": " : "", message,
+                   detail[0] != '\0' ? " " : "", detail);
+    enum err err = err_of_response(remote);
+    if (remote->status == 403 && err == ERR_INVALID)
+        return denial_explain(remote, request, reason);
+    return remote_fail(remote, err, "the %s responded %u%s%s", remote->service->role,
+                       remote->status, remote->code[0] != '\0' ? " " : "", reason);
 }
 
 static enum err send_once(struct io *io, struct attempt *attempt)

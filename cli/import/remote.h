@@ -7,7 +7,7 @@ enum {
     REMOTE_PIECE_BYTES = 8 << 20, /* the most object data that one request reads */
     REMOTE_DOCUMENT_BYTES_MAX = 16 << 20,
     REMOTE_HEADERS_BYTES_MAX = 32 << 10,
-    REMOTE_CAUSE_BYTES_MAX = 600,
+    REMOTE_CAUSE_BYTES_MAX = 900,
 };
 
 /* What all connections to one server share. They run on one reactor. */
@@ -62,6 +62,7 @@ struct remote_request {
     bool with_md5; /* send Content-MD5, which S3 requires with most documents */
     const struct remote_stream *stream;
     struct bytes *data; /* receives object data, up to its `max`; NULL: a document is expected */
+    const char *admin_operation; /* for messages, if it is a request to MinIO's admin API */
 };
 enum { REMOTE_HEADERS_MAX = S3_CALL_HEADERS_MAX - 8 };
 

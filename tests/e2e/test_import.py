@@ -337,3 +337,25 @@ def test_notification_rules_are_copied_where_their_target_exists(new_server, tar
     )
     assert 'rule 1 (id "missing")' in run_import(source.url, target, "--final", status=3)
     assert setting(copied, "bucket_notification_configuration", "notifying") == {"QueueConfigurations": rules[1:]}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("status", [404, 405, 501])
+def test_nothing_is_deleted_if_the_source_hides_its_versioning(server, s3, bucket, target, copied, status):
+    s3.put_object(Bucket=bucket, Key="hidden", Body=b"x")
+    put_history(s3, bucket)
+    hiding = []
+
+    def source(_, path, forward):
+        return (status, [], b"") if hiding and "?versioning" in path else forward()
+
+    with proxy(server.port, source) as url:
+        run_import(url, target, bucket)
+        expected = inventory(copied, bucket)
+        set_versioning(s3, bucket, "Enabled")
+        s3.delete_object(Bucket=bucket, Key="hidden")
+        hiding.append(True)
+        for words in ([], ["--final"]):
+            lines = findings(run_import(url, target, bucket, "--delete", *words, status=1))
+            assert len(lines) == len(expected) and all("GetBucketVersioning" in text for _, text in lines)
+            assert inventory(copied, bucket) == expected

@@ -264,3 +264,128 @@ def test_the_shell_blocks_of_the_manual_move_a_minio(minio, new_server):
     app = client_of(new.url, "app", "app-password")
     assert inventory(app, "photos") == inventory(minio.s3, "photos")
     assert setting(app, "bucket_lifecycle_configuration", "photos") is not None
+
+
+def add_user(minio, name, *statements):
+    minio.mc("admin", "user", "add", "old", name, f"{name}-password")
+    if statements:
+        minio.mc("admin", "policy", "create", "old", name, minio.policy_file(*statements))
+        minio.mc("admin", "policy", "attach", "old", name, "--user", name)
+
+
+def export_users(minio):
+    minio.mc("admin", "cluster", "iam", "export", "old")
+    return minio.folder / "old-iam-info.zip"
+
+
+def put_policy(minio, bucket, *statements):
+    minio.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+
+
+def test_a_bucket_policy_gives_signed_users_no_new_rights(minio, new_server):
+    new = new_server().start()
+    add_user(minio, "wo1", statement("Allow", "s3:PutObject", "*"))
+    for bucket in ("mixed", "named"):
+        minio.s3.create_bucket(Bucket=bucket)
+    private = [("mixed", "arn"), ("mixed", "wo1/a"), ("mixed", "condition"), ("named", "a")]
+    for bucket, key in [*private, ("mixed", "public")]:
+        minio.s3.put_object(Bucket=bucket, Key=key, Body=b"x")
+    by_name = {"StringEquals": {"aws:username": "wo1"}}
+    put_policy(
+        minio,
+        "mixed",
+        statement("Allow", "s3:GetObject", "mixed/arn", Principal={"AWS": "arn:aws:iam:::user/wo1"}),
+        statement("Allow", "s3:GetObject", "mixed/public", Principal="*"),
+        statement("Allow", "s3:GetObject", "mixed/${aws:username}/*", Principal="*"),
+        statement("Allow", "s3:GetObject", "mixed/condition", Principal="*", Condition=by_name),
+    )
+    put_policy(minio, "named", statement("Allow", "s3:GetObject", "named/*", Principal={"AWS": "wo1"}))
+    archive = export_users(minio)
+    for _ in range(2):
+        output = run(minio, new, "--iam", archive, "--final", status=3)
+        assert [text.split(" of the bucket policy is left out")[0] for _, text in findings(output)] == [
+            *(f"mixed: statement {number}" for number in (1, 3, 4)),
+            "named: statement 1",
+        ]
+    for url in (minio.url, new.url):
+        user = client_of(url, "wo1", "wo1-password")
+        for bucket, key in private:
+            assert error_of(user.get_object, Bucket=bucket, Key=key) == "AccessDenied", (url, key)
+        assert urllib.request.urlopen(f"{url}/mixed/public", timeout=60).read() == b"x"
+
+
+def test_a_deny_waits_for_the_final_run_and_a_403_names_its_remedy(minio, new_server):
+    new = new_server().start()
+    copied = new.client()
+    minio.s3.create_bucket(Bucket="guarded")
+    insecure = {"Bool": {"aws:SecureTransport": "false"}}
+    deny = statement("Deny", "s3:*", "guarded*", Principal="*", Condition=insecure)
+    put_policy(minio, "guarded", deny | {"Resource": ["arn:aws:s3:::guarded", "arn:aws:s3:::guarded/*"]})
+    for key in ("first", "second"):
+        minio.s3.put_object(Bucket="guarded", Key=key, Body=b"x")
+        output = run(minio, new, status=3)
+        assert total(output, "versions copied") == 1 and "policy is deferred until a run with --final" in output
+
+    reads = [statement("Allow", action, "*") for action in ("s3:Get*", "s3:List*")]
+    add_user(minio, "lister", reads[1])
+    add_user(minio, "reader", *reads)
+    add_user(minio, "importer", *reads, {"Effect": "Allow", "Action": ["admin:GetBucketQuota"]})
+
+    def final(user, status):
+        return run_import(minio.url, new, "--final", keys=(user, f"{user}-password"), status=status)
+
+    assert re.search("403 to GetBucketVersioning .*; allow s3:GetBucketVersioning for", final("lister", 1))
+    assert "403 to GetBucketQuota; allow admin:GetBucketQuota for" in (output := final("reader", 3))
+    assert "now also applies to signed users" in output
+    assert error_of(copied.get_object, Bucket="guarded", Key="first") == "AccessDenied"
+
+    assert re.search("destination responded 403 to HeadBucket; .*delete that policy", final("importer", 1))
+    copied.delete_bucket_policy(Bucket="guarded")
+    assert ["now also applies" in text for _, text in findings(final("importer", 3))] == [True]
+    assert setting(copied, "bucket_policy", "guarded") is not None
+
+
+def test_users_keep_exactly_their_rights_on_versions(minio, new_server):
+    new = new_server().start()
+    tagging = [f"s3:{verb}ObjectTagging" for verb in ("Get", "Put", "Delete")]
+    plain = ["s3:GetObject", "s3:DeleteObject", *tagging]
+    forms = [action.replace("Object", "ObjectVersion") for action in plain]
+    everything = statement("Allow", "s3:*", "*")
+    anywhere = {"Resource": everything["Resource"]}
+    users = {
+        "plain": [everything | {"Action": [*plain, "s3:ListBucket"]}],
+        "forms": [everything | {"Action": [*forms, "s3:ListBucketVersions"]}],
+        "denied": [everything, {"Effect": "Deny", "Action": plain} | anywhere],
+        "denied-forms": [everything, {"Effect": "Deny", "Action": forms[:2]} | anywhere],
+        "reader": [],
+    }
+    for name, statements in users.items():
+        add_user(minio, name, *statements)
+    minio.mc("admin", "policy", "attach", "old", "readonly", "--user", "reader")
+    limit = ["--policy", minio.policy_file(statement("Allow", "s3:GetObject", "*"))]
+    minio.mc(
+        "admin", "user", "svcacct", "add", "old", "plain", *limit, "--access-key", "key", "--secret-key", "key-password"
+    )
+    minio.mc("admin", "policy", "create", "old", "vague", minio.policy_file(statement("Allow", "s3:*Version", "*")))
+    minio.s3.create_bucket(Bucket="versions")
+    set_versioning(minio.s3, "versions", "Enabled")
+    output = run(minio, new, "--iam", export_users(minio), status=3)
+    assert [text.split(":")[0] for _, text in findings(output)] == ["policy vague"]
+
+    def rights(url, root, name):
+        s3, current = client_of(url, name, f"{name}-password"), {"Bucket": "versions", "Key": name}
+        version = current | {"VersionId": root.put_object(**current, Body=b"x")["VersionId"]}
+        errors = [
+            error_of(s3.get_object, **current),
+            error_of(s3.get_object, **version),
+            error_of(s3.put_object_tagging, **version, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]}),
+            error_of(s3.get_object_tagging, **version),
+            error_of(s3.delete_object_tagging, **version),
+            error_of(s3.list_object_versions, Bucket="versions"),
+            error_of(s3.delete_object, **version),
+        ]
+        return [error is None for error in errors]
+
+    expected = {name: rights(minio.url, minio.s3, name) for name in (*users, "key")}
+    assert {name: rights(new.url, new.client(), name) for name in expected} == expected
+    assert all(expected["plain"]) and expected["reader"] == [True, True] + [False] * 5

@@ -149,6 +149,11 @@ enum s3_error authorize_operation(struct io *io, struct context *context,
         memcpy(bucket.name, name.data, name.bytes);
     }
     AUTO_VALUE(policy_values) values = decision_values(io, context, &bucket, row->keys, details);
+    struct listing_probe probe = {0};
+    if (s3_request_operation(context->request) == S3_OP_LISTEN_BUCKET) {
+        probe.prefix = s3_request_query(context->request, "prefix"); /* it ignores the others */
+        values.probe = &probe;
+    }
     TRY(apply_row(&values, row));
     if (values.has_object_tags)
         context->authorized_by_tags = true;
@@ -245,18 +250,30 @@ enum s3_error authorize_header(struct io *io, struct context *context, const cha
 }
 
 enum s3_error authorize_listener(struct io *io, struct context *context,
-                                 const struct bucket *bucket, bool *out_shown)
+                                 const struct bucket *bucket, struct slice key, bool *out_shown)
 {
     const struct s3_operation_policy *row = s3_operation_policy(S3_OP_LISTEN_BUCKET);
+    *out_shown = decision_is_foregone(context, bucket);
+    if (*out_shown)
+        return S3_OK;
     struct request_details details = {0};
-    const char *actions[] = {row->action, row->extra[0].action};
-    struct decision decision = {0};
+    struct listing_probe probe = {.prefix = s3_request_query(context->request, "prefix")};
+    struct decision decision;
     AUTO_VALUE(policy_values) values = decision_values(io, context, bucket, row->keys, &details);
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0] && decision.denied_by == NULL; i++) {
-        struct s3_policy_question question = decision_question(&values, actions[i]);
-        TRY(decision_make(&question, &decision));
+    values.probe = &probe;
+    struct s3_policy_question listen = decision_question(&values, row->action);
+    struct s3_policy_question list = decision_question(&values, row->extra[0].action);
+    TRY(decision_make(&list, &decision));
+    bool is_shown = decision.allowed;
+    /* A Deny of a longer prefix than the listener's hides the keys below it. */
+    const struct slice prefixes[] = {probe.prefix, key};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0] && is_shown; i++) {
+        probe.prefix = prefixes[i];
+        TRY(decision_make(&listen, &decision));
+        is_shown = decision.denied_by == NULL;
     }
-    *out_shown = decision.denied_by == NULL;
+    TRY(decision_make(&list, &decision));
+    *out_shown = is_shown && decision.denied_by == NULL;
     return S3_OK;
 }
 

@@ -38,7 +38,7 @@ enum s3_error authorize_header(struct io *io, struct context *context, const cha
 enum s3_error authorize_assume_role(struct io *io, struct context *context,
                                     const struct role_request *role);
 
-/* Whether a listener to all buckets sees the events of this one: no policy explicitly denies it
- * s3:ListenBucketNotification or s3:ListBucket there. */
+/* Whether a listener sees the events of `key`: it may list the bucket with its own prefix, and no
+ * policy denies it s3:ListBucket or s3:ListenBucketNotification with that prefix or with `key`. */
 enum s3_error authorize_listener(struct io *io, struct context *context,
-                                 const struct bucket *bucket, bool *out_shown);
+                                 const struct bucket *bucket, struct slice key, bool *out_shown);

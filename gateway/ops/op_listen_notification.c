@@ -31,7 +31,7 @@ struct listener {
     struct event_cursor cursor;
     struct class_names classes;
     uint64_t authorized_ns, sent_ns;
-    /* Of a listener to all buckets: that of the latest event, and whether it may be shown. */
+    /* Of a listener to all buckets: that of the latest event, and whether its policy is known. */
     struct bucket bucket;
     bool shows_bucket;
     struct bytes lines; /* not yet sent */
@@ -115,7 +115,8 @@ static enum s3_error enter_bucket(struct io *io, struct listener *listener,
         TRY(s3_error_from(err, "bucket lookup"));
     if (bucket.id == event->bucket_id) {
         listener->bucket = bucket;
-        return authorize_listener(io, listener->context, &bucket, &listener->shows_bucket);
+        listener->shows_bucket = true;
+        return S3_OK;
     }
     /* It was deleted meanwhile, and with it the policy that may have hidden its events. */
     listener->bucket = (struct bucket){.id = event->bucket_id};
@@ -170,7 +171,10 @@ static enum s3_error add_event(struct io *io, struct listener *listener, struct 
     const struct bucket *bucket = NULL;
     if (is_wanted(listener, &event))
         TRY(bucket_of(io, listener, &event, &bucket));
-    if (bucket == NULL)
+    bool is_shown = false;
+    if (bucket != NULL)
+        TRY(authorize_listener(io, listener->context, bucket, event.key, &is_shown));
+    if (!is_shown)
         return S3_OK;
     if (event.type == EVENT_TRANSITION)
         TRY(s3_error_from(meta_class_names(io, options->meta, &listener->classes), "class names"));

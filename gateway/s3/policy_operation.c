@@ -135,7 +135,8 @@ static const struct s3_operation_policy table[S3_OP_END] = {
     [S3_OP_PUT_BUCKET_NOTIFICATION] = {.action = "s3:PutBucketNotification"},
     /* "s3:List*" matches these too, and must not reveal keys where listing is denied. */
     [S3_OP_LISTEN_BUCKET] = {.action = "s3:ListenBucketNotification",
-                             .extra = {{"s3:ListBucket", S3_WHEN_ALWAYS, true}}},
+                             .keys = S3_KEYS_LISTING,
+                             .extra = {{"s3:ListBucket", S3_WHEN_ALWAYS, false}}},
     [S3_OP_LISTEN_SERVICE] = {.action = "s3:ListenNotification"},
     [S3_OP_GET_BUCKET_LOGGING] = {.action = "s3:GetBucketLogging"},
     [S3_OP_GET_BUCKET_REQUEST_PAYMENT] = {.action = "s3:GetBucketRequestPayment"},

@@ -237,7 +237,12 @@ OPERATIONS = {
     "ListBuckets": Operation("GET service", "ListAllMyBuckets"),
     # An unknown event is refused after the authorization, where a known one would begin an endless response.
     "ListenNotification": Operation("GET service events=unknown", "ListenNotification", status=400),
-    "ListenBucketNotification": Operation("GET bucket events=unknown", "ListenBucketNotification", status=400),
+    "ListenBucketNotification": Operation(
+        "GET bucket events=unknown",
+        "ListenBucketNotification ListBucket",
+        [value for value in LISTING if value.key == "s3:prefix"],
+        status=400,
+    ),
     "CreateBucket": Operation("PUT new", "CreateBucket", NEW_BUCKET),
     "HeadBucket": Operation("HEAD bucket", "ListBucket"),
     "DeleteBucket": Operation("DELETE bucket", "DeleteBucket"),
@@ -549,4 +554,6 @@ def test_the_tables_cover_the_manual():
             if group and not (group == "storage" and "uploadId" in operation.line)
         ]
         keys = {key for group in names for key in groups[group]}
+        if name == "ListenBucketNotification":
+            keys -= {"s3:delimiter", "s3:max-keys"}  # it has no such parameters
         assert keys <= {value.key.partition("/")[0] for value in operation.values}, name

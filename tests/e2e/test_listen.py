@@ -106,8 +106,33 @@ def test_listening_to_all_buckets_leaves_out_the_denied_ones(node, denied):
         assert [root.next()[1:], root.next()[1:]] == [("one", "hidden"), ("two", "shown")]
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("bucket", ["one", None])
+def test_a_listener_sees_only_keys_that_it_could_list(node, bucket):
+    def prefix(operator, pattern):
+        return {"Condition": {operator: {"s3:prefix": pattern}}}
+
+    everything = allow("s3:List*")
+    denied = node.root.add_user(everything, deny("s3:ListBucket", **prefix("StringLike", "secret/*")))
+    confined = node.root.add_user(everything, deny("s3:ListBucket", **prefix("StringNotLike", "open/*")))
+    granted = node.root.add_user(allow("s3:Listen*"), allow("s3:ListBucket", **prefix("StringLike", "open/*")))
+    for user, asked in [(denied, "secret/"), (confined, ""), (granted, ""), (granted, "secret/")]:
+        with Listener(node, "one", [*WRITES, ("prefix", asked)], user.key) as refused:
+            assert refused.status == 403
+    for user, query in [(denied, []), (confined, [("prefix", "open/")]), (granted, [("prefix", "open/")])]:
+        with Listener(node, bucket, WRITES + query, user.key) as listener:
+            put(node, "one/secret/plan", "one/open/note")
+            assert listener.next()[2] == "open/note"
+    only_two = node.root.add_user(allow("s3:Listen*"), allow("s3:ListBucket", "arn:aws:s3:::two"))
+    with Listener(node, key=only_two.key) as listener:
+        put(node, "one/hidden", "two/shown")
+        assert listener.next()[1:] == ("two", "shown")
+
+
 def test_the_response_ends_when_access_is_revoked_but_not_when_the_signature_ages(node):
-    users = [node.root.add_user(allow("s3:ListenBucketNotification", "arn:aws:s3:::*")) for _ in range(3)]
+    users = [
+        node.root.add_user(allow(["s3:ListenBucketNotification", "s3:ListBucket"], "arn:aws:s3:::*")) for _ in range(3)
+    ]
     node.s3.create_bucket(Bucket="deleted")
     with contextlib.ExitStack() as stack:
         lasting = stack.enter_context(Listener(node, "one", [*WRITES, ("ping", "1")], expires=5))

@@ -7,7 +7,9 @@ import itertools
 import json
 import pathlib
 import random
+import re
 import subprocess
+import sys
 
 import pytest
 import wire
@@ -470,3 +472,25 @@ def test_aws_cli_through_three_hosts(new_cluster, tmp_path, noise):
     directories = [directory for host in cluster.hosts for directory in host.directories]
     found = places_of(directories, {"data": data[1000:1032], "key": KEY, "control": b"bucket"})
     assert "segments" in found.pop("control") and not any(found.values()), found
+
+
+@pytest.mark.full
+def test_the_manuals_recipe_encrypts_in_place_and_keeps_the_attributes(site, s3, tmp_path, noise):
+    manual = (pathlib.Path(__file__).parents[2] / "docs/encryption.md").read_text()
+    bucket = site.bucket()
+    recipe = re.search(r"```bash\n(.*?)```", manual, re.DOTALL)[1].replace("photos", bucket)
+    objects = {"large": (noise + noise[:MIB], "STANDARD_IA"), "-a b+ü%41\\\t ": (b"small", "STANDARD")}
+    attributes = {"ContentType": "image/png", "CacheControl": "no-cache", "Metadata": {"by": "ann"}}
+    assert len(objects["large"][0]) > 8 * MIB
+    for key, (body, storage_class) in objects.items():
+        s3.put_object(Bucket=bucket, Key=key, Body=body, StorageClass=storage_class, Tagging="a=b", **attributes)
+    environment = Aws(site.hosts[0], tmp_path).environment | {"LC_ALL": "C.UTF-8"}
+    environment["PATH"] = f"{pathlib.Path(sys.executable).parent}:{environment['PATH']}"
+    done = subprocess.run(["bash", "-c", recipe], env=environment, capture_output=True, timeout=300, check=True)
+    assert not done.stdout, done
+    for key, (body, storage_class) in objects.items():
+        got = s3.get_object(Bucket=bucket, Key=key)
+        assert got["Body"].read() == body
+        assert (got["ServerSideEncryption"], got.get("StorageClass", "STANDARD")) == ("AES256", storage_class)
+        assert {name: got[name] for name in attributes} == attributes
+        assert s3.get_object_tagging(Bucket=bucket, Key=key)["TagSet"] == [{"Key": "a", "Value": "b"}]

@@ -25,6 +25,7 @@ struct admin_run {
     struct io *io;
     struct slice body; /* of the next question */
     int status;
+    const char *usage_error; /* the cause of ADMIN_USAGE; NULL: a malformed operand */
 };
 
 /* One request with run->body, which prints nothing. OK for any status; errors of http_client_call,

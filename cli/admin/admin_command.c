@@ -633,7 +633,9 @@ static int admin_main(int argc, char **argv)
     (void)fclose(run->nowhere); /* memory */
     mem_free(unwanted);
     if (run->status == ADMIN_USAGE)
-        (void)command_refuse(&admin_command, "malformed or overlong operand; usage: %s %s %s",
+        (void)command_refuse(&admin_command, "%s; usage: %s %s %s",
+                             run->usage_error != NULL ? run->usage_error
+                                                      : "malformed or overlong operand",
                              admin_command.name, line.action->name,
                              line.action->operands != NULL ? line.action->operands : "");
     return run->status;

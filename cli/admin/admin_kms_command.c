@@ -116,6 +116,13 @@ static int show_status(const json_t *answer, FILE *out)
                 number_of(pass, "rewrapped"), number_of(pass, "failed"),
                 number_of(pass, "examined"),
                 text_of(pass, "finished")[0] != '\0' ? "last" : "current");
+    const json_t *notes = json_object_get(answer, "notes");
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        const char *note = json_string_value(json_array_get(notes, i));
+        fputs("note        ", out);
+        admin_print_text(out, note != NULL ? note : "");
+        fputc('\n', out);
+    }
     print_hosts(json_object_get(answer, "hosts"), out);
     return is_in_state(answer, "ok") || is_in_state(answer, "unused") ? 0 : ADMIN_CARE;
 }
@@ -188,18 +195,32 @@ static int ask(struct admin_run *run, const char *method, const char *target, ad
     return status != 0 ? status : admin_show(run, answer, fn);
 }
 
+static int refuse(struct admin_run *run, const char *cause)
+{
+    run->usage_error = cause;
+    return ADMIN_USAGE;
+}
+
 int admin_kms_key(struct admin_run *run)
 {
     const char *action = run->word_count > 2 ? run->words[2] : "list";
     if (strcmp(action, "list") == 0)
-        return run->word_count > 3 ? ADMIN_USAGE : admin_get(run, "/kms/keys", show_keys);
+        return run->word_count > 3 ? refuse(run, "`list` takes no name")
+                                   : admin_get(run, "/kms/keys", show_keys);
     bool shows = strcmp(action, "show") == 0;
     bool rotates = strcmp(action, "rotate") == 0;
     bool force = rotates && run->word_count == 5 && strcmp(run->words[4], "force") == 0;
-    if (run->word_count != (force ? 5 : 4) ||
-        !(shows || rotates || strcmp(action, "create") == 0 || strcmp(action, "disable") == 0 ||
+    if (strcmp(action, "delete") == 0 || strcmp(action, "remove") == 0)
+        return refuse(run, "cannot delete a key: its objects would be lost for good; use `shale "
+                           "admin kms key disable NAME`");
+    if (!(shows || rotates || strcmp(action, "create") == 0 || strcmp(action, "disable") == 0 ||
           strcmp(action, "enable") == 0))
-        return ADMIN_USAGE;
+        return refuse(run,
+                      "unknown action; expected list, create, show, rotate, disable or enable");
+    if (run->word_count < 4 || run->words[3][0] == '\0')
+        return refuse(run, "the name of the key is missing");
+    if (run->word_count != (force ? 5 : 4))
+        return refuse(run, "only `rotate` takes a word after the name, and that is `force`");
     AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     bytes_append_format(&target, "/kms/key%s%s?%sname=", shows ? "" : "/", shows ? "" : action,
                         force ? "force=true&" : "");
@@ -213,7 +234,7 @@ int admin_kms_rewrap(struct admin_run *run)
 {
     bool force = run->word_count > 2;
     if (force && strcmp(run->words[2], "force") != 0)
-        return ADMIN_USAGE;
+        return refuse(run, "the only operand is `force`");
     return ask(run, "POST", force ? "/kms/rewrap?force=true" : "/kms/rewrap", show_started);
 }
 
@@ -221,7 +242,8 @@ int admin_kms_generate(struct admin_run *run)
 {
     const char *name = run->word_count > 2 ? run->words[2] : "master";
     if (!kms_name_is_valid(slice_of_text(name)))
-        return ADMIN_USAGE;
+        return refuse(run, "the name is not valid: use letters, digits, '-', '_' and '.', without "
+                           "\"..\", and begin and end with a letter or digit");
     AUTO_VALUE(kms_secret) key = {0};
     AUTO_VALUE(bytes) text = {.max = (size_t)2 * KMS_KEY_BYTES};
     io_random(run->io, key.bytes, sizeof key.bytes);

@@ -3,6 +3,7 @@
 
 #include "base/codec.h"
 #include "key_wrap.h"
+#include "kms/records.h"
 
 #include <assert.h>
 
@@ -15,7 +16,7 @@ static bool is_consistent(const struct kms_envelope *envelope)
 {
     if (envelope->mode == KMS_MODE_CUSTOMER)
         return envelope->key_name.bytes == 0 && envelope->key_version == 0;
-    return envelope->mode >= KMS_MODE_S3 && kms_name_is_valid(envelope->key_name) &&
+    return envelope->mode >= KMS_MODE_S3 && kms_name_is_well_formed(envelope->key_name) &&
            envelope->key_version > 0;
 }
 
@@ -79,7 +80,7 @@ static bool is_alphanumeric(uint8_t c)
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-bool kms_name_is_valid(struct slice name)
+bool kms_name_is_well_formed(struct slice name)
 {
     if (name.bytes == 0 || name.bytes > KMS_NAME_BYTES_MAX)
         return false;
@@ -90,6 +91,16 @@ bool kms_name_is_valid(struct slice name)
             return false;
     }
     return true;
+}
+
+bool kms_name_is_valid(struct slice name)
+{
+    /* Vault refuses a path that contains "..". */
+    for (size_t i = 1; i < name.bytes; i++) {
+        if (name.data[i - 1] == '.' && name.data[i] == '.')
+            return false;
+    }
+    return kms_name_is_well_formed(name);
 }
 
 static bool skip_prefix(struct slice *text, const char *prefix)
@@ -111,7 +122,7 @@ enum err kms_name_of_key_id(struct slice key_id, struct slice *out_name)
         (void)skip_prefix(&name, "alias/"); /* optional */
     if (key_id.bytes == 0 || slice_equal_text(name, "aws/s3"))
         name = SLICE_LITERAL(KMS_DEFAULT_KEY);
-    if (!kms_name_is_valid(name))
+    if (!kms_name_is_well_formed(name))
         return FAIL(ERR_INVALID, "invalid KMS key id");
     *out_name = name;
     return OK;

@@ -42,7 +42,8 @@ static enum err add_versions(struct kms_inventory *inventory, const struct setti
             (struct kms_inventory_version){.key = key,
                                            .number = number,
                                            .created_ms = version.created_ms,
-                                           .master = version.master};
+                                           .master = version.master,
+                                           .is_stranded = version.is_stranded};
     }
     return OK;
 }
@@ -88,16 +89,22 @@ bool kms_version_is_needed(const struct kms_inventory_version *version)
     return version->number >= version->key->rewrapped_version;
 }
 
-uint32_t kms_rewraps_pending(const struct kms *kms, const struct kms_inventory *inventory)
+bool kms_version_is_dormant(const struct kms_inventory *inventory,
+                            const struct kms_inventory_version *version)
+{
+    return version->is_stranded && kms_version_is_outdated(inventory, version) &&
+           !kms_version_is_needed(version) && !kms_key_needs_rewrap(inventory, version->key);
+}
+
+uint32_t kms_rewraps_pending(const struct kms_inventory *inventory)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < inventory->key_count; i++)
         count += kms_key_needs_rewrap(inventory, &inventory->keys[i]);
     for (uint32_t i = 0; i < inventory->version_count; i++) {
         const struct kms_inventory_version *version = &inventory->versions[i];
-        count +=
-            kms_version_is_outdated(inventory, version) &&
-            (kms_version_is_needed(version) || kms_report_holds(&kms->report, &version->master));
+        count += kms_version_is_outdated(inventory, version) &&
+                 !kms_version_is_dormant(inventory, version);
     }
     return count;
 }

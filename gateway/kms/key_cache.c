@@ -27,6 +27,7 @@ struct entry {
     /* The last failure is repeated for a moment, which bounds the calls to Vault. */
     uint64_t failure_until_ns;
     uint64_t report_until_ns; /* of a refusal */
+    bool awaits_pass;         /* the refusal was seen before a pass had cleared this version */
     enum err err;
     struct kms_failure failure;
 };
@@ -131,6 +132,7 @@ static enum err unwrap(struct io *io, struct kms *kms, struct entry *entry)
     entry->failure_until_ns = err == OK ? 0 : now_ns + FAILURE_MS * IO_NS_PER_MS;
     bool is_refused = err == ERR_MISMATCH || err == ERR_CORRUPT;
     entry->report_until_ns = is_refused ? now_ns + REPORT_MS * IO_NS_PER_MS : 0;
+    entry->awaits_pass = false;
     if (err == OK || is_refused) {
         entry->secret = secret;
         entry->secret_until_ns = err == OK ? now_ns + cache->secret_ns : 0;
@@ -271,11 +273,35 @@ void key_cache_refresh(struct io *io, struct kms *kms)
     }
 }
 
-static bool is_enabled(const struct kms_inventory *inventory, const char *name)
+void key_cache_drop_orphans(struct key_cache *cache, const struct kms_inventory *inventory,
+                            const struct kms_report *report)
+{
+    for (uint32_t i = 0; i < inventory->version_count; i++) {
+        const struct kms_inventory_version *version = &inventory->versions[i];
+        if (version->master.provider == KMS_PROVIDER_VAULT ||
+            kms_report_holds(report, &version->master))
+            continue;
+        lock(cache);
+        struct entry *entry = find(cache, slice_of_text(version->key->name), version->number);
+        if (entry != NULL) {
+            entry->secret_until_ns = 0;
+            kms_secret_deinit(&entry->secret);
+        }
+        unlock(cache);
+    }
+}
+
+/* A refusal ends when a later pass finds that nothing needs the version any more. */
+static bool is_reported(const struct kms_inventory *inventory, struct entry *entry)
 {
     for (uint32_t i = 0; i < inventory->key_count; i++) {
-        if (strcmp(inventory->keys[i].name, name) == 0)
-            return !inventory->keys[i].disabled;
+        const struct kms_key *key = &inventory->keys[i];
+        if (strcmp(key->name, entry->name) != 0)
+            continue;
+        bool may_be_needed =
+            entry->version >= key->rewrapped_version || kms_key_needs_rewrap(inventory, key);
+        entry->awaits_pass |= may_be_needed;
+        return !key->disabled && (may_be_needed || !entry->awaits_pass);
     }
     return false;
 }
@@ -284,11 +310,10 @@ void key_cache_find_refusal(struct io *io, struct key_cache *cache,
                             const struct kms_inventory *inventory, char problem[KMS_PROBLEM_BYTES])
 {
     for (uint32_t i = 0; i < cache->count; i++) {
-        const struct entry *entry = cache->entries[i];
-        if (io_now_ns(io) < entry->report_until_ns && is_enabled(inventory, entry->name)) {
+        struct entry *entry = cache->entries[i];
+        if (io_now_ns(io) < entry->report_until_ns && is_reported(inventory, entry)) {
             (void)snprintf(problem, KMS_PROBLEM_BYTES, "%.250s%s%.250s", entry->failure.message,
                            entry->failure.detail[0] != '\0' ? ": " : "", entry->failure.detail);
-            return;
         }
     }
 }

@@ -30,3 +30,8 @@ void key_cache_find_refusal(struct io *io, struct key_cache *cache,
                             const struct kms_inventory *inventory, char problem[KMS_PROBLEM_BYTES]);
 /* Stop reporting the refusals so far. On the home reactor. */
 void key_cache_forget_refusals(struct key_cache *cache);
+
+/* Erase the secrets whose master key the reporting host no longer has. Those of Vault stay until it
+ * refuses them or they expire. On the home reactor. */
+void key_cache_drop_orphans(struct key_cache *cache, const struct kms_inventory *inventory,
+                            const struct kms_report *report);

@@ -11,7 +11,7 @@ enum err key_store_find(struct io *io, struct kms *kms, struct slice name, struc
                         struct kms_failure *failure)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    if (!kms_name_is_valid(name))
+    if (!kms_name_is_well_formed(name))
         return kms_fail(failure, ERR_NOT_FOUND, "cannot find the key: its name is not valid");
     enum err err =
         meta_setting_find(io, kms->meta, SETTING_KMS_KEY, kms_setting_id(name, 0), &value);
@@ -92,10 +92,11 @@ enum err key_store_create(struct io *io, struct kms *kms, struct slice name,
                           struct kms_failure *failure)
 {
     if (!kms_name_is_valid(name))
-        return kms_fail(failure, ERR_INVALID,
-                        "cannot create the key: its name is not valid; use up to %d letters, "
-                        "digits, '-', '_' and '.', and begin and end with a letter or digit",
-                        KMS_NAME_BYTES_MAX);
+        return kms_fail(
+            failure, ERR_INVALID,
+            "cannot create the key: its name is not valid; use up to %d letters, "
+            "digits, '-', '_' and '.', without \"..\", and begin and end with a letter or digit",
+            KMS_NAME_BYTES_MAX);
     TRY(kms_require_level(io, kms, failure));
     struct kms_key key;
     enum err err = key_store_find(io, kms, name, &key, &(struct kms_failure){0});
@@ -162,25 +163,37 @@ enum err key_store_rotate(struct io *io, struct kms *kms, const struct kms_key *
     return OK;
 }
 
+static enum err replace_version(struct io *io, struct kms *kms, struct slice name, uint32_t number,
+                                struct slice expected, const struct kms_key_version *version)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    kms_key_version_encode(&value, version);
+    return meta_setting_put(io, kms->meta, SETTING_KMS_KEY_VERSION, kms_setting_id(name, number),
+                            &expected, bytes_slice(&value));
+}
+
 enum err key_store_rewrap(struct io *io, struct kms *kms, struct slice name, uint32_t number,
-                          const struct kms_master *master, struct kms_failure *failure)
+                          const struct kms_master *master, bool is_needed,
+                          struct kms_failure *failure)
 {
     AUTO_VALUE(kms_secret) secret = {0};
     AUTO_VALUE(bytes) former = {.max = META_SETTING_BYTES_MAX};
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct kms_key_version version;
     struct kms_master current;
     TRY(find_version(io, kms, name, number, &version));
     kms_key_version_encode(&former, &version);
-    TRY(master_keys_unwrap(io, kms->masters, name, number, &version, &secret, failure));
+    enum err err = master_keys_unwrap(io, kms->masters, name, number, &version, &secret, failure);
+    if ((err == ERR_MISMATCH || err == ERR_CORRUPT) && !is_needed && !version.is_stranded) {
+        version.is_stranded = true;
+        TRY(replace_version(io, kms, name, number, bytes_slice(&former), &version));
+    }
+    TRY(err);
     version.master = *master;
+    version.is_stranded = false;
     TRY(master_keys_wrap(io, kms->masters, name, number, &secret, &version, failure));
-    kms_key_version_encode(&value, &version);
     /* A former coordinator must not move a version back to a master key that is being retired. */
     TRY(agreement_find(io, kms, &current));
     if (!kms_master_equal(&current, master))
         return FAIL(ERR_STALE, "the master key has changed");
-    struct slice expected = bytes_slice(&former);
-    return meta_setting_put(io, kms->meta, SETTING_KMS_KEY_VERSION, kms_setting_id(name, number),
-                            &expected, bytes_slice(&value));
+    return replace_version(io, kms, name, number, bytes_slice(&former), &version);
 }

@@ -1,5 +1,6 @@
 /* The background fiber of the key service. Every host checks its master keys against what the
  * metadata needs and publishes the result; the coordinator also rewraps. */
+#include "base/hash.h"
 #include "base/log.h"
 #include "key_cache.h"
 #include "kms/master_keys.h"
@@ -60,14 +61,30 @@ static void set_report(struct kms *kms, const struct kms_report *report)
     gauge_set(kms->problem, report->problem[0] != '\0');
 }
 
+/* What failed with other master keys, or before this host started, is worth another attempt. */
+static void notice_new_masters(struct kms *kms, const struct kms_report *report)
+{
+    uint64_t digest = 0;
+    for (uint32_t i = 0; i < report->held_count; i++)
+        digest += hash64_of(slice_of(report->held[i].fingerprint, KMS_FINGERPRINT_BYTES));
+    if (digest == kms->held_digest)
+        return;
+    kms->held_digest = digest;
+    kms->is_retry_due = true;
+    kms->sweep = (struct version_sweep){0};
+    key_cache_forget_refusals(kms->cache);
+}
+
 static enum err examine(struct io *io, struct kms *kms, struct kms_inventory *inventory)
 {
     struct kms_report report;
     master_keys_report(kms->masters, &report);
     kms->report.configured = report.configured;
+    notice_new_masters(kms, &report);
     if (report.problem[0] != '\0') /* which needs no metadata */
         set_report(kms, &report);
     TRY(kms_inventory_read(io, kms, inventory));
+    key_cache_drop_orphans(kms->cache, inventory, &report);
     if (report.problem[0] == '\0' && inventory->master.provider == KMS_PROVIDER_NONE)
         TRY(find_disagreement(io, kms, &report));
     else if (report.problem[0] == '\0')
@@ -76,8 +93,10 @@ static enum err examine(struct io *io, struct kms *kms, struct kms_inventory *in
         key_cache_forget_refusals(kms->cache); /* it explains them */
     else
         key_cache_find_refusal(io, kms->cache, inventory, report.problem);
+    if (report.problem[0] == '\0')
+        memcpy(report.problem, kms->sweep.problem, sizeof report.problem);
     set_report(kms, &report);
-    gauge_set(kms->pending, kms_rewraps_pending(kms, inventory));
+    gauge_set(kms->pending, kms_rewraps_pending(inventory));
     gauge_set(kms->change_pending, inventory->master.provider != KMS_PROVIDER_NONE &&
                                        !kms_master_equal(&report.configured, &inventory->master));
     return agreement_publish(io, kms);
@@ -95,8 +114,10 @@ static bool step(struct io *io, struct kms *kms)
         inventory.master.provider == KMS_PROVIDER_NONE)
         return false;
     const struct kms_cluster *cluster = &kms->cluster;
-    if (cluster->is_coordinator != NULL && !cluster->is_coordinator(cluster->context))
+    if (cluster->is_coordinator != NULL && !cluster->is_coordinator(cluster->context)) {
+        kms->sweep = (struct version_sweep){0};
         return false;
+    }
     if (agreement_follow(io, kms, &inventory) != OK)
         return false;
     uint64_t end_ns = io_now_ns(io) + SLICE_MS * IO_NS_PER_MS;

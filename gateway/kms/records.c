@@ -66,8 +66,14 @@ static void codec_key(struct codec *codec, struct kms_key *key)
     CODEC_NUMBER(codec, key->version, KMS_KEY_VERSION_MAX);
     CODEC_NUMBER(codec, key->rewrapped_version, key->version);
     CODEC_NUMBER(codec, key->rewrapped_epoch, UINT32_MAX);
-    if (!kms_name_is_valid(slice_of_text(key->name)) || key->version == 0)
+    if (!kms_name_is_well_formed(slice_of_text(key->name)) || key->version == 0)
         codec_fail(codec);
+}
+
+/* Whether the optional fields at the end of a record follow. */
+static bool has_tail(const struct codec *codec, bool is_set)
+{
+    return codec_reading(codec) ? codec->in.rest.bytes > 0 : is_set;
 }
 
 static void codec_key_version(struct codec *codec, struct kms_key_version *version)
@@ -76,6 +82,8 @@ static void codec_key_version(struct codec *codec, struct kms_key_version *versi
     codec_master(codec, &version->master);
     CODEC_NUMBER(codec, version->ciphertext_bytes, sizeof version->ciphertext);
     codec_raw(codec, version->ciphertext, version->ciphertext_bytes);
+    if (has_tail(codec, version->is_stranded))
+        CODEC_NUMBER(codec, version->is_stranded, 1);
 }
 
 static void codec_report(struct codec *codec, struct kms_report *report)
@@ -99,6 +107,15 @@ static void codec_pass(struct codec *codec, struct kms_pass *pass)
     codec_u64(codec, &pass->failed_keys);
     CODEC_NUMBER(codec, pass->cursor_bytes, sizeof pass->cursor);
     codec_raw(codec, pass->cursor, pass->cursor_bytes);
+    struct kms_pass_failure *failure = &pass->first_failure;
+    if (!has_tail(codec, failure->key_name[0] != '\0'))
+        return;
+    codec_text(codec, failure->key_name, sizeof failure->key_name);
+    CODEC_NUMBER(codec, failure->key_version, KMS_KEY_VERSION_MAX);
+    CODEC_NUMBER(codec, failure->is_upload, 1);
+    codec_number(codec, &failure->bucket_id, UINT64_MAX);
+    CODEC_NUMBER(codec, failure->object_bytes, sizeof failure->object);
+    codec_raw(codec, failure->object, failure->object_bytes);
 }
 
 #define DEFINE_RECORD(type)                                                                        \

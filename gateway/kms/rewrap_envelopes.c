@@ -13,6 +13,7 @@
 #include "service.h"
 
 enum { PAUSE_MS_MIN = 5, RETRY_MS = 10 * 60 * 1000 };
+static_assert((int)META_KEY_BYTES_MAX <= (int)KMS_OBJECT_KEY_BYTES_MAX);
 static_assert((int)META_REWRAP_CURSOR_BYTES_MAX <= (int)KMS_PASS_CURSOR_BYTES_MAX);
 
 static bool is_target(const struct kms_inventory *inventory, const struct kms_key *key)
@@ -102,6 +103,18 @@ static void batch_free(struct batch *batch)
 }
 DEFINE_AUTO(batch, batch_free)
 
+static void note_failure(struct kms_pass_failure *failure, const struct kms_key *key,
+                         uint32_t version, const struct stored_envelope *stored)
+{
+    assert(stored->key.bytes <= sizeof failure->object);
+    *failure = (struct kms_pass_failure){.key_version = version,
+                                         .is_upload = stored->is_upload,
+                                         .bucket_id = stored->bucket_id,
+                                         .object_bytes = (uint32_t)stored->key.bytes};
+    memcpy(failure->key_name, key->name, sizeof key->name);
+    memcpy(failure->object, stored->key.data, stored->key.bytes);
+}
+
 /* After an error, the cursor has not moved. */
 static enum err rewrap_page(struct io *io, struct kms *kms, const struct kms_inventory *inventory,
                             struct kms_pass *pass)
@@ -121,6 +134,8 @@ static enum err rewrap_page(struct io *io, struct kms *kms, const struct kms_inv
         replacement->max = KMS_ENVELOPE_BYTES_MAX;
         enum err err = rewrap_one(io, kms, envelope, key->version, replacement);
         if (err == ERR_MISMATCH || err == ERR_CORRUPT) {
+            if (pass->failed == 0 && failed == 0)
+                note_failure(&pass->first_failure, key, envelope.key_version, &page->envelopes[i]);
             failed++;
             pass->failed_keys |= failure_bit(key);
             continue;
@@ -165,17 +180,20 @@ static enum err finish_keys(struct io *io, struct kms *kms, const struct kms_inv
                                .rewrapped_epoch = inventory->master.epoch};
         TRY(key_store_update(io, kms, slice_of_text(key->name), mark_rewrapped, &done,
                              &(struct kms_failure){0}));
+        kms->sweep.retry_ns = 0; /* its earlier versions are no longer needed */
         log_info("kms: rewrapped all data keys name=%s version=%u", key->name, key->version);
     }
     return OK;
 }
 
-/* The first pass for new targets waits until no host wraps with a cached former version. */
+/* The first pass for new targets waits until no host wraps with a cached former version. A pass
+ * after failures waits as long, so that it does not get them from the cache again. */
 static void begin_pass(struct io *io, uint64_t targets, struct kms_pass *pass)
 {
     bool continues = pass->targets == targets;
+    bool waits = !continues || pass->failed > 0;
     *pass = (struct kms_pass){.targets = targets,
-                              .started_ms = io_wall_ms(io) + (continues ? 0 : KEY_CACHE_RECORD_MS),
+                              .started_ms = io_wall_ms(io) + (waits ? KEY_CACHE_RECORD_MS : 0),
                               .rewrapped_before =
                                   continues ? pass->rewrapped_before + pass->rewrapped : 0};
 }
@@ -189,8 +207,12 @@ static enum err continue_pass(struct io *io, struct kms *kms, const struct kms_i
         /* Clients get at least half of the metadata service's time. */
         TRY(io_sleep_ms(io, PAUSE_MS_MIN + (io_now_ns(io) - start_ns) / IO_NS_PER_MS));
     } while (pass->finished_ms == 0 && io_now_ns(io) < end_ns);
+    /* First, so that the status never shows finished keys beside the counts of a running pass. */
+    TRY(store_pass(io, kms, pass));
     if (pass->finished_ms != 0 && pass->rewrapped == 0) {
-        TRY(finish_keys(io, kms, inventory, pass));
+        enum err err = finish_keys(io, kms, inventory, pass);
+        kms->is_retry_due |= err != OK; /* the other keys must not wait for those that failed */
+        TRY(err);
         if (pass->failed > 0)
             log_error("kms: cannot rewrap some data keys: their key version cannot be unwrapped; "
                       "see `shale admin kms status` count=%ju",
@@ -209,13 +231,15 @@ bool rewrap_envelopes(struct io *io, struct kms *kms, const struct kms_inventory
     uint64_t now_ms = io_wall_ms(io);
     if (pass.targets != targets || pass.finished_ms != 0) {
         if (pass.targets == targets && pass.failed > 0 && pass.rewrapped == 0 &&
-            now_ms - pass.finished_ms < RETRY_MS)
+            !kms->is_retry_due && now_ms - pass.finished_ms < RETRY_MS)
             return false;
         begin_pass(io, targets, &pass);
-        return store_pass(io, kms, &pass) == OK;
+        if (store_pass(io, kms, &pass) != OK)
+            return false;
+        kms->is_retry_due = false;
+        return true;
     }
     if (pass.started_ms - now_ms - 1 < KEY_CACHE_RECORD_MS) /* unsigned: false once it is past */
         return io_sleep_ms(io, pass.started_ms - now_ms) == OK;
-    return continue_pass(io, kms, inventory, &pass, end_ns) == OK &&
-           store_pass(io, kms, &pass) == OK;
+    return continue_pass(io, kms, inventory, &pass, end_ns) == OK;
 }

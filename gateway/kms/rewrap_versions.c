@@ -3,6 +3,8 @@
 #include "base/log.h"
 #include "service.h"
 
+#include <stdio.h>
+
 enum { RETRY_MS = 15000 };
 
 /* The drives and backups keep a version's former wrapping, and also the generated key that opens
@@ -21,7 +23,21 @@ static enum err rewrap(struct io *io, struct kms *kms, const struct kms_inventor
     if (needs_successor(inventory, version))
         TRY(key_store_rotate(io, kms, version->key, failure));
     return key_store_rewrap(io, kms, slice_of_text(version->key->name), version->number,
-                            &inventory->master, failure);
+                            &inventory->master, kms_version_is_needed(version), failure);
+}
+
+static void note_refusal(struct version_sweep *sweep, const struct kms_inventory_version *version,
+                         const struct kms_failure *failure)
+{
+    (void)snprintf(sweep->problem, sizeof sweep->problem,
+                   "cannot rewrap version %u of key %s: %.200s; restore access to its master key, "
+                   "or, if that is lost for good, %s",
+                   version->number, version->key->name,
+                   failure->detail[0] != '\0' ? failure->detail : failure->message,
+                   version->number == version->key->version
+                       ? "run `shale admin kms key rotate NAME force`"
+                       : "delete the objects that need it and run `shale admin kms rewrap`");
+    sweep->has_noted = true;
 }
 
 bool rewrap_versions(struct io *io, struct kms *kms, const struct kms_inventory *inventory,
@@ -44,14 +60,19 @@ bool rewrap_versions(struct io *io, struct kms *kms, const struct kms_inventory 
         enum err err = rewrap(io, kms, inventory, version, &failure);
         has_worked = true;
         sweep->has_failed |= err != OK;
+        kms->is_retry_due |= err == OK;
+        if ((err == ERR_MISMATCH || err == ERR_CORRUPT) && kms_version_is_needed(version))
+            note_refusal(sweep, version, &failure);
         if (err != OK && failure.message[0] != '\0' && kms_version_is_needed(version))
             log_warn("kms: cannot rewrap a key version; will retry name=%s version=%u cause=\"%s\"",
                      version->key->name, version->number,
                      failure.detail[0] != '\0' ? failure.detail : failure.message);
     }
     bool has_failed = sweep->has_failed;
-    *sweep = (struct version_sweep){.master = inventory->master,
-                                    .retry_ns =
-                                        has_failed ? io_now_ns(io) + RETRY_MS * IO_NS_PER_MS : 0};
+    if (!sweep->has_noted)
+        sweep->problem[0] = '\0';
+    sweep->next = 0;
+    sweep->has_failed = sweep->has_noted = false;
+    sweep->retry_ns = has_failed ? io_now_ns(io) + RETRY_MS * IO_NS_PER_MS : 0;
     return has_worked && !has_failed;
 }

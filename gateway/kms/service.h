@@ -9,9 +9,10 @@ struct master_keys;
 /* How far the coordinator has come in rewrapping key versions with `master`. */
 struct version_sweep {
     struct kms_master master;
-    uint32_t next; /* an index into the inventory */
-    bool has_failed;
+    uint32_t next;              /* an index into the inventory */
+    bool has_failed, has_noted; /* in this round: any failure; one that set `problem` */
     uint64_t retry_ns;
+    char problem[KMS_PROBLEM_BYTES]; /* a refusal that concerns a needed version, or empty */
 };
 
 struct kms {
@@ -24,6 +25,8 @@ struct kms {
     struct kms_cluster cluster;
     struct kms_report report; /* of this host */
     struct version_sweep sweep;
+    uint64_t held_digest; /* of the master keys that this host had at the last look */
+    bool is_retry_due;    /* a pass that had failures is to be repeated without delay */
     struct fiber_group fibers;
     struct fiber *monitor;
     struct signal woken;
@@ -63,9 +66,11 @@ enum err key_store_update(struct io *io, struct kms *kms, struct slice name,
 /* Add the version after key->version and make it current, unless that has happened meanwhile. */
 enum err key_store_rotate(struct io *io, struct kms *kms, const struct kms_key *key,
                           struct kms_failure *failure);
-/* Wrap a stored version with `master`; its secret stays the same. */
+/* Wrap a stored version with `master`; its secret stays the same. If unwrapping it is refused and
+ * `is_needed` is false, it is marked as stranded. */
 enum err key_store_rewrap(struct io *io, struct kms *kms, struct slice name, uint32_t number,
-                          const struct kms_master *master, struct kms_failure *failure);
+                          const struct kms_master *master, bool is_needed,
+                          struct kms_failure *failure);
 
 /* --- rewrap_versions.c, rewrap_envelopes.c --- */
 

@@ -3,7 +3,10 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
+#include "base/mem.h"
 #include "base/text.h"
+
+enum { BUCKET_PAGE = 1000 };
 
 static json_t *describe_master(const struct kms_master *master)
 {
@@ -38,11 +41,13 @@ json_t *admin_kms_describe_key(const struct kms_inventory *inventory, const stru
                      list);
 }
 
-/* Each master key that wraps a stored version. Only those that are not listed can be retired. */
+/* Each master key that wraps a version that is not dormant. The others can be retired. */
 static json_t *describe_masters_in_use(const struct kms_inventory *inventory)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < inventory->version_count; i++) {
+        if (kms_version_is_dormant(inventory, &inventory->versions[i]))
+            continue;
         json_t *master = describe_master(&inventory->versions[i].master);
         size_t at = 0;
         while (at < json_array_size(list) &&
@@ -84,6 +89,71 @@ static json_t *describe_pass(const struct kms_pass *pass)
                      admin_json_number(pass->failed));
 }
 
+/* Leaves *out_bucket zero if the bucket was deleted. */
+static enum err find_bucket(struct io *io, struct node *node, uint64_t id,
+                            struct bucket *out_bucket)
+{
+    struct bucket last = {0};
+    for (bool truncated = true; truncated && last.id != id;) {
+        AUTO(bucket_page) page = NULL;
+        TRY(meta_bucket_list(io, node_meta_client(node), slice_of(NULL, 0),
+                             slice_of_text(last.name), BUCKET_PAGE, &page));
+        for (uint32_t i = 0; i < page->count && last.id != id; i++)
+            last = page->buckets[i];
+        truncated = page->truncated;
+    }
+    if (last.id == id)
+        *out_bucket = last;
+    return OK;
+}
+
+static void add_note(json_t *notes, char *text)
+{
+    (void)json_array_append_new(notes, admin_json_text(text)); /* only memory can fail */
+    mem_free(text);
+}
+
+/* What holds up the rewrapping of data keys, and what was set aside. */
+static json_t *describe_notes(const struct kms_inventory *inventory, const struct kms_pass *pass,
+                              const struct bucket *bucket)
+{
+    json_t *notes = json_array();
+    const struct kms_pass_failure *failure = &pass->first_failure;
+    for (uint32_t i = 0; i < inventory->key_count; i++) {
+        const struct kms_key *key = &inventory->keys[i];
+        if (!kms_key_needs_rewrap(inventory, key))
+            continue;
+        if (key->disabled)
+            add_note(notes, mem_format("cannot rewrap the data keys of key %s: it is disabled; run "
+                                       "`shale admin kms key enable %s`",
+                                       key->name, key->name));
+        else if (pass->failed > 0 && strcmp(key->name, failure->key_name) == 0)
+            add_note(notes,
+                     mem_format("cannot rewrap some data keys: the first is that of %s of %s/%.*s, "
+                                "which version %u of key %s does not unwrap; restore the master "
+                                "key of that version, or delete such objects and run `shale admin "
+                                "kms rewrap`",
+                                failure->is_upload ? "an open upload" : "a version",
+                                bucket->id != 0 ? bucket->name : "(deleted bucket)",
+                                (int)failure->object_bytes, (const char *)failure->object,
+                                failure->key_version, key->name));
+    }
+    uint32_t dormant = 0;
+    const struct kms_inventory_version *first = NULL;
+    for (uint32_t i = 0; i < inventory->version_count; i++) {
+        if (kms_version_is_dormant(inventory, &inventory->versions[i]) && dormant++ == 0)
+            first = &inventory->versions[i];
+    }
+    char text[KMS_MASTER_TEXT_BYTES];
+    if (first != NULL)
+        add_note(notes,
+                 mem_format("key versions that cannot be unwrapped, and are kept although no "
+                            "object needs them: %u, such as version %u of key %s under %s",
+                            dormant, first->number, first->key->name,
+                            kms_master_text(&first->master, text)));
+    return notes;
+}
+
 /* The worst that is true. A host that has not reported may have any key. */
 static const char *assess(const struct kms_inventory *inventory, const struct kms_reports *reports,
                           const struct kms_pass *pass, uint32_t pending)
@@ -112,15 +182,19 @@ enum err admin_kms_describe(struct io *io, struct node *node, json_t **out_statu
     TRY(kms_inventory_read(io, kms, &inventory));
     TRY(kms_reports_read(io, kms, &reports));
     TRY(kms_pass_read(io, kms, &pass));
+    struct bucket bucket = {0};
+    if (pass.failed > 0)
+        TRY(find_bucket(io, node, pass.first_failure.bucket_id, &bucket));
     json_t *hosts = json_array();
     for (uint32_t i = 0; i < reports->count; i++) /* only memory can fail */
         (void)json_array_append_new(hosts, describe_host(node, &reports->hosts[i]));
-    uint32_t pending = kms_rewraps_pending(kms, &inventory);
-    *out_status = json_pack(
-        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "state", assess(&inventory, reports, &pass, pending),
-        "master_key", describe_master(&inventory.master), "master_keys_in_use",
-        describe_masters_in_use(&inventory), "keys", admin_json_number(inventory.key_count),
-        "rewraps_pending", admin_json_number(pending), "pass", describe_pass(&pass), "hosts",
-        hosts);
+    uint32_t pending = kms_rewraps_pending(&inventory);
+    *out_status = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "state",
+                            assess(&inventory, reports, &pass, pending), "master_key",
+                            describe_master(&inventory.master), "master_keys_in_use",
+                            describe_masters_in_use(&inventory), "keys",
+                            admin_json_number(inventory.key_count), "rewraps_pending",
+                            admin_json_number(pending), "pass", describe_pass(&pass), "hosts",
+                            hosts, "notes", describe_notes(&inventory, &pass, &bucket));
     return OK;
 }

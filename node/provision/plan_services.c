@@ -14,10 +14,11 @@ enum err plan_read_kms_key(struct plan_reader *reader, const struct tree_node *k
 {
     struct provision_step *step = NULL;
     if (!kms_name_is_valid(slice_of_text(key->text)))
-        return reader_fail(reader, key,
-                           "a name has 1 to %d letters, digits, '-', '_' and '.', and starts and "
-                           "ends with a letter or digit",
-                           KMS_NAME_BYTES_MAX);
+        return reader_fail(
+            reader, key,
+            "a name has 1 to %d letters, digits, '-', '_' and '.', without \"..\", and starts and "
+            "ends with a letter or digit",
+            KMS_NAME_BYTES_MAX);
     if (value->kind == TREE_TEXT || value->count > 0)
         return reader_fail(reader, value, "a key has no settings");
     return reader_add_step(reader, STEP_KMS_KEY, key, &step);

@@ -68,7 +68,9 @@ def test_named_keys_are_created_disabled_and_rotated(new_host, noise):
     assert "already exists" in kms(host, "key", "create", "finance", status=1)
     assert "not valid" in kms(host, "key", "create", "a/b", status=1)
     assert "does not exist" in kms(host, "key", "rotate", "other", status=1)
-    kms(host, "key", "delete", "finance", status=2)
+    assert 'without ".."' in kms(host, "key", "create", "a..b", status=1)
+    assert "cannot delete a key" in kms(host, "key", "delete", "finance", status=2)
+    assert "name of the key is missing" in kms(host, "key", "create", status=2)
     assert 'status=200 target="/kms/key/create?name=finance"' in host.log()
 
     # One of each kind of row: noncurrent and locked, current, and an open upload.
@@ -179,11 +181,29 @@ def test_a_missing_or_wrong_key_destroys_nothing(new_host, tmp_path, noise):
     assert write(s3, "new", b"new", **SSE_S3) is None
     assert read(s3, "secret") == UNAVAILABLE
     wait_for(host, "error", problem="master key right")
+    assert eventually(lambda: (described(host, "/kms")["pass"] or {}).get("failed"), 60)
+    assert f"{BUCKET}/secret, which version 1 of key shale-default" in kms(host, "status", status=1)
     path.write_text(key_line("wrong") + right)
     assert eventually(lambda: read(s3, "secret") == noise[:50_000], 60)
-    kms(host, "rewrap")
     wait_for(host, "ok", "wrong")
     assert right.partition(":")[2].strip() not in host.log()
+
+
+@pytest.mark.full
+def test_a_running_host_follows_its_key_file(new_host, tmp_path):
+    path = write_keys(tmp_path / "master.key", "right")
+    host = started(new_host(), "--kms-key-file", path)
+    s3 = host.client()
+    assert write(s3, "a", b"a", **SSE_S3) is None
+    path.unlink()
+    wait_for(host, "error", problem="cannot load the key file")
+    assert read(s3, "a") == b"a"
+    write_keys(path, "wrong")
+    wait_for(host, "error", problem="cannot read or write encrypted objects")
+    assert read(s3, "a") == write(s3, "b", b"b", **SSE_S3) == UNAVAILABLE
+    write_keys(path, "right")
+    wait_for(host, "ok", "right")
+    assert eventually(lambda: read(s3, "a") == b"a", 60)
 
 
 @pytest.mark.full

@@ -9,7 +9,19 @@ import subprocess
 import urllib.request
 
 import pytest
-from key_management import BUCKET, SSE_S3, UNAVAILABLE, extract, kms, read, sse_kms, wait_for, write, write_keys
+from key_management import (
+    BUCKET,
+    SSE_S3,
+    UNAVAILABLE,
+    described,
+    extract,
+    kms,
+    read,
+    sse_kms,
+    wait_for,
+    write,
+    write_keys,
+)
 from programs import program
 from server import Server
 from wire import eventually
@@ -140,6 +152,41 @@ def test_three_hosts_move_to_vault_and_outlast_its_failures(new_vault, new_clust
     assert "certificate" in untrusted
     vault.process.kill()
     assert "unreachable" in extract(cluster.hosts, "before", out, *vault.flags(), status=3, SHALE_KMS_VAULT_TOKEN=token)
+
+
+def test_vault_can_be_retired_after_a_transit_key_was_deleted(new_vault, tmp_path):
+    vault = new_vault()
+    key_file = write_keys(tmp_path / "master.key", "file-key")
+    host = Server(tmp_path / "drive", tmp_path / "log", [*vault.flags(), "--kms-key-file", str(key_file)])
+    host.environment["SHALE_KMS_VAULT_TOKEN"] = vault.token()
+    try:
+        s3 = host.start().client()
+        s3.create_bucket(Bucket=BUCKET)
+        kms(host, "key", "create", "fin")
+        assert write(s3, "lost", b"lost", **sse_kms("fin")) is write(s3, "kept", b"kept", **SSE_S3) is None
+        vault.call("transit/keys/fin/config", deletion_allowed=True, exportable=True, allow_plaintext_backup=True)
+        backup = vault.call("transit/backup/fin", "GET")["data"]["backup"]
+        vault.call("transit/keys/fin", "DELETE")
+        host.flags += ["--kms-provider", "file"]
+        s3 = host.restart().client()
+        wait_for(host, "error", problem="cannot rewrap version 1 of key fin")
+        kms(host, "key", "rotate", "fin", "force")
+        assert eventually(lambda: f"{BUCKET}/lost, which version 1 of key fin" in kms(host, "status", status=1), 60)
+        assert len(described(host, "/kms")["master_keys_in_use"]) == 2
+
+        s3.delete_object(Bucket=BUCKET, Key="lost")
+        kms(host, "rewrap")
+        (note,) = wait_for(host, "ok", "file-key")["notes"]
+        assert "version 1 of key fin under the Vault engine" in note
+        assert read(s3, "kept") == b"kept"
+
+        # The version was kept, and is rewrapped when the transit key returns.
+        vault.call("transit/restore/fin", backup=backup)
+        assert eventually(lambda: described(host, "/kms").get("notes") == [], 60)
+        versions = described(host, "/kms/key?name=fin")["versions"]
+        assert [version["master_key"]["name"] for version in versions] == ["file-key"] * 2
+    finally:
+        host.kill9()
 
 
 def test_tokens_are_renewed_replaced_and_obtained_by_approle(new_vault, tmp_path):

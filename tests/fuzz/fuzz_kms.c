@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 
     struct slice name;
     if (kms_name_of_key_id(input, &name) == OK)
-        assert(kms_name_is_valid(name));
+        assert(kms_name_is_well_formed(name));
 
     struct kms_envelope envelope;
     struct kms_secret key = {{0x5a}}; /* which has sealed nothing in the corpus */

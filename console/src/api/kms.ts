@@ -12,6 +12,7 @@ export interface KmsStatus {
   master_key: MasterKey | null;
   master_keys_in_use: { master_key: MasterKey }[];
   pass: { rewrapped: number; failed: number } | null;
+  notes: string[];
   hosts: {
     id: string;
     address: string | null;

@@ -35,7 +35,8 @@ const STATES = {
 const describe = (master: MasterKey | null) =>
   master ? `${PROVIDERS[master.provider]}${master.name && `: ${master.name}`} (${master.fingerprint})` : "None";
 
-function Status({ status: { state, master_key, master_keys_in_use, pass, hosts } }: { status: KmsStatus }) {
+function Status({ status }: { status: KmsStatus }) {
+  const { state, master_key, master_keys_in_use, pass, notes, hosts } = status;
   const isGenerated = (master_key ?? hosts[0]?.configured)?.provider === "generated";
   return (
     <>
@@ -48,6 +49,11 @@ function Status({ status: { state, master_key, master_keys_in_use, pass, hosts }
             </Notice>
           ),
       )}
+      {notes.map((note) => (
+        <Notice key={note} tone="warn">
+          {sentence(note)}.
+        </Notice>
+      ))}
       {isGenerated && (
         <Notice tone="warn">
           The generated master key is stored on the drives, so it does not protect a stolen drive. Start the hosts with{" "}

@@ -14,7 +14,8 @@ struct kms_inventory {
         uint32_t number;
         uint64_t created_ms;
         struct kms_master master;
-    } * versions; /* by key, then number */
+        bool is_stranded; /* see struct kms_key_version */
+    } * versions;         /* by key, then number */
     uint32_t version_count;
 };
 /* Frees the arrays. */
@@ -25,10 +26,14 @@ enum err kms_inventory_read(struct io *io, struct kms *kms, struct kms_inventory
 /* Whether the version has yet to be wrapped by the cluster's current master key. */
 bool kms_version_is_outdated(const struct kms_inventory *inventory,
                              const struct kms_inventory_version *version);
+/* Whether the version cannot be unwrapped and no envelope was found to need it. It stays stored and
+ * is rewrapped if its master key returns, but nothing waits for that. */
+bool kms_version_is_dormant(const struct kms_inventory *inventory,
+                            const struct kms_inventory_version *version);
 /* Whether envelopes may still have to be rewrapped with the key's current version. */
 bool kms_key_needs_rewrap(const struct kms_inventory *inventory, const struct kms_key *key);
-/* The keys that need rewrapping, plus the outdated versions that are needed or recoverable. */
-uint32_t kms_rewraps_pending(const struct kms *kms, const struct kms_inventory *inventory);
+/* The keys that need rewrapping, plus the outdated versions that are not dormant. */
+uint32_t kms_rewraps_pending(const struct kms_inventory *inventory);
 
 /* The last report of each member of the cluster. That of this host is current. */
 struct kms_reports {

@@ -12,6 +12,7 @@ enum {
     KMS_PROBLEM_BYTES = 512,
     KMS_REPORT_MASTERS_MAX = 18,
     KMS_PASS_CURSOR_BYTES_MAX = 1200,
+    KMS_OBJECT_KEY_BYTES_MAX = 1024,
 };
 
 /* Identifies a master key, or a transit engine of a Vault, without revealing any key. */
@@ -39,6 +40,7 @@ struct kms_key_version {
     struct kms_master master;
     uint32_t ciphertext_bytes;
     uint8_t ciphertext[KMS_CIPHERTEXT_BYTES_MAX]; /* the key, wrapped by `master` */
+    bool is_stranded; /* no envelope needed it, and `master` was missing or refused to unwrap it */
 };
 
 /* What a host says about its master keys. */
@@ -47,6 +49,16 @@ struct kms_report {
     uint32_t held_count;
     struct kms_master held[KMS_REPORT_MASTERS_MAX];
     char problem[KMS_PROBLEM_BYTES]; /* "cannot X: cause; remedy", or empty */
+};
+
+/* An envelope that could not be rewrapped. */
+struct kms_pass_failure {
+    char key_name[KMS_NAME_BYTES_MAX + 1]; /* empty: none */
+    uint32_t key_version;
+    bool is_upload;
+    uint64_t bucket_id;
+    uint32_t object_bytes;
+    uint8_t object[KMS_OBJECT_KEY_BYTES_MAX];
 };
 
 /* One pass over all envelopes. */
@@ -59,7 +71,11 @@ struct kms_pass {
     uint64_t failed_keys;      /* one bit per hash of a key's name */
     uint32_t cursor_bytes;
     uint8_t cursor[KMS_PASS_CURSOR_BYTES_MAX];
+    struct kms_pass_failure first_failure;
 };
+
+/* Whether a stored key can have this name. Unlike kms_name_is_valid, it admits "..". */
+bool kms_name_is_well_formed(struct slice name);
 
 /* "generated", "file" or "vault"; "none" for KMS_PROVIDER_NONE. */
 const char *kms_provider_name(enum kms_provider provider);

@@ -90,7 +90,7 @@ static bool split_arn(struct slice text, struct arn *out_arn)
     return slice_equal_text(fields[0], "arn") && text.bytes > 0;
 }
 
-/* Amazon's ARNs end in the name; the others have it as the account, and end in the type. */
+/* Amazon's ARNs end in the name; the others have it as the account. */
 static const struct event_target *find_target(const struct event_target_list *targets,
                                               const struct arn *arn, bool is_amazon)
 {
@@ -100,9 +100,8 @@ static const struct event_target *find_target(const struct event_target_list *ta
         name = slice_skip(name, function.bytes);
     for (uint32_t i = 0; i < targets->count; i++) {
         const struct event_target *target = &targets->targets[i];
-        const char *type = target->type == EVENT_TARGET_NATS ? "nats" : "webhook";
         if (slice_equal_text(name, target->name))
-            return is_amazon || slice_equal_text(arn->resource, type) ? target : NULL;
+            return target;
     }
     return NULL;
 }
@@ -139,6 +138,12 @@ static enum s3_error resolve_destination(struct planner *planner,
             planner->failure, given->arn,
             SLICE_LITERAL("no such target; an administrator can create it with "
                           "`shale admin targets add`"));
+    const char *type = target->type == EVENT_TARGET_NATS ? "nats" : "webhook";
+    if (!is_amazon && !slice_equal_text(arn.resource, type)) {
+        AUTO_STRING cause =
+            mem_format("target %s has the type %s; end the ARN with :%s", target->name, type, type);
+        return notification_bad_destination(planner->failure, given->arn, slice_of_text(cause));
+    }
     /* Consumers that were written for Lambda or for MinIO have never seen a test event. */
     if (given->kind != NOTIFICATION_FUNCTION && !is_minio)
         add_test(planner->plan, target, given->arn);

@@ -120,9 +120,11 @@ static bool check_credentials(struct io *io, struct admin_auth *auth, struct nod
     if (s3_head_find(&exchange->head, "Authorization") == NULL) {
         challenge(io, exchange,
                   auth->requires_credentials
-                      ? "cannot authenticate: this listener requires the root credentials; set "
+                      ? "cannot authenticate: this listener requires the root credentials or the "
+                        "key of a user with admin rights; set "
                         "SHALE_ROOT_USER and SHALE_ROOT_PASSWORD, or use curl -u USER:PASSWORD"
-                      : "cannot authenticate: this request requires the root credentials; set "
+                      : "cannot authenticate: this request requires the root credentials or the "
+                        "key of a user with admin rights; set "
                         "SHALE_ROOT_USER and SHALE_ROOT_PASSWORD, use curl -u USER:PASSWORD, or "
                         "connect over loopback as root or as the server's user");
         return false;

@@ -96,7 +96,7 @@ def test_only_root_and_the_service_user_need_no_credentials(open_folder, new_ser
 
     address = ["--address", f"127.0.0.1:{server.admin_port}"]
     refused = shale_admin(*address, "user", "set", "ann", wrapper=as_user(STRANGER))
-    assert refused.returncode == 1 and "requires the root credentials" in refused.stderr
+    assert refused.returncode == 1 and "root credentials or the key of a user" in refused.stderr
     for uid, variables, caller in (
         (0, {}, "uid:0"),
         (SERVICE, {}, f"uid:{SERVICE}"),
@@ -245,7 +245,7 @@ def test_shale_admin_ignores_the_settings_of_curl(locked, tmp_path):
     (tmp_path / ".curlrc").write_text(f"netrc\nproxy = {locked.address}\n")
     variables = {"HOME": tmp_path, "ALL_PROXY": locked.address, "SSL_CERT_FILE": locked.authority.certificate}
     done = shale_admin("--address", f"https://{locked.address}", "metrics", **variables)
-    assert "requires the root credentials" in done.stderr
+    assert "requires the root credentials or the key of a user with admin rights" in done.stderr
     assert "has no port" in shale_admin("--address", "127.0.0.1", "live").stderr
 
 

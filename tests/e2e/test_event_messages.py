@@ -80,6 +80,7 @@ def test_rules_are_validated_tested_and_returned(node):
         for rules, says in [
             ([queue | {"QueueArn": "arn:shale:sqs::broken:webhook"}], "Unable to validate"),
             ([queue | {"QueueArn": "arn:shale:sqs::absent:webhook"}], "no such target"),
+            ([queue | {"QueueArn": "arn:shale:sqs::hook:nats"}], "target hook has the type webhook"),
             ([queue, {"QueueArn": ARN, "Events": ["s3:ObjectCreated:Put"]}], "ambiguously defined"),
         ]:
             error = refusal(configure, node, "rules", QueueConfigurations=rules)

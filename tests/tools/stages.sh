@@ -22,6 +22,7 @@ full_stages=(
     "soak-node        2,000 simulator seeds of a host with one to eight drives"
     "soak-cluster     1,000 simulated clusters, checked against the documented fault tolerance"
     "soak-growth      1,000 simulated clusters that grow, shrink and change their profiles"
+    "soak-events      100 simulated clusters with encrypted objects and event notifications"
 )
 
 # --- running and reporting ---
@@ -269,6 +270,7 @@ stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
 stage_soak_node() { soak sim_node 2000 200000; }
 stage_soak_cluster() { soak sim_cluster 1000 300000 --promise all --faults 3; }
 stage_soak_growth() { soak sim_cluster 1000 400000 --growth --faults 3; }
+stage_soak_events() { soak sim_cluster 100 500000 --events --encrypt --versions --faults 3; }
 
 full() { # [--list | STAGE...]
     local known=("${full_stages[@]%% *}") stage

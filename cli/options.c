@@ -341,8 +341,9 @@ const struct flag server_flags[] = {
      FIELD(default_ownership),
      .choices = "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter",
      .default_value = "BucketOwnerEnforced",
-     .help = "Object ownership of new buckets whose request names none. `ObjectWriter` and "
-             "`BucketOwnerPreferred` allow ACLs such as public-read."},
+     .help = "Object ownership of new buckets whose request names none. "
+             "`BucketOwnerEnforced` disables ACLs; `ObjectWriter` and `BucketOwnerPreferred` allow "
+             "those such as public-read."},
     {.name = "cors-origin",
      .value = "ORIGIN",
      .set = set_cors_origin,

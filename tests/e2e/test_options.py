@@ -27,6 +27,7 @@ USAGE_STATUS = {
     "meta set-aside": 2,
     "meta restore": 2,
     "meta check-backup": 2,
+    "import": 2,
 }
 RELEASED_FLAGS = {
     "server": """address admin-address admin-host tls-cert tls-key domain region refuse-unsigned-payload

@@ -258,6 +258,7 @@ static void a_silent_worker_is_replaced_and_stops(void **state)
     act(2, set_limit, SLOW_BYTES_PER_S);
     (void)begin_drain();
     await_job();
+    peers_pass(peers, 3000); /* the limit admits a first block, which may be a whole job */
     uint64_t id = first_job(0, &worker);
     peers_pass(peers, 2000 * JOB_SILENT_S);
     assert_true(is_running(id)); /* slow is not silent */

@@ -528,7 +528,8 @@ const struct flag server_flags[] = {
      .choices = "vault file generated",
      .set = set_kms_provider,
      .default_text = "the first of these that is configured",
-     .help = "Source of the master key. The other sources are used only to unwrap."},
+     .help = "Source of the master key: `vault`, `file` or `generated`. The other sources are used "
+             "only to unwrap."},
     {.name = "kms-cache-seconds",
      .value = "SECONDS",
      FIELD(kms.cache_s),

@@ -387,7 +387,13 @@ enum attempt jobs_plan(struct planner *planner, uint32_t volume, struct plan_obs
     enum attempt attempt = moves_first ? try_move(&task) : try_reencode(&task);
     if (attempt == ATTEMPT_BLOCKED)
         attempt = moves_first ? try_reencode(&task) : try_move(&task);
-    if (attempt == ATTEMPT_BLOCKED && task.volume->blocks == 0 && cluster->scope == PLAN_EVERYTHING)
+    bool retires =
+        attempt == ATTEMPT_BLOCKED && task.volume->blocks == 0 && cluster->scope == PLAN_EVERYTHING;
+    if (retires && cluster->is_held) { /* the commit would refuse it (I51) */
+        out_obstacle->kind = OBSTACLE_HELD;
+        return ATTEMPT_BLOCKED;
+    }
+    if (retires)
         return planner_start(planner, &(struct plan_job){.action = PLAN_RETIRE,
                                                          .reason = task.diagnosis.reason,
                                                          .volume = volume,

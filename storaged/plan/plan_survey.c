@@ -142,7 +142,10 @@ static enum work_reason find_reason(struct planner *planner, const struct plan_v
     if (planner->cluster->scope != PLAN_EVERYTHING && drains)
         return WORK_DRAIN;
     struct spread_rule rule = planner_rule(planner, volume);
-    if (planner->cluster->scope != PLAN_REPLACEMENTS && !survival_satisfies(survives, rule))
+    /* An empty volume puts nothing at risk, and during a hold it cannot be retired. */
+    bool is_idle = planner->cluster->is_held && volume->blocks == 0;
+    if (planner->cluster->scope != PLAN_REPLACEMENTS && !is_idle &&
+        !survival_satisfies(survives, rule))
         return reencodes && !planner_fits(planner, rule, placement->profile) ? WORK_TOLERANCE
                                                                              : WORK_SPREAD;
     if (!drains && volume->cannot_reencode && volume->blocks > 0)

@@ -410,6 +410,23 @@ static void shards_on_one_host_are_spread_before_a_recovery_is_accepted(void **s
     assert_int_equal(model_tolerance(model, placement).hosts, 1);
 }
 
+static void an_empty_volume_is_not_retired_until_a_recovery_is_accepted(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 1, 4, 16 * TIB, 0);
+    model_write(model, 1, 16 * MIB, false);
+    model->volumes[0].bytes = model->volumes[0].blocks = 0;
+    model_add_hosts(model, 1, 1, 16 * TIB, 0); /* too small to take its share of the slots */
+    model->cluster.is_held = true;
+    model_run(model);
+    assert_int_equal(model->cluster.volume_count, 1);
+    assert_true(plan_is_finished(&model->plan));
+    model->cluster.is_held = false;
+    model_run(model);
+    assert_int_equal(model->cluster.volume_count, 0);
+}
+
 /* --- shrinking --- */
 
 static void shrinking_narrows_with_equal_parity(void **state)
@@ -759,6 +776,7 @@ int main(void)
         cmocka_unit_test(a_stalled_reencoding_gives_way_to_a_rebuild),
         cmocka_unit_test(only_redundancy_is_restored_until_a_recovery_is_accepted),
         cmocka_unit_test(shards_on_one_host_are_spread_before_a_recovery_is_accepted),
+        cmocka_unit_test(an_empty_volume_is_not_retired_until_a_recovery_is_accepted),
         cmocka_unit_test(shrinking_narrows_with_equal_parity),
         cmocka_unit_test(removing_an_offline_host_is_a_rebuild),
         cmocka_unit_test(small_writes_are_not_moved_to_offset_a_large_block),

@@ -7,6 +7,11 @@ cd "$(dirname "$0")/../.."
 revision=${1:?usage: tests/tools/build_revision.sh COMMIT}
 folder=$PWD/build/revisions/$revision
 
+# Several test files may want the same revision at once.
+mkdir -p build/revisions
+exec 9>"$folder.lock"
+flock 9
+
 if [ ! -x "$folder/shale" ]; then
     rm -rf "$folder"
     mkdir -p "$folder/source"

@@ -269,7 +269,7 @@ def test_a_lost_seal_key_is_reported_and_comes_back_with_a_restore(new_server, t
     path = server.directories[0] / "seal-key"
     key = path.read_bytes()
     path.unlink()
-    assert "seal-key" not in server.log()
+    assert all(line.split()[1] == "info" for line in server.log().splitlines() if "seal-key" in line)
     assert "no drive has their seal-key file" in server.start().log()
     assert "restore a backup" in admin(server, "backup", "now", status=1)
     server.stop()

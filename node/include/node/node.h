@@ -2,6 +2,7 @@
  * and the simulator start the same node; only listeners and signals are the server's own
  * (cli/server.c). */
 #pragma once
+#include "base/host_role.h"
 #include "gateway/gateway.h"
 #include "kv/kv.h"
 #include "meta/group.h"
@@ -22,6 +23,7 @@ struct node_cluster_options {
 };
 
 struct node_options {
+    uint32_t roles; /* of enum host_role; 0: all. Fewer than all need `cluster`. */
     const char *const *directories;
     uint32_t directory_count;
     const char *const *unfit; /* storage_options.unfit */

@@ -2,10 +2,11 @@
  *
  * All of them live on one home reactor and exchange their messages by function calls. A background
  * fiber keeps as many as the drives allow: 1 drive: 1 voter; 2: 1 voter and a learner; 3: 3 voters;
- * 4: 4 voters; 5 and more: 5 voters. With other hosts (struct meta_peers) each host has one: 2
- * hosts: 1 voter and a learner; 3: 3 voters; 4: 3 and a learner; 5 and more: 5, the rest learners.
+ * 4: 4 voters; 5 and more: 5 voters. With other hosts (struct meta_peers) a host has at most one:
+ * 2 hosts: 1 voter and a learner; 3: 3 voters; 4: 3 and a learner; 5 and more: 5 voters. Further
+ * hosts have none, or a learner below feature level 9. Only hosts that may keep a replica count.
  * Every host takes every call: writes are carried out by the leader's, reads by its own replica,
- * once that has what was acknowledged when they began.
+ * once that has what was acknowledged when they began, or else by another host's.
  * A replica whose log or store fails stops alone, the others go
  * on, and another one is made in its place from a copy of a sound one, under a new id (I3).
  *
@@ -24,6 +25,7 @@
 enum {
     META_DRIVES_MAX = 64,
     META_VOTERS_WANTED_MAX = 5,
+    META_REPLACE_AFTER_S = 60,
     META_REQUEST_BYTES_MAX = 4 << 20, /* between the groups of two hosts; answers too */
 };
 
@@ -40,7 +42,8 @@ struct meta_group_drive {
 /* The other hosts of the cluster, by ids that are never 0. Called on the home reactor. */
 struct meta_peers {
     uint64_t own_host;
-    /* All others, those that are away too. Returns how many: at most META_HOSTS_MAX - 1. */
+    /* All other members, those that are away too. Returns how many: at most META_HOSTS_MAX - 1 on
+     * a member. A caller that is no member, and so is listed nowhere, must be `replicaless`. */
     uint32_t (*hosts)(void *context, uint64_t out_hosts[META_HOSTS_MAX]);
     /* A message for a replica there: its meta_group_receive gets it, or it is lost, late or
      * doubled. Does not wait; borrows. */
@@ -65,6 +68,9 @@ struct meta_group_options {
     /* No metadata exists anywhere: make the first replica. Without it, a host of several that has
      * none gets a copy from another one. */
     bool create;
+    /* This host never makes a replica, and needs no drives. One that its drives already hold runs
+     * until the leader has moved it to another host. Requires `peers`, and excludes `create`. */
+    bool replicaless;
     /* Look whether the drive is still in its place, before a replica is made there: what is
      * made in a directory that was emptied or unmounted keeps its drive from being replaced.
      * NULL: as told. */
@@ -78,10 +84,16 @@ struct meta_group_options {
     /* Set numbers that are equal for hosts in the same zone or rack, the more important level
      * first; voters are spread over them. 0 is unknown. Does not wait. May be NULL. */
     void (*host_domains)(void *context, uint64_t host, uint8_t out_domains[2]);
+    /* True if that host is known to be `replicaless`. Its heartbeats say so too, so this matters
+     * for hosts that are offline. Does not wait. May be NULL. */
+    bool (*host_is_replicaless)(void *context, uint64_t host);
     void *context;
     bool auto_recover;              /* without a quorum: go on alone where nothing can be lost */
     const struct meta_peers *peers; /* copied; NULL: there are no other hosts */
     uint32_t hosts_min; /* that the cluster is to have, so that it does not count on fewer */
+    /* A voter whose host is silent for this long is replaced, if another host can take its place.
+     * 0 = META_REPLACE_AFTER_S. */
+    uint32_t replace_after_s;
 };
 
 /* `io` is the home reactor. Opens every replica that is found; with `create` and none found, makes

@@ -36,6 +36,7 @@ struct cluster_clock {
     struct connections *connections;
     clock_quorum_fn *quorum;
     void *context;
+    bool follows; /* this process is no member, and its clock has no say */
     _Atomic enum clock_state state;
     _Atomic int64_t offset_ms;
     _Atomic bool needs_peer, sees_outlier; /* at the last poll */
@@ -99,6 +100,9 @@ static void set_time(struct io *io, struct cluster_clock *clock, enum clock_stat
                      int64_t epoch_ms)
 {
     assert(state != CLOCK_UNSET);
+    int64_t own_ms = wall_clock_epoch_ms(wall_clock_system_ms(io), io_now_ns(io));
+    if (clock->follows && llabs(own_ms - epoch_ms) <= CLOCK_NOISE_MS)
+        epoch_ms = own_ms; /* which has no network jitter */
     wall_clock_anchor(io, epoch_ms);
     publish_offset(io, clock);
     atomic_store(&clock->state, state);
@@ -198,8 +202,9 @@ static void poll_hosts(struct io *io, struct cluster_clock *clock)
     uint64_t ids[CLUSTER_HOSTS_MAX];
     struct question questions[CLUSTER_HOSTS_MAX];
     uint32_t others = connections_list(io, clock->connections, ids);
-    assert(others < CLUSTER_HOSTS_MAX);
-    struct poll poll = {.clock = clock, .readings = {.count = 1, .members = others + 1}};
+    assert(others + !clock->follows <= CLUSTER_HOSTS_MAX);
+    uint32_t own = clock->follows ? 0 : 1;
+    struct poll poll = {.clock = clock, .readings = {.count = own, .members = others + own}};
     poll.readings.epochs_ms[0] = wall_clock_epoch_ms(wall_clock_system_ms(io), io_now_ns(io));
     enum clock_quorum quorum = clock->quorum(clock->context);
 
@@ -255,6 +260,13 @@ enum err cluster_clock_start(struct io *io, struct cluster_clock *clock, clock_q
     clock->quorum = quorum;
     clock->context = context;
     return fiber_group_spawn(io, &clock->fibers, poll_fiber, clock);
+}
+
+enum err cluster_clock_follow(struct io *io, struct cluster_clock *clock, clock_quorum_fn *quorum,
+                              void *context)
+{
+    clock->follows = true;
+    return cluster_clock_start(io, clock, quorum, context);
 }
 
 enum err cluster_clock_settle(struct io *io, struct cluster_clock *clock)

@@ -27,6 +27,11 @@ struct cluster_clock *cluster_clock_new(struct io *io, struct rpc *rpc,
 enum err cluster_clock_start(struct io *io, struct cluster_clock *clock, clock_quorum_fn *quorum,
                              void *context);
 
+/* The same for a process that is no member: only the members' clocks count. CLOCK_QUORUM_LOCAL
+ * then means that one member holds the quorum alone. */
+enum err cluster_clock_follow(struct io *io, struct cluster_clock *clock, clock_quorum_fn *quorum,
+                              void *context);
+
 /* Wait until this host has a time, or a new poll has ended without one. ERR_CANCELED. */
 enum err cluster_clock_settle(struct io *io, struct cluster_clock *clock);
 

@@ -200,9 +200,9 @@ static enum err set_cluster(void *settings, const struct flag_value *value)
         if (pattern[0] != '\0')
             err = expand_ranges(pattern, CLUSTER_HOSTS_MAX + 1, add_host, hosts);
     }
-    static_assert(CLUSTER_HOSTS_MAX == 14, "the message names the limit");
+    static_assert(CLUSTER_HOSTS_MAX == 128, "the message names the limit");
     if (err == ERR_LIMIT)
-        return flag_refuse(value, "at most 14 hosts");
+        return flag_refuse(value, "at most 128 hosts");
     if (err == ERR_EXISTS)
         return flag_refuse(value, "each host only once");
     if (err != OK || hosts->count == 0)

@@ -559,9 +559,11 @@ static enum err add_own(struct io *io, struct cluster *cluster)
     if (known == NULL)
         members_seat(&cluster->members, &own, io_wall_ms(io));
     enum err err = members_put(&cluster->members, &own, &changed);
+    if (err == OK && known == NULL && cluster->members.count > CLUSTER_HOSTS_FORMAT_8_MAX)
+        err = ERR_LIMIT;
     if (err == ERR_LIMIT)
         log_error("cluster: cannot add a host: the cluster already has the maximum of %d",
-                  CLUSTER_HOSTS_MAX);
+                  CLUSTER_HOSTS_FORMAT_8_MAX);
     cluster->table_changed = true;
     return err;
 }

@@ -161,7 +161,7 @@ void admin_remove_hosts(struct io *io, const struct admin *admin, struct exchang
     if (!read_request(exchange, &arena, &request)) {
         admin_respond_error(io, exchange, 400,
                             "cannot remove the hosts: expected hosts=HOST[,HOST...] with at most "
-                            "14 hosts, and optionally dry-run and allow-lower-parity, each true "
+                            "128 hosts, and optionally dry-run and allow-lower-parity, each true "
                             "or false");
         return;
     }

@@ -23,7 +23,7 @@ enum {
     KEPT_BYTES_MAX = 1 << 20, /* of a block that can be written again */
     OPEN_TRIES = 3,
     WRITE_AGAIN_MAX = 2,
-    MOVES_MAX = 2 * META_HOSTS_MAX, /* in one call; each restart of a host may cause one */
+    MOVES_MAX = 2 * META_SHARDS_MAX, /* in one call; each restart of a host may cause one */
     MOVE_RETRY_MS = 100,
     LAG_FACTOR = 8,
 };

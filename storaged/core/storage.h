@@ -12,7 +12,7 @@
 
 enum {
     STORAGE_VOLUMES_MAX = 1 << 20,
-    STORAGE_TARGETS_MAX = 1024,       /* drives of all hosts that were known in one life */
+    STORAGE_TARGETS_MAX = 4096,       /* drives of all hosts that were known in one life */
     STORAGE_BUFFER_BYTES = 128 << 20, /* for bytes that writers must copy, stripes, read pieces */
 };
 

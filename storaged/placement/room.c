@@ -108,7 +108,10 @@ void room_look_class(const struct storage *storage, uint8_t storage_class, struc
 {
     struct member_drives members;
     list_members(storage, &members);
-    *out = (struct room){.tight_bytes = most_spare_bytes(&members) / TIGHT_FACTOR};
+    /* Field by field: a temporary of this size would take half of a fiber's stack. */
+    memset(out->counts, 0, sizeof out->counts);
+    out->count = 0;
+    out->tight_bytes = most_spare_bytes(&members) / TIGHT_FACTOR;
     for (uint32_t i = 0; i < members.count; i++) {
         members.standings[i] = standing_of(members.targets[i], out->tight_bytes);
         out->counts[members.standings[i]]++;

@@ -152,7 +152,7 @@ MESSAGES = [
     ("SHALE_TLS_KEY=k doctor d", 2, "cannot use SHALE_TLS_KEY without --tls-cert"),
     ("SHALE_CLUSTER_SECRET=hunter2 server d --cluster=127.0.0.1:1", 2, "SHALE_CLUSTER_SECRET must have 32 to 256"),
     ("server d --cluster=127.0.0.1:1,127.0.0.1:1", 2, "expected each host only once"),
-    ("server d --cluster=127.0.0.{1...15}:1", 2, "expected at most 14 hosts"),
+    ("server d --cluster=127.0.0.{1...129}:1", 2, "expected at most 128 hosts"),
     ("server d --cluster=127.0.0.{1..3}:1", 2, "expected HOST:PORT of each host"),
     ("server - --cluster-plain", 2, "warning: --cluster-plain has no effect without --cluster"),
     ("SHALE_DOMAINS=a server -", 2, "unknown variable 'SHALE_DOMAINS' has no effect; did you mean SHALE_DOMAIN?"),

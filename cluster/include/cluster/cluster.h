@@ -17,7 +17,7 @@ struct cluster;
 enum {
     CLUSTER_SECRET_BYTES_MIN = 32,
     CLUSTER_SECRET_BYTES_MAX = 256,
-    CLUSTER_KEPT_BYTES_MAX = 16 << 10,
+    CLUSTER_KEPT_BYTES_MAX = 48 << 10,
 };
 
 /* What another host of the same cluster says about its metadata and its release. */

@@ -11,7 +11,7 @@
 #pragma once
 #include "cluster/connections.h"
 
-enum { ENDPOINTS_SAVED_BYTES_MAX = 2048 };
+enum { ENDPOINTS_SAVED_BYTES_MAX = 12 << 10 };
 
 struct endpoints;
 

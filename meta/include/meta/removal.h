@@ -9,7 +9,7 @@
 #include "meta/client.h"
 
 enum {
-    META_LEAVING_MAX = META_HOSTS_MAX - 1,
+    META_LEAVING_MAX = 13,         /* at a time: they share one row */
     META_HOST_ADDRESS_BYTES = 260, /* with the NUL */
 };
 

@@ -20,8 +20,9 @@ enum {
     META_PARTS_MAX = 10000,
     META_LIST_MAX = 1000, /* entries of one page */
     META_CHECKSUM_BYTES_MAX = 64,
-    META_HOSTS_MAX = 14,  /* of a cluster: each has a replica, 5 voters and 9 learners */
-    META_SHARDS_MAX = 24, /* k + m */
+    META_HOSTS_MAX = 128,    /* members of a cluster */
+    META_GATEWAYS_MAX = 256, /* running at a time, in addition to the members */
+    META_SHARDS_MAX = 24,    /* k + m */
 };
 
 /* Never used again, not even on retry (I18). The null id is {0, 0}. */

@@ -3,7 +3,7 @@
 #include "gateway/traffic.h"
 #include "node/node.h"
 
-enum { NODE_TRAFFIC_HOSTS_MAX = 14 };
+enum { NODE_TRAFFIC_HOSTS_MAX = 128 };
 
 struct host_traffic {
     uint64_t node_id;

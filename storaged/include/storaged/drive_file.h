@@ -3,7 +3,7 @@
 #pragma once
 #include "runtime/io.h"
 
-enum { DRIVE_FILE_BYTES_MAX = 4 * BUF_ALIGN_BYTES };
+enum { DRIVE_FILE_BYTES_MAX = 12 * BUF_ALIGN_BYTES };
 
 /* Durable when it returns. Nothing is written when the file says the same already. */
 enum err drive_file_write(struct io *io, const char *directory, const char *name,

@@ -245,7 +245,7 @@ static void more_hosts_join_by_the_same_list(void **state)
     for (uint32_t i = 0; i < 3; i++)
         start(&world->hosts[i]);
     run_until(world, is_whole, 60);
-    while (world->count < CLUSTER_HOSTS_MAX) {
+    while (world->count < CLUSTER_HOSTS_FORMAT_8_MAX) {
         world_add(world);
         start(&world->hosts[world->count - 1]);
     }

@@ -74,13 +74,14 @@ static void a_list_holds_each_host_once(void **state)
     (void)state;
     struct host_list list = {0};
     for (unsigned i = 0; i < CLUSTER_HOSTS_MAX; i++) {
-        char text[] = "s?:9100";
-        text[1] = (char)('a' + i);
+        char text[] = "s??:9100";
+        text[1] = (char)('a' + i / 26);
+        text[2] = (char)('a' + i % 26);
         assert_int_equal(host_list_add(&list, slice_of_text(text)), OK);
         assert_int_equal(host_list_add(&list, slice_of_text(text)), ERR_EXISTS);
     }
-    assert_int_equal(host_list_add(&list, slice_of_text("sa:9101")), ERR_LIMIT);
-    assert_int_equal(host_list_add(&list, slice_of_text("SA:9100")), ERR_EXISTS);
+    assert_int_equal(host_list_add(&list, slice_of_text("saa:9101")), ERR_LIMIT);
+    assert_int_equal(host_list_add(&list, slice_of_text("SAA:9100")), ERR_EXISTS);
     assert_int_equal(list.count, CLUSTER_HOSTS_MAX);
 }
 

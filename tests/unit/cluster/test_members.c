@@ -97,10 +97,10 @@ static void a_full_table_takes_no_other_host(void **state)
         struct member member = member_of(i, address);
         assert_true(put(&members, &member));
     }
-    struct member one_more = member_of(99, "t:1");
+    struct member one_more = member_of(999, "t:1");
     assert_int_equal(members_put(&members, &one_more, &changed), ERR_LIMIT);
     assert_false(changed);
-    struct member again = member_of(98, "s3:1");
+    struct member again = member_of(998, "s3:1");
     members_seat(&members, &again, 0);
     assert_true(put(&members, &again));
     assert_null(members_find(&members, 3));

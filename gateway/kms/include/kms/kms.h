@@ -11,7 +11,7 @@
 
 struct kms;
 
-enum { KMS_MESSAGE_BYTES = 320, KMS_HOSTS_MAX = 16, KMS_FORMER_KEYS_MAX = 8 };
+enum { KMS_MESSAGE_BYTES = 320, KMS_HOSTS_MAX = 128, KMS_FORMER_KEYS_MAX = 8 };
 
 /* Why a call failed, as "cannot X: cause; remedy". It contains no secret, path or address, so it
  * can be sent to an S3 client. Empty for errors of the metadata service. */

@@ -10,7 +10,7 @@ enum err console_listener_start(struct io *io, const struct server_options *opti
                                 const struct http_options *admin_http,
                                 struct console_listener *listener)
 {
-    if (options->no_console)
+    if (options->no_console || !host_roles_include(options->roles, HOST_ROLE_GATEWAY))
         return OK;
     struct console_options console = {
         .admin = listener->admin,

@@ -11,9 +11,8 @@
 #include <string.h>
 
 static const struct command *const commands[] = {
-    &server_command,  &admin_command, &doctor_command,
-    &import_command,  &bench_command, &fsck_command,
-    &extract_command, &meta_command,  NULL,
+    &server_command, &storaged_command, &admin_command,   &doctor_command, &import_command,
+    &bench_command,  &fsck_command,     &extract_command, &meta_command,   NULL,
 };
 
 static const struct flag flags[] = {

@@ -2,6 +2,7 @@
 #include "meta.h"
 
 #include "backup_secrets.h"
+#include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "expand.h"
@@ -9,6 +10,7 @@
 #include "node/restore.h"
 #include "places.h"
 #include "runtime/runtime.h"
+#include "server_command.h"
 #include "vacant.h"
 
 #include <stdio.h>
@@ -233,6 +235,11 @@ static int check_backup_main(int argc, char **argv)
     return run_command(&check_backup_command, TASK_CHECK_BACKUP, argc, argv);
 }
 
+static int host_main(int argc, char **argv)
+{
+    return server_command_run(&meta_command, argc, argv);
+}
+
 #define FIELD(member) FLAG_FIELD(struct meta_run, options.member)
 #define DRY_RUN_HELP "Report what would happen, and change nothing."
 #define STOP_FIRST                                                                                 \
@@ -347,10 +354,19 @@ static const struct command *const children[] = {&recover_command, &set_aside_co
 
 const struct command meta_command = {
     .name = "shale meta",
-    .summary = "recover the metadata of a stopped host",
-    .description = "Recover, restore or retire the metadata replicas of a stopped host.",
+    .summary = "run a metadata host, or recover the metadata of a stopped host",
+    .operands = "DIR...",
+    .description =
+        "With directories, run a metadata host of a cluster. It can keep a metadata replica, "
+        "stores no shards and has no S3 listener. Requires --cluster. Write a relative directory "
+        "as `./DIR`, so that it is not taken for a command.\n"
+        "The commands recover, restore or retire the metadata replicas of a stopped host.",
     .notes = "Run `shale meta COMMAND --help` for the flags of a command.",
+    .flags_of = &server_command,
+    .scope = HOST_ROLE_META,
+    .statuses = server_statuses,
     .usage_status = 2,
     .help_overrides = true,
     .children = children,
+    .main = host_main,
 };

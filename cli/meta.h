@@ -1,4 +1,4 @@
-/* `shale meta recover`: the metadata of a host whose server does not start for want of voters. */
+/* `shale meta`: a metadata host, and the commands that recover the metadata of a stopped host. */
 #pragma once
 #include "command.h"
 

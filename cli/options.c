@@ -294,8 +294,17 @@ static enum err refuse_repetition(void *settings, const struct flag_value *value
 
 #define FIELD(member) FLAG_FIELD(struct server_options, member)
 
+/* The scopes of the rows. Work that the coordinator does belongs to the meta role, because the
+ * coordinator is the host of the Raft leader. */
+enum {
+    GATEWAY = HOST_ROLE_GATEWAY,
+    STORAGE = HOST_ROLE_STORAGE,
+    META = HOST_ROLE_META,
+    SERVER_ONLY = HOST_ROLES_ALL + 1,
+};
+
 const struct flag server_flags[] = {
-    {.heading = "S3 listener"},
+    {.heading = "S3 listener", .scope = GATEWAY},
     {.name = "address",
      .value = "HOST:PORT",
      FIELD(address),
@@ -320,6 +329,7 @@ const struct flag server_flags[] = {
      .help = "Base domain for virtual-hosted-style requests. Repeat the flag or separate names "
              "with commas; they are added to those in the variable."},
     {.name = "region",
+     .scope = GATEWAY | META,
      .value = "NAME",
      .set = set_region,
      .default_text = "any region",
@@ -358,6 +368,7 @@ const struct flag server_flags[] = {
      .default_value = "127.0.0.1:9001",
      .help = "Address for health checks, metrics and the admin API."},
     {.name = "no-mc-admin",
+     .scope = GATEWAY,
      FIELD(no_mc_admin),
      .help =
          "Refuse mc admin and mc quota commands on the S3 port, so that only the admin listener "
@@ -383,7 +394,7 @@ const struct flag server_flags[] = {
      .help = "Require credentials for every admin route except health checks, even from the local "
              "root user."},
 
-    {.heading = "Web console"},
+    {.heading = "Web console", .scope = GATEWAY},
     {.name = "console-address",
      .value = "HOST:PORT",
      FIELD(console_address),
@@ -403,7 +414,7 @@ const struct flag server_flags[] = {
              "client. Register the console's URL with the provider as the redirect URI."},
     {.name = "no-console", FIELD(no_console), .help = "Do not serve the console."},
 
-    {.heading = "Static websites"},
+    {.heading = "Static websites", .scope = GATEWAY},
     {.name = "website-address",
      .value = "HOST:PORT",
      FIELD(website_address),
@@ -426,7 +437,7 @@ const struct flag server_flags[] = {
      .needs = "website-tls-cert",
      .help = "Private key for --website-tls-cert (PEM, unencrypted)."},
 
-    {.heading = "Provisioning"},
+    {.heading = "Provisioning", .scope = GATEWAY},
     {.name = "buckets",
      .value = "NAME,...",
      FIELD(buckets),
@@ -455,15 +466,18 @@ const struct flag server_flags[] = {
 
     {.heading = "Redundancy and recovery"},
     {.name = "redundancy",
+     .scope = STORAGE,
      .value = "K+M",
      .set = set_redundancy,
      .default_text = "1+0, 1+1, 2+1, 2+2 or 3+2 for one to five drives, and 4+2 for six or more",
      .help = "Store new blocks as K data shards (1 to 16) and M parity shards (0 to 8). In a "
              "cluster, the safest value of any host applies to all."},
     {.name = "accept-loss",
+     .scope = STORAGE | META,
      FIELD(accept_loss),
      .help = "Start even if more drives are missing than the redundancy tolerates."},
     {.name = "auto-recover",
+     .scope = SERVER_ONLY,
      FIELD(auto_recover),
      .help = "On a single host, recover the metadata automatically when `shale meta recover` would "
              "lose nothing."},
@@ -476,6 +490,7 @@ const struct flag server_flags[] = {
      .help = "HOST:PORT of every host in the cluster, separated by commas or as a range such as "
              "`s{1...3}.lan:9100`. Use the same list on each host. Requires SHALE_CLUSTER_SECRET."},
     {.name = "cluster-address",
+     .scope = STORAGE | META,
      .value = "HOST:PORT",
      FIELD(cluster_address),
      .takes_empty = true,
@@ -488,16 +503,18 @@ const struct flag server_flags[] = {
      .help = "Do not encrypt traffic between hosts. Use it only on a closed network, and on every "
              "host."},
     {.name = "zone",
+     .scope = STORAGE | META,
      .value = "NAME",
      .set = set_zone,
      .help = "Zone of this host. Shards and metadata voters are spread across zones."},
     {.name = "rack",
+     .scope = STORAGE | META,
      .value = "NAME",
      .set = set_rack,
      .help = "Rack of this host within its zone. Shards and metadata voters are also spread across "
              "racks."},
 
-    {.heading = "Web identity"},
+    {.heading = "Web identity", .scope = GATEWAY},
     {.name = "web-identity-keys",
      .value = "SOURCE",
      .set = set_web_identity_keys,
@@ -554,6 +571,7 @@ const struct flag server_flags[] = {
      .help = "Drive I/O method: `uring`, `threads`, or `auto`, which uses io_uring if the kernel "
              "permits it and threads otherwise."},
     {.name = "body-memory",
+     .scope = GATEWAY | META,
      .value = "MIB",
      FIELD(body_budget_mib),
      .min = 32,
@@ -561,6 +579,7 @@ const struct flag server_flags[] = {
      .default_text = "256",
      .help = "Memory for request and response bodies in flight, in MiB."},
     {.name = "cache-memory",
+     .scope = STORAGE | META,
      .value = "MIB",
      FIELD(cache_mib),
      .min = 32,
@@ -568,6 +587,7 @@ const struct flag server_flags[] = {
      .default_text = "128, plus 16 per drive",
      .help = "Memory for caching metadata and small objects, in MiB."},
     {.name = "raft-segment-size",
+     .scope = META,
      .value = "MIB",
      FIELD(raft_segment_mib),
      .min = 8, /* an entry can have 4 MiB, and must fit into half a segment */
@@ -576,6 +596,7 @@ const struct flag server_flags[] = {
      .help = "Size of a segment of the metadata log, in MiB. Each replica preallocates three, and "
              "keeps up to 16 for replicas that lag."},
     {.name = "rebalance-delay",
+     .scope = META,
      .value = "SECONDS",
      FIELD(rebalance_delay_s),
      .max = 30 * 86400,
@@ -583,6 +604,7 @@ const struct flag server_flags[] = {
      .help = "How long drives and hosts must be unchanged before data is moved only to balance it "
              "or to change its profile. Data that lacks redundancy never waits."},
     {.name = "source-connections",
+     .scope = GATEWAY,
      .value = "N",
      FIELD(source_connections_max),
      .min = 1,
@@ -599,10 +621,12 @@ const struct flag server_flags[] = {
      .default_value = "info",
      .help = "Least severe level to log: `error`, `warn`, `info` or `debug`."},
     {.name = "request-log",
+     .scope = GATEWAY,
      .value = "FILE",
      FIELD(request_log),
      .help = "Log each S3 request to this file as a line of JSON; `-` is standard output."},
     {.name = "lifecycle-day",
+     .scope = GATEWAY | META,
      .value = "SECONDS",
      FIELD(lifecycle_day_s),
      .min = 1,
@@ -636,6 +660,7 @@ const struct flag server_flags[] = {
          "Secret that admits a host to the cluster: 32 to 256 characters, the same on each host."},
     KMS_VARIABLES(struct server_options),
     {.variable = "SHALE_CONSOLE_OIDC_CLIENT_SECRET",
+     .scope = GATEWAY,
      .set = set_console_client_secret,
      .secret = true,
      .help = "Secret of --console-oidc-client-id. Leave it unset for a public client."},
@@ -694,6 +719,11 @@ static enum err check_cluster(struct server_options *options, const struct comma
 {
     char host_name[HOST_NAME_BYTES_MAX + 1] = "";
     char reason[HOST_REASON_BYTES] = "";
+    if (options->cluster.count == 0 && !host_roles_are_all(options->roles))
+        return command_refuse(command,
+                              "cannot run %s without --cluster; for a single process, run `shale "
+                              "server`",
+                              command->name);
     if (options->cluster.count == 0)
         return OK;
     size_t secret_bytes = options->cluster_secret == NULL ? 0 : strlen(options->cluster_secret);
@@ -776,6 +806,7 @@ static enum err check_websites(const struct server_options *options, const struc
 
 enum err server_options_complete(struct server_options *options, const struct command_line *line)
 {
+    options->roles = line->command->scope;
     read_minio_variables(&options->initial_root);
     TRY(add_directories(options, line));
     TRY(check_proxies(options, line));

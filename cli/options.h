@@ -1,6 +1,7 @@
-/* The settings of `shale server` and `shale doctor`. */
+/* The settings of `shale server`, of its separate roles, and of `shale doctor`. */
 #pragma once
 #include "base/err.h"
+#include "base/host_role.h"
 #include "base/log.h"
 #include "cluster/host_list.h"
 #include "command.h"
@@ -19,7 +20,8 @@ enum {
 };
 
 struct server_options {
-    const char *address;       /* S3 */
+    uint32_t roles;            /* of enum host_role; 0: all */
+    const char *address;       /* S3; NULL without the gateway role */
     const char *admin_address; /* health and metrics */
     const char *tls_cert;      /* PEM files: S3 over HTTPS; both or NULL */
     const char *tls_key;
@@ -77,7 +79,8 @@ struct server_options {
     const char *request_log; /* a file, or "-"; NULL: none */
 };
 
-/* Fills a struct server_options. Its strings live as long as the process. */
+/* Fills a struct server_options. Its strings live as long as the process. The scope of a row, and
+ * of a command that takes the table, is a set of roles. */
 extern const struct flag server_flags[];
 
 /* After command_parse: add the directories and check the settings that depend on each other.

@@ -96,21 +96,21 @@ static enum err check_root(const struct server_options *options)
 
 static enum err check_listeners(const struct server_options *options)
 {
-    struct http_options listeners[4] = {
-        {
+    struct http_options listeners[4];
+    uint32_t count = 0;
+    if (options->address != NULL)
+        listeners[count++] = (struct http_options){
             .name = "s3",
             .address = options->address,
             .tls_certificate_path = options->tls_cert,
             .tls_key_path = options->tls_key,
-        },
-        {
-            .name = "admin",
-            .address = options->admin_address,
-            .tls_certificate_path = options->admin_tls_cert,
-            .tls_key_path = options->admin_tls_key,
-        },
+        };
+    listeners[count++] = (struct http_options){
+        .name = "admin",
+        .address = options->admin_address,
+        .tls_certificate_path = options->admin_tls_cert,
+        .tls_key_path = options->admin_tls_key,
     };
-    uint32_t count = 2;
     if (options->console_address != NULL)
         listeners[count++] =
             (struct http_options){.name = "console", .address = options->console_address};

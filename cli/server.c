@@ -109,8 +109,10 @@ static void announce(const struct server *server, const struct http_server *s3,
                      const struct http_server *admin, const struct node *node)
 {
     const char *minio_password = server->options->initial_root.password;
-    printf("s3: %s://%s\nadmin: %s://%s\naccess key: %s\n",
-           server->options->tls_cert != NULL ? "https" : "http", http_server_address(s3),
+    if (s3 != NULL)
+        printf("s3: %s://%s\n", server->options->tls_cert != NULL ? "https" : "http",
+               http_server_address(s3));
+    printf("admin: %s://%s\naccess key: %s\n",
            server->options->admin_tls_cert != NULL ? "https" : "http", http_server_address(admin),
            node_root_user(node));
     if (node_credentials_path(node)[0] != '\0')
@@ -140,7 +142,8 @@ static bool handle_signals(struct io *io, const struct server *server, struct ht
     struct signalfd_siginfo taken;
     while (read(server->signal_fd, &taken, sizeof taken) == sizeof taken) {
         if (taken.ssi_signo == SIGHUP) {
-            http_server_reload(io, s3);
+            if (s3 != NULL)
+                http_server_reload(io, s3);
             http_server_reload(io, server->admin_listener);
             if (server->console.http != NULL)
                 http_server_reload(io, server->console.http);
@@ -214,9 +217,23 @@ static struct http_options admin_options(struct server *server)
     };
 }
 
+/* Without the gateway role, the admin listener is the only one. */
+static enum err serve_without_s3(struct io *io, struct server *server, struct node *node,
+                                 const struct http_server *admin)
+{
+    server->admin.serves_without_s3 = true;
+    announce(server, NULL, admin, node);
+    wait_for_signal(io, server, NULL);
+    server->admin.serves_without_s3 = false;
+    server->was_removed = node_was_removed(node);
+    return OK;
+}
+
 static enum err serve(struct io *io, struct server *server, struct node *node,
                       const struct http_server *admin)
 {
+    if (!host_roles_include(server->options->roles, HOST_ROLE_GATEWAY))
+        return serve_without_s3(io, server, node, admin);
     uint32_t per_source = server->options->source_connections_max;
     struct proxy_filter_options filter_options = {
         .proxies = &server->options->proxies,
@@ -272,6 +289,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
 {
     const struct server_options *options = server->options;
     struct node_options node_options = {
+        .roles = options->roles,
         .directories = options->directories,
         .directory_count = options->directory_count,
         .unfit = (const char *const *)server->unfit,

@@ -1,4 +1,4 @@
-/* `shale server DIR`: every role in one process. */
+/* The process of `shale server`, or of one of its roles. */
 #pragma once
 #include "options.h"
 

@@ -19,9 +19,19 @@ static int parse_and_run(const struct command *command, int argc, char **argv,
     return run(&options);
 }
 
+int server_command_run(const struct command *command, int argc, char **argv)
+{
+    return parse_and_run(command, argc, argv, server_main);
+}
+
 static int run_server(int argc, char **argv)
 {
-    return parse_and_run(&server_command, argc, argv, server_main);
+    return server_command_run(&server_command, argc, argv);
+}
+
+static int run_storaged(int argc, char **argv)
+{
+    return server_command_run(&storaged_command, argc, argv);
 }
 
 static int run_doctor(int argc, char **argv)
@@ -29,7 +39,7 @@ static int run_doctor(int argc, char **argv)
     return parse_and_run(&doctor_command, argc, argv, doctor_main);
 }
 
-static const struct exit_status server_statuses[] = {
+const struct exit_status server_statuses[] = {
     {0, "The server shut down cleanly."},
     {1, "The server could not start."},
     {2, "Usage error."},
@@ -52,6 +62,19 @@ const struct command server_command = {
     .statuses = server_statuses,
     .usage_status = 2,
     .main = run_server,
+};
+
+const struct command storaged_command = {
+    .name = "shale storaged",
+    .summary = "run a storage host of a cluster",
+    .operands = "DIR...",
+    .description = "Store shards for a cluster. Each DIR is one drive, as for `shale server`. The "
+                   "host keeps no metadata replica and has no S3 listener. Requires --cluster.",
+    .flags_of = &server_command,
+    .scope = HOST_ROLE_STORAGE,
+    .statuses = server_statuses,
+    .usage_status = 2,
+    .main = run_storaged,
 };
 
 static const struct exit_status doctor_statuses[] = {

@@ -55,6 +55,9 @@ struct flag {
     const char *needs;             /* a flag without which this one is an error */
     const char *ignored_without;   /* a flag without which this one draws a warning */
     uint64_t min, max;             /* of a number */
+    /* Limits the row to commands whose `scope` shares a bit with this. 0: as the heading above the
+     * row, and all commands if that has none either. */
+    uint32_t scope;
     /* The value is never printed, and VARIABLE_FILE can name a file that holds it. If the row only
      * documents the variable, read it with secret_variable (base/secret_file.h). */
     bool secret;
@@ -106,14 +109,18 @@ struct command {
     const char *notes; /* printed after the flags */
     const struct flag *flags;
     const struct command *flags_of; /* takes the flags and variables of this command instead */
-    const char *variable_prefix;    /* "SHALE_": --admin-address is also SHALE_ADMIN_ADDRESS */
+    /* With flags_of: takes only the rows of this scope. Any other flag is refused, and its variable
+     * draws a warning, because processes share environment files and images. 0: all rows. */
+    uint32_t scope;
+    const char *variable_prefix; /* "SHALE_": --admin-address is also SHALE_ADMIN_ADDRESS */
     const struct action *actions;
     const struct exit_status *statuses;
     int usage_status; /* exit status after a usage error */
     /* --help is honoured even after a bad argument and in the place of a flag's value. */
     bool help_overrides;
-    /* Either a NULL-terminated list of subcommands, or the function that takes the arguments after
-     * the command's name and returns the exit status. */
+    /* A NULL-terminated list of subcommands, or the function that takes the arguments after the
+     * command's name and returns the exit status. A command that has both runs `main` if its first
+     * argument is a flag or contains a slash. */
     const struct command *const *children;
     int (*main)(int argc, char **argv);
 };

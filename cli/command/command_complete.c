@@ -35,7 +35,7 @@ static void offer_flags(FILE *out, const struct command *command, const char *ty
         return;
     }
     for (const struct flag *flag = command_flags(command); !flag_is_end(flag); flag++) {
-        if (flag->name == NULL)
+        if (flag->name == NULL || !command_takes(command, flag))
             continue;
         AUTO_STRING spelled = mem_format("--%s", flag->name);
         offer(out, slice_of_text(spelled), typed);
@@ -86,7 +86,8 @@ void command_print_completions(const struct command *command, int count, char **
         const struct command *child = command_find_child(command, words[0]);
         if (child != NULL)
             command_print_completions(child, count - 1, words + 1, out);
-        return;
+        if (child != NULL || command->main == NULL)
+            return;
     }
     const char *typed = words[count - 1];
     for (int i = 0; i < count - 1; i++)
@@ -97,7 +98,7 @@ void command_print_completions(const struct command *command, int count, char **
         offer_flags(out, command, typed);
     } else if (command->actions != NULL) {
         offer_actions(out, command->actions, &position, typed);
-    } else if (command->children != NULL) {
+    } else if (command->children != NULL && count == 1) {
         for (size_t i = 0; command->children[i] != NULL; i++)
             offer(out, slice_of_text(command_word(command->children[i])), typed);
     }

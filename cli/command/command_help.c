@@ -104,15 +104,20 @@ static void print_flag(FILE *out, const struct flag *flag)
     print_item(out, term, bytes_slice(&text), TEXT_COLUMN);
 }
 
-static void print_flags(FILE *out, const struct flag *flags)
+static void print_flags(FILE *out, const struct command *command)
 {
+    const struct flag *flags = command_flags(command);
+    const char *heading = NULL; /* printed with the first of its rows that the command takes */
     if (flags->heading == NULL)
         fputs("\nFlags:\n", out);
     for (const struct flag *flag = flags; !flag_is_end(flag); flag++) {
-        if (flag->heading != NULL)
-            fprintf(out, "\n%s:\n", flag->heading);
-        else
+        if (flag->heading != NULL) {
+            heading = flag->heading;
+        } else if (command_takes(command, flag)) {
+            if (heading != NULL)
+                fprintf(out, "\n%s:\n", TAKE(heading));
             print_flag(out, flag);
+        }
     }
 }
 
@@ -157,8 +162,8 @@ void command_print_help(const struct command *command, FILE *out)
         print_children(out, command->children);
     if (command->actions != NULL)
         print_actions(out, command->actions);
-    if (command->flags != NULL)
-        print_flags(out, command->flags);
+    if (command->flags != NULL || command->scope != 0)
+        print_flags(out, command);
     print_paragraphs(out, command->notes);
     if (command->statuses != NULL)
         print_statuses(out, command->statuses);

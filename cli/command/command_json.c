@@ -2,9 +2,12 @@
  * configuration reference. The format is internal to the build. See command.h. */
 #include "command_private.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 
 #include <jansson.h>
+
+enum { DESCRIPTION_BYTES_MAX = 8192 };
 
 static json_t *describe_flag(const struct command *command, const struct flag *flag)
 {
@@ -27,15 +30,36 @@ static void append(json_t *object, const char *list, json_t *item)
     (void)json_array_append_new(json_object_get(object, list), item);
 }
 
+/* A command with a scope names its flags; their owner's page explains them. */
+static char *description_of(const struct command *command)
+{
+    AUTO_VALUE(bytes) text = {.max = DESCRIPTION_BYTES_MAX};
+    bytes_append_text(&text, command->description);
+    if (command->scope != 0) {
+        const char *separator = ": ";
+        bytes_append_format(&text, "\nIt takes these flags and variables of `%s`",
+                            command->flags_of->name);
+        for (const struct flag *flag = command_flags(command); !flag_is_end(flag); flag++) {
+            if (flag->heading != NULL || !command_takes(command, flag))
+                continue;
+            bytes_append_format(&text, "%s%s%s", separator, flag->name != NULL ? "--" : "",
+                                flag->name != NULL ? flag->name : flag->variable);
+            separator = ", ";
+        }
+        bytes_append_text(&text, ".");
+    }
+    return slice_to_text(bytes_slice(&text));
+}
+
 static json_t *describe(const struct command *command)
 {
+    AUTO_STRING description = description_of(command);
     AUTO_STRING synopsis = command_synopsis(command);
-    json_t *object =
-        json_pack("{s:s, s:s, s:s, s:s, s:s*, s:s*, s:i, s:[], s:[], s:[], s:[]}", "name",
-                  command->name, "summary", command->summary, "synopsis", synopsis, "description",
-                  command->description, "notes", command->notes, "flags_of",
-                  command->flags_of != NULL ? command->flags_of->name : NULL, "usage_status",
-                  command->usage_status, "flags", "actions", "statuses", "children");
+    json_t *object = json_pack(
+        "{s:s, s:s, s:s, s:s, s:s*, s:s*, s:i, s:[], s:[], s:[], s:[]}", "name", command->name,
+        "summary", command->summary, "synopsis", synopsis, "description", description, "notes",
+        command->notes, "flags_of", command->flags_of != NULL ? command->flags_of->name : NULL,
+        "usage_status", command->usage_status, "flags", "actions", "statuses", "children");
     for (const struct flag *flag = command->flags; flag != NULL && !flag_is_end(flag); flag++)
         append(object, "flags", describe_flag(command, flag));
     for (const struct action *row = command->actions; row != NULL && !action_is_end(row); row++)

@@ -94,7 +94,7 @@ static enum err read_defaults(struct parser *parser)
     for (const struct flag *flag = parser->flags; !flag_is_end(flag); flag++) {
         assert(flag - parser->flags < COMMAND_FLAGS_MAX);
         struct flag_value value = {.flag = flag, .text = flag->default_value, .source = "default"};
-        if (value.text != NULL)
+        if (value.text != NULL && command_takes(parser->command, flag))
             TRY(store(parser, &value));
     }
     return OK;
@@ -127,12 +127,27 @@ static enum err look_up(const struct flag *flag, const char *name, const char **
     return ERR_INVALID;
 }
 
+static void warn_if_set(const struct command *command, const struct flag *flag, const char *name)
+{
+    AUTO_STRING file_name = flag_has_file(flag) ? mem_format("%s_FILE", name) : NULL;
+    const char *names[] = {name, file_name};
+    for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
+        const char *text = getenv(names[i]);
+        if (text != NULL && text[0] != '\0')
+            command_warn("%s has no effect on %s", names[i], command->name);
+    }
+}
+
 static enum err read_variable(struct parser *parser, const struct flag *flag)
 {
     char buffer[COMMAND_NAME_BYTES];
     const char *names[] = {flag_variable(parser->command, flag, buffer), flag->fallback_variable};
     for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
         struct flag_value value = {.flag = flag, .origin = FLAG_FROM_VARIABLE, .source = names[i]};
+        if (!command_takes(parser->command, flag)) {
+            warn_if_set(parser->command, flag, names[i]);
+            continue;
+        }
         TRY(look_up(flag, names[i], &value.text));
         bool keeps_empty = flag->name == NULL && flag->takes_empty;
         if (value.text == NULL || (value.text[0] == '\0' && !keeps_empty))
@@ -229,6 +244,9 @@ static enum err add_operand(struct parser *parser, const char *operand)
     struct command_line *line = parser->line;
     if (line->operand_count == COMMAND_OPERANDS_MAX)
         return command_refuse(parser->command, "too many operands");
+    if (command_find_child(parser->command, operand) != NULL)
+        return command_refuse(parser->command, "cannot run '%s %s': put %s before the flags",
+                              parser->command->name, operand, operand);
     line->operands[line->operand_count++] = operand;
     return OK;
 }
@@ -247,6 +265,9 @@ static enum err read_flag(struct parser *parser, const char *argument, int resul
     if (flag == NULL)
         return command_refuse_flag(command, argument);
     AUTO_STRING source = slice_to_text(slice_of(argument, strcspn(argument, "=")));
+    if (!command_takes(command, flag))
+        return command_refuse(command, "cannot use %s: %s has no use for it", source,
+                              command->name);
     if (result == ':')
         return command_refuse(command, "%s requires a value: %s %s", source, source, flag->value);
     if (result == '?')
@@ -367,9 +388,19 @@ static void refuse_child(const struct command *command, const char *word)
         (void)command_refuse_name(command, &suggestion); /* likewise */
 }
 
+/* A plain word is always a subcommand, so that a mistyped one is never taken for an operand. */
+static bool runs_itself(const struct command *command, int argc, char **argv)
+{
+    if (command->main == NULL || argc == 0)
+        return false;
+    if (strcmp(argv[0], "--") == 0)
+        return argc > 1 && strchr(argv[1], '/') != NULL;
+    return argv[0][0] == '-' || strchr(argv[0], '/') != NULL;
+}
+
 int command_run(const struct command *command, int argc, char **argv)
 {
-    if (command->children == NULL)
+    if (command->children == NULL || runs_itself(command, argc, argv))
         return command->main(argc, argv);
     if (argc > 1 && strcmp(argv[0], "--") == 0) {
         argc--;

@@ -19,6 +19,8 @@ const struct command *command_find_child(const struct command *command, const ch
 const struct flag *command_find_flag(const struct command *command, struct slice name);
 /* The flag that "--name", "--name=value" or "-n" spells in full, or NULL. */
 const struct flag *command_find_argument(const struct command *command, const char *argument);
+/* Whether the row, which may be a heading, is within the command's scope. */
+bool command_takes(const struct command *command, const struct flag *flag);
 /* The flag's variable, or NULL. A derived name is written to `buffer`. */
 const char *flag_variable(const struct command *command, const struct flag *flag,
                           char buffer[COMMAND_NAME_BYTES]);

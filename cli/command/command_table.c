@@ -61,6 +61,16 @@ const struct flag *command_find_argument(const struct command *command, const ch
     return NULL;
 }
 
+bool command_takes(const struct command *command, const struct flag *flag)
+{
+    const struct flag *first = command_flags(command);
+    const struct flag *heading = flag;
+    while (heading->heading == NULL && heading > first)
+        heading--;
+    uint32_t scope = flag->scope == 0 && heading->heading != NULL ? heading->scope : flag->scope;
+    return command->scope == 0 || scope == 0 || (scope & command->scope) != 0;
+}
+
 const char *flag_variable(const struct command *command, const struct flag *flag,
                           char buffer[COMMAND_NAME_BYTES])
 {
@@ -91,6 +101,9 @@ bool action_is_end(const struct action *action)
 
 char *command_synopsis(const struct command *command)
 {
+    if (command->children != NULL && command->main != NULL)
+        return mem_format("%s COMMAND [ARGUMENT...] | [FLAGS] %s", command->name,
+                          command->operands);
     if (command->children != NULL)
         return mem_format("%s COMMAND [ARGUMENT...]", command->name);
     if (command->actions != NULL)

@@ -50,13 +50,14 @@ static void show_live(struct io *io, const struct admin *admin, struct exchange 
 static void show_ready(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
     char writes[STORAGE_WRITES_TEXT_BYTES];
-    if (admin->node == NULL || !node_ready(admin->node) || admin->s3 == NULL) {
+    if (admin->node == NULL || !node_ready(admin->node) ||
+        (admin->s3 == NULL && !admin->serves_without_s3)) {
         const char *reason = admin->readiness.reason;
         if (reason[0] == '\0' && admin->provisioning != NULL)
             reason = admin->provisioning;
         AUTO_STRING text = mem_format("not ready\n%s%s", reason, reason[0] != '\0' ? "\n" : "");
         respond_text(io, exchange, 503, text);
-    } else if (!http_server_accepts(admin->s3)) {
+    } else if (admin->s3 != NULL && !http_server_accepts(admin->s3)) {
         respond_text(io, exchange, 503,
                      "not ready\nconnection limit reached: new clients are queued\n");
     } else if (storage_writes(io, node_storage(admin->node), writes) == STORAGE_WRITES_WHOLE) {

@@ -13,6 +13,7 @@ struct admin {
     struct metrics *metrics;
     struct node *node;            /* NULL until it serves */
     const struct http_server *s3; /* NULL until it listens, and when it stops */
+    bool serves_without_s3;       /* the same for a process without the gateway role */
     struct readiness_report readiness;
     const char *provisioning; /* why provisioning delays readiness; NULL: it does not */
     struct list running;      /* requests */

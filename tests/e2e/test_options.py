@@ -17,6 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 USAGE_STATUS = {
     "": 2,
     "server": 2,
+    "storaged": 2,
     "admin": 2,
     "doctor": 2,
     "bench": 2,
@@ -76,7 +77,9 @@ def tables():
 
 def flags_of(tables, name):
     owner = tables[name].get("flags_of", name).removeprefix("shale ")
-    return [flag for flag in tables[owner]["flags"] if "name" in flag]
+    flags = [flag for flag in tables[owner]["flags"] if "name" in flag]
+    _, is_role, taken = tables[name]["description"].partition("It takes these flags")
+    return [flag for flag in flags if not is_role or f"--{flag['name']}," in taken]
 
 
 def test_released_commands_flags_and_variables_exist(tables):
@@ -180,6 +183,12 @@ MESSAGES = [
     ("extract d b --list -o f", 3, "warning: --output has no effect with --list"),
     ("meta", 2, "usage: shale meta COMMAND"),
     ("meta recovr d", 2, "unknown command 'recovr'; did you mean 'recover'?"),
+    ("meta ./d", 2, "cannot run shale meta without --cluster"),
+    ("meta --zone a recover d", 2, "cannot run 'shale meta recover': put recover before the flags"),
+    ("meta ./d --redundancy=4+2", 2, "cannot use --redundancy: shale meta has no use for it"),
+    ("storaged d", 2, "cannot run shale storaged without --cluster"),
+    ("storaged d --address=127.0.0.1:1", 2, "cannot use --address: shale storaged has no use for it"),
+    ("SHALE_TLS_KEY=k storaged d", 2, "warning: SHALE_TLS_KEY has no effect on shale storaged"),
     ("meta recover", 2, "missing operand"),
     ("meta recover --dry-run -- -d", 1, "-d does not exist"),
     ("meta set-aside d --accept-loss", 2, "unknown flag '--accept-loss'"),
@@ -265,6 +274,8 @@ def test_bash_completion():
         (["admin", "re"], "ready repair redundancy rebalance recovery"),
         (["admin", "--address", "127.0.0.1", ":", "9001", "drives", ""], "drain undrain"),
         (["meta", "s"], "set-aside"),
+        (["meta", "/d", "--ra"], "--rack --raft-segment-size"),
+        (["storaged", "--ra"], "--rack"),
         (["meta", "recover", "--a"], "--accept-loss"),
         (["fsck", "--js"], "--json"),
     ]:

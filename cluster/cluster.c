@@ -22,6 +22,7 @@ enum {
     TABLE_BYTES_MAX = 8 << 10,
 };
 #define ASK_NS (2 * IO_NS_PER_S)
+#define NO_FOUNDER_NS (2 * IO_NS_PER_S) /* lets the other hosts notice it too */
 #define COMPARE_NS IO_NS_PER_S
 #define POOL_BYTES (64 << 20) /* for shards that come */
 
@@ -430,13 +431,24 @@ enum err cluster_meet(struct io *io, struct cluster *cluster)
     const uint8_t *own_id = cluster->founding.own.cluster_id;
     for (uint32_t i = 0; i < cluster->seed_count && is_undecided(cluster); i++)
         TRY(fiber_group_spawn(io, &cluster->fibers, ask_fiber, &cluster->seeds[i]));
+    uint64_t hopeful_ns = io_now_ns(io);
+    bool gives_up = false;
     while (is_undecided(cluster)) {
         uint64_t until_ns = io_now_ns(io) + ASK_MS * IO_NS_PER_MS;
         if (signal_wait(io, &cluster->changed, until_ns) == ERR_CANCELED)
             cluster->stopping = true;
         complain(io, cluster, "waiting for the other hosts to start");
+        if (!founding_lacks_founder(&cluster->founding))
+            hopeful_ns = io_now_ns(io);
+        gives_up = io_now_ns(io) - hopeful_ns >= NO_FOUNDER_NS;
+        cluster->stopping |= gives_up;
     }
     fiber_group_wait(io, &cluster->fibers);
+    if (gives_up) {
+        log_error("cluster: cannot create a cluster: no host of --cluster can keep the metadata; "
+                  "list at least one host that runs `shale meta` or `shale server`");
+        return ERR_INVALID;
+    }
     if (cluster->stopping)
         return ERR_CANCELED;
     if (cluster_id_is_set(cluster->hello.cluster_id) && cluster_id_is_set(own_id) &&
@@ -678,11 +690,13 @@ static enum err take_kept(struct io *io, struct cluster *cluster, struct slice t
     return err;
 }
 
-static void begin_founding(struct cluster *cluster, bool settled)
+static void begin_founding(struct cluster *cluster, const struct cluster_options *options)
 {
-    if (settled)
+    if (options->settled)
         founding_begin_member(&cluster->founding, &cluster->list, cluster->hello.life,
                               cluster->hello.cluster_id);
+    else if (options->joins_only)
+        founding_begin_abstaining(&cluster->founding, &cluster->list, cluster->hello.life);
     else
         founding_begin(&cluster->founding, &cluster->list, cluster->hello.life);
 }
@@ -724,7 +738,7 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     cluster->hello.incarnation = slice_of(cluster->incarnation, options->incarnation.bytes);
     io_random(io, &cluster->hello.life, sizeof cluster->hello.life);
     cluster->hello.life |= 1; /* never 0 */
-    begin_founding(cluster, options->settled);
+    begin_founding(cluster, options);
     TRY(listen_for_hosts(io, cluster, options->plain));
     TRY(connections_new(io, cluster->rpc, options->metrics, &cluster->connections));
     rpc_handle(cluster->rpc, KIND_FOUNDING, handle_founding, cluster);

@@ -13,6 +13,9 @@ enum {
     MUTANT_TELLS_TOO_SOON = 4, /* of a cluster that is on no drive yet */
 };
 
+/* Encodes FOUNDING_EMPTY of a host that abstains. Earlier releases refuse it and wait. */
+enum { STATE_ABSTAINING = FOUNDING_MEMBER + 1 };
+
 static void start_round(struct founding *founding, bool claims)
 {
     founding->round++;
@@ -21,13 +24,28 @@ static void start_round(struct founding *founding, bool claims)
         founding->others[i].agrees = false;
 }
 
+/* The place of the first host that is not known to abstain; `count` if there is none. */
+static uint32_t first_place(const struct founding *founding)
+{
+    uint32_t place = 0;
+    while (place < founding->count &&
+           (place == founding->place ? founding->own.abstains : founding->others[place].abstains))
+        place++;
+    return place;
+}
+
+bool founding_lacks_founder(const struct founding *founding)
+{
+    return founding->own.state == FOUNDING_EMPTY && first_place(founding) == founding->count;
+}
+
 static bool all_agree(const struct founding *founding)
 {
     for (uint32_t i = 0; i < founding->count; i++) {
         if (i != founding->place && !founding->others[i].agrees)
             return false;
     }
-    return founding->place == 0;
+    return founding->place == first_place(founding);
 }
 
 static void decide(struct founding *founding, const uint8_t *cluster_id)
@@ -38,17 +56,32 @@ static void decide(struct founding *founding, const uint8_t *cluster_id)
         memcpy(founding->own.cluster_id, cluster_id, CLUSTER_ID_BYTES);
 }
 
-void founding_begin(struct founding *founding, const struct host_list *list, uint64_t life)
+static void begin(struct founding *founding, const struct host_list *list, uint64_t life,
+                  bool abstains)
 {
     assert(life != 0);
     *founding = (struct founding){
-        .own = {.life = life, .list_hash = host_list_hash(list), .state = FOUNDING_EMPTY},
+        .own = {.life = life,
+                .list_hash = host_list_hash(list),
+                .state = FOUNDING_EMPTY,
+                .abstains = abstains},
         .place = list->own,
         .count = list->count,
         .round = 1,
     };
     if (all_agree(founding))
         decide(founding, NULL);
+}
+
+void founding_begin(struct founding *founding, const struct host_list *list, uint64_t life)
+{
+    begin(founding, list, life, false);
+}
+
+void founding_begin_abstaining(struct founding *founding, const struct host_list *list,
+                               uint64_t life)
+{
+    begin(founding, list, life, true);
 }
 
 void founding_begin_member(struct founding *founding, const struct host_list *list, uint64_t life,
@@ -88,8 +121,9 @@ void founding_hear(struct founding *founding, uint32_t place, uint64_t round,
     bool same_life =
         word->life == founding->others[place].life || FOUNDING_MUTANT == MUTANT_ANY_LIFE;
     founding->others[place].life = word->life;
-    if (place == 0)
-        founding->own.first_life = word->life;
+    founding->others[place].abstains = word->abstains && word->state == FOUNDING_EMPTY;
+    uint32_t first = first_place(founding);
+    founding->own.first_life = first < founding->count ? founding->others[first].life : 0;
     if (founding->claims && !(agrees && same_life))
         start_round(founding, false);
     else
@@ -114,7 +148,13 @@ void founding_word_walk(struct codec *codec, struct founding_word *word)
     codec_u64(codec, &word->life);
     codec_u64(codec, &word->first_life);
     codec_u64(codec, &word->list_hash);
-    CODEC_NUMBER(codec, word->state, FOUNDING_MEMBER);
+    uint32_t state =
+        word->abstains && word->state == FOUNDING_EMPTY ? STATE_ABSTAINING : (uint32_t)word->state;
+    CODEC_NUMBER(codec, state, STATE_ABSTAINING);
+    if (codec_reading(codec)) {
+        word->abstains = state == STATE_ABSTAINING;
+        word->state = word->abstains ? FOUNDING_EMPTY : (enum founding_state)state;
+    }
     codec_raw(codec, word->cluster_id, sizeof word->cluster_id);
     if (codec_reading(codec) && word->state == 0)
         codec_fail(codec);

@@ -36,7 +36,8 @@ typedef enum err cluster_admit_fn(struct io *io, void *context,
 struct cluster_options {
     const struct host_list *list; /* copied, as are the next ones */
     struct slice secret;
-    bool plain; /* no encryption between hosts: for closed networks */
+    bool joins_only; /* it cannot keep the metadata, and so never founds a cluster */
+    bool plain;      /* no encryption between hosts: for closed networks */
     /* What the drives say; zeros and empty: nothing yet. */
     uint8_t cluster_id[CLUSTER_ID_BYTES];
     uint64_t node_id;
@@ -61,7 +62,8 @@ uint64_t cluster_kept_starts(struct slice kept);
 enum err cluster_open(struct io *io, const struct cluster_options *options,
                       struct cluster **out_cluster);
 /* Waits as long as it takes, and says in the log for whom. ERR_MISMATCH: the drives are of another
- * cluster than the other hosts. ERR_FENCED: cluster_was_removed. */
+ * cluster than the other hosts. ERR_FENCED: cluster_was_removed. ERR_INVALID: there is no cluster,
+ * and no host of the list can found one. */
 enum err cluster_meet(struct io *io, struct cluster *cluster);
 /* This host makes the cluster; false: it has joined one. */
 bool cluster_founds(const struct cluster *cluster);

@@ -6,6 +6,8 @@
  * In between was a moment without a cluster. Who answers the second question takes no answer any
  * more to what it asked before, so a cluster that was gone in that moment is not joined later.
  *
+ * A host that cannot keep the metadata abstains; the first that does not is then the founder.
+ *
  * So there are never two clusters as long as one host of the list remembers the first. */
 #pragma once
 #include "cluster/members.h"
@@ -22,6 +24,7 @@ struct founding_word {
     uint64_t first_life; /* of the host that it reached as the first of the list; 0: none */
     uint64_t list_hash;
     enum founding_state state;
+    bool abstains; /* from founding; only told while the state is FOUNDING_EMPTY */
     uint8_t cluster_id[CLUSTER_ID_BYTES]; /* zeros while empty */
 };
 void founding_word_walk(struct codec *codec, struct founding_word *word);
@@ -34,6 +37,7 @@ struct founding {
     bool claims; /* the second question */
     struct {
         uint64_t life;
+        bool abstains;
         bool agrees; /* in this round: there is no cluster, and we are to found it */
     } others[CLUSTER_HOSTS_MAX];
 };
@@ -41,6 +45,11 @@ struct founding {
 /* `life` is not 0. A list of one founds at once. Also for a host that was cut off before it was
  * settled: nobody relies on what its drives say. */
 void founding_begin(struct founding *founding, const struct host_list *list, uint64_t life);
+/* The same for a host that only joins. */
+void founding_begin_abstaining(struct founding *founding, const struct host_list *list,
+                               uint64_t life);
+/* Every host of the list has said that it has no cluster and abstains. */
+bool founding_lacks_founder(const struct founding *founding);
 /* For a member of a cluster that starts again. */
 void founding_begin_member(struct founding *founding, const struct host_list *list, uint64_t life,
                            const uint8_t cluster_id[CLUSTER_ID_BYTES]);

@@ -44,6 +44,7 @@ struct message {
 struct world {
     unsigned seed;
     uint32_t count;
+    bool has_roles; /* at each start, any host but the last may abstain */
     uint64_t lives, clusters;
     uint64_t made; /* the newest cluster that has its metadata */
     struct host hosts[HOSTS_MAX];
@@ -70,6 +71,8 @@ static void start(struct world *world, uint32_t place)
     id_of(host->drives, id);
     if (host->settled)
         founding_begin_member(&host->founding, &list, ++world->lives, id);
+    else if (world->has_roles && place + 1 < world->count && draw(world, 2) == 0)
+        founding_begin_abstaining(&host->founding, &list, ++world->lives);
     else
         founding_begin(&host->founding, &list, ++world->lives);
 }
@@ -158,6 +161,8 @@ static const char *judge(const struct world *world)
         uint64_t cluster = cluster_of(host);
         if (cluster != 0 && found != 0 && cluster != found)
             return "two clusters";
+        if (is_founder(host) && host->founding.own.abstains)
+            return "a host that abstains founds";
         if (cluster > world->made && !is_founder(host))
             return "a cluster is joined before it is made";
         found = cluster != 0 ? cluster : found;
@@ -218,10 +223,11 @@ static void calm_down(struct world *world)
 }
 
 /* What is wrong; NULL. */
-static const char *live(unsigned seed)
+static const char *live(unsigned seed, bool has_roles)
 {
     uint32_t stretch = 0;
-    struct world world = {.seed = seed, .count = 2 + seed % (HOSTS_MAX - 1)};
+    struct world world = {
+        .seed = seed, .count = 2 + seed % (HOSTS_MAX - 1), .has_roles = has_roles};
     for (uint32_t i = 0; i < world.count; i++)
         start(&world, i);
     static const uint32_t restarts[] = {0, 1, 5, 40};
@@ -244,7 +250,9 @@ static void one_cluster_comes_of_any_start(void **state)
     (void)state;
     unsigned wrong = 0;
     for (unsigned seed = (unsigned)seeds_first(); seed < seeds_end(10000) && wrong == 0; seed++) {
-        const char *what = live(seed);
+        const char *what = live(seed, false);
+        if (what == NULL && seed % 4 == 0)
+            what = live(seed, true);
         if (what != NULL) {
             printf("seed=%u: %s\n", seed, what);
             wrong = seed;
@@ -327,6 +335,24 @@ static void only_the_first_name_founds(void **state)
     }
 }
 
+static void a_list_in_which_all_abstain_is_noticed(void **state)
+{
+    (void)state;
+    struct host_list list = list_of(2, 1);
+    struct founding second;
+    founding_begin_abstaining(&second, &list, 7);
+    assert_false(founding_lacks_founder(&second));
+    struct founding_word word = empty_word(&second, 8);
+    founding_hear(&second, 0, second.round, &word);
+    assert_true(founding_lacks_founder(&second));
+    word.abstains = false; /* it was started again with another role */
+    founding_hear(&second, 0, second.round, &word);
+    assert_false(founding_lacks_founder(&second));
+    list = list_of(1, 0);
+    founding_begin_abstaining(&second, &list, 7);
+    assert_true(founding_lacks_founder(&second));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +360,7 @@ int main(void)
         cmocka_unit_test(only_who_agrees_lets_found),
         cmocka_unit_test(who_started_anew_is_asked_again),
         cmocka_unit_test(only_the_first_name_founds),
+        cmocka_unit_test(a_list_in_which_all_abstain_is_noticed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

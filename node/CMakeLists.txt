@@ -4,7 +4,7 @@ add_subdirectory(backup)
 shale_library(node
     SOURCES credentials.c decommission.c health.c node.c node_cluster.c node_fence.c node_metadata.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
-            traffic.c node_kms.c upgrade.c
+            traffic.c node_kms.c node_roles.c upgrade.c
     HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/traffic.h
     USES cluster cluster_metadata PkgConfig::CRYPTO

@@ -5,21 +5,27 @@
 #include "cluster/cluster.h"
 #include "meta/voters.h"
 #include "storaged/audit.h"
+#include "storaged/topology.h"
 
 enum { AUDIT_TIMEOUT_S = 4, PUBLISH_MS = 2000 };
 
 /* --- metadata --- */
 
+/* Those that may keep a replica. */
 static void list_hosts(struct io *io, struct node *node, struct tolerance_layout *out)
 {
     uint64_t ids[1 + CLUSTER_HOSTS_MAX] = {0}; /* the first is this host */
     const struct cluster *cluster = node_cluster(node);
-    out->host_count = 1;
+    const struct storage *storage = node_storage(node);
+    uint32_t count = 1;
     if (cluster != NULL)
-        out->host_count += connections_list(io, cluster_connections(cluster), ids + 1);
-    for (uint32_t i = 0; i < out->host_count; i++)
-        out->hosts[i] = (struct tolerance_host){
-            .id = ids[i], .zone = audit_zone_of(node_storage(node), ids[i]), .drives = 1};
+        count += connections_list(io, cluster_connections(cluster), ids + 1);
+    out->host_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (host_roles_include(storage_host_roles(storage, ids[i]), HOST_ROLE_META))
+            out->hosts[out->host_count++] = (struct tolerance_host){
+                .id = ids[i], .zone = audit_zone_of(storage, ids[i]), .drives = 1};
+    }
 }
 
 static struct assessment assess_voters(struct node *node, const struct meta_voter_set *voters,

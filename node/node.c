@@ -442,6 +442,7 @@ static enum err services_start(struct io *io, const struct node_options *options
 static enum err start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct storage_options storage = {
+        .roles = options->roles,
         .directories = options->directories,
         .directory_count = options->directory_count,
         .unfit = options->unfit,

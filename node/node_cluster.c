@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "node_roles.h"
 #include "removal_files.h"
 #include "storaged/drive_file.h"
 
@@ -220,6 +221,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .list = options->cluster->hosts,
         .secret = options->cluster->secret,
         .plain = options->cluster->plain,
+        .joins_only = !host_roles_include(options->roles, HOST_ROLE_META),
         .node_id = identity->node_id,
         .kept = bytes_slice(&kept),
         .settled = cluster->had_metadata,
@@ -251,6 +253,7 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
         return err;
     TRY(open_cluster(io, options, cluster, out_identity));
     rpc_handle(cluster_rpc(cluster->cluster), KIND_SEAL_KEY, handle_key, cluster);
+    node_roles_serve(cluster);
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
                                        cluster_connections(cluster->cluster), options->metrics);
     cluster->service = storage_service_new(io, cluster_rpc(cluster->cluster));
@@ -260,6 +263,7 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
         removal_marker_write(io, options);
     }
     TRY(err);
+    TRY(node_roles_check_level(io, cluster));
     memcpy(out_identity->cluster_id, cluster_id_of(cluster->cluster),
            sizeof out_identity->cluster_id);
     return OK;
@@ -281,6 +285,7 @@ void node_cluster_leave_storage(struct io *io, struct node_cluster *cluster)
     endpoints_stop(io, cluster->endpoints);
     if (cluster->cluster != NULL)
         cluster_rest(io, cluster->cluster);
+    cluster->storage = NULL;
 }
 
 void node_cluster_stop(struct io *io, struct node_cluster *cluster)

@@ -13,7 +13,7 @@ struct node_cluster {
     struct io *home;
     const struct node_options *options;
     struct node_fence *fence;
-    struct storage *storage; /* once it is open */
+    struct storage *storage; /* while it is open */
     struct cluster *cluster;
     struct cluster_clock *clock;
     bool had_metadata;        /* at its start */

@@ -408,6 +408,7 @@ static struct drive_status status_of(struct storage *storage, const struct known
         .id = known->entry.id,
         .state = drives_state(known),
         .fresh = known->fresh,
+        .metadata_only = !host_roles_include(storage->options.roles, HOST_ROLE_STORAGE),
         .slots = volumes_slots_on(storage, &known->entry.id),
     };
     struct drive *drive = known->drive;

@@ -29,11 +29,12 @@ struct target {
     _Atomic uint32_t late;    /* shards that their blocks went on without */
     _Atomic uint32_t overdue; /* reads that others were asked in the place of */
     struct latency read_latency;
-    _Atomic bool slow;     /* reads go around it */
-    _Atomic bool draining; /* the metadata says so */
-    uint32_t slow_ticks;   /* until it is given another chance; home reactor */
-    bool registered;       /* at the metadata service, in this life; home reactor */
-    bool lost;             /* of another host: given up, and rebuilt elsewhere */
+    _Atomic bool slow;          /* reads go around it */
+    _Atomic bool draining;      /* takes no new shards: by its standing, or for the next reason */
+    _Atomic bool metadata_only; /* its host lacks the storage role */
+    uint32_t slow_ticks;        /* until it is given another chance; home reactor */
+    bool registered;            /* at the metadata service, in this life; home reactor */
+    bool lost;                  /* of another host: given up, and rebuilt elsewhere */
 };
 
 /* May take new blocks: here, not fenced, and it answers. NULL: a drive that is not known. */

@@ -359,6 +359,8 @@ static enum err check_promise(struct storage *storage, uint32_t formats, const c
         usable += storage->known[i].state == ROSTER_HERE;
     }
     *out_reason = NULL;
+    if (!host_roles_include(options->roles, HOST_ROLE_STORAGE))
+        return OK; /* the number of its drives says nothing about the cluster's parity */
     /* In a cluster the drives of all hosts count; topology.c reports a flag that does not fit. */
     if (storage->peers.find == NULL &&
         (uint32_t)wanted.data_shards + wanted.parity_shards > members)
@@ -483,7 +485,8 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     TRY(format_new(io, storage, roster, found));
     warn_of_shared_devices(storage);
     TRY(drives_write_tables(io, storage));
-    if (storage->known_count == 1 && storage->parity_floor == 0)
+    if (storage->known_count == 1 && storage->parity_floor == 0 &&
+        host_roles_are_all(storage->options.roles))
         log_warn("storage: single drive, no redundancy: a drive failure loses all data");
     return OK;
 }

@@ -23,7 +23,7 @@ enum drive_state drives_state(const struct known_drive *known)
         return DRIVE_STATE_FENCED;
     if (atomic_load(&drive->health.hangs))
         return DRIVE_STATE_HANGING;
-    if (atomic_load(&known->target->draining))
+    if (atomic_load(&known->target->draining) && !atomic_load(&known->target->metadata_only))
         return DRIVE_STATE_DRAINING;
     return atomic_load(&drive->health.full) || atomic_load(&drive->health.refused_bytes) > 0
                ? DRIVE_STATE_FULL

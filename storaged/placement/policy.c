@@ -7,15 +7,26 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { HOST_FLAGS_VERSION = 1, DOMAINS_MIN = 3 };
+enum { HOST_FLAGS_VERSION = 1, HOST_FLAGS_VERSION_ROLES = 2, DOMAINS_MIN = 3 };
 
+/* A host with all roles writes the version that every release reads. */
 void host_flags_walk(struct codec *codec, struct host_flags *flags)
 {
-    codec_version(codec, HOST_FLAGS_VERSION);
+    struct slice input = codec->in.rest;
+    bool has_roles = codec_reading(codec)
+                         ? input.bytes > 0 && input.data[0] == HOST_FLAGS_VERSION_ROLES
+                         : !host_roles_are_all(flags->roles);
+    codec_version(codec, has_roles ? HOST_FLAGS_VERSION_ROLES : HOST_FLAGS_VERSION);
     codec_text(codec, flags->location.zone, sizeof flags->location.zone);
     codec_text(codec, flags->location.rack, sizeof flags->location.rack);
     CODEC_NUMBER(codec, flags->redundancy.data_shards, CODEC_DATA_SHARDS_MAX);
     CODEC_NUMBER(codec, flags->redundancy.parity_shards, CODEC_PARITY_SHARDS_MAX);
+    if (has_roles)
+        CODEC_NUMBER(codec, flags->roles, HOST_ROLES_ALL);
+    else if (codec_reading(codec))
+        flags->roles = 0;
+    if (has_roles && host_roles_are_all(flags->roles))
+        codec_fail(codec);
 }
 
 static uint32_t smaller(uint32_t a, uint32_t b)
@@ -39,12 +50,23 @@ const struct layout_host *layout_find(const struct layout *layout, uint64_t id)
     return NULL;
 }
 
-struct layout layout_remaining(const struct layout *layout)
+bool layout_stores_shards(const struct layout *layout, uint64_t id)
+{
+    const struct layout_host *host = layout_find(layout, id);
+    return host == NULL || host_roles_include(host->flags.roles, HOST_ROLE_STORAGE);
+}
+
+static bool remains_with(const struct layout_host *host, enum host_role role)
+{
+    return !host->leaving && host_roles_include(host->flags.roles, role);
+}
+
+struct layout layout_remaining(const struct layout *layout, enum host_role role)
 {
     struct layout remaining = *layout;
     remaining.host_count = 0;
     for (uint32_t i = 0; i < layout->host_count; i++) {
-        if (!layout->hosts[i].leaving)
+        if (remains_with(&layout->hosts[i], role))
             remaining.hosts[remaining.host_count++] = layout->hosts[i];
     }
     return remaining;
@@ -67,7 +89,7 @@ struct spread_site layout_site(const struct layout *layout, uint64_t id)
 
 /* The zones or the racks of a layout. */
 struct census {
-    uint32_t labeled_hosts;
+    uint32_t labeled_hosts, meta_hosts;
     uint32_t domains, domains_with_drives;
     uint32_t voter_seats; /* if no domain may hold more than two of five voters */
     uint32_t drives_max;  /* of one domain */
@@ -77,6 +99,7 @@ static struct census take_census(const struct layout *layout, enum failure_domai
 {
     struct census census = {0};
     uint32_t hosts[META_HOSTS_MAX + 1] = {0};
+    uint32_t meta_hosts[META_HOSTS_MAX + 1] = {0};
     uint32_t drives[META_HOSTS_MAX + 1] = {0};
     for (uint32_t i = 0; i < layout->host_count; i++) {
         const struct layout_host *host = &layout->hosts[i];
@@ -85,12 +108,14 @@ static struct census take_census(const struct layout *layout, enum failure_domai
         uint8_t number = domain == DOMAIN_ZONE ? site.zone : site.rack;
         census.labeled_hosts += (domain == DOMAIN_ZONE ? location->zone : location->rack)[0] != 0;
         hosts[number]++;
+        meta_hosts[number] += host_roles_include(host->flags.roles, HOST_ROLE_META);
         drives[number] += host->drives;
     }
     for (uint32_t number = 1; number <= layout->host_count; number++) {
         census.domains += hosts[number] > 0;
         census.domains_with_drives += drives[number] > 0;
-        census.voter_seats += smaller(hosts[number], 2);
+        census.meta_hosts += meta_hosts[number];
+        census.voter_seats += smaller(meta_hosts[number], 2);
         census.drives_max = larger(census.drives_max, drives[number]);
     }
     return census;
@@ -104,7 +129,7 @@ static const char *domain_obstacle(const struct layout *layout, enum failure_dom
         return "some hosts have no label; label every host";
     if (census.domains < DOMAINS_MIN || census.domains_with_drives < 2)
         return "there are fewer than three; add hosts in another one";
-    if (layout->host_count >= 5 && census.voter_seats < 5)
+    if (census.meta_hosts >= 5 && census.voter_seats < 5)
         return "one of them must hold three of the five metadata voters; add a host to another one";
     return NULL;
 }
@@ -208,7 +233,7 @@ struct storage_policy policy_derive(const struct layout *layout)
 
 struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class)
 {
-    struct layout remaining = layout_remaining(layout);
+    struct layout remaining = layout_remaining(layout, HOST_ROLE_STORAGE);
     layout = &remaining;
     uint32_t failures = host_failures_promised(layout);
     struct redundancy stored = layout_profile(layout, storage_class);
@@ -251,7 +276,7 @@ uint8_t policy_parity_after_removal(struct layout layout, const struct drive_rec
 
 struct tolerance policy_metadata_tolerance(const struct layout *layout)
 {
-    struct layout remaining = layout_remaining(layout);
+    struct layout remaining = layout_remaining(layout, HOST_ROLE_META);
     uint32_t members = remaining.host_count;
     uint32_t drives_min = STORAGE_DRIVES_MAX;
     remaining.host_count = 0;
@@ -343,14 +368,32 @@ static void explain_domain(const struct layout *layout, enum failure_domain doma
                    domain == DOMAIN_ZONE ? "zone" : "rack", obstacle);
 }
 
+/* Among hosts with all roles this is no surprise, because the data then has as few hosts. */
+static void explain_meta_hosts(const struct layout *layout, char *out_text)
+{
+    uint32_t hosts = 0;
+    uint32_t meta_hosts = 0;
+    for (uint32_t i = 0; i < layout->host_count; i++) {
+        hosts += !layout->hosts[i].leaving;
+        meta_hosts += remains_with(&layout->hosts[i], HOST_ROLE_META);
+    }
+    if (meta_hosts >= 3 || hosts < 3)
+        return;
+    size_t used = strlen(out_text);
+    (void)snprintf(out_text + used, STORAGE_POLICY_WARNING_BYTES - used, /* may be cut off */
+                   "%scannot tolerate the loss of a metadata host: %u of the %u hosts can keep a "
+                   "replica, and it takes 3; add hosts with `shale meta`",
+                   used > 0 ? ". Also, " : "", meta_hosts, hosts);
+}
+
 void policy_explain(const struct layout *layout, struct storage_policy policy,
                     char out_text[STORAGE_POLICY_WARNING_BYTES])
 {
-    struct layout remaining = layout_remaining(layout);
-    layout = &remaining;
+    struct layout remaining = layout_remaining(layout, HOST_ROLE_STORAGE);
     out_text[0] = '\0';
-    explain_redundancy(layout, policy, out_text);
-    explain_domain(layout, DOMAIN_ZONE, out_text);
+    explain_redundancy(&remaining, policy, out_text);
+    explain_domain(&remaining, DOMAIN_ZONE, out_text);
     if (policy.domain != DOMAIN_ZONE)
-        explain_domain(layout, DOMAIN_RACK, out_text);
+        explain_domain(&remaining, DOMAIN_RACK, out_text);
+    explain_meta_hosts(layout, out_text);
 }

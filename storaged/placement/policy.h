@@ -10,6 +10,7 @@
 struct host_flags {
     struct host_location location;
     struct redundancy redundancy; /* {0, 0}: no --redundancy */
+    uint32_t roles;               /* of enum host_role; 0: all */
 };
 /* Encode or decode; decoding is safe on any bytes. */
 void host_flags_walk(struct codec *codec, struct host_flags *flags);
@@ -34,15 +35,19 @@ struct layout {
 /* NULL: not a member. */
 const struct layout_host *layout_find(const struct layout *layout, uint64_t id);
 
-/* The layout without its leaving hosts. Zones and racks are numbered differently in it. */
-struct layout layout_remaining(const struct layout *layout);
+/* False only for a member that is known to lack the storage role. */
+bool layout_stores_shards(const struct layout *layout, uint64_t id);
+
+/* The hosts that have `role` and are not leaving. Zones and racks are numbered differently in the
+ * result. */
+struct layout layout_remaining(const struct layout *layout, enum host_role role);
 
 /* The site of a host; its zone and rack are 0 if it is not a member. Hosts without a label share
  * one zone or rack. */
 struct spread_site layout_site(const struct layout *layout, uint64_t id);
 
-/* The policy of the hosts that remain. Its profile is {0, 0} if their drives cannot hold any block
- * with the required parity. */
+/* The policy of the storage hosts that remain. Its profile is {0, 0} if their drives cannot hold
+ * any block with the required parity. */
 struct storage_policy policy_derive(const struct layout *layout);
 
 /* The same for the volumes of one storage class; policy_derive is that of class 0. */
@@ -53,8 +58,9 @@ struct storage_policy policy_derive_class(const struct layout *layout, uint8_t s
 uint8_t policy_parity_after_removal(struct layout layout, const struct drive_record *drives,
                                     uint32_t count);
 
-/* What the metadata tolerates once its voters are spread over the hosts that remain. A host without
- * drives counts as failed. Of two hosts either may hold the voters, so the worse case applies. */
+/* What the metadata tolerates once its voters are spread over the hosts with the meta role that
+ * remain. A host without drives counts as failed. Of two hosts either may hold the voters, so the
+ * worse case applies. */
 struct tolerance policy_metadata_tolerance(const struct layout *layout);
 
 /* The profile that an operator has set for the class or for class 0. {0, 0}: there is none. */

@@ -55,7 +55,7 @@ static enum ladder_standing standing_of(const struct target *target, uint64_t ti
     return atomic_load(&target->slow) ? LADDER_SLOW : LADDER_GOOD;
 }
 
-/* The drives that were not given up; NULL for one of this host that is missing. */
+/* The drives of storage hosts that were not given up; NULL for one of this host that is missing. */
 struct member_drives {
     struct target *targets[LADDER_DRIVES_MAX];
     enum ladder_standing standings[LADDER_DRIVES_MAX];
@@ -65,13 +65,15 @@ struct member_drives {
 static void list_members(const struct storage *storage, struct member_drives *out)
 {
     out->count = 0;
-    for (uint32_t i = 0; i < storage->known_count; i++) {
+    bool stores_shards = host_roles_include(storage->options.roles, HOST_ROLE_STORAGE);
+    for (uint32_t i = 0; stores_shards && i < storage->known_count; i++) {
         if (storage->known[i].state != ROSTER_LOST)
             out->targets[out->count++] = storage->known[i].target;
     }
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target->host != 0 && !target->lost && out->count < LADDER_DRIVES_MAX)
+        if (target->host != 0 && !target->lost && !atomic_load(&target->metadata_only) &&
+            out->count < LADDER_DRIVES_MAX)
             out->targets[out->count++] = target;
     }
 }
@@ -138,15 +140,18 @@ void room_look_class(const struct storage *storage, uint8_t storage_class, struc
 
 /* --- space for the metadata --- */
 
-/* Every host stores the metadata, and with it the small objects, whichever host a request reaches.
- * So in a cluster they are refused when a majority of the hosts cannot take them, not when one
- * cannot. */
+/* Hosts with the meta role store the small objects, whichever host a request reaches. So in a
+ * cluster they are refused when a majority of the voters cannot take them, not when one cannot. */
 static bool most_hosts_are_full(const struct storage *storage)
 {
     const struct layout *layout = &storage->topology->layout;
     uint32_t full = 0;
     uint32_t roomy = 0;
+    uint32_t meta_hosts = 0;
     for (uint32_t i = 0; i < layout->host_count; i++) {
+        if (!host_roles_include(layout->hosts[i].flags.roles, HOST_ROLE_META))
+            continue;
+        meta_hosts++;
         uint64_t host = layout->hosts[i].id == storage->identity.node_id ? 0 : layout->hosts[i].id;
         bool is_online = false;
         bool has_space = false;
@@ -160,14 +165,15 @@ static bool most_hosts_are_full(const struct storage *storage)
         roomy += has_space;
         full += is_online && !has_space;
     }
-    uint32_t voters = layout->host_count >= 5 ? 5 : 3;
+    uint32_t voters = meta_hosts >= 5 ? 5 : meta_hosts >= 3 ? 3 : 1;
     return full > 0 && roomy <= voters / 2;
 }
 
 void room_check_metadata_space(struct storage *storage)
 {
     enum metadata_space space = METADATA_SPACE_LOCAL;
-    if (storage->topology->layout.host_count >= 3)
+    if (storage->topology->layout.host_count >= 3 ||
+        !host_roles_include(storage->options.roles, HOST_ROLE_META))
         space = most_hosts_are_full(storage) ? METADATA_SPACE_LACKING : METADATA_SPACE_ENOUGH;
     atomic_store(&storage->metadata_space, space);
 }
@@ -211,7 +217,16 @@ static const char *text_of(enum storage_writes writes)
     return "unknown";
 }
 
-/* Two causes of STORAGE_WRITES_NO_DRIVES need another remedy than putting drives back. */
+static bool lacks_storage_hosts(const struct layout *layout)
+{
+    for (uint32_t i = 0; i < layout->host_count; i++) {
+        if (host_roles_include(layout->hosts[i].flags.roles, HOST_ROLE_STORAGE))
+            return false;
+    }
+    return layout->host_count > 0;
+}
+
+/* Some causes of STORAGE_WRITES_NO_DRIVES need another remedy than putting drives back. */
 static const char *explain_writes(const struct storage *storage, enum storage_writes writes,
                                   struct redundancy usual)
 {
@@ -222,6 +237,9 @@ static const char *explain_writes(const struct storage *storage, enum storage_wr
                "committed to earlier, in a cluster or with more drives; add drives, start it with "
                "its --cluster list if it had one, or restart it once with --accept-loss to lower "
                "the parity";
+    if (lacks_storage_hosts(&storage->topology->layout))
+        return "cannot store new objects (503): no host stores shards; add hosts with `shale "
+               "storaged`";
     if (storage->topology->layout.host_count == 2 && hosts_count(storage).here == 1)
         return "cannot store new objects (503): they need drives on both hosts; bring the other "
                "host back or start an empty one at its address. If it is gone for good, restart "

@@ -17,7 +17,14 @@
 
 static struct host_flags own_flags(const struct storage *storage)
 {
-    return (struct host_flags){storage->options.location, storage->options.redundancy};
+    return (struct host_flags){storage->options.location, storage->options.redundancy,
+                               storage->options.roles};
+}
+
+/* A gateway has no drives. It reads the layout, but is no part of it. */
+static bool is_member(const struct storage *storage)
+{
+    return storage->options.directory_count > 0;
 }
 
 static bool has_labels(const struct storage *storage)
@@ -29,6 +36,38 @@ static bool has_labels(const struct storage *storage)
 static uint64_t node_id_of(const struct storage *storage, uint64_t host)
 {
     return host == 0 ? storage->identity.node_id : host;
+}
+
+/* Giving up the storage role would move data and narrow the profile without the checks of a drain,
+ * so the operator drains first. Once the role is given up, the planner moves any slot that
+ * came in between. */
+static enum err check_holds_no_shards(struct io *io, struct storage *storage)
+{
+    AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
+    struct host_flags former = {0};
+    enum err err =
+        meta_setting_find(io, storage->meta, SETTING_HOST, storage->identity.node_id, &stored);
+    if (err != ERR_NOT_FOUND) {
+        TRY(err);
+        struct codec codec = codec_reader(bytes_slice(&stored));
+        host_flags_walk(&codec, &former);
+        TRY(codec_finish(&codec, "host topology setting"));
+    }
+    if (!host_roles_include(former.roles, HOST_ROLE_STORAGE))
+        return OK;
+    TRY(volumes_refresh(io, storage));
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        const struct known_drive *known = &storage->known[i];
+        if (known->state == ROSTER_LOST || volumes_slots_on(storage, &known->entry.id) == 0)
+            continue;
+        log_error("storage: cannot start as `shale %s`: %s holds shards; start the host with "
+                  "`shale %s` and empty its drives with `shale admin drives drain`, or give the "
+                  "new role to a host with empty drives",
+                  host_roles_command(storage->options.roles), known->entry.path,
+                  host_roles_command(former.roles));
+        return ERR_MISMATCH;
+    }
+    return OK;
 }
 
 enum err topology_publish(struct io *io, struct storage *storage)
@@ -44,8 +83,17 @@ enum err topology_publish(struct io *io, struct storage *storage)
     }
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
+    /* The start has checked that every member supports the level, so it is about to rise. */
+    if (level < FEATURE_LEVEL_9 && !host_roles_are_all(storage->options.roles))
+        return FAIL(ERR_BUSY, "separate roles need feature level 9 level=%u", level);
     if (level < FEATURE_LEVEL_5)
         return OK;
+    if (!is_member(storage)) {
+        topology->published = true;
+        return OK;
+    }
+    if (!host_roles_include(storage->options.roles, HOST_ROLE_STORAGE))
+        TRY(check_holds_no_shards(io, storage));
     struct host_flags flags = own_flags(storage);
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&value);
@@ -65,9 +113,9 @@ static struct layout_host *member_entry(struct io *io, const struct storage *sto
     const struct layout_host *known = layout_find(layout, id);
     if (known != NULL)
         return &layout->hosts[known - layout->hosts];
-    bool is_member = id == storage->identity.node_id ||
+    bool is_listed = id == storage->identity.node_id ||
                      storage->peers.find(io, storage->peers.context, id) != NULL;
-    if (!is_member || layout->host_count == META_HOSTS_MAX)
+    if (!is_listed || layout->host_count == META_HOSTS_MAX)
         return NULL;
     layout->hosts[layout->host_count] = (struct layout_host){.id = id};
     return &layout->hosts[layout->host_count++];
@@ -97,11 +145,12 @@ static enum err load_layout(struct io *io, const struct storage *storage,
                             const struct drive_page *drives, struct layout *out)
 {
     *out = (struct layout){.host_count = 0};
-    struct layout_host *own = member_entry(io, storage, out, storage->identity.node_id);
-    assert(own != NULL);
+    struct layout_host *own =
+        is_member(storage) ? member_entry(io, storage, out, storage->identity.node_id) : NULL;
     TRY(load_flags(io, storage, out));
     TRY(profile_settings_load(io, storage, out));
-    own->flags = own_flags(storage);
+    if (own != NULL)
+        own->flags = own_flags(storage);
     for (uint32_t i = 0; i < drives->count; i++) {
         struct layout_host *host = member_entry(io, storage, out, drives->drives[i].node_id);
         if (host != NULL && drives->drives[i].standing != DRIVE_LOST &&
@@ -190,7 +239,8 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
         parity = parity < committed ? parity : committed;
     }
     layout->parity_committed = committed;
-    if (!storage->topology->published || layout->host_count < 2 || is_incomplete(storage, layout))
+    if (!storage->topology->published || !is_member(storage) || layout->host_count < 2 ||
+        is_incomplete(storage, layout))
         return OK;
     bool lowers = (storage->options.accepts_loss || removal_lowers) && parity < committed;
     bool raises = storage_is_steward(storage) && (parity > committed || !exists);
@@ -302,7 +352,7 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     memcpy(topology->warning, warning, sizeof warning);
     pthread_mutex_unlock(storage->mutex);
     atomic_store(&topology->is_shared, topology->published);
-    if (is_incomplete(storage, &layout))
+    if (is_incomplete(storage, &layout) || !is_member(storage))
         return OK;
     return record_parity(io, storage, policy.profile.parity_shards);
 }
@@ -364,6 +414,18 @@ struct host_location storage_host_location(const struct storage *storage, uint64
     struct host_location location = host != NULL ? host->flags.location : (struct host_location){0};
     pthread_mutex_unlock(storage->mutex);
     return location;
+}
+
+uint32_t storage_host_roles(const struct storage *storage, uint64_t node_id)
+{
+    uint32_t roles = storage->options.roles;
+    if (node_id_of(storage, node_id) != storage->identity.node_id) {
+        pthread_mutex_lock(storage->mutex);
+        const struct layout_host *host = layout_find(&storage->topology->layout, node_id);
+        roles = host != NULL ? host->flags.roles : 0;
+        pthread_mutex_unlock(storage->mutex);
+    }
+    return roles != 0 ? roles : HOST_ROLES_ALL;
 }
 
 static struct spread_site site_of(const struct storage *storage, uint64_t host)

@@ -43,7 +43,7 @@ static double cluster_fill(const struct storage *storage)
 {
     double capacity = 1;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
-        if (!storage->targets[i]->lost)
+        if (!storage->targets[i]->lost && !atomic_load(&storage->targets[i]->metadata_only))
             capacity += (double)capacity_of(storage->targets[i]);
     }
     double fill = (double)storage->sweep.stored_bytes / capacity;

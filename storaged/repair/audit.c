@@ -78,8 +78,10 @@ enum err audit_open(struct io *io, struct storage *storage, struct audit **out_a
     audit->storage = storage;
     TRY(meta_drive_list(io, storage->meta, &audit->drives));
     for (uint32_t i = 0; i < audit->drives->count; i++) {
-        if (audit->drives->drives[i].standing == DRIVE_IN_SERVICE)
-            add_drive(audit, audit->drives->drives[i].node_id);
+        const struct drive_record *drive = &audit->drives->drives[i];
+        if (drive->standing == DRIVE_IN_SERVICE &&
+            host_roles_include(storage_host_roles(storage, drive->node_id), HOST_ROLE_STORAGE))
+            add_drive(audit, drive->node_id);
     }
     audit->target = find_target(storage, STORAGE_CLASS_STANDARD);
     enum err err = damage_fetch(io, storage, &audit->damage);

@@ -48,7 +48,7 @@ static struct tolerance metadata_tolerance(const struct snapshot *snapshot, stru
         layout.hosts[i].drives = 0;
         for (uint32_t j = 0; j < snapshot->records->count; j++)
             layout.hosts[i].drives += snapshot->records->drives[j].node_id == layout.hosts[i].id &&
-                                      snapshot->drives[j].standing == DRIVE_IN_SERVICE;
+                                      snapshot->records->drives[j].standing == DRIVE_IN_SERVICE;
     }
     return policy_metadata_tolerance(&layout);
 }

@@ -8,7 +8,7 @@ static enum drive_state state_of(const struct target *target)
 {
     if (atomic_load(&target->health->fenced) || atomic_load(&target->health->hangs))
         return DRIVE_STATE_MISSING;
-    if (atomic_load(&target->draining))
+    if (atomic_load(&target->draining) && !atomic_load(&target->metadata_only))
         return DRIVE_STATE_DRAINING;
     return atomic_load(&target->health->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }
@@ -28,6 +28,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             .directory = target->directory,
             .state = state_of(target),
             .slow = atomic_load(&target->slow),
+            .metadata_only = atomic_load(&target->metadata_only),
             .total_bytes = atomic_load(&target->health->total_bytes),
             .free_bytes = atomic_load(&target->health->free_bytes),
             .reserve_bytes = atomic_load(&target->health->reserve_bytes),

@@ -85,6 +85,15 @@ static bool may_return(struct io *io, const struct storage *storage,
     return true;
 }
 
+/* For the planner, a drive of a host without the storage role is one to be kept empty. */
+static enum drive_standing standing_of(const struct snapshot *snapshot,
+                                       const struct drive_record *record)
+{
+    bool stores_shards = layout_stores_shards(&snapshot->layout, record->node_id);
+    return record->standing == DRIVE_IN_SERVICE && !stores_shards ? DRIVE_DRAINING
+                                                                  : record->standing;
+}
+
 static void take_drives(struct io *io, const struct storage *storage, struct snapshot *snapshot)
 {
     uint32_t count = snapshot->records->count;
@@ -99,7 +108,7 @@ static void take_drives(struct io *io, const struct storage *storage, struct sna
                            target->drive == NULL ? target->directory : "");
         snapshot->drives[i] =
             (struct plan_drive){.site = site_of(snapshot, record->node_id),
-                                .standing = record->standing,
+                                .standing = standing_of(snapshot, record),
                                 .online = target_is_ok(target),
                                 .capacity_bytes = total > 0 ? total : record->capacity_bytes,
                                 .room_bytes = room_of(target),

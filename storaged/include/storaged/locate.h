@@ -11,6 +11,7 @@ struct other_drive {
     const char *directory; /* the end of it */
     enum drive_state state;
     bool slow;
+    bool metadata_only; /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
 };
 /* The drives of other hosts that are not given up: fills up to `max`, returns how many. */

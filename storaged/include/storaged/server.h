@@ -5,6 +5,7 @@
  * missing ones), storage_start with a metadata client registers drives, closes stale leases, makes
  * volumes and starts the background, storage_stop. Drives leave (fenced) and join while it runs. */
 #pragma once
+#include "base/host_role.h"
 #include "kv/kv.h"
 #include "meta/client.h"
 #include "meta/types.h"
@@ -48,6 +49,8 @@ struct storage_identity {
 };
 
 struct storage_options {
+    /* Of enum host_role; 0: all. Without the storage role, the drives take no shards. */
+    uint32_t roles;
     const char *const *directories;
     uint32_t directory_count; /* 1..STORAGE_DRIVES_MAX */
     /* By directory: why no drive can be made or used there, for the operator; NULL: it can. NULL
@@ -91,7 +94,8 @@ enum err storage_open(struct io *io, const struct storage_options *options,
                       struct storage **out_storage);
 /* Of the opened node. */
 const struct storage_identity *storage_identity_of(const struct storage *storage);
-/* Register drives, close leases of earlier starts, make or take volumes, start the collector. */
+/* Register drives, close leases of earlier starts, make or take volumes, start the collector.
+ * ERR_MISMATCH, with a log line: the host has given up the storage role, but still holds shards. */
 enum err storage_start(struct io *io, struct storage *storage, struct meta_client *meta);
 /* The same while the metadata service can only be read: reads go on, nothing is written or
  * collected until the next start. */
@@ -139,8 +143,9 @@ struct drive_status {
                               storage_drives or storage_stop */
     struct drive_id id;
     enum drive_state state;
-    bool fresh; /* formatted in this life: what was on the drive before it is gone */
-    bool slow;  /* read around */
+    bool fresh;         /* formatted in this life: what was on the drive before it is gone */
+    bool slow;          /* read around */
+    bool metadata_only; /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
     uint64_t segment_count, record_count, live_bytes;
     uint32_t slots; /* of volumes that name it */

@@ -1,8 +1,8 @@
 /* Where the hosts of a cluster are, and the redundancy policy that follows from it.
  *
- * Every host publishes its --zone, --rack and --redundancy in the replicated metadata, so all hosts
- * derive the same policy, also while some are offline. Below feature level 5 nothing is published
- * and a host knows only its own flags. All functions can be called from any reactor. */
+ * Every host publishes its roles, --zone, --rack and --redundancy in the metadata, so all hosts
+ * derive the same policy, also while some are offline. Below feature level 5 nothing is
+ * published and a host knows only its own flags. All functions can be called from any reactor. */
 #pragma once
 #include "storaged/server.h"
 
@@ -31,6 +31,9 @@ bool storage_policy_warning(const struct storage *storage,
 
 /* The labels of a host; node id 0 is this host. Both are empty for an unknown host. */
 struct host_location storage_host_location(const struct storage *storage, uint64_t node_id);
+
+/* The roles of a host (enum host_role), never 0; node id 0 is this host. An unknown one has all. */
+uint32_t storage_host_roles(const struct storage *storage, uint64_t node_id);
 
 /* Numbers that are equal for hosts in the same zone or rack. The level that the policy protects
  * comes first. Both are 0 for an unknown host. */

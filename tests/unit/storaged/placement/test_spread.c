@@ -308,21 +308,80 @@ static void the_metadata_tolerates_a_minority_of_its_voters(void **state)
     assert_int_equal(policy_metadata_tolerance(&layout).hosts, 1);
 }
 
-static void host_flags_survive_encoding_and_truncation_is_detected(void **state)
+/* One character per host: 'm' and 's' have one role, '*' has all. */
+static struct layout with_roles(struct layout layout, const char *roles)
+{
+    for (uint32_t i = 0; i < layout.host_count; i++)
+        layout.hosts[i].flags.roles = roles[i] == 'm'   ? HOST_ROLE_META
+                                      : roles[i] == 's' ? HOST_ROLE_STORAGE
+                                                        : 0;
+    return layout;
+}
+
+static void meta_hosts_do_not_change_the_policy(void **state)
 {
     (void)state;
-    struct host_flags flags = {{"eu-west-1a", "r7"}, {8, 3}};
+    uint64_t random = 78;
+    for (unsigned i = 0; i < 50; i++) {
+        struct layout layout = random_layout(&random);
+        for (uint32_t j = 0; j < layout.host_count; j++)
+            layout.hosts[j].flags.roles = HOST_ROLE_STORAGE;
+        struct storage_policy before = policy_derive(&layout);
+        for (uint64_t id = 100; id < 103; id++)
+            layout.hosts[layout.host_count++] =
+                (struct layout_host){.id = id, .flags.roles = HOST_ROLE_META, .drives = 4};
+        struct storage_policy after = policy_derive(&layout);
+        assert_memory_equal(&after.profile, &before.profile, sizeof after.profile);
+        assert_int_equal(after.host_failures, before.host_failures);
+        assert_int_equal(after.domain, before.domain);
+        assert_int_equal(after.parity_floor, before.parity_floor);
+    }
+    struct layout none = with_roles(layout_of("444", NULL, NULL), "mmm");
+    assert_int_equal(policy_derive(&none).profile.data_shards, 0);
+}
+
+static void only_hosts_with_the_meta_role_protect_the_metadata(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *roles;
+        int32_t hosts;
+    } cases[] = {{"mssssss", 0}, {"mmsssss", 0}, {"mmmssss", 1}, {"m**ssss", 1}, {"mmm**ss", 2}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct layout layout = with_roles(layout_of("1111111", NULL, NULL), cases[i].roles);
+        char warning[STORAGE_POLICY_WARNING_BYTES];
+        assert_int_equal(policy_metadata_tolerance(&layout).hosts, cases[i].hosts);
+        policy_explain(&layout, policy_derive(&layout), warning);
+        assert_int_equal(strstr(warning, "shale meta") != NULL, cases[i].hosts == 0);
+    }
+}
+
+/* `version`: the first byte of the encoding. */
+static void check_encoding(struct host_flags flags, uint8_t version)
+{
     AUTO_VALUE(bytes) value = {.max = 256};
     struct codec writer = codec_writer(&value);
     host_flags_walk(&writer, &flags);
+    assert_int_equal(value.data[0], version);
     for (size_t bytes = 0; bytes <= value.bytes; bytes++) {
         struct host_flags decoded = {0};
         struct codec reader = codec_reader(slice_of(value.data, bytes));
         host_flags_walk(&reader, &decoded);
         assert_int_equal(codec_finish(&reader, "flags") == OK, bytes == value.bytes);
-        if (bytes == value.bytes)
-            assert_memory_equal(&decoded, &flags, sizeof flags);
+        if (bytes < value.bytes)
+            continue;
+        assert_memory_equal(&decoded.location, &flags.location, sizeof flags.location);
+        assert_memory_equal(&decoded.redundancy, &flags.redundancy, sizeof flags.redundancy);
+        assert_int_equal(decoded.roles, flags.roles);
     }
+}
+
+/* Earlier releases read only version 1. */
+static void host_flags_survive_encoding_and_truncation_is_detected(void **state)
+{
+    (void)state;
+    check_encoding((struct host_flags){{"eu-west-1a", "r7"}, {8, 3}, 0}, 1);
+    check_encoding((struct host_flags){{"eu-west-1a", "r7"}, {8, 3}, HOST_ROLE_STORAGE}, 2);
 }
 
 /* --- new volumes --- */
@@ -513,6 +572,8 @@ int main(void)
         cmocka_unit_test(lost_drives_do_not_lower_the_committed_parity),
         cmocka_unit_test(a_drive_lost_during_a_removal_lowers_the_parity_no_further),
         cmocka_unit_test(the_metadata_tolerates_a_minority_of_its_voters),
+        cmocka_unit_test(meta_hosts_do_not_change_the_policy),
+        cmocka_unit_test(only_hosts_with_the_meta_role_protect_the_metadata),
         cmocka_unit_test(host_flags_survive_encoding_and_truncation_is_detected),
         cmocka_unit_test(writes_continue_and_survive_every_promised_failure),
         cmocka_unit_test(shards_are_spread_further_than_the_rule_demands),

@@ -101,6 +101,12 @@ static void register_metrics(struct server *server)
                                       "Bytes of request and response bodies in memory.");
     server->active = metrics_gauge(server->metrics, "shale_s3_requests_active", NULL,
                                    "S3 requests in progress.");
+    for (uint32_t role = 1; role < HOST_ROLES_ALL; role <<= 1) {
+        AUTO_STRING labels = mem_format("role=\"%s\"", host_role_name(role));
+        gauge_set(metrics_gauge(server->metrics, "shale_role", labels,
+                                "1 if this process has the role, otherwise 0."),
+                  host_roles_include(server->options->roles, role));
+    }
     metrics_on_collect(server->metrics, collect, server);
     process_metrics_register(server->metrics);
 }

@@ -36,19 +36,30 @@ static bool has_voter(struct node *node, uint64_t node_id)
     return false;
 }
 
+static json_t *describe_roles(uint32_t roles)
+{
+    json_t *names = json_array();
+    for (uint32_t role = 1; role < HOST_ROLES_ALL; role <<= 1) {
+        if (host_roles_include(roles, role))
+            (void)json_array_append_new(names, json_string(host_role_name(role)));
+    }
+    return names;
+}
+
 static json_t *describe_host(struct node *node, const struct host_line *host, uint64_t leader)
 {
     char id[2 * sizeof host->node_id + 1];
     (void)snprintf(id, sizeof id, "%016" PRIx64, host->node_id); /* it fits */
     struct host_location location = storage_host_location(node_storage(node), host->node_id);
-    return json_pack("{s:o, s:s, s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o}", "address",
+    return json_pack("{s:o, s:s, s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "address",
                      text_or_null(host->address), "id", id, "state", host->here ? "here" : "away",
                      "leads", (int)(host->here && host->node_id == leader), "votes",
                      (int)has_voter(node, host->node_id), "zone", text_or_null(location.zone),
                      "rack", text_or_null(location.rack), "seconds",
                      admin_json_number(host->seconds), "round_trip_us",
                      admin_json_number(host->latency_ns / 1000), "trouble",
-                     text_or_null(host->here ? NULL : host->trouble));
+                     text_or_null(host->here ? NULL : host->trouble), "roles",
+                     describe_roles(storage_host_roles(node_storage(node), host->node_id)));
 }
 
 static void add_others(struct io *io, struct node *node, uint64_t leader, json_t *list)

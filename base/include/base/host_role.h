@@ -24,6 +24,12 @@ static inline bool host_roles_are_all(uint32_t roles)
     return roles == 0 || roles == HOST_ROLES_ALL;
 }
 
+/* The name of one role in JSON and in metrics. */
+static inline const char *host_role_name(uint32_t role)
+{
+    return role == HOST_ROLE_GATEWAY ? "gateway" : role == HOST_ROLE_STORAGE ? "storage" : "meta";
+}
+
 /* The command that starts a process with these roles, without "shale": "server", "storaged". */
 static inline const char *host_roles_command(uint32_t roles)
 {

@@ -10,8 +10,9 @@ enum err client_propose(struct io *io, struct meta_client *client, const struct 
                         struct result *out_result);
 /* The same for commands that answer nothing but a verdict. */
 enum err client_command(struct io *io, struct meta_client *client, const struct command *command);
-enum err client_read(struct io *io, struct meta_client *client, meta_read_fn *fn, void *argument,
-                     bool memory_first);
+/* Answer a query (query.h) at a linearizable point. `query` is the struct of `type`. */
+enum err client_query(struct io *io, struct meta_client *client, const struct query_type *type,
+                      void *query);
 /* ERR_UNSUPPORTED: the cluster's feature level is lower. */
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
 /* A feature level that the cluster is known to have reached; 0 at first. */

@@ -1,15 +1,15 @@
 /* Typed calls over the metadata service of this process: buckets, identities, drives, volumes. */
 #include "meta/client.h"
 #include "calls.h"
+#include "meta/events.h"
 #include "meta/features.h"
+#include "query_access.h"
+#include "query_bucket.h"
 #include "seal.h"
-#include "state_events.h"
-#include "state_usage.h"
 
 enum {
     FIRST_GROUP = 1,      /* one group serves both roles for now */
     BUCKET_ATTEMPTS = 16, /* others may create and delete the same name meanwhile */
-    BUCKET_LIST_MAX = 10000,
 };
 
 struct meta_client {
@@ -108,10 +108,10 @@ enum err client_command(struct io *io, struct meta_client *client, const struct 
     return client_propose(io, client, command, &result);
 }
 
-enum err client_read(struct io *io, struct meta_client *client, meta_read_fn *fn, void *argument,
-                     bool memory_first)
+enum err client_query(struct io *io, struct meta_client *client, const struct query_type *type,
+                      void *query)
 {
-    return meta_group_read(io, client->group, fn, argument, memory_first);
+    return meta_group_query(io, client->group, type, query);
 }
 
 /* --- buckets --- (steps: state_bucket.c) */
@@ -201,70 +201,19 @@ enum err meta_bucket_create(struct io *io, struct meta_client *client, struct sl
     return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
 }
 
-struct bucket_find {
-    struct slice name;
-    struct bucket_row row;
-    bool has_policy, has_lifecycle, has_quota, has_encryption;
-    bool reports_reads;
-    uint8_t default_class;
-};
-
-static enum err find_kind(struct lane *lane, struct state *state, uint64_t bucket_id,
-                          enum bucket_config_kind kind, bool *out_has)
-{
-    enum err err = state_bucket_has(lane, state, bucket_id, kind);
-    *out_has = err == OK;
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
-static enum err find_default_class(struct lane *lane, struct state *state, uint64_t bucket_id,
-                                   uint8_t *out_class)
-{
-    *out_class = STORAGE_CLASS_STANDARD;
-    if (!state_any_bucket_has(state, BUCKET_CONFIG_CLASS))
-        return OK;
-    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    enum err err = state_bucket_config_find(lane, state, bucket_id, BUCKET_CONFIG_CLASS, &value);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    if (value.bytes != 1 || value.data[0] >= STORAGE_CLASS_COUNT)
-        return FAIL(ERR_CORRUPT, "invalid default storage class");
-    *out_class = value.data[0];
-    return OK;
-}
-
-static enum err bucket_find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct bucket_find *find = argument;
-    TRY(state_bucket_find(lane, state, find->name, &find->row));
-    uint64_t id = find->row.bucket.id;
-    TRY(find_kind(lane, state, id, BUCKET_CONFIG_POLICY, &find->has_policy));
-    TRY(state_bucket_has_quota(lane, state, id, &find->has_quota));
-    TRY(find_kind(lane, state, id, BUCKET_CONFIG_ENCRYPTION, &find->has_encryption));
-    TRY(state_bucket_reports_reads(lane, state, id, &find->reports_reads));
-    TRY(find_default_class(lane, state, id, &find->default_class));
-    return find_kind(lane, state, id, BUCKET_CONFIG_LIFECYCLE, &find->has_lifecycle);
-}
-
 /* A half-done deletion is finished first, since the object role may refuse the bucket already;
  * one that is being created is not there yet: nobody was told. */
 enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slice name,
                           struct bucket *out_bucket)
 {
     for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
-        struct bucket_find find = {.name = name};
-        TRY(client_read(io, client, bucket_find_read, &find, true));
+        struct bucket_find_query find = {.name = name};
+        TRY(client_query(io, client, &bucket_find_query, &find));
         switch (find.row.state) {
         case BUCKET_CREATING:
             return FAIL(ERR_NOT_FOUND, "bucket is being created");
         case BUCKET_LIVE:
             *out_bucket = find.row.bucket;
-            out_bucket->has_policy = find.has_policy;
-            out_bucket->has_lifecycle = find.has_lifecycle;
-            out_bucket->has_quota = find.has_quota;
-            out_bucket->has_encryption = find.has_encryption;
-            out_bucket->reports_reads = find.reports_reads;
-            out_bucket->default_class = find.default_class;
             return OK;
         case BUCKET_DELETING: {
             enum err err = bucket_delete_once(io, client, name);
@@ -279,26 +228,14 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
     return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
 }
 
-struct bucket_list {
-    struct slice prefix, after;
-    uint32_t max;
-    struct bucket_page *page;
-};
-
-static enum err bucket_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct bucket_list *list = argument;
-    return state_bucket_list(lane, state, list->prefix, list->after, list->max, &list->page);
-}
-
 enum err meta_bucket_list(struct io *io, struct meta_client *client, struct slice prefix,
                           struct slice after, uint32_t max, struct bucket_page **out_page)
 {
     if (max == 0 || max > BUCKET_LIST_MAX)
         return FAIL(ERR_INVALID, "invalid bucket list max=%u", max);
-    struct bucket_list list = {.prefix = prefix, .after = after, .max = max};
-    TRY(client_read(io, client, bucket_list_read, &list, false));
-    *out_page = list.page;
+    struct bucket_list_query query = {.prefix = prefix, .after = after, .max = max};
+    TRY(client_query(io, client, &bucket_list_query, &query));
+    *out_page = query.page;
     return OK;
 }
 
@@ -314,23 +251,12 @@ enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct sl
     return FAIL(ERR_BUSY, "bucket is being deleted concurrently");
 }
 
-struct bucket_config_find {
-    uint64_t bucket_id;
-    enum bucket_config_kind kind;
-    struct bytes *value;
-};
-
-static enum err bucket_config_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct bucket_config_find *find = argument;
-    return state_bucket_config_find(lane, state, find->bucket_id, find->kind, find->value);
-}
-
 enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                  enum bucket_config_kind kind, struct bytes *out_value)
 {
-    struct bucket_config_find find = {.bucket_id = bucket_id, .kind = kind, .value = out_value};
-    return client_read(io, client, bucket_config_read, &find, true);
+    struct bucket_config_query query = {
+        .bucket_id = bucket_id, .kind = kind, .value = {.out = out_value}};
+    return client_query(io, client, &bucket_config_query, &query);
 }
 
 enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
@@ -364,28 +290,11 @@ static enum err identity_open(struct meta_client *client, const struct identity 
     return seal_open_secret(client->seal_key, out_identity);
 }
 
-struct identity_find {
-    struct slice access_key;
-    struct identity identity;
-};
-
-static enum err identity_find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct identity_find *find = argument;
-    return state_identity_find(lane, state, find->access_key, &find->identity);
-}
-
-static enum err identity_root_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct identity_find *find = argument;
-    return state_identity_root(lane, state, &find->identity);
-}
-
 enum err meta_identity_find(struct io *io, struct meta_client *client, struct slice access_key,
                             struct identity *out_identity)
 {
-    struct identity_find find = {.access_key = access_key};
-    enum err err = client_read(io, client, identity_find_read, &find, true);
+    struct identity_find_query find = {.access_key = access_key};
+    enum err err = client_query(io, client, &identity_find_query, &find);
     if (err == ERR_NOT_FOUND) /* a user's? */
         err = client_access_key(io, client, access_key, &find.identity);
     TRY(err);
@@ -407,8 +316,8 @@ void client_seal(struct io *io, struct meta_client *client, const struct identit
 enum err meta_identity_root(struct io *io, struct meta_client *client,
                             struct identity *out_identity)
 {
-    struct identity_find find = {0};
-    TRY(client_read(io, client, identity_root_read, &find, true));
+    struct identity_find_query find = {.wants_root = true};
+    TRY(client_query(io, client, &identity_find_query, &find));
     return identity_open(client, &find.identity, out_identity);
 }
 

@@ -3,6 +3,7 @@
 #include "calls.h"
 #include "meta/features.h"
 #include "meta/key_options.h"
+#include "query_access.h"
 
 /* The record of a key: name of its user, 0, secret as it is stored; and unless both ids are 0 and
  * there are no options: 0, id u64, user id u64, options. */
@@ -93,23 +94,11 @@ enum err meta_key_replace(struct io *io, struct meta_client *client, const struc
                    bytes_slice(&value));
 }
 
-struct access_find {
-    enum access_kind kind;
-    struct slice name;
-    struct bytes *value;
-};
-
-static enum err access_find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct access_find *find = argument;
-    return state_access_find(lane, state, find->kind, find->name, find->value);
-}
-
 enum err meta_access_find(struct io *io, struct meta_client *client, enum access_kind kind,
                           struct slice name, struct bytes *out_value)
 {
-    struct access_find find = {.kind = kind, .name = name, .value = out_value};
-    return client_read(io, client, access_find_read, &find, true);
+    struct access_find_query query = {.kind = kind, .name = name, .value = {.out = out_value}};
+    return client_query(io, client, &access_find_query, &query);
 }
 
 /* Borrows from the record. */
@@ -167,27 +156,11 @@ enum err meta_key_options_find(struct io *io, struct meta_client *client,
     return OK;
 }
 
-struct access_list {
-    enum access_kind kind;
-    struct slice after;
-    struct access_page *page;
-};
-
-static enum err access_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct access_list *list = argument;
-    return state_access_list(lane, state, list->kind, list->after, &list->page);
-}
-
 enum err meta_access_list(struct io *io, struct meta_client *client, enum access_kind kind,
                           struct slice after, struct access_page **out_page)
 {
-    struct access_list list = {.kind = kind, .after = after};
-    TRY(client_read(io, client, access_list_read, &list, false));
-    for (uint32_t i = 0; kind == ACCESS_KEY && i < list.page->count; i++) {
-        struct slice *value = &list.page->records[i].value;
-        *value = slice_first(*value, slice_find(*value, '\0'));
-    }
-    *out_page = list.page;
+    struct access_list_query query = {.kind = kind, .after = after};
+    TRY(client_query(io, client, &access_list_query, &query));
+    *out_page = query.page;
     return OK;
 }

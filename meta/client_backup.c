@@ -4,24 +4,17 @@
 #include "calls.h"
 #include "meta/features.h"
 #include "meta/recovery.h"
+#include "query_cluster.h"
 #include "state_backup.h"
-
-struct holds_query {
-    struct meta_holds *holds;
-    bool *releasing;
-};
-
-static enum err holds_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct holds_query *query = argument;
-    return state_holds_find(lane, state, query->holds, query->releasing);
-}
 
 enum err meta_holds_find(struct io *io, struct meta_client *client, struct meta_holds *out_holds,
                          bool *out_releasing)
 {
-    struct holds_query query = {.holds = out_holds, .releasing = out_releasing};
-    return client_read(io, client, holds_read, &query, true);
+    struct holds_query query = {0};
+    TRY(client_query(io, client, &holds_query, &query));
+    *out_holds = query.holds;
+    *out_releasing = query.releasing;
+    return OK;
 }
 
 static enum err propose(struct io *io, struct meta_client *client, enum holds_action action,
@@ -53,27 +46,18 @@ enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t 
     return propose(io, client, HOLDS_RELEASE, through, &result);
 }
 
-struct catalog_query {
-    uint64_t known_index;
-    bool always;
-    struct meta_catalog *catalog;
-};
-
-static enum err catalog_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct catalog_query *query = argument;
-    return state_catalog_read(lane, state, query->known_index, query->always, query->catalog);
-}
-
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
                            bool always, struct meta_catalog *catalog)
 {
     uint32_t level = 0;
     if (always)
         TRY(meta_feature_level(io, client, &level));
-    struct catalog_query query = {
-        .known_index = known_index, .always = level >= FEATURE_LEVEL_7, .catalog = catalog};
-    return client_read(io, client, catalog_read, &query, true);
+    struct catalog_query query = {.known_index = known_index, .always = level >= FEATURE_LEVEL_7};
+    TRY(client_query(io, client, &catalog_query, &query));
+    memcpy(query.catalog.cluster_id, catalog->cluster_id, sizeof catalog->cluster_id);
+    meta_catalog_deinit(catalog);
+    *catalog = query.catalog;
+    return OK;
 }
 
 enum err meta_restored_find(struct io *io, struct meta_client *client,

@@ -1,12 +1,8 @@
 /* Typed calls for the storage daemon: leases, staged blocks, collection. */
 #include "calls.h"
+#include "query_block.h"
 
-enum {
-    STALE_LEASES_READ = 64,
-    STALE_ROUNDS_MAX = 16384,
-    FREE_LIST_MAX = 65536,
-    STATUS_MAX = 4096,
-};
+enum { STALE_ROUNDS_MAX = 16384 };
 
 /* --- leases --- */
 
@@ -48,27 +44,10 @@ enum err meta_lease_close(struct io *io, struct meta_client *client, const struc
     return lease_close(io, client, lease->volume, lease->from);
 }
 
-struct stale_read {
-    uint64_t holder, boot; /* of others than this boot; or ... */
-    uint64_t volume;       /* ... not 0: all of this volume */
-    struct lease_found leases[STALE_LEASES_READ];
-    uint32_t count;
-};
-
-static enum err stale_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct stale_read *stale = argument;
-    if (stale->volume != 0)
-        return state_lease_list(lane, state, stale->volume, STALE_LEASES_READ, stale->leases,
-                                &stale->count);
-    return state_lease_stale(lane, state, stale->holder, stale->boot, STALE_LEASES_READ,
-                             stale->leases, &stale->count);
-}
-
-static enum err close_all(struct io *io, struct meta_client *client, struct stale_read *stale)
+static enum err close_all(struct io *io, struct meta_client *client, struct lease_list_query *stale)
 {
     for (unsigned round = 0; round < STALE_ROUNDS_MAX; round++) {
-        TRY(client_read(io, client, stale_read, stale, false));
+        TRY(client_query(io, client, &lease_list_query, stale));
         if (stale->count == 0)
             return OK;
         for (uint32_t i = 0; i < stale->count; i++)
@@ -80,13 +59,13 @@ static enum err close_all(struct io *io, struct meta_client *client, struct stal
 enum err meta_lease_close_stale(struct io *io, struct meta_client *client, uint64_t holder,
                                 uint64_t boot)
 {
-    struct stale_read stale = {.holder = holder, .boot = boot};
+    struct lease_list_query stale = {.holder = holder, .boot = boot};
     return close_all(io, client, &stale);
 }
 
 enum err meta_lease_close_volume(struct io *io, struct meta_client *client, uint64_t volume)
 {
-    struct stale_read all = {.volume = volume};
+    struct lease_list_query all = {.volume = volume};
     return close_all(io, client, &all);
 }
 
@@ -123,36 +102,19 @@ enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t i
 
 /* --- collection --- */
 
-struct free_read {
-    uint64_t after;
-    uint32_t max;
-    bool has_jobs;
-    struct free_page *page;
-};
-
-static enum err has_jobs_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct free_read *free = argument;
-    return state_has_jobs(lane, state, &free->has_jobs);
-}
-
-static enum err free_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct free_read *free = argument;
-    return state_free_list(lane, state, free->after, free->max, &free->page);
-}
-
 enum err meta_free_list(struct io *io, struct meta_client *client, uint64_t after, uint32_t max,
                         struct free_page **out_page)
 {
-    struct free_read free = {.after = after, .max = max < FREE_LIST_MAX ? max : FREE_LIST_MAX};
-    TRY(client_read(io, client, has_jobs_read, &free, false));
-    if (free.has_jobs) {
+    struct has_jobs_query jobs = {0};
+    TRY(client_query(io, client, &has_jobs_query, &jobs));
+    if (jobs.has_jobs) {
         struct command expand = {.type = COMMAND_EXPAND};
         TRY(client_command(io, client, &expand));
     }
-    TRY(client_read(io, client, free_read, &free, false));
-    *out_page = free.page;
+    struct free_list_query query = {.after = after,
+                                    .max = max < FREE_PAGE_MAX ? max : FREE_PAGE_MAX};
+    TRY(client_query(io, client, &free_list_query, &query));
+    *out_page = query.page;
     return OK;
 }
 
@@ -174,23 +136,11 @@ enum err meta_free_done(struct io *io, struct meta_client *client, const uint64_
     return err;
 }
 
-struct status_read {
-    const struct block_id *ids;
-    uint32_t count;
-    enum block_status *status;
-};
-
-static enum err status_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct status_read *read = argument;
-    return state_block_status(lane, state, read->ids, read->count, read->status);
-}
-
 enum err meta_block_status(struct io *io, struct meta_client *client, const struct block_id *ids,
                            uint32_t count, enum block_status *out_status)
 {
-    if (count > STATUS_MAX)
+    if (count > BLOCK_IDS_MAX)
         return FAIL(ERR_LIMIT, "too many blocks in a status query count=%u", count);
-    struct status_read read = {.ids = ids, .count = count, .status = out_status};
-    return client_read(io, client, status_read, &read, false);
+    struct block_status_query query = {.ids = {.of = ids, .count = count}, .status = out_status};
+    return client_query(io, client, &block_status_query, &query);
 }

@@ -2,15 +2,13 @@
 #include "meta/events.h"
 
 #include "calls.h"
-#include "event_feed.h"
 #include "meta/features.h"
+#include "query_event.h"
 #include "seal.h"
 #include "state_events.h"
 
 #include <assert.h>
 #include <stdlib.h>
-
-enum { BUCKETS_PAGE = 1000 };
 
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct result *out_result)
@@ -41,45 +39,27 @@ enum err meta_event_target_put(struct io *io, struct meta_client *client,
     return propose(io, client, &command, &result);
 }
 
-struct target_find {
-    struct slice name;
-    struct target_row row;
-    struct bytes sealed;
-};
-
-static void target_find_deinit(struct target_find *find)
+static enum err find_target(struct io *io, struct meta_client *client, struct slice name,
+                            struct target_row *out_row, struct bytes *out_sealed)
 {
-    bytes_deinit(&find->sealed);
-}
-
-static enum err target_find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct target_find *find = argument;
-    return state_event_target_find(lane, state, find->name, &find->row, &find->sealed);
-}
-
-static enum err find_target(struct io *io, struct meta_client *client, struct target_find *find)
-{
-    if (!event_target_name_is_valid(find->name))
+    if (!event_target_name_is_valid(name))
         return FAIL(ERR_NOT_FOUND, "invalid event target name");
-    find->sealed.max = EVENT_SEALED_BYTES_MAX;
-    return client_read(io, client, target_find_read, find, false);
+    struct target_find_query query = {.name = name, .value = {.out = out_sealed}};
+    TRY(client_query(io, client, &target_find_query, &query));
+    *out_row = query.row;
+    return OK;
 }
 
 enum err meta_event_target_find(struct io *io, struct meta_client *client, struct slice name,
                                 struct event_target *out_target, struct bytes *out_config)
 {
-    AUTO_VALUE(target_find) find = {.name = name};
-    TRY(find_target(io, client, &find));
+    AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};
+    struct target_row row;
+    TRY(find_target(io, client, name, &row, &sealed));
     if (out_config != NULL)
-        TRY(seal_open_value(client_seal_key(client), name, bytes_slice(&find.sealed), out_config));
-    *out_target = find.row.target;
+        TRY(seal_open_value(client_seal_key(client), name, bytes_slice(&sealed), out_config));
+    *out_target = row.target;
     return OK;
-}
-
-static enum err target_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    return state_event_target_list(lane, state, argument);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -90,22 +70,11 @@ static int compare_names(const void *a, const void *b)
 enum err meta_event_target_list(struct io *io, struct meta_client *client,
                                 struct event_target_list **out_list)
 {
-    AUTO(event_target_list) list = mem_new(struct event_target_list);
-    TRY(client_read(io, client, target_list_read, list, false));
-    qsort(list->targets, list->count, sizeof list->targets[0], compare_names);
-    *out_list = TAKE(list);
+    struct target_list_query query = {0};
+    TRY(client_query(io, client, &target_list_query, &query));
+    qsort(query.list->targets, query.list->count, sizeof query.list->targets[0], compare_names);
+    *out_list = query.list;
     return OK;
-}
-
-struct bucket_filter {
-    uint64_t target_id;
-    struct bucket_page *page;
-};
-
-static enum err bucket_filter_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct bucket_filter *filter = argument;
-    return state_event_filter_buckets(lane, state, filter->target_id, filter->page);
 }
 
 enum err meta_event_target_buckets(struct io *io, struct meta_client *client, uint64_t target_id,
@@ -115,14 +84,11 @@ enum err meta_event_target_buckets(struct io *io, struct meta_client *client, ui
     found->buckets = mem_alloc_array(max, sizeof *found->buckets);
     char after[META_BUCKET_NAME_BYTES_MAX + 1] = "";
     for (bool more = true; more && !found->truncated;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, client, slice_of(NULL, 0), slice_of_text(after), BUCKETS_PAGE,
-                             &page));
-        more = page->truncated;
-        if (more)
-            memcpy(after, page->buckets[page->count - 1].name, sizeof after);
-        struct bucket_filter filter = {.target_id = target_id, .page = page};
-        TRY(client_read(io, client, bucket_filter_read, &filter, false));
+        struct target_buckets_query query = {.target_id = target_id, .after = slice_of_text(after)};
+        TRY(client_query(io, client, &target_buckets_query, &query));
+        AUTO(bucket_page) page = query.page;
+        memcpy(after, query.next, sizeof after);
+        more = after[0] != '\0';
         for (uint32_t i = 0; i < page->count && !found->truncated; i++) {
             found->truncated = found->count == max;
             if (!found->truncated)
@@ -136,12 +102,13 @@ enum err meta_event_target_buckets(struct io *io, struct meta_client *client, ui
 enum err meta_event_target_purge(struct io *io, struct meta_client *client, struct slice name,
                                  uint64_t *out_discarded)
 {
-    AUTO_VALUE(target_find) find = {.name = name};
-    TRY(find_target(io, client, &find));
+    AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};
+    struct target_row row;
+    TRY(find_target(io, client, name, &row, &sealed));
     /* Later events stay, so the loop ends while clients keep writing. */
     struct command command = {
         .type = COMMAND_EVENT_DISCARD,
-        .discard = {.target_id = find.row.target.id, .through = find.row.last_position},
+        .discard = {.target_id = row.target.id, .through = row.last_position},
     };
     uint64_t discarded = 0;
     struct result result;
@@ -165,26 +132,14 @@ enum err meta_event_target_remove(struct io *io, struct meta_client *client, str
 
 /* --- queues --- */
 
-struct queue_read {
-    uint64_t target_id;
-    uint32_t max;
-    struct event_page *page;
-};
-
-static enum err queue_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct queue_read *read = argument;
-    return state_event_queue_read(lane, state, read->target_id, read->max, &read->page);
-}
-
 enum err meta_event_queue_read(struct io *io, struct meta_client *client, uint64_t target_id,
                                uint32_t max, struct event_page **out_page)
 {
     assert(max > 0);
     assert(max <= EVENT_PAGE_MAX);
-    struct queue_read read = {.target_id = target_id, .max = max};
-    TRY(client_read(io, client, queue_read, &read, false));
-    *out_page = read.page;
+    struct event_queue_query query = {.target_id = target_id, .max = max};
+    TRY(client_query(io, client, &event_queue_query, &query));
+    *out_page = query.page;
     return OK;
 }
 
@@ -219,26 +174,14 @@ enum err meta_event_rules_put(struct io *io, struct meta_client *client, uint64_
 
 /* --- the feed --- */
 
-struct feed_read {
-    struct event_cursor *cursor;
-    struct event_page **page;
-    bool *lost;
-};
-
-static enum err feed_read(struct lane *lane, struct state *state, void *argument)
-{
-    (void)lane;
-    struct feed_read *read = argument;
-    return event_feed_read(state_event_feed(state), read->cursor, read->page, read->lost);
-}
-
 enum err meta_event_feed_read(struct io *io, struct meta_client *client,
                               struct event_cursor *cursor, struct event_page **out_page,
                               bool *out_lost)
 {
-    bool lost = false;
-    struct feed_read read = {.cursor = cursor, .page = out_page, .lost = &lost};
-    TRY(client_read(io, client, feed_read, &read, true));
-    *out_lost = lost;
+    struct event_feed_query query = {.cursor = *cursor};
+    TRY(client_query(io, client, &event_feed_query, &query));
+    *cursor = query.cursor;
+    *out_page = query.page;
+    *out_lost = query.lost;
     return OK;
 }

@@ -3,6 +3,7 @@
 #include "calls.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
+#include "query_object.h"
 #include <assert.h>
 
 /* --- checks before anything is proposed --- */
@@ -267,31 +268,14 @@ enum err meta_object_delete(struct io *io, struct meta_client *client, uint64_t 
 
 /* --- reads --- */
 
-struct object_find {
-    uint64_t bucket_id;
-    struct slice key;
-    struct version_ref ref;
-    uint64_t upload_id;
-    bool inline_too;
-    struct object *object;
-    struct upload *upload;
-};
-
-static enum err object_find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct object_find *find = argument;
-    return state_object_find(lane, state, find->bucket_id, find->key, &find->ref, find->inline_too,
-                             &find->object);
-}
-
 enum err meta_version_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                            struct slice key, const struct version_ref *ref, bool inline_too,
                            struct object **out_object)
 {
-    struct object_find find = {
+    struct object_find_query query = {
         .bucket_id = bucket_id, .key = key, .ref = *ref, .inline_too = inline_too};
-    TRY(client_read(io, client, object_find_read, &find, true));
-    *out_object = find.object;
+    TRY(client_query(io, client, &object_find_query, &query));
+    *out_object = query.object;
     return OK;
 }
 
@@ -302,27 +286,6 @@ enum err meta_object_find(struct io *io, struct meta_client *client, uint64_t bu
     return meta_version_find(io, client, bucket_id, key, &current, inline_too, out_object);
 }
 
-struct object_pages {
-    const struct object *object;
-    uint64_t offset;
-    uint32_t after, max;
-    struct extent_page *extents;
-    struct part_page *parts;
-};
-
-static enum err object_extents_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct object_pages *pages = argument;
-    return state_object_extents(lane, state, pages->object, pages->offset, pages->max,
-                                &pages->extents);
-}
-
-static enum err object_parts_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct object_pages *pages = argument;
-    return state_object_parts(lane, state, pages->object, pages->after, pages->max, &pages->parts);
-}
-
 enum err meta_object_extents(struct io *io, struct meta_client *client, const struct object *object,
                              uint64_t offset, uint32_t max, struct extent_page **out_page)
 {
@@ -330,9 +293,10 @@ enum err meta_object_extents(struct io *io, struct meta_client *client, const st
         *out_page = extents_of_blocks(object, offset, max);
         return OK;
     }
-    struct object_pages pages = {.object = object, .offset = offset, .max = max};
-    TRY(client_read(io, client, object_extents_read, &pages, false));
-    *out_page = pages.extents;
+    struct object_extents_query query = {
+        .object = *object, .offset = offset, .max = max < EXTENT_PAGE_MAX ? max : EXTENT_PAGE_MAX};
+    TRY(client_query(io, client, &object_extents_query, &query));
+    *out_page = query.page;
     return OK;
 }
 
@@ -343,36 +307,21 @@ enum err meta_object_parts(struct io *io, struct meta_client *client, const stru
         *out_page = mem_new(struct part_page);
         return OK;
     }
-    struct object_pages pages = {.object = object, .after = after, .max = max};
-    TRY(client_read(io, client, object_parts_read, &pages, false));
-    *out_page = pages.parts;
+    struct object_parts_query query = {.object = *object, .after = after, .max = max};
+    TRY(client_query(io, client, &object_parts_query, &query));
+    *out_page = query.page;
     return OK;
 }
 
-enum list_what { LIST_OBJECTS, LIST_UPLOADS, LIST_VERSIONS };
-struct list_read {
-    const struct list_query *query;
-    enum list_what what;
-    struct list_page *page;
-};
-
-static enum err list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct list_read *list = argument;
-    if (list->what == LIST_VERSIONS)
-        return state_version_list(lane, state, list->query, &list->page);
-    return state_list(lane, state, list->query, list->what == LIST_UPLOADS, &list->page);
-}
-
 static enum err client_list(struct io *io, struct meta_client *client,
-                            const struct list_query *query, enum list_what what,
+                            const struct list_query *query, enum list_subject subject,
                             struct list_page **out_page)
 {
     if (query->max > META_LIST_MAX)
         return FAIL(ERR_INVALID, "invalid list max=%u", query->max);
-    struct list_read list = {.query = query, .what = what};
-    TRY(client_read(io, client, list_read, &list, false));
-    *out_page = list.page;
+    struct key_list_query keys = {.subject = subject, .list = *query};
+    TRY(client_query(io, client, &key_list_query, &keys));
+    *out_page = keys.page;
     return OK;
 }
 
@@ -423,19 +372,12 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
     return OK;
 }
 
-static enum err upload_find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct object_find *find = argument;
-    return state_upload_find(lane, state, find->bucket_id, find->key, find->upload_id,
-                             &find->upload);
-}
-
 enum err meta_upload_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                           struct slice key, uint64_t upload_id, struct upload **out_upload)
 {
-    struct object_find find = {.bucket_id = bucket_id, .key = key, .upload_id = upload_id};
-    TRY(client_read(io, client, upload_find_read, &find, true));
-    *out_upload = find.upload;
+    struct upload_find_query query = {.bucket_id = bucket_id, .key = key, .upload_id = upload_id};
+    TRY(client_query(io, client, &upload_find_query, &query));
+    *out_upload = query.upload;
     return OK;
 }
 
@@ -454,30 +396,16 @@ enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t uploa
     return propose_put(io, client, &command, put, out_written);
 }
 
-struct part_list {
-    uint64_t bucket_id, upload_id;
-    struct slice key;
-    uint32_t after, max;
-    struct part_page *page;
-};
-
-static enum err part_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct part_list *list = argument;
-    return state_part_list(lane, state, list->bucket_id, list->key, list->upload_id, list->after,
-                           list->max, &list->page);
-}
-
 enum err meta_part_list(struct io *io, struct meta_client *client, uint64_t bucket_id,
                         struct slice key, uint64_t upload_id, uint32_t after, uint32_t max,
                         struct part_page **out_page)
 {
     if (max == 0 || max > META_PARTS_MAX)
         return FAIL(ERR_INVALID, "invalid part list max=%u", max);
-    struct part_list list = {
-        .bucket_id = bucket_id, .upload_id = upload_id, .key = key, .after = after, .max = max};
-    TRY(client_read(io, client, part_list_read, &list, false));
-    *out_page = list.page;
+    struct part_list_query query = {
+        .bucket_id = bucket_id, .key = key, .upload_id = upload_id, .after = after, .max = max};
+    TRY(client_query(io, client, &part_list_query, &query));
+    *out_page = query.page;
     return OK;
 }
 

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "calls.h"
 #include "group_survey.h"
+#include "query_cluster.h"
 #include "state_recovery.h"
 
 #include <inttypes.h>
@@ -14,15 +15,13 @@
 enum { NAMES_BYTES_MAX = 1 << 20, REPORT_TRIES_MAX = 4 * META_HOSTS_MAX };
 #define REPORTED "reported" /* a file in the directory of the replica */
 
-static enum err find_read(struct lane *lane, struct state *state, void *argument)
-{
-    return state_recovery_find(lane, state, NULL, argument);
-}
-
 enum err meta_recovery_find(struct io *io, struct meta_client *client,
                             struct meta_recovery *out_recovery)
 {
-    return client_read(io, client, find_read, out_recovery, false);
+    struct recovery_query query = {0};
+    TRY(client_query(io, client, &recovery_query, &query));
+    *out_recovery = query.recovery;
+    return OK;
 }
 
 static enum err replace(struct io *io, struct meta_client *client,

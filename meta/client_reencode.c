@@ -3,7 +3,7 @@
 
 #include "calls.h"
 #include "meta/features.h"
-#include "state_range.h"
+#include "query_block.h"
 
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct volume *out_volume)
@@ -41,23 +41,11 @@ enum err meta_reencode_cancel(struct io *io, struct meta_client *client, uint64_
     return propose(io, client, &command, out_volume);
 }
 
-struct locate_query {
-    struct block_id logical, physical;
-};
-
-static enum err locate_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct locate_query *query = argument;
-    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
-    struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
-    return range_locate(&view, query->logical, &query->physical);
-}
-
 enum err meta_block_locate(struct io *io, struct meta_client *client, struct block_id logical,
                            struct block_id *out_physical)
 {
-    struct locate_query query = {.logical = logical};
-    TRY(client_read(io, client, locate_read, &query, false));
+    struct block_locate_query query = {.logical = logical};
+    TRY(client_query(io, client, &block_locate_query, &query));
     *out_physical = query.physical;
     return OK;
 }

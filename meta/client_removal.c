@@ -4,17 +4,16 @@
 #include "calls.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "query_cluster.h"
 #include "state_removal.h"
-
-static enum err removals_read(struct lane *lane, struct state *state, void *argument)
-{
-    return state_removals_find(lane, state, argument);
-}
 
 enum err meta_removals_find(struct io *io, struct meta_client *client,
                             struct host_removals *out_removals)
 {
-    return client_read(io, client, removals_read, out_removals, true);
+    struct removals_query query = {0};
+    TRY(client_query(io, client, &removals_query, &query));
+    *out_removals = query.removals;
+    return OK;
 }
 
 enum err meta_removals_replace(struct io *io, struct meta_client *client,
@@ -32,22 +31,12 @@ enum err meta_removals_replace(struct io *io, struct meta_client *client,
     return meta_setting_put(io, client, SETTING_HOST_REMOVALS, 0, &old_value, bytes_slice(&after));
 }
 
-struct volume_query {
-    uint64_t from, found;
-};
-
-static enum err next_volume_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct volume_query *query = argument;
-    return state_removals_next_volume(lane, state, query->from, &query->found);
-}
-
 enum err meta_removals_next_volume(struct io *io, struct meta_client *client, uint64_t from,
                                    uint64_t *out_volume)
 {
-    struct volume_query query = {.from = from};
-    TRY(client_read(io, client, next_volume_read, &query, false));
-    *out_volume = query.found;
+    struct removal_volume_query query = {.from = from};
+    TRY(client_query(io, client, &removal_volume_query, &query));
+    *out_volume = query.volume;
     return OK;
 }
 

@@ -1,11 +1,9 @@
 /* Typed calls for the storage daemon: drives, volumes and their repair. */
 #include "calls.h"
-#include "state_removal.h"
-
-enum {
-    BLOCKS_FOUND_MAX = 4096,
-    BLOCK_PAGE_MAX = 16384,
-};
+#include "meta/usage.h"
+#include "query_block.h"
+#include "query_usage.h"
+#include "query_volume.h"
 
 /* --- drives --- */
 
@@ -32,19 +30,12 @@ enum err meta_drive_forget(struct io *io, struct meta_client *client, const stru
     return client_command(io, client, &command);
 }
 
-static enum err drive_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct drive_page **page = argument;
-    AUTO(drive_page) drives = NULL;
-    TRY(state_drive_list(lane, state, &drives));
-    TRY(state_removals_mark_drives(lane, state, drives));
-    *page = TAKE(drives);
-    return OK;
-}
-
 enum err meta_drive_list(struct io *io, struct meta_client *client, struct drive_page **out_page)
 {
-    return client_read(io, client, drive_list_read, out_page, false);
+    struct drive_list_query query = {0};
+    TRY(client_query(io, client, &drive_list_query, &query));
+    *out_page = query.page;
+    return OK;
 }
 
 /* --- volumes --- */
@@ -73,15 +64,12 @@ enum err meta_volume_create(struct io *io, struct meta_client *client, uint8_t d
     return propose_volume(io, client, &command, out_volume);
 }
 
-static enum err volume_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct volume_page **page = argument;
-    return state_volume_list(lane, state, page);
-}
-
 enum err meta_volume_list(struct io *io, struct meta_client *client, struct volume_page **out_page)
 {
-    return client_read(io, client, volume_list_read, out_page, false);
+    struct volume_list_query query = {.all = true};
+    TRY(client_query(io, client, &volume_list_query, &query));
+    *out_page = query.page;
+    return OK;
 }
 
 enum err meta_repair_start(struct io *io, struct meta_client *client, uint64_t volume,
@@ -120,45 +108,26 @@ enum err meta_repair_cancel(struct io *io, struct meta_client *client, uint64_t 
 
 /* --- blocks --- */
 
-struct blocks_read {
-    struct block_id from;
-    uint32_t max;
-    struct block_page *page;
-};
-
-static enum err volume_blocks_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct blocks_read *read = argument;
-    return state_volume_blocks(lane, state, read->from.volume, read->from.sequence, read->max,
-                               &read->page);
-}
-
-static enum err repair_list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct blocks_read *read = argument;
-    return state_repair_list(lane, state, read->from, read->max, &read->page);
-}
-
-static enum err read_blocks(struct io *io, struct meta_client *client, meta_read_fn *fn,
+static enum err read_blocks(struct io *io, struct meta_client *client, bool incomplete,
                             struct block_id from, uint32_t max, struct block_page **out_page)
 {
-    struct blocks_read read = {.from = from, .max = max < BLOCK_PAGE_MAX ? max : BLOCK_PAGE_MAX};
-    TRY(client_read(io, client, fn, &read, false));
-    *out_page = read.page;
+    struct block_list_query query = {
+        .incomplete = incomplete, .from = from, .max = max < BLOCK_PAGE_MAX ? max : BLOCK_PAGE_MAX};
+    TRY(client_query(io, client, &block_list_query, &query));
+    *out_page = query.page;
     return OK;
 }
 
 enum err meta_volume_blocks(struct io *io, struct meta_client *client, uint64_t volume,
                             uint64_t from, uint32_t max, struct block_page **out_page)
 {
-    return read_blocks(io, client, volume_blocks_read, (struct block_id){volume, from}, max,
-                       out_page);
+    return read_blocks(io, client, false, (struct block_id){volume, from}, max, out_page);
 }
 
 enum err meta_repair_list(struct io *io, struct meta_client *client, struct block_id from,
                           uint32_t max, struct block_page **out_page)
 {
-    return read_blocks(io, client, repair_list_read, from, max, out_page);
+    return read_blocks(io, client, true, from, max, out_page);
 }
 
 enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
@@ -179,23 +148,20 @@ enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
     return err;
 }
 
-struct find_read {
-    const struct block_id *ids;
-    uint32_t count;
-    struct block_ref *refs;
-};
-
-static enum err find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct find_read *read = argument;
-    return state_block_find(lane, state, read->ids, read->count, read->refs);
-}
-
 enum err meta_block_find(struct io *io, struct meta_client *client, const struct block_id *ids,
                          uint32_t count, struct block_ref *out_refs)
 {
-    if (count > BLOCKS_FOUND_MAX)
+    if (count > BLOCK_IDS_MAX)
         return FAIL(ERR_LIMIT, "too many blocks to look up count=%u", count);
-    struct find_read read = {.ids = ids, .count = count, .refs = out_refs};
-    return client_read(io, client, find_read, &read, false);
+    struct block_find_query query = {.ids = {.of = ids, .count = count}, .refs = out_refs};
+    return client_query(io, client, &block_find_query, &query);
+}
+
+enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64_t *ids,
+                         uint32_t count, struct usage_page **out_page)
+{
+    struct usage_list_query query = {.ids = ids, .count = count};
+    TRY(client_query(io, client, &usage_list_query, &query));
+    *out_page = query.page;
+    return OK;
 }

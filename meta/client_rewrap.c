@@ -3,30 +3,18 @@
 
 #include "calls.h"
 #include "meta/features.h"
-#include "state_rewrap.h"
+#include "query_object.h"
 
 #include <assert.h>
-
-struct scan {
-    struct slice cursor;
-    struct envelope_page *page;
-};
-
-static enum err scan_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct scan *scan = argument;
-    envelope_page_free(TAKE(scan->page)); /* of an earlier attempt */
-    return state_envelopes_scan(lane, state, scan->cursor, &scan->page);
-}
 
 enum err meta_envelopes_scan(struct io *io, struct meta_client *client, struct slice cursor,
                              struct envelope_page **out_page)
 {
-    struct scan scan = {.cursor = cursor};
-    enum err err = client_read(io, client, scan_read, &scan, false);
-    AUTO(envelope_page) page = scan.page;
-    TRY(err);
-    *out_page = TAKE(page);
+    if (cursor.bytes > META_REWRAP_CURSOR_BYTES_MAX)
+        return FAIL(ERR_INVALID, "invalid rewrapping cursor");
+    struct envelope_scan_query query = {.cursor = cursor};
+    TRY(client_query(io, client, &envelope_scan_query, &query));
+    *out_page = query.page;
     return OK;
 }
 

@@ -3,6 +3,7 @@
 #include "meta/settings.h"
 
 #include "calls.h"
+#include "query_cluster.h"
 
 #include <assert.h>
 
@@ -32,41 +33,19 @@ enum err meta_setting_put(struct io *io, struct meta_client *client, enum settin
     return propose(io, client, kind, id, expected, value);
 }
 
-struct setting_query {
-    enum setting_kind kind;
-    uint64_t id;
-    struct bytes *value;
-    struct setting_page *page;
-};
-
-static enum err find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct setting_query *query = argument;
-    return state_setting_find(lane, state, query->kind, query->id, query->value);
-}
-
 enum err meta_setting_find(struct io *io, struct meta_client *client, enum setting_kind kind,
                            uint64_t id, struct bytes *out_value)
 {
-    struct setting_query query = {.kind = kind, .id = id, .value = out_value};
-    return client_read(io, client, find_read, &query, true);
-}
-
-static enum err list_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct setting_query *query = argument;
-    setting_page_free(TAKE(query->page)); /* of an earlier attempt */
-    return state_setting_list(lane, state, query->kind, query->id, &query->page);
+    struct setting_find_query query = {.kind = kind, .id = id, .value = {.out = out_value}};
+    return client_query(io, client, &setting_find_query, &query);
 }
 
 enum err meta_setting_list(struct io *io, struct meta_client *client, enum setting_kind kind,
                            uint64_t from, struct setting_page **out_page)
 {
-    struct setting_query query = {.kind = kind, .id = from};
-    enum err err = client_read(io, client, list_read, &query, false);
-    AUTO(setting_page) page = query.page;
-    TRY(err);
-    *out_page = TAKE(page);
+    struct setting_list_query query = {.kind = kind, .from = from};
+    TRY(client_query(io, client, &setting_list_query, &query));
+    *out_page = query.page;
     return OK;
 }
 

@@ -4,10 +4,7 @@
 #include "calls.h"
 #include "meta/features.h"
 #include "meta/storage_class.h"
-#include "state_volume.h"
-
-/* Of one read, which occupies a lane. */
-enum { SIZES_PER_READ_MAX = 64 };
+#include "query_volume.h"
 
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct volume *out_volume)
@@ -65,103 +62,54 @@ enum err meta_volume_count(struct io *io, struct meta_client *client, struct vol
     return propose(io, client, &command, NULL);
 }
 
-/* --- reads; each may be repeated --- */
-
-struct map_query {
-    uint64_t number;
-    bool removed;
-    struct volume *volume;
-    struct volume_page *page;
-    struct volume_changes *changes;
-};
-
-static enum err removed_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct map_query *query = argument;
-    return state_volume_is_removed(lane, state, query->number, &query->removed);
-}
+/* --- reads --- */
 
 enum err meta_volume_is_removed(struct io *io, struct meta_client *client, uint64_t volume,
                                 bool *out_removed)
 {
-    struct map_query query = {.number = volume};
-    TRY(client_read(io, client, removed_read, &query, false));
+    struct volume_removed_query query = {.id = volume};
+    TRY(client_query(io, client, &volume_removed_query, &query));
     *out_removed = query.removed;
     return OK;
-}
-
-static enum err find_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct map_query *query = argument;
-    return state_volume_find(lane, state, query->number, query->volume);
 }
 
 enum err meta_volume_find(struct io *io, struct meta_client *client, uint64_t volume,
                           struct volume *out_volume)
 {
-    struct map_query query = {.number = volume, .volume = out_volume};
-    return client_read(io, client, find_read, &query, true);
-}
-
-static enum err page_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct map_query *query = argument;
-    if (query->page != NULL)
-        volume_page_free(TAKE(query->page));
-    return state_volume_page(lane, state, query->number, &query->page);
+    struct volume_find_query query = {.id = volume};
+    TRY(client_query(io, client, &volume_find_query, &query));
+    *out_volume = query.volume;
+    return OK;
 }
 
 enum err meta_volume_page(struct io *io, struct meta_client *client, uint64_t after,
                           struct volume_page **out_page)
 {
-    struct map_query query = {.number = after};
-    enum err err = client_read(io, client, page_read, &query, false);
-    AUTO(volume_page) page = query.page;
-    TRY(err);
-    *out_page = TAKE(page);
+    struct volume_list_query query = {.after = after};
+    TRY(client_query(io, client, &volume_list_query, &query));
+    *out_page = query.page;
     return OK;
-}
-
-static enum err changes_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct map_query *query = argument;
-    volume_changes_free(TAKE(query->changes));
-    return state_volume_changes(lane, state, query->number, &query->changes);
 }
 
 enum err meta_volume_changes(struct io *io, struct meta_client *client, uint64_t cursor,
                              struct volume_changes **out_changes)
 {
-    struct map_query query = {.number = cursor};
-    enum err err = client_read(io, client, changes_read, &query, true);
-    AUTO(volume_changes) changes = query.changes;
-    TRY(err);
-    *out_changes = TAKE(changes);
+    struct volume_changes_query query = {.cursor = cursor};
+    TRY(client_query(io, client, &volume_changes_query, &query));
+    *out_changes = query.changes;
     return OK;
-}
-
-struct sizes_query {
-    const struct volume_range *ranges;
-    uint32_t count;
-    struct volume_size *sizes;
-};
-
-static enum err sizes_read(struct lane *lane, struct state *state, void *argument)
-{
-    struct sizes_query *query = argument;
-    return state_volume_sizes(lane, state, query->ranges, query->count, query->sizes);
 }
 
 enum err meta_volume_sizes(struct io *io, struct meta_client *client,
                            const struct volume_range *ranges, uint32_t count,
                            struct volume_size *out_sizes)
 {
-    for (uint32_t at = 0; at < count; at += SIZES_PER_READ_MAX) {
-        struct sizes_query query = {.ranges = ranges + at,
-                                    .count = count - at < SIZES_PER_READ_MAX ? count - at
-                                                                             : SIZES_PER_READ_MAX,
-                                    .sizes = out_sizes + at};
-        TRY(client_read(io, client, sizes_read, &query, false));
+    for (uint32_t at = 0; at < count; at += VOLUME_SIZES_MAX) {
+        struct volume_sizes_query query = {
+            .count = count - at < VOLUME_SIZES_MAX ? count - at : VOLUME_SIZES_MAX};
+        memcpy(query.ranges, ranges + at, query.count * sizeof *ranges);
+        TRY(client_query(io, client, &volume_sizes_query, &query));
+        memcpy(out_sizes + at, query.sizes, query.count * sizeof *out_sizes);
     }
     return OK;
 }

@@ -29,7 +29,7 @@ void codec_event_target(struct codec *codec, struct event_target *target)
     codec_number(codec, &target->revision, UINT64_MAX);
 }
 
-static void walk_target_row(struct codec *codec, struct target_row *row)
+void codec_target_row(struct codec *codec, struct target_row *row)
 {
     struct event_backlog *backlog = &row->target.backlog;
     uint64_t *numbers[] = {&row->target.id,     &row->target.created_ms,   &row->last_position,
@@ -47,14 +47,14 @@ void target_row_encode(struct bytes *out, const struct target_row *row)
 {
     struct target_row copy = *row;
     struct codec codec = codec_writer(out);
-    walk_target_row(&codec, &copy);
+    codec_target_row(&codec, &copy);
 }
 
 enum err target_row_decode(struct slice value, struct target_row *out_row)
 {
     struct codec codec = codec_reader(value);
     *out_row = (struct target_row){0};
-    walk_target_row(&codec, out_row);
+    codec_target_row(&codec, out_row);
     return codec_finish(&codec, "event target row");
 }
 
@@ -196,6 +196,30 @@ enum err event_page_finish(struct event_page *page)
         rest = slice_skip(rest, FRAME_BYTES + value.bytes);
     }
     return OK;
+}
+
+void codec_event_page(struct codec *codec, struct event_page **page, uint32_t max)
+{
+    uint32_t count = codec_reading(codec) ? 0 : (*page)->count;
+    codec_count(codec, &count, max, 2);
+    if (codec_reading(codec))
+        *page = event_page_new(count);
+    const uint8_t *frame = (*page)->memory.data;
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t position = 0;
+        struct slice value = {0};
+        if (!codec_reading(codec)) {
+            position = load_u64(frame);
+            value = slice_of(frame + FRAME_BYTES, load_u32(frame + 8));
+            frame += FRAME_BYTES + value.bytes;
+        }
+        codec_number(codec, &position, UINT64_MAX);
+        codec_slice(codec, &value, EVENT_ROW_BYTES_MAX);
+        if (codec_reading(codec))
+            event_page_add(*page, position, value);
+    }
+    if (codec_reading(codec) && event_page_finish(*page) != OK)
+        codec_fail(codec);
 }
 
 enum event_envelope event_page_envelope(const struct event_page *page, uint32_t index)

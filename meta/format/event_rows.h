@@ -27,6 +27,8 @@ struct target_config_row {
 void codec_event_target(struct codec *codec, struct event_target *target);
 /* The same in both directions, as for the functions of codec.h. */
 void codec_event_origin(struct codec *codec, struct event_origin *origin);
+/* The whole row. */
+void codec_target_row(struct codec *codec, struct target_row *row);
 /* Everything but the position, which is in the key. */
 void codec_event(struct codec *codec, struct event *event);
 
@@ -44,6 +46,8 @@ struct event_page *event_page_new(uint32_t max);
 void event_page_add(struct event_page *page, uint64_t position, struct slice value);
 /* Decode the events that were added; the page does not grow afterwards. */
 enum err event_page_finish(struct event_page *page);
+/* A finished page of at most `max` events. The reader allocates it, also when it fails. */
+void codec_event_page(struct codec *codec, struct event_page **page, uint32_t max);
 
 /* Whether one of the rules sends events to the target. */
 bool event_rules_name_target(const struct event_rules *rules, uint64_t target_id);

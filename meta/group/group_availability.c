@@ -6,15 +6,9 @@
 #include "group_space.h"
 #include "server_core.h"
 
-static enum err read_nothing(struct lane *lane, struct state *state, void *argument)
-{
-    (void)lane, (void)state, (void)argument;
-    return OK;
-}
-
 enum err meta_group_probe(struct io *io, struct meta_group *group)
 {
-    return meta_group_read(io, group, read_nothing, NULL, true);
+    return meta_group_query(io, group, &probe_query, NULL);
 }
 
 enum meta_obstacle meta_group_obstacle(const struct meta_group *group)

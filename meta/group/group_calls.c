@@ -5,9 +5,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "group_core.h"
+#include "group_query.h"
+#include "meta/query_mode.h"
 #include "server_core.h"
 #include <assert.h>
 
+enum { QUERY_ATTEMPTS_MAX = 4 }; /* that fail while the pages of the result are fetched */
 #define DRAIN_NS (10 * IO_NS_PER_S)
 
 /* Calls on their way between two reactors. */
@@ -63,7 +66,7 @@ void group_wait_readers(struct io *io, struct meta_group *group, struct meta_ser
 
 static void finish(struct io *io, struct call *call)
 {
-    if (call->kind == CALL_READ && call->err == OK)
+    if (call->kind == CALL_READ && call->err == OK && read_of(call)->server != NULL)
         use_begin(call->port, read_of(call)->server);
     fiber_group_leave(io, &call->answered);
 }
@@ -235,23 +238,24 @@ static void read_on_lane(struct lane *lane, void *argument)
     job->err = job->fn(lane, job->state, job->argument);
 }
 
-static enum err read_state(struct io *io, struct meta_server *server, struct read_job *job,
-                           bool memory_first)
+enum err group_read_state(struct io *io, struct meta_server *server, meta_read_fn *fn,
+                          void *argument, bool memory_first)
 {
-    job->state = server->state;
     if (memory_first) {
-        enum err err = job->fn(NULL, job->state, job->argument);
+        enum err err = fn(NULL, server->state, argument);
         if (err != ERR_WOULD_BLOCK)
             return err;
     }
-    TRY(lane_run(io, server->read_lane, read_on_lane, job));
-    return job->err;
+    struct read_job job = {.state = server->state, .fn = fn, .argument = argument};
+    TRY(lane_run(io, server->read_lane, read_on_lane, &job));
+    return job.err;
 }
 
 /* Acknowledgements follow the apply of the replica that serves, so its state is a linearizable
- * point without further ado, and stays one while it is used (group_lead.c). */
+ * point without further ado, and stays one while it is used (group_lead.c). *out_server is NULL
+ * if another host has answered `remote`, which may be NULL itself. */
 static enum err linearizable_point(struct io *io, struct group_port *port,
-                                   struct meta_server **out_server)
+                                   struct remote_query *remote, struct meta_server **out_server)
 {
     struct meta_server *serving = atomic_load(&port->group->serving);
     if (serving != NULL) {
@@ -259,52 +263,90 @@ static enum err linearizable_point(struct io *io, struct group_port *port,
         *out_server = serving;
         return OK;
     }
-    struct read_call read = {.call = {.kind = CALL_READ}};
+    struct read_call read = {.call = {.kind = CALL_READ}, .remote = remote};
     TRY(submit(io, port, &read.call));
     *out_server = read.server;
     return OK;
 }
 
-static enum err read_once(struct io *io, struct group_port *port, struct read_job *job,
-                          bool memory_first)
-{
-    struct meta_group *group = port->group;
-    struct meta_server *server = NULL;
-    TRY(linearizable_point(io, port, &server));
-    enum err err = OK;
-    if (group->confirm != NULL && group->confirm(io, group->context) != OK)
-        err = FAIL(ERR_FENCED, "incarnation is not confirmed");
-    if (err == OK)
-        err = read_state(io, server, job, memory_first);
-    use_end(io, port, server);
-    return err;
-}
-
-enum err meta_group_read(struct io *io, struct meta_group *group, meta_read_fn *fn, void *argument,
-                         bool memory_first)
+enum err group_read_begin(struct io *io, struct meta_group *group, struct meta_server **out_server)
 {
     struct group_port *port = NULL;
     TRY(port_enter(io, group, &port));
-    struct read_job job = {.fn = fn, .argument = argument};
-    enum err err = read_once(io, port, &job, memory_first);
+    enum err err = linearizable_point(io, port, NULL, out_server);
+    if (err != OK)
+        port_leave(io, port);
+    return err;
+}
+
+void group_read_end(struct io *io, struct meta_group *group, struct meta_server *server)
+{
+    struct group_port *port = &group->ports[io_reactor_index(io)];
+    use_end(io, port, server);
+    port_leave(io, port);
+}
+
+static enum err run_encoded(struct lane *lane, struct state *state, void *argument)
+{
+    const struct remote_query *remote = argument;
+    return query_run_encoded(lane, state, remote->type, remote->query);
+}
+
+static enum err query_replica(struct io *io, struct meta_group *group, struct meta_server *server,
+                              struct remote_query *remote)
+{
+    const struct query_type *type = remote->type;
+    if (group->confirm != NULL && group->confirm(io, group->context) != OK)
+        return FAIL(ERR_FENCED, "incarnation is not confirmed");
+    if (atomic_load_explicit(&group->encodes_queries, memory_order_relaxed))
+        return group_read_state(io, server, run_encoded, remote, !type->is_scan);
+    return group_read_state(io, server, type->run, remote->query, !type->is_scan);
+}
+
+static enum err query_anywhere(struct io *io, struct group_port *port,
+                               const struct query_type *type, void *query)
+{
+    enum err err = ERR_NOT_LEADER;
+    for (unsigned i = 0; i < QUERY_ATTEMPTS_MAX && err == ERR_NOT_LEADER; i++) {
+        struct remote_query remote = {
+            .type = type, .query = query, .result = {.max = QUERY_RESULT_BYTES_MAX}};
+        struct meta_server *server = NULL;
+        TRY(linearizable_point(io, port, &remote, &server));
+        if (server != NULL) {
+            err = query_replica(io, port->group, server, &remote);
+            use_end(io, port, server);
+            return err;
+        }
+        err = group_query_finish(io, port->group, &remote);
+        bytes_deinit(&remote.result);
+    }
+    return err;
+}
+
+enum err meta_group_query(struct io *io, struct meta_group *group, const struct query_type *type,
+                          void *query)
+{
+    struct group_port *port = NULL;
+    TRY(port_enter(io, group, &port));
+    enum err err = query_anywhere(io, port, type, query);
     port_leave(io, port);
     return err;
+}
+
+void meta_group_encode_queries(struct meta_group *group)
+{
+    atomic_store(&group->encodes_queries, true);
 }
 
 enum err group_read_index(struct io *io, struct meta_group *group, uint64_t *out_index)
 {
     if (!group_leads(group))
         return FAIL(ERR_NOT_LEADER, "read index requested from a non-leader");
-    struct group_port *port = NULL;
     struct meta_server *server = NULL;
-    TRY(port_enter(io, group, &port));
-    enum err err = linearizable_point(io, port, &server);
-    if (err == OK) {
-        *out_index = server->applied;
-        use_end(io, port, server);
-    }
-    port_leave(io, port);
-    return err;
+    TRY(group_read_begin(io, group, &server));
+    *out_index = server->applied;
+    group_read_end(io, group, server);
+    return OK;
 }
 
 /* --- life --- */
@@ -332,6 +374,12 @@ static void register_metrics(struct meta_group *group, struct metrics *metrics)
     group->hash_mismatches_total =
         metrics_counter(metrics, "shale_meta_hash_mismatches_total", NULL,
                         "Replicas stopped because their state diverged from the others.");
+    group->remote_queries_total = metrics_counter(
+        metrics, "shale_meta_remote_queries_total", NULL,
+        "Metadata reads that another host answered, because this one has no replica.");
+    group->query_requests_total =
+        metrics_counter(metrics, "shale_meta_query_requests_total", NULL,
+                        "Requests sent for those reads; one request carries up to 64.");
     group->ready_gauge = metrics_gauge(metrics, "shale_meta_leader", NULL,
                                        "1 while a replica in this process is the serving leader.");
     group->proposal_seconds =
@@ -348,6 +396,7 @@ void group_init(struct io *io, struct meta_group *group, struct metrics *metrics
     list_init(&group->outstanding);
     list_init(&group->foreign);
     list_init(&group->lent);
+    list_init(&group->paged_results);
     group_forward_init(group);
     signal_init(&group->changed);
     fiber_group_init(&group->fibers);
@@ -362,6 +411,7 @@ void group_deinit(struct meta_group *group)
     assert(list_empty(&group->inbox));
     assert(list_empty(&group->waiting));
     assert(list_empty(&group->outstanding));
+    group_expire_results(group, UINT64_MAX);
     mem_free(group->ports);
 }
 

@@ -28,6 +28,7 @@ enum {
 struct group_hosts;
 struct meta_server;
 struct reconciler;
+struct remote_query;
 
 enum call_kind { CALL_PROPOSAL, CALL_READ };
 
@@ -59,8 +60,9 @@ struct proposal {
 struct read_call {
     struct call call;
     uint64_t ticket;
-    uint64_t index;             /* 0: not granted yet */
-    struct meta_server *server; /* answered OK: read its state, with `readers` counted */
+    uint64_t index;              /* 0: not granted yet */
+    struct meta_server *server;  /* answered OK: read its state, with `readers` counted */
+    struct remote_query *remote; /* not NULL: another host may answer, and `server` is then NULL */
 };
 
 /* The group as one reactor sees it. */
@@ -77,13 +79,15 @@ struct group_port {
 
 /* Calls on their way to the host that leads. */
 struct group_forward {
-    struct list asking; /* reads: an index was asked for in the round that is their ticket */
+    struct list asking; /* reads: an index or a result was asked for in the round of their ticket */
     uint64_t round;
     struct list errands;                             /* fibers that ask and wait */
     uint32_t rounds, batches, openings;              /* that run; openings: of the session */
     bool round_begins, batch_begins, opening_begins; /* one is about to take what waits */
+    uint32_t point_reads, scans;                     /* likewise: requests with queries */
+    bool point_read_begins, scan_begins;
     bool stopped;
-    bool leader_responds; /* to the last request for a read index */
+    bool leader_responds; /* to the last request for a read index or point reads */
     struct fiber_group fibers;
 };
 
@@ -122,6 +126,11 @@ struct meta_group {
     struct list foreign;          /* struct foreign: proposals of other hosts, handed to raft */
     struct list lent;             /* struct lent_copy */
 
+    uint32_t served_queries;   /* of other hosts, in progress */
+    struct list paged_results; /* large ones, until they are fetched */
+    uint64_t paged_bytes;
+    _Atomic bool encodes_queries; /* meta/query_mode.h */
+
     struct proposal opening; /* of the session */
     bool session_opening;
     uint64_t session;
@@ -141,6 +150,7 @@ struct meta_group {
     struct reconciler *reconciler; /* NULL: a single replica without drives */
 
     struct counter *proposals_total, *refused_total, *hash_mismatches_total;
+    struct counter *remote_queries_total, *query_requests_total;
     struct histogram *proposal_seconds;
     struct gauge *ready_gauge;
 };
@@ -158,6 +168,13 @@ void group_send_answers(struct meta_group *group);
 void group_give_up(struct meta_group *group, enum err err);
 /* Wait until no fiber of any reactor uses the replica, which serves no more. */
 void group_wait_readers(struct io *io, struct meta_group *group, struct meta_server *server);
+/* Wait until a replica of this host is at a linearizable point. It can be read until
+ * group_read_end. ERR_NOT_LEADER: there is none. */
+enum err group_read_begin(struct io *io, struct meta_group *group, struct meta_server **out_server);
+void group_read_end(struct io *io, struct meta_group *group, struct meta_server *server);
+/* Run `fn` in between: on this reactor if `memory_first`, and on a lane if it would block. */
+enum err group_read_state(struct io *io, struct meta_server *server, meta_read_fn *fn,
+                          void *argument, bool memory_first);
 /* The index that covers everything acknowledged until now, for another host. ERR_NOT_LEADER. */
 enum err group_read_index(struct io *io, struct meta_group *group, uint64_t *out_index);
 static inline struct proposal *proposal_of(struct call *call)

@@ -4,10 +4,11 @@
  * often they are sent. Reads ask it for an index that covers what was acknowledged before, once for
  * all that wait, and then use the replica here as soon as that has applied it: nobody shows a
  * commit that the leader has not applied itself (raft/replicate.c), so no read on another host is
- * ahead of it. */
+ * ahead of it. Without a replica here, the queries themselves are sent (group_query.h). */
 #include "base/mem.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_query.h"
 #include "group_remote.h"
 #include "server_core.h"
 #include <assert.h>
@@ -15,10 +16,13 @@
 enum {
     ROUNDS_MAX = 4,
     BATCHES_MAX = 16,
+    POINT_READS_MAX = 16, /* requests */
+    SCANS_MAX = 16,
     BATCH_BYTES_MAX = META_REQUEST_BYTES_MAX - (1 << 20) - (64 << 10), /* before the last one */
     AGAIN_MS = 20,                                                     /* after an error */
 };
 #define ERRAND_NS (5 * IO_NS_PER_S)
+#define SCAN_NS (30 * IO_NS_PER_S)
 
 /* A fiber that waits for another host, on its stack. */
 struct errand {
@@ -84,11 +88,16 @@ static void call_back(const struct meta_group *group, uint64_t leading_host)
 
 /* --- reads --- */
 
+static bool needs_index(const struct meta_group *group, struct call *call)
+{
+    return call->kind == CALL_READ && !group_query_is_remote(group, call);
+}
+
 static bool has_reads(const struct meta_group *group)
 {
     LIST_EACH(struct call, call, &group->inbox, node)
     {
-        if (call->kind == CALL_READ)
+        if (needs_index(group, call))
             return true;
     }
     return false;
@@ -99,7 +108,7 @@ static uint64_t begin_round(struct meta_group *group)
     uint64_t round = ++group->forward.round;
     LIST_EACH(struct call, call, &group->inbox, node)
     {
-        if (call->kind != CALL_READ)
+        if (!needs_index(group, call))
             continue;
         list_remove(&group->inbox, &call->node);
         read_of(call)->ticket = round;
@@ -116,12 +125,13 @@ static void end_round(struct meta_group *group, uint64_t round, uint64_t index)
     LIST_EACH(struct call, call, &group->forward.asking, node)
     {
         struct read_call *read = read_of(call);
-        if (read->ticket > round || (index == 0 && read->ticket != round))
+        if (read->ticket > round || (index == 0 && read->ticket != round) ||
+            (read->remote != NULL && read->remote->is_sent))
             continue;
         list_remove(&group->forward.asking, &call->node);
         read->index = index;
         read->server = server;
-        if (index == 0)
+        if (index == 0 || (server == NULL && read->remote != NULL))
             list_push_back(&group->inbox, &call->node);
         else if (server == NULL)
             group_answer(group, call, FAIL(ERR_NOT_LEADER, "no local replica yet"));
@@ -150,6 +160,54 @@ static void round_fiber(struct io *io, void *argument)
         end_round(group, round, decoder.failed ? 0 : index);
     }
     come_back(io, group, &group->forward.rounds, goes && index == 0);
+}
+
+/* --- queries --- */
+
+/* True: some of them must be sent again. */
+static bool send_queries(struct io *io, struct errand *errand, bool scans)
+{
+    struct meta_group *group = errand->group;
+    struct query_batch batch = {.host = errand->host};
+    AUTO_VALUE(remote_answer) answer = {0};
+    group_query_batch_fill(group, scans, &batch);
+    group_send_answers(group);
+    if (batch.count == 0) {
+        list_remove(&group->forward.errands, &errand->node);
+        bytes_deinit(&batch.fields);
+        return false;
+    }
+    group_forward(group); /* those that did not fit */
+    uint64_t deadline_ns = io_now_ns(io) + (scans ? SCAN_NS : ERRAND_NS);
+    (void)io_set_deadline(io, deadline_ns < batch.deadline_ns ? deadline_ns : batch.deadline_ns);
+    counter_add(group->query_requests_total, 1);
+    enum err err = ask(io, errand, REMOTE_QUERY, bytes_slice(&batch.fields), &answer);
+    if (!scans)
+        group->forward.leader_responds = err == OK;
+    bytes_deinit(&batch.fields);
+    bool repeats = group_query_batch_settle(group, &batch, err, &answer);
+    group_send_answers(group);
+    if (repeats && group_leads(group))
+        group_wake(group);
+    return repeats;
+}
+
+static void point_read_fiber(struct io *io, void *argument)
+{
+    struct meta_group *group = argument;
+    struct errand errand;
+    bool failed = set_out(io, group, &group->forward.point_read_begins, &errand) &&
+                  send_queries(io, &errand, false);
+    come_back(io, group, &group->forward.point_reads, failed);
+}
+
+static void scan_fiber(struct io *io, void *argument)
+{
+    struct meta_group *group = argument;
+    struct errand errand;
+    bool failed =
+        set_out(io, group, &group->forward.scan_begins, &errand) && send_queries(io, &errand, true);
+    come_back(io, group, &group->forward.scans, failed);
 }
 
 /* --- writes --- */
@@ -356,6 +414,8 @@ void group_forward(struct meta_group *group)
     struct group_forward *forward = &group->forward;
     if (group->hosts == NULL || forward->stopped)
         return;
+    if (!list_empty(&group->paged_results))
+        group_expire_results(group, io_now_ns(group->home));
     const struct group_host *host = group_leading_host(group);
     call_back(group, host == NULL ? 0 : host->id);
     if (host == NULL)
@@ -363,6 +423,11 @@ void group_forward(struct meta_group *group)
     sort_inbox(group);
     if (!forward->round_begins && forward->rounds < ROUNDS_MAX && has_reads(group))
         begin(group, round_fiber, &forward->rounds, &forward->round_begins);
+    if (!forward->point_read_begins && forward->point_reads < POINT_READS_MAX &&
+        group_has_queries(group, false))
+        begin(group, point_read_fiber, &forward->point_reads, &forward->point_read_begins);
+    if (!forward->scan_begins && forward->scans < SCANS_MAX && group_has_queries(group, true))
+        begin(group, scan_fiber, &forward->scans, &forward->scan_begins);
     if (!forward->batch_begins && forward->batches < BATCHES_MAX && has_writes(group))
         begin(group, batch_fiber, &forward->batches, &forward->batch_begins);
     if (group->session == 0 && forward->openings == 0)

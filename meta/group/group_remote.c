@@ -6,6 +6,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_lend.h"
+#include "group_query.h"
 #include "server_core.h"
 #include <assert.h>
 
@@ -67,6 +68,8 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_LEND_NEXT] = group_serve_lend_next,
     [REMOTE_LEND_END] = group_serve_lend_end,
     [REMOTE_HASHES] = group_serve_hashes,
+    [REMOTE_QUERY] = group_serve_queries,
+    [REMOTE_QUERY_PAGE] = group_serve_query_page,
 };
 
 enum err meta_group_serve(struct io *io, struct meta_group *group, struct slice request,

@@ -21,6 +21,9 @@ enum remote_kind {
     REMOTE_LEND_NEXT = 5, /* id, number of the batch -> whether it is the last one, rows */
     REMOTE_LEND_END = 6,  /* id -> nothing */
     REMOTE_HASHES = 7,    /* index -> the state hashes of its replicas there (group_compare.c) */
+    /* Reads of a host without a replica (group_query.h). */
+    REMOTE_QUERY = 8,      /* struct remote_queries -> struct remote_query_results */
+    REMOTE_QUERY_PAGE = 9, /* id, offset -> the next bytes of that result; a short page ends it */
 };
 
 /* Entries as the group of another host numbered them: carried out once, however often they come. */

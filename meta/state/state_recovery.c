@@ -18,7 +18,7 @@ static_assert((uint64_t)META_EPOCH_END << META_EPOCH_TERM_BITS ==
 
 /* --- the record --- */
 
-static void walk(struct codec *codec, struct meta_recovery *recovery)
+void recovery_walk(struct codec *codec, struct meta_recovery *recovery)
 {
     codec_version(codec, RECOVERY_VERSION);
     codec_number(codec, &recovery->incarnation, UINT64_MAX);
@@ -41,7 +41,7 @@ void recovery_encode(const struct meta_recovery *recovery, struct bytes *out)
 {
     struct meta_recovery copy = *recovery;
     struct codec codec = codec_writer(out);
-    walk(&codec, &copy);
+    recovery_walk(&codec, &copy);
 }
 
 static enum err decode_row(struct slice row, struct meta_recovery *out_recovery)
@@ -49,7 +49,7 @@ static enum err decode_row(struct slice row, struct meta_recovery *out_recovery)
     struct slice value;
     TRY(bytes_row_decode(row, &value));
     struct codec codec = codec_reader(value);
-    walk(&codec, out_recovery);
+    recovery_walk(&codec, out_recovery);
     return codec_finish(&codec, "recovery record");
 }
 

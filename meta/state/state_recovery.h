@@ -32,6 +32,8 @@ enum block_status recovery_block_status(const struct meta_recovery *recovery, st
 enum block_status recovery_vacated_status(const struct meta_recovery *recovery, struct block_id id,
                                           bool was_issued);
 
+/* In both directions (base/codec.h). */
+void recovery_walk(struct codec *codec, struct meta_recovery *recovery);
 /* The value of SETTING_RECOVERY; at most META_SETTING_BYTES_MAX bytes. */
 void recovery_encode(const struct meta_recovery *recovery, struct bytes *out);
 /* Whether the blocks of other incarnations are being kept. */

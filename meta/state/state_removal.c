@@ -24,7 +24,7 @@ static void walk_host(struct codec *codec, struct departing_host *host)
     codec_text(codec, host->address, sizeof host->address);
 }
 
-static void walk_removals(struct codec *codec, struct host_removals *removals)
+void host_removals_walk(struct codec *codec, struct host_removals *removals)
 {
     codec_version(codec, REMOVAL_VERSION);
     codec_number(codec, &removals->generation, UINT64_MAX);
@@ -49,7 +49,7 @@ void host_removals_encode(const struct host_removals *removals, struct bytes *ou
     struct host_removals copy = *removals;
     struct codec codec = codec_writer(out);
     if (copy.generation > 0)
-        walk_removals(&codec, &copy);
+        host_removals_walk(&codec, &copy);
 }
 
 static enum err removals_row_decode(struct slice row, struct host_removals *out_removals)
@@ -57,7 +57,7 @@ static enum err removals_row_decode(struct slice row, struct host_removals *out_
     struct slice value;
     TRY(bytes_row_decode(row, &value));
     struct codec codec = codec_reader(value);
-    walk_removals(&codec, out_removals);
+    host_removals_walk(&codec, out_removals);
     return codec_finish(&codec, "host removals");
 }
 

@@ -5,6 +5,8 @@
 #include "meta/removal.h"
 #include "state.h"
 
+/* In both directions (base/codec.h). */
+void host_removals_walk(struct codec *codec, struct host_removals *removals);
 /* The value of SETTING_HOST_REMOVALS; empty for generation 0. */
 void host_removals_encode(const struct host_removals *removals, struct bytes *out);
 /* The value of a SETTING_HOST_TOMBSTONE. ERR_CORRUPT, ERR_UNSUPPORTED. */

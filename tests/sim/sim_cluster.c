@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/query_mode.h"
 #include "sim_events.h"
 #include "sim_growth.h"
 #include "sim_scenarios.h"
@@ -77,6 +78,8 @@ static void wait_for_requests(struct io *io, void *argument)
 
 static void serve(struct io *io, struct host *host, struct node *node)
 {
+    if (host->world->seed % 3 == 0)
+        meta_group_encode_queries(node_meta(node));
     host->node = node;
     while (!host->stopping && !node_must_restart(node) && !node_was_removed(node) &&
            io_sleep_ms(io, 10) == OK)

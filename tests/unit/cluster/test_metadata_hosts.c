@@ -8,10 +8,13 @@
 #include "cluster/metadata_peers.h"
 #include "group_compare.h"
 #include "group_core.h"
+#include "group_query.h"
 #include "group_reconcile.h"
 #include "kv/memory.h"
 #include "meta/client.h"
+#include "meta/query_mode.h"
 #include "outcome.h"
+#include "query_object.h"
 #include "runtime/sim.h"
 #include "runtime/sync.h"
 #include "seeds.h"
@@ -176,6 +179,8 @@ static void serve(struct io *io, struct host *host, const struct meta_peers *sea
     if (err != OK)
         return;
     host->client = meta_client_new(host->group);
+    if (host->world->seed % 3 == 0)
+        meta_group_encode_queries(host->group);
     host->serves = true;
     if (host->id == 1)
         host->world->made = true;
@@ -1017,6 +1022,173 @@ static void a_stopping_leader_does_not_wait_for_a_forwarded_write(void **state)
     world_free(world);
 }
 
+/* --- queries (I74) --- */
+
+struct step {
+    struct host *host;
+    void (*fn)(struct io *io, struct host *host);
+    unsigned running;
+};
+
+static void step_fiber(struct io *io, void *argument)
+{
+    struct step *step = argument;
+    step->fn(io, step->host);
+    step->running--;
+}
+
+static bool step_ended(void *context)
+{
+    return ((struct step *)context)->running == 0;
+}
+
+/* On `count` fibers of the host's home reactor. */
+static void run_step(struct host *host, void (*fn)(struct io *io, struct host *host),
+                     unsigned count)
+{
+    struct step step = {.host = host, .fn = fn, .running = count};
+    struct sim *sim = host->world->sim;
+    for (unsigned i = 0; i < count; i++)
+        assert_int_equal(sim_spawn(host->machine, 0, step_fiber, &step), OK);
+    assert_true(sim_run(sim, step_ended, &step, sim_now_ns(sim) + 100 * SECOND_NS));
+}
+
+/* Three idle hosts that encode their queries. */
+static struct world *begin_queries(struct host **out_leader, struct host **out_follower)
+{
+    struct world *world = begin(3, 3);
+    world->faults_over = true;
+    run_until(world, clients_ended, 100, "clients do not end");
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    uint64_t leader = meta_group_leading_host(world->hosts[0].group);
+    *out_leader = &world->hosts[leader - 1];
+    *out_follower = &world->hosts[leader % 3];
+    return world;
+}
+
+static void write_news(struct io *io, struct host *host)
+{
+    check(host->world, put_value(io, host, SLICE_LITERAL("news"), 1) == OK, "a write fails");
+}
+
+/* The verdict on the request, or else the error of its query. */
+static enum err ask_for_news(struct io *io, struct host *host)
+{
+    struct object_find_query query = {.bucket_id = host->world->bucket_id,
+                                      .key = SLICE_LITERAL("news")};
+    AUTO_VALUE(bytes) request = {.max = 256};
+    AUTO_VALUE(bytes) fields = {.max = 256};
+    AUTO_VALUE(bytes) reply = {.max = META_REQUEST_BYTES_MAX};
+    TRY(query_encode(&object_find_query, &query, &request));
+    struct codec codec = codec_writer(&fields);
+    remote_queries_walk(&codec,
+                        &(struct remote_queries){.count = 1, .of = {bytes_slice(&request)}});
+    (void)io_set_deadline(io, io_now_ns(io) + 3 * SECOND_NS);
+    TRY(group_serve_queries(io, host->group, bytes_slice(&fields), &reply));
+    struct remote_query_results results;
+    codec = codec_reader(bytes_slice(&reply));
+    remote_query_results_walk(&codec, &results);
+    TRY(codec_finish(&codec, "results"));
+    return results.of[0].err;
+}
+
+static void expect_no_answer(struct io *io, struct host *host)
+{
+    check(host->world, meta_err_passes(ask_for_news(io, host)), "a stale replica answers a query");
+}
+
+static void expect_news(struct io *io, struct host *host)
+{
+    check(host->world, ask_for_news(io, host) == OK, "a follower does not answer a query");
+}
+
+static void a_replica_that_is_cut_off_answers_no_query(void **state)
+{
+    (void)state;
+    struct host *leader = NULL;
+    struct host *follower = NULL;
+    struct world *world = begin_queries(&leader, &follower);
+    uint64_t until_ns = sim_now_ns(world->sim) + 8 * SECOND_NS;
+    for (uint32_t i = 0; i < world->host_count; i++)
+        if (&world->hosts[i] != follower)
+            link_both(follower, &world->hosts[i], until_ns, false);
+    run_step(leader, write_news, 1);
+    run_step(follower, expect_no_answer, 1);
+    run_until(world, is_whole, 100, "the hosts do not become whole again");
+    run_step(follower, expect_news, 1);
+    world_free(world);
+}
+
+static void read_news(struct io *io, struct host *host)
+{
+    uint64_t value = 0;
+    check(host->world, get_value(io, host, SLICE_LITERAL("news"), &value) == OK, "a read fails");
+    check(host->world, value == 1, "a read returns another value");
+}
+
+static void concurrent_queries_share_requests_and_outlast_the_leader(void **state)
+{
+    (void)state;
+    enum { READS = 200 };
+    struct host *leader = NULL;
+    struct host *follower = NULL;
+    struct world *world = begin_queries(&leader, &follower);
+    run_step(leader, write_news, 1);
+    uint64_t queries = counter_value(follower->group->remote_queries_total);
+    uint64_t requests = counter_value(follower->group->query_requests_total);
+    run_step(follower, read_news, READS);
+    assert_int_equal(counter_value(follower->group->remote_queries_total) - queries, READS);
+    assert_in_range(counter_value(follower->group->query_requests_total) - requests, 4, READS / 4);
+
+    sim_pause(leader->machine, sim_now_ns(world->sim) + 60 * SECOND_NS);
+    uint64_t paused_ns = sim_now_ns(world->sim);
+    run_step(follower, read_news, READS);
+    assert_true(sim_now_ns(world->sim) - paused_ns < 5 * SECOND_NS);
+    world_free(world);
+}
+
+enum { POLICIES = 2 * REMOTE_QUERY_PAGE_BYTES / META_ACCESS_VALUE_BYTES_MAX + 1 };
+
+static void write_policies(struct io *io, struct host *host)
+{
+    static uint8_t value[META_ACCESS_VALUE_BYTES_MAX];
+    for (unsigned i = 1; i <= POLICIES; i++) {
+        memset(value, (int)i, sizeof value);
+        check(host->world,
+              meta_access_put(io, host->client, ACCESS_POLICY, slice_of(value, 1),
+                              slice_of(value, sizeof value)) == OK,
+              "a write fails");
+    }
+}
+
+static void list_policies(struct io *io, struct host *host)
+{
+    AUTO(access_page) page = NULL;
+    enum err err = meta_access_list(io, host->client, ACCESS_POLICY, slice_of(NULL, 0), &page);
+    check(host->world, err == OK && page->count == POLICIES, "a listing fails");
+    for (unsigned i = 0; i < POLICIES; i++) {
+        struct slice value = page->records[i].value;
+        check(host->world,
+              value.bytes == META_ACCESS_VALUE_BYTES_MAX && value.data[0] == i + 1 &&
+                  memcmp(value.data, value.data + 1, value.bytes - 1) == 0,
+              "a listing has another value");
+    }
+}
+
+static void a_large_result_arrives_in_pages(void **state)
+{
+    (void)state;
+    struct host *leader = NULL;
+    struct host *follower = NULL;
+    struct world *world = begin_queries(&leader, &follower);
+    run_step(leader, write_policies, 1);
+    uint64_t queries = counter_value(follower->group->remote_queries_total);
+    run_step(follower, list_policies, 3);
+    assert_int_equal(counter_value(follower->group->remote_queries_total) - queries, 3);
+    assert_true(list_empty(&leader->group->paged_results));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1028,6 +1200,9 @@ int main(void)
         cmocka_unit_test(a_stopping_host_does_not_wait_for_a_write_that_has_no_quorum),
         cmocka_unit_test(a_stopping_learner_does_not_wait_for_a_leader_that_is_gone),
         cmocka_unit_test(a_stopping_leader_does_not_wait_for_a_forwarded_write),
+        cmocka_unit_test(a_replica_that_is_cut_off_answers_no_query),
+        cmocka_unit_test(concurrent_queries_share_requests_and_outlast_the_leader),
+        cmocka_unit_test(a_large_result_arrives_in_pages),
         cmocka_unit_test(every_host_answers_at_once),
         cmocka_unit_test(no_acknowledged_write_is_lost_on_any_host),
     };

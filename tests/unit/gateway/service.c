@@ -72,7 +72,7 @@ enum err meta_group_propose(struct io *io, struct meta_group *server, struct sli
 
 struct reading {
     struct meta_group *server;
-    meta_read_fn *fn;
+    const struct query_type *type;
     void *argument;
     enum err err;
 };
@@ -80,14 +80,14 @@ struct reading {
 static void read_state(struct lane *lane, void *argument)
 {
     struct reading *reading = argument;
-    reading->err = reading->fn(lane, reading->server->state, reading->argument);
+    reading->err =
+        query_run_encoded(lane, reading->server->state, reading->type, reading->argument);
 }
 
-enum err meta_group_read(struct io *io, struct meta_group *server, meta_read_fn *fn, void *argument,
-                         bool memory_first)
+enum err meta_group_query(struct io *io, struct meta_group *server, const struct query_type *type,
+                          void *query)
 {
-    (void)memory_first;
-    struct reading reading = {.server = server, .fn = fn, .argument = argument};
+    struct reading reading = {.server = server, .type = type, .argument = query};
     TRY(lane_run(io, server->lane, read_state, &reading));
     return reading.err;
 }

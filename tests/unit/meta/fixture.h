@@ -1,4 +1,5 @@
 /* A metadata service without Raft: the client's calls become entries that are applied at once.
+ * Queries pass through their encodings, so every test of the state also tests those.
  *
  * The test answers for the server (server_calls.h) and for the one question kv asks the runtime.
  * All entries are kept, so that a test can apply them again elsewhere. FIXTURE_SERVER defines
@@ -148,12 +149,14 @@ DEFINE_AUTO(meta_group, server_free)
         result_encode(out_result, &result);                                                        \
         return OK;                                                                                 \
     }                                                                                              \
-    enum err meta_group_read(struct io *io, struct meta_group *server, meta_read_fn *fn,           \
-                             void *argument, bool memory_first)                                    \
+    enum err meta_group_query(struct io *io, struct meta_group *server,                            \
+                              const struct query_type *type, void *query)                          \
     {                                                                                              \
         (void)io;                                                                                  \
-        enum err err = memory_first ? fn(NULL, server->state, argument) : ERR_WOULD_BLOCK;         \
-        return err == ERR_WOULD_BLOCK ? fn(the_lane(), server->state, argument) : err;             \
+        enum err err =                                                                             \
+            type->is_scan ? ERR_WOULD_BLOCK : query_run_encoded(NULL, server->state, type, query); \
+        return err == ERR_WOULD_BLOCK ? query_run_encoded(the_lane(), server->state, type, query)  \
+                                      : err;                                                       \
     }
 
 /* --- short words for calls --- */

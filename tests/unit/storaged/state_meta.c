@@ -94,9 +94,8 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
     return run_call(io, &(struct call){.group = group, .command = command, .result = out_result});
 }
 
-enum err meta_group_read(struct io *io, struct meta_group *group, meta_read_fn *fn, void *argument,
-                         bool memory_first)
+enum err meta_group_query(struct io *io, struct meta_group *group, const struct query_type *type,
+                          void *query)
 {
-    (void)memory_first;
-    return run_call(io, &(struct call){.group = group, .fn = fn, .argument = argument});
+    return run_call(io, &(struct call){.group = group, .fn = type->run, .argument = query});
 }

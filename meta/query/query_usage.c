@@ -1,7 +1,6 @@
-/* See meta/usage.h. */
-#include "meta/usage.h"
+/* See query_usage.h. */
+#include "query_usage.h"
 
-#include "calls.h"
 #include "read.h"
 #include "state_range.h"
 
@@ -72,15 +71,9 @@ static enum err next_incomplete(const struct scan *scan, uint64_t after, uint64_
     return kv_iterator_error(scan->incomplete);
 }
 
-struct usage_query {
-    const uint64_t *ids;
-    uint32_t count;
-    struct usage_page **out_page;
-};
-
-static enum err read_usage(struct lane *lane, struct state *state, void *argument)
+static enum err usage_list_run(struct lane *lane, struct state *state, void *argument)
 {
-    const struct usage_query *query = argument;
+    struct usage_list_query *query = argument;
     struct row_key repairs = row_key_table(TABLE_REPAIR);
     struct row_key references = row_key_table(TABLE_REFERRER);
     AUTO(usage_page) page = mem_new(struct usage_page);
@@ -100,13 +93,47 @@ static enum err read_usage(struct lane *lane, struct state *state, void *argumen
         if (volume == listed)
             TRY(next_incomplete(&scan, volume, &listed));
     }
-    *query->out_page = TAKE(page);
+    query->page = TAKE(page);
     return OK;
 }
 
-enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64_t *ids,
-                         uint32_t count, struct usage_page **out_page)
+static void usage_list_arguments(struct codec *codec, void *argument)
 {
-    struct usage_query query = {.ids = ids, .count = count, .out_page = out_page};
-    return client_read(io, client, read_usage, &query, false);
+    struct usage_list_query *query = argument;
+    QUERY_ARRAY(codec, query->own, query->count, UINT32_MAX, 1);
+    if (codec_reading(codec))
+        query->ids = query->own;
+    for (uint32_t i = 0; i < query->count; i++) {
+        uint64_t id = query->ids[i];
+        codec_number(codec, codec_reading(codec) ? &query->own[i] : &id, UINT64_MAX);
+    }
 }
+
+static void usage_list_results(struct codec *codec, void *argument)
+{
+    struct usage_list_query *query = argument;
+    QUERY_NEW(codec, query->page);
+    struct usage_page *page = query->page;
+    QUERY_ARRAY(codec, page->classes, page->count, UINT32_MAX, 3);
+    for (uint32_t i = 0; i < page->count; i++) {
+        codec_number(codec, &page->classes[i].volume, UINT64_MAX);
+        CODEC_NUMBER(codec, page->classes[i].missing, UINT32_MAX);
+        CODEC_NUMBER(codec, page->classes[i].more, 1);
+    }
+}
+
+static void usage_list_release(void *argument)
+{
+    struct usage_list_query *query = argument;
+    mem_free(TAKE(query->own));
+    usage_page_free(TAKE(query->page));
+}
+
+const struct query_type usage_list_query = {
+    .bytes = sizeof(struct usage_list_query),
+    .is_scan = true,
+    .run = usage_list_run,
+    .arguments = usage_list_arguments,
+    .results = usage_list_results,
+    .release = usage_list_release,
+};

@@ -1,0 +1,77 @@
+/* Queries about leases and blocks. Contracts: meta/client.h, meta/reencode.h. */
+#pragma once
+#include "query.h"
+
+enum {
+    LEASE_PAGE_MAX = 64,
+    FREE_PAGE_MAX = 65536,
+    BLOCK_PAGE_MAX = 16384,
+    BLOCK_IDS_MAX = 4096,
+};
+
+/* The blocks that a query asks about. */
+struct block_ids {
+    const struct block_id *of;
+    uint32_t count;
+    struct block_id *own; /* `of` of a decoded query */
+};
+
+/* Some leases of `volume`, or if that is 0, of `holder` from other boots than `boot`. */
+struct lease_list_query {
+    uint64_t volume, holder, boot;
+
+    struct lease_found leases[LEASE_PAGE_MAX];
+    uint32_t count;
+};
+extern const struct query_type lease_list_query;
+
+/* Whether deleted multipart objects or uploads wait for COMMAND_EXPAND. */
+struct has_jobs_query {
+    bool has_jobs;
+};
+extern const struct query_type has_jobs_query;
+
+/* The read of meta_free_list. */
+struct free_list_query {
+    uint64_t after;
+    uint32_t max;
+
+    struct free_page *page;
+};
+extern const struct query_type free_list_query;
+
+/* meta_block_status */
+struct block_status_query {
+    struct block_ids ids;
+
+    enum block_status *status; /* the caller's, one for each id */
+    enum block_status *own;    /* `status` of a decoded query */
+};
+extern const struct query_type block_status_query;
+
+/* meta_block_find */
+struct block_find_query {
+    struct block_ids ids;
+
+    struct block_ref *refs; /* the caller's, one for each id */
+    struct block_ref *own;  /* `refs` of a decoded query */
+};
+extern const struct query_type block_find_query;
+
+/* meta_volume_blocks, or with `incomplete`, meta_repair_list */
+struct block_list_query {
+    bool incomplete;
+    struct block_id from;
+    uint32_t max;
+
+    struct block_page *page;
+};
+extern const struct query_type block_list_query;
+
+/* meta_block_locate */
+struct block_locate_query {
+    struct block_id logical;
+
+    struct block_id physical;
+};
+extern const struct query_type block_locate_query;

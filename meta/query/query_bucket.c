@@ -1,0 +1,303 @@
+/* See query_bucket.h. */
+#include "query_bucket.h"
+
+#include "state_events.h"
+#include "state_usage.h"
+#include "usage_rows.h"
+
+static void walk_bucket(struct codec *codec, struct bucket *bucket)
+{
+    codec_number(codec, &bucket->id, UINT64_MAX);
+    codec_number(codec, &bucket->created_ms, UINT64_MAX);
+    codec_number(codec, &bucket->group, UINT64_MAX);
+    codec_text(codec, bucket->name, sizeof bucket->name);
+    codec_text(codec, bucket->owner, sizeof bucket->owner);
+    codec_text(codec, bucket->region, sizeof bucket->region);
+}
+
+void query_bucket_page(struct codec *codec, struct bucket_page **page, uint32_t max)
+{
+    QUERY_NEW(codec, *page);
+    QUERY_ARRAY(codec, (*page)->buckets, (*page)->count, max, 6);
+    for (uint32_t i = 0; i < (*page)->count; i++)
+        walk_bucket(codec, &(*page)->buckets[i]);
+    query_truncated(codec, &(*page)->truncated, (*page)->count, max);
+}
+
+/* --- buckets --- */
+
+static enum err find_kind(struct lane *lane, struct state *state, uint64_t bucket_id,
+                          enum bucket_config_kind kind, bool *out_has)
+{
+    enum err err = state_bucket_has(lane, state, bucket_id, kind);
+    *out_has = err == OK;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err find_default_class(struct lane *lane, struct state *state, uint64_t bucket_id,
+                                   uint8_t *out_class)
+{
+    *out_class = STORAGE_CLASS_STANDARD;
+    if (!state_any_bucket_has(state, BUCKET_CONFIG_CLASS))
+        return OK;
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    enum err err = state_bucket_config_find(lane, state, bucket_id, BUCKET_CONFIG_CLASS, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (value.bytes != 1 || value.data[0] >= STORAGE_CLASS_COUNT)
+        return FAIL(ERR_CORRUPT, "invalid default storage class");
+    *out_class = value.data[0];
+    return OK;
+}
+
+static enum err bucket_find_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_find_query *query = argument;
+    struct bucket *bucket = &query->row.bucket;
+    TRY(state_bucket_find(lane, state, query->name, &query->row));
+    TRY(find_kind(lane, state, bucket->id, BUCKET_CONFIG_POLICY, &bucket->has_policy));
+    TRY(state_bucket_has_quota(lane, state, bucket->id, &bucket->has_quota));
+    TRY(find_kind(lane, state, bucket->id, BUCKET_CONFIG_ENCRYPTION, &bucket->has_encryption));
+    TRY(state_bucket_reports_reads(lane, state, bucket->id, &bucket->reports_reads));
+    TRY(find_default_class(lane, state, bucket->id, &bucket->default_class));
+    return find_kind(lane, state, bucket->id, BUCKET_CONFIG_LIFECYCLE, &bucket->has_lifecycle);
+}
+
+static void bucket_find_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_find_query *query = argument;
+    query_slice(codec, &query->name);
+}
+
+static void bucket_find_results(struct codec *codec, void *argument)
+{
+    struct bucket_find_query *query = argument;
+    struct bucket *bucket = &query->row.bucket;
+    CODEC_NUMBER(codec, query->row.state, BUCKET_DELETING);
+    codec_number(codec, &query->row.attempt, UINT64_MAX);
+    walk_bucket(codec, bucket);
+    CODEC_NUMBER(codec, bucket->has_policy, 1);
+    CODEC_NUMBER(codec, bucket->has_lifecycle, 1);
+    CODEC_NUMBER(codec, bucket->has_quota, 1);
+    CODEC_NUMBER(codec, bucket->has_encryption, 1);
+    CODEC_NUMBER(codec, bucket->reports_reads, 1);
+    CODEC_NUMBER(codec, bucket->default_class, STORAGE_CLASS_COUNT - 1);
+    if (query->row.state == 0)
+        codec_fail(codec);
+}
+
+const struct query_type bucket_find_query = {
+    .bytes = sizeof(struct bucket_find_query),
+    .run = bucket_find_run,
+    .arguments = bucket_find_arguments,
+    .results = bucket_find_results,
+};
+
+static enum err bucket_list_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_list_query *query = argument;
+    return state_bucket_list(lane, state, query->prefix, query->after, query->max, &query->page);
+}
+
+static void bucket_list_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_list_query *query = argument;
+    query_slice(codec, &query->prefix);
+    query_slice(codec, &query->after);
+    CODEC_NUMBER(codec, query->max, BUCKET_LIST_MAX);
+}
+
+static void bucket_list_results(struct codec *codec, void *argument)
+{
+    struct bucket_list_query *query = argument;
+    query_bucket_page(codec, &query->page, query->max);
+}
+
+static void bucket_list_release(void *argument)
+{
+    struct bucket_list_query *query = argument;
+    bucket_page_free(TAKE(query->page));
+}
+
+const struct query_type bucket_list_query = {
+    .bytes = sizeof(struct bucket_list_query),
+    .is_scan = true,
+    .run = bucket_list_run,
+    .arguments = bucket_list_arguments,
+    .results = bucket_list_results,
+    .release = bucket_list_release,
+};
+
+static enum err bucket_config_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_config_query *query = argument;
+    return state_bucket_config_find(lane, state, query->bucket_id, query->kind, query->value.out);
+}
+
+static void bucket_config_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_config_query *query = argument;
+    codec_number(codec, &query->bucket_id, UINT64_MAX);
+    CODEC_NUMBER(codec, query->kind, BUCKET_CONFIG_KIND_MAX);
+    query_value_prepare(codec, &query->value, META_BUCKET_CONFIG_BYTES_MAX);
+}
+
+static void bucket_config_results(struct codec *codec, void *argument)
+{
+    struct bucket_config_query *query = argument;
+    query_value_walk(codec, &query->value, META_BUCKET_CONFIG_BYTES_MAX);
+}
+
+static void bucket_config_release(void *argument)
+{
+    struct bucket_config_query *query = argument;
+    bytes_deinit(&query->value.own);
+}
+
+const struct query_type bucket_config_query = {
+    .bytes = sizeof(struct bucket_config_query),
+    .run = bucket_config_run,
+    .arguments = bucket_config_arguments,
+    .results = bucket_config_results,
+    .release = bucket_config_release,
+};
+
+/* --- usage and quotas --- */
+
+static void walk_report(struct codec *codec, struct bucket_report *report)
+{
+    codec_text(codec, report->name, sizeof report->name);
+    CODEC_NUMBER(codec, report->state, BUCKET_USAGE_READY);
+    codec_number(codec, &report->usage.objects, UINT64_MAX);
+    codec_number(codec, &report->usage.object_bytes, UINT64_MAX);
+    codec_number(codec, &report->usage.noncurrent_versions, UINT64_MAX);
+    codec_number(codec, &report->usage.noncurrent_bytes, UINT64_MAX);
+    codec_number(codec, &report->usage.delete_markers, UINT64_MAX);
+    codec_number(codec, &report->usage.uploads, UINT64_MAX);
+    codec_number(codec, &report->usage.upload_bytes, UINT64_MAX);
+    codec_quota(codec, &report->quota);
+}
+
+void bucket_report_page_free(struct bucket_report_page *page)
+{
+    mem_free(page);
+}
+
+static enum err bucket_usage_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_usage_query *query = argument;
+    return state_bucket_usage_find(lane, state, &query->bucket, &query->report);
+}
+
+static void bucket_usage_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_usage_query *query = argument;
+    codec_number(codec, &query->bucket.id, UINT64_MAX);
+    codec_text(codec, query->bucket.name, sizeof query->bucket.name);
+}
+
+static void bucket_usage_results(struct codec *codec, void *argument)
+{
+    struct bucket_usage_query *query = argument;
+    walk_report(codec, &query->report);
+}
+
+const struct query_type bucket_usage_query = {
+    .bytes = sizeof(struct bucket_usage_query),
+    .run = bucket_usage_run,
+    .arguments = bucket_usage_arguments,
+    .results = bucket_usage_results,
+};
+
+static enum err bucket_usage_list_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_usage_list_query *query = argument;
+    AUTO(bucket_report_page) page = mem_new(struct bucket_report_page);
+    AUTO(bucket_page) buckets = NULL;
+    TRY(state_bucket_list(lane, state, slice_of(NULL, 0), query->after, META_BUCKET_USAGE_LIST_MAX,
+                          &buckets));
+    for (uint32_t i = 0; i < buckets->count; i++) {
+        enum err err =
+            state_bucket_usage_find(lane, state, &buckets->buckets[i], &page->reports[page->count]);
+        if (err == OK)
+            page->count++;
+        else if (err != ERR_NOT_FOUND)
+            return err;
+    }
+    if (buckets->truncated)
+        memcpy(page->next, buckets->buckets[buckets->count - 1].name, sizeof page->next);
+    query->page = TAKE(page);
+    return OK;
+}
+
+static void bucket_usage_list_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_usage_list_query *query = argument;
+    query_slice(codec, &query->after);
+}
+
+static void bucket_usage_list_results(struct codec *codec, void *argument)
+{
+    struct bucket_usage_list_query *query = argument;
+    QUERY_NEW(codec, query->page);
+    struct bucket_report_page *page = query->page;
+    codec_count(codec, &page->count, META_BUCKET_USAGE_LIST_MAX, 1);
+    for (uint32_t i = 0; i < page->count; i++)
+        walk_report(codec, &page->reports[i]);
+    codec_text(codec, page->next, sizeof page->next);
+}
+
+static void bucket_usage_list_release(void *argument)
+{
+    struct bucket_usage_list_query *query = argument;
+    bucket_report_page_free(TAKE(query->page));
+}
+
+const struct query_type bucket_usage_list_query = {
+    .bytes = sizeof(struct bucket_usage_list_query),
+    .is_scan = true,
+    .run = bucket_usage_list_run,
+    .arguments = bucket_usage_list_arguments,
+    .results = bucket_usage_list_results,
+    .release = bucket_usage_list_release,
+};
+
+static enum err usage_counted_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct usage_counted_query *query = argument;
+    return state_usage_is_counted(lane, state, &query->done);
+}
+
+static void usage_counted_results(struct codec *codec, void *argument)
+{
+    struct usage_counted_query *query = argument;
+    CODEC_NUMBER(codec, query->done, 1);
+}
+
+const struct query_type usage_counted_query = {
+    .bytes = sizeof(struct usage_counted_query),
+    .run = usage_counted_run,
+    .results = usage_counted_results,
+};
+
+static enum err quota_check_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct quota_check_query *query = argument;
+    return state_quota_check(lane, state, &query->request);
+}
+
+static void quota_check_arguments(struct codec *codec, void *argument)
+{
+    struct quota_check_query *query = argument;
+    codec_number(codec, &query->request.bucket_id, UINT64_MAX);
+    codec_slice(codec, &query->request.key, META_KEY_BYTES_MAX);
+    codec_number(codec, &query->request.upload_id, UINT64_MAX);
+    CODEC_NUMBER(codec, query->request.part_number, UINT32_MAX);
+    codec_number(codec, &query->request.bytes, UINT64_MAX);
+}
+
+const struct query_type quota_check_query = {
+    .bytes = sizeof(struct quota_check_query),
+    .run = quota_check_run,
+    .arguments = quota_check_arguments,
+};

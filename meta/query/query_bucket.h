@@ -1,0 +1,64 @@
+/* Queries about buckets, their usage and their quotas. Contracts: meta/client.h, meta/quota.h. */
+#pragma once
+#include "meta/quota.h"
+#include "query.h"
+#include "rows.h"
+
+enum { BUCKET_LIST_MAX = 10000 };
+
+/* Walk a page of at most `max` buckets, which the decoder allocates. */
+void query_bucket_page(struct codec *codec, struct bucket_page **page, uint32_t max);
+
+/* The row of a bucket in any state, with the flags of its configuration. */
+struct bucket_find_query {
+    struct slice name;
+
+    struct bucket_row row;
+};
+extern const struct query_type bucket_find_query;
+
+/* meta_bucket_list */
+struct bucket_list_query {
+    struct slice prefix, after;
+    uint32_t max;
+
+    struct bucket_page *page;
+};
+extern const struct query_type bucket_list_query;
+
+/* meta_bucket_config_find */
+struct bucket_config_query {
+    uint64_t bucket_id;
+    enum bucket_config_kind kind;
+
+    struct query_value value;
+};
+extern const struct query_type bucket_config_query;
+
+/* meta_bucket_usage_find */
+struct bucket_usage_query {
+    struct bucket bucket;
+
+    struct bucket_report report;
+};
+extern const struct query_type bucket_usage_query;
+
+/* meta_bucket_usage_list */
+struct bucket_usage_list_query {
+    struct slice after;
+
+    struct bucket_report_page *page;
+};
+extern const struct query_type bucket_usage_list_query;
+
+/* Whether the initial count of all buckets is complete. */
+struct usage_counted_query {
+    bool done;
+};
+extern const struct query_type usage_counted_query;
+
+/* meta_quota_check */
+struct quota_check_query {
+    struct quota_request request;
+};
+extern const struct query_type quota_check_query;

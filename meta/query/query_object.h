@@ -1,0 +1,76 @@
+/* Queries about objects and multipart uploads. Contracts: meta/client.h, meta/rewrap.h. */
+#pragma once
+#include "meta/rewrap.h"
+#include "query.h"
+
+enum { EXTENT_PAGE_MAX = 65536 };
+
+/* meta_version_find */
+struct object_find_query {
+    uint64_t bucket_id;
+    struct slice key;
+    struct version_ref ref;
+    bool inline_too;
+
+    struct object *object;
+};
+extern const struct query_type object_find_query;
+
+/* meta_object_extents, for LAYOUT_PARTS */
+struct object_extents_query {
+    struct object object;
+    uint64_t offset;
+    uint32_t max;
+
+    struct extent_page *page;
+};
+extern const struct query_type object_extents_query;
+
+/* meta_object_parts, for LAYOUT_PARTS */
+struct object_parts_query {
+    struct object object;
+    uint32_t after, max;
+
+    struct part_page *page;
+};
+extern const struct query_type object_parts_query;
+
+enum list_subject { LIST_OBJECTS = 0, LIST_UPLOADS = 1, LIST_VERSIONS = 2 };
+
+/* meta_object_list, meta_upload_list and meta_version_list */
+struct key_list_query {
+    enum list_subject subject;
+    struct list_query list;
+
+    struct list_page *page;
+};
+extern const struct query_type key_list_query;
+
+/* meta_upload_find */
+struct upload_find_query {
+    uint64_t bucket_id;
+    struct slice key;
+    uint64_t upload_id;
+
+    struct upload *upload;
+};
+extern const struct query_type upload_find_query;
+
+/* meta_part_list */
+struct part_list_query {
+    uint64_t bucket_id;
+    struct slice key;
+    uint64_t upload_id;
+    uint32_t after, max;
+
+    struct part_page *page;
+};
+extern const struct query_type part_list_query;
+
+/* meta_envelopes_scan */
+struct envelope_scan_query {
+    struct slice cursor;
+
+    struct envelope_page *page;
+};
+extern const struct query_type envelope_scan_query;

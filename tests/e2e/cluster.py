@@ -65,6 +65,24 @@ class Cluster:
         assert eventually(self.is_whole, seconds), [host.metrics() for host in self.hosts]
 
 
+class RoleCluster(Cluster):
+    """One process for each letter of `roles`: see COMMANDS. Gateways come last."""
+
+    COMMANDS = {"m": "meta", "s": "storaged", "g": "gateway", "*": "server"}
+
+    def __init__(self, folder, roles, drives=1, flags=("--reactors", "1")):
+        members = roles.rstrip("g")
+        super().__init__(folder, len(members), drives, flags)
+        for number in range(len(members), len(roles)):
+            self.hosts.append(Server([], folder / f"host-{number}.log", [*flags, "--cluster", self.list]))
+            self.hosts[-1].environment = {"SHALE_CLUSTER_SECRET": SECRET}
+        for host, letter in zip(self.hosts, roles, strict=True):
+            host.role = self.COMMANDS[letter]
+
+    def having(self, role):
+        return [host for host in self.hosts if host.role == role]
+
+
 def write_and_read_everywhere(cluster, bucket, noise):
     numbers = range(len(cluster.hosts))
     bodies = {f"{number}/{size}": noise[:size] for number in numbers for size in (9, 40_000, 3_000_000)}
@@ -98,7 +116,8 @@ class Client:
         self.thread.start()
 
     def _host(self):
-        up = [host for host in self.cluster.hosts if host.process is not None and host.was_up and host.is_ready()]
+        up = [host for host in self.cluster.hosts if host.serves_s3]
+        up = [host for host in up if host.process is not None and host.was_up and host.is_ready()]
         return up[self.requests % len(up)]
 
     def _client(self, host):

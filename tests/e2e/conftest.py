@@ -9,8 +9,9 @@ import shutil
 
 import pytest
 from server import LoopDisk, Server, loop_disks_missing
+from wire import eventually
 
-from cluster import Cluster
+from cluster import Cluster, RoleCluster
 
 DOMAIN = "s3.shale.test"
 
@@ -45,9 +46,28 @@ def pytest_collection_finish():
     gc.freeze()  # or every full collection would traverse all modules and test items again
 
 
+def shared_gateway(folder):
+    cluster = RoleCluster(folder, "smsmsmg", drives=2)
+    gateway = cluster.hosts[-1]
+    gateway.flags += ["--domain", DOMAIN, "--reactors", "2"]
+    try:
+        cluster.start()
+        assert eventually(lambda: gateway.metrics()["shale_writes_state"] == 1, 60)
+        gateway.directories = [directory for host in cluster.hosts for directory in host.directories]
+        yield gateway
+        for host in reversed(cluster.hosts):
+            host.stop()
+    finally:
+        cluster.kill9()
+
+
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
+    """With SHALE_E2E_ROLES=1, the gateway of a cluster in which every process has one role."""
     folder = tmp_path_factory.mktemp("shared")
+    if os.environ.get("SHALE_E2E_ROLES") == "1":
+        yield from shared_gateway(folder)
+        return
     shared = Server(folder / "drive", folder / "server.log", ["--domain", DOMAIN])
     shared.small_segments = False
     shared.directories[0].mkdir()
@@ -151,6 +171,20 @@ def new_cluster(tmp_path):
 
     def make(hosts, drives=2, flags=()):
         made.append(Cluster(tmp_path / f"cluster-{len(made)}", hosts, drives, flags))
+        return made[-1]
+
+    yield make
+    for cluster in made:
+        cluster.kill9()
+
+
+@pytest.fixture
+def new_role_cluster(tmp_path):
+    """new_role_cluster("mmmsssg"); see RoleCluster."""
+    made = []
+
+    def make(roles, **more):
+        made.append(RoleCluster(tmp_path / f"roles-{len(made)}", roles, **more))
         return made[-1]
 
     yield make

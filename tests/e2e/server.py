@@ -1,4 +1,4 @@
-"""One `shale server` process of the release build, and the disks it may stand on."""
+"""One `shale server` process of the release build, or one of a single role, and the disks it may stand on."""
 
 import contextlib
 import ctypes
@@ -41,6 +41,7 @@ class Server:
     def __init__(self, directory, log, flags=()):
         self.directories = [directory] if isinstance(directory, (str, pathlib.Path)) else list(directory)
         self.log_path = pathlib.Path(log)
+        self.role = "server"  # the command: or "gateway", "storaged", "meta"
         self.flags = list(flags)
         self.wrapper = []  # a command that runs the server's in its place, such as prlimit
         self.environment = {}
@@ -56,7 +57,7 @@ class Server:
         Server.made.append(self)
 
     def start(self, ready=True):
-        """Returns when /health/ready says so; without `ready`, when the S3 port is open. NotStarted: it ended by itself."""
+        """Returns when /health/ready says so; without `ready`, when the S3 port is open. NotStarted: it ended."""
         try:
             self._start(ready)
         except NotStarted as error:
@@ -69,10 +70,13 @@ class Server:
 
     def _start(self, ready):
         assert self.process is None
-        command = [*self.wrapper, str(BINARY), "server", *map(str, self.directories)]
-        command += ["--address", f"{self.address}:{self.port}", "--admin-address", f"{self.address}:{self.admin_port}"]
+        command = [*self.wrapper, str(BINARY), self.role, "--admin-address", f"{self.address}:{self.admin_port}"]
+        if self.role != "gateway":
+            command += map(str, self.directories)
+        if self.serves_s3:
+            command += ["--address", f"{self.address}:{self.port}"]
         environment = {n: v for n, v in os.environ.items() if not n.startswith("SHALE_")}
-        if self.small_segments and not any(map(LoopDisk.holds, self.directories)):
+        if self.small_segments and self.role in ("server", "meta") and not any(map(LoopDisk.holds, self.directories)):
             environment |= SMALL_SEGMENTS
         environment |= {"SHALE_ROOT_USER": ACCESS_KEY, "SHALE_ROOT_PASSWORD": SECRET_KEY} | self.environment
         out_path = self.log_path.with_suffix(".out")
@@ -94,8 +98,9 @@ class Server:
             if time.monotonic() > until:
                 raise TimeoutError(f"not ready after {START_SECONDS_MAX} s:\n{text}\n{self.log()[-4000:]}")
             time.sleep(0.005)
-        self.scheme, port = re.search(r"^s3: (https?)://[\d.]+:(\d+)$", text, re.M).groups()
-        self.port = int(port)
+        if self.serves_s3:
+            self.scheme, port = re.search(r"^s3: (https?)://[\d.]+:(\d+)$", text, re.M).groups()
+            self.port = int(port)
         self.admin_port = int(re.search(r"^admin: https?://[\d.]+:(\d+)$", text, re.M)[1])
         while ready and not self.is_ready():
             assert time.monotonic() < until, "printed ready, but /health/ready does not say so"
@@ -117,6 +122,10 @@ class Server:
     def restart(self):
         self.stop()
         return self.start()
+
+    @property
+    def serves_s3(self):
+        return self.role in ("server", "gateway")
 
     @property
     def pid(self):

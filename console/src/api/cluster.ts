@@ -29,6 +29,8 @@ export interface Drive {
   directory: string;
   state: "ok" | "full" | "fenced" | "missing" | "quarantined" | "draining" | "hanging";
   slow: boolean;
+  /** Its host stores no shards. */
+  metadata_only?: boolean;
   total_bytes: number;
   free_bytes: number;
   /** The volumes that use it; known only for the drives of the host that responded. */
@@ -41,6 +43,7 @@ export interface Host {
   address: string | null;
   state: "here" | "away";
   leads: boolean;
+  roles?: ("gateway" | "storage" | "meta")[];
   zone?: string | null;
   rack?: string | null;
   seconds: number;

@@ -16,8 +16,9 @@ export function Summary({ cluster: { hosts, redundancy, warning, actions = [] } 
   const drives = hosts.flatMap((host) => host.drives);
   const online = hosts.flatMap((host) => host.drives.filter((drive) => isOnline(host, drive)));
   const hostsOnline = hosts.filter((host) => host.state === "here").length;
-  const totalBytes = online.reduce((sum, drive) => sum + drive.total_bytes, 0);
-  const freeBytes = online.reduce((sum, drive) => sum + drive.free_bytes, 0);
+  const storing = online.filter((drive) => !drive.metadata_only);
+  const totalBytes = storing.reduce((sum, drive) => sum + drive.total_bytes, 0);
+  const freeBytes = storing.reduce((sum, drive) => sum + drive.free_bytes, 0);
   // Intact data does not make a cluster healthy while some of its hardware is missing.
   const complete = hostsOnline === hosts.length && online.length === drives.length;
   const { text, tone } = STATES[redundancy.state === "ok" && !complete ? "below_target" : redundancy.state];

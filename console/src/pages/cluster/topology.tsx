@@ -62,7 +62,10 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
           {online && `${formatBytes(usedBytes)} of ${formatBytes(drive.total_bytes)}`}
         </p>
       </div>
-      <Menu label={`Actions for ${drive.directory}`} items={[may.drain && !host.removal && command]} />
+      <Menu
+        label={`Actions for ${drive.directory}`}
+        items={[may.drain && !host.removal && !drive.metadata_only && command]}
+      />
     </li>
   );
 }
@@ -95,6 +98,7 @@ function HostCard({ host, reload }: { host: Host; reload: () => void }) {
   const online = host.state === "here";
   const facts = [
     `${online ? "Online" : "Offline"} for ${formatDuration(host.seconds)}`,
+    host.roles?.length === 1 && `${host.roles[0]} role`,
     host.rack && `rack ${host.rack}`,
     host.leads && host.address && "leader",
   ];

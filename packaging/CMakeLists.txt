@@ -19,8 +19,15 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE TYPE DOC RENAME copyright)
 # Absolute places, for the package only.
 set(CMAKE_INSTALL_FULL_BINDIR /usr/bin)
 configure_file(shale.service.in shale.service @ONLY)
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/shale.service DESTINATION /lib/systemd/system
-    COMPONENT service EXCLUDE_FROM_ALL)
+# The same unit for one role: shale@storaged runs `shale storaged` with /etc/default/shale-storaged.
+file(READ ${CMAKE_CURRENT_BINARY_DIR}/shale.service unit)
+string(REPLACE "/etc/default/shale" "/etc/default/shale-%i" unit "${unit}")
+string(REPLACE "/shale server " "/shale %i " unit "${unit}")
+string(REPLACE "Description=Shale," "Description=Shale %i," unit "${unit}")
+string(REPLACE "restart shale" "restart shale@%i" unit "${unit}")
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/shale@.service "${unit}")
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/shale.service ${CMAKE_CURRENT_BINARY_DIR}/shale@.service
+    DESTINATION /lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES default DESTINATION /etc/default RENAME shale COMPONENT service EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)

@@ -33,7 +33,7 @@ SERVICE = """\
 ## systemd service
 
 The Debian package's service reads its variables from `/etc/default/shale`. It accepts those of `shale server`, and
-one more:
+one more. The units for [separate roles](roles.md#systemd) read the same variables from files of their own.
 
 | Variable | Default | Meaning |
 |---|---|---|

@@ -2,6 +2,7 @@
 #include "cluster/endpoints.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "rpc/gateway_id.h"
 #include "rpc/hint.h"
 #include "runtime/sync.h"
 #include <assert.h>
@@ -133,7 +134,7 @@ static void note_visit(struct io *io, void *argument)
     struct endpoints *endpoints = visit->endpoints;
     struct entry entry = {.node_id = visit->peer->id, .seen_ns = io_now_ns(io)};
     int bytes = snprintf(entry.ip, sizeof entry.ip, "%s", visit->peer->address);
-    if (bytes < (int)sizeof entry.ip && is_ip(entry.ip))
+    if (!node_id_is_gateway(entry.node_id) && bytes < (int)sizeof entry.ip && is_ip(entry.ip))
         put_entry(endpoints, &entry);
     struct table fresh = {.count = 0};
     for (uint32_t i = 0; i < endpoints->table.count; i++)

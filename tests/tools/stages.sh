@@ -15,7 +15,7 @@ full_stages=(
     "mutants-sync     each sync removed from the source in turn; a test must catch each"
     "mutants-cluster  deliberate bugs in the cluster code; a test must catch each"
     "e2e-full         the end-to-end tests that are marked full"
-    "e2e-roles        the S3 end-to-end tests against gateway, storaged and meta as separate processes"
+    "e2e-roles        the S3 tests with gateway, storaged and meta as separate processes"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
     "no-io-uring      the unit and end-to-end tests with io_uring blocked by seccomp"
     "fuzz             libFuzzer, 30 s per target"
@@ -230,9 +230,9 @@ stage_e2e_full() {
 
 # The files that test S3 through the shared server (tests/e2e/conftest.py).
 stage_e2e_roles() {
-    local names=(acl app_defaults bucket_policy clients encryption least_privilege listing listing_markers
-        object_lock operations policy_files post_policy quota request_documents service_model sessions
-        tags_and_cors users versioning)
+    local names=(acl app_defaults bucket_policy clients encryption least_privilege listing
+        listing_markers object_lock operations policy_files post_policy quota request_documents
+        service_model sessions tags_and_cors users versioning)
     names=("${names[@]/#/tests/e2e/test_}")
     venv
     build

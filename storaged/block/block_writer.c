@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
+#include "host_load.h"
 #include "hosts.h"
 #include "placement.h"
 #include "salvage.h"
@@ -50,6 +51,8 @@ struct slot {
     bool late;       /* left out while its drive was at work */
     uint64_t lag_ns; /* since when it is the one to wait for; 0: it is not */
     uint64_t done_ns;
+    uint64_t started_ns; /* of its running fiber */
+    uint64_t busy_ns;    /* for which its earlier fibers ran */
 };
 
 /* One try to write the block: shards under one block id. Outlives the writer while a slot's fiber
@@ -193,6 +196,7 @@ static void slot_fiber(struct io *io, void *argument)
     else if (slot->state == SLOT_OPEN && finishes)
         slot->state = SLOT_DURABLE;
     slot->running = false;
+    slot->busy_ns += io_now_ns(io) - slot->started_ns;
     if (slot->late)
         atomic_fetch_sub(&slot_target(slot)->late, 1);
     if (stripes->dropped)
@@ -207,6 +211,7 @@ static void run_slot(struct io *io, struct slot *slot)
         return;
     struct block_stripes *stripes = slot->stripes;
     slot->running = true;
+    slot->started_ns = io_now_ns(io);
     stripes->references++;
     enum err err =
         fiber_group_spawn(io, &storage_reactor(io, stripes->storage)->group, slot_fiber, slot);
@@ -862,6 +867,24 @@ static enum err finish_or_move(struct io *io, struct block_writer *writer)
     return err;
 }
 
+/* A shard that the block went on without counts with the time that it has taken so far. */
+static void record_timings(struct io *io, const struct block_stripes *stripes)
+{
+    struct target *targets[META_SHARDS_MAX];
+    struct shard_timing timings[META_SHARDS_MAX];
+    uint32_t count = 0;
+    for (unsigned i = 0; i < slot_count(stripes); i++) {
+        const struct slot *slot = &stripes->slots[i];
+        struct target *target = slot_target(slot);
+        if (slot->state != SLOT_DURABLE && !(slot->late && target_is_ok(target)))
+            continue;
+        uint64_t running_ns = slot->running ? io_now_ns(io) - slot->started_ns : 0;
+        targets[count] = target;
+        timings[count++] = (struct shard_timing){target->host, slot->busy_ns + running_ns};
+    }
+    host_load_record(targets, timings, count);
+}
+
 enum err block_writer_finish(struct io *io, struct block_writer *writer, struct block_ref *out_ref,
                              struct lease *out_lease)
 {
@@ -881,6 +904,8 @@ enum err block_writer_finish(struct io *io, struct block_writer *writer, struct 
     TRY(writer->err);
     assert(count_slots(writer->stripes, SLOT_DURABLE) >= slots_required(writer->stripes));
     describe(writer, out_ref);
+    if (writer->storage->peers.find != NULL)
+        record_timings(io, writer->stripes);
     if (out_ref->missing != 0)
         storage_report_degraded_write(writer->storage);
     *out_lease = writer->placed.lease->lease;

@@ -90,6 +90,7 @@ struct class_placement {
     _Atomic uint32_t rung;         /* of new volumes: data shards << 8 | parity shards */
     _Atomic bool lacks_space;      /* no rung, but with the full drives there would be one */
     _Atomic uint64_t tight_bytes;  /* for room_is_tight */
+    _Atomic bool diverts;          /* the rung fits without the saturated hosts */
     _Atomic uint64_t vain_ns;      /* when a request looked for better volumes in vain; 0: never */
     _Atomic uint32_t vain_fitness; /* of what it found */
 };
@@ -156,6 +157,7 @@ struct storage {
     struct repair *repair;     /* home reactor */
     struct scrub *scrub;       /* likewise */
     struct topology *topology; /* topology_state.h */
+    struct host_load *load;    /* host_load.h; home reactor */
 
     struct class_placement classes[STORAGE_CLASS_COUNT];
     struct fiber_mutex placing;

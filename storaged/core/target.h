@@ -28,6 +28,9 @@ struct target {
     _Atomic uint32_t load;    /* shards being written */
     _Atomic uint32_t late;    /* shards that their blocks went on without */
     _Atomic uint32_t overdue; /* reads that others were asked in the place of */
+    /* Shards written since the last load report, and the penalty of its host (saturation.h). */
+    _Atomic uint32_t prompt_shards, lagging_shards;
+    _Atomic uint8_t penalty;
     struct latency read_latency;
     _Atomic bool slow;          /* reads go around it */
     _Atomic bool draining;      /* takes no new shards: by its standing, or for the next reason */

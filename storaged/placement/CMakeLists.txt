@@ -1,7 +1,9 @@
 # Volumes, leases and the choice of drives.
 shale_module(storaged_placement
-    SOURCES drives.c drives_show.c fitness.c former_layouts.c hosts.c ladder.c leases.c open_set.c
-            placement.c policy.c profile_settings.c provision.c room.c spread.c tolerance.c
+    SOURCES drives.c drives_show.c fitness.c former_layouts.c host_load.c
+            hosts.c ladder.c leases.c open_set.c
+            placement.c policy.c profile_settings.c provision.c room.c
+            saturation.c spread.c tolerance.c
             topology.c upkeep.c volume_map.c volume_sizes.c volumes.c
     USES PkgConfig::CRYPTO
     EXPORTS storaged_core)

@@ -17,7 +17,7 @@ struct redundancy ladder_rung(uint32_t drives, struct redundancy wanted, uint8_t
 /* What a drive is to new volumes, from best to worst. */
 enum ladder_standing {
     LADDER_GOOD,
-    LADDER_SLOW,   /* reads go around it */
+    LADDER_SLOW,   /* reads go around it, or its host is saturated */
     LADDER_SCARCE, /* more than LADDER_PERCENT_USED_MAX percent of it are used */
     LADDER_TIGHT,  /* about to reach its reserve, while other drives have much more space */
     LADDER_FULL,   /* below its reserve: takes nothing new */

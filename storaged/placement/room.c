@@ -52,7 +52,9 @@ static enum ladder_standing standing_of(const struct target *target, uint64_t ti
         return LADDER_TIGHT;
     if (percent_used(target->health) > LADDER_PERCENT_USED_MAX)
         return LADDER_SCARCE;
-    return atomic_load(&target->slow) ? LADDER_SLOW : LADDER_GOOD;
+    /* Unlike an outage, saturation never narrows the profile. */
+    bool is_slow = atomic_load(&target->slow) || atomic_load(&target->penalty) > 0;
+    return is_slow ? LADDER_SLOW : LADDER_GOOD;
 }
 
 /* The drives of storage hosts that were not given up; NULL for one of this host that is missing. */

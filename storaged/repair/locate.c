@@ -29,6 +29,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             .state = state_of(target),
             .slow = atomic_load(&target->slow),
             .metadata_only = atomic_load(&target->metadata_only),
+            .saturated = atomic_load(&target->penalty) > 0,
             .total_bytes = atomic_load(&target->health->total_bytes),
             .free_bytes = atomic_load(&target->health->free_bytes),
             .reserve_bytes = atomic_load(&target->health->reserve_bytes),

@@ -10,7 +10,7 @@ struct other_drive {
     const char *host;
     const char *directory; /* the end of it */
     enum drive_state state;
-    bool slow;
+    bool slow, saturated;
     bool metadata_only; /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
 };

@@ -145,6 +145,7 @@ struct drive_status {
     enum drive_state state;
     bool fresh;         /* formatted in this life: what was on the drive before it is gone */
     bool slow;          /* read around */
+    bool saturated;     /* its host is; new blocks avoid it where the layout allows */
     bool metadata_only; /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
     uint64_t segment_count, record_count, live_bytes;

@@ -1,6 +1,7 @@
 /* See node_metadata.h. */
 #include "node_metadata.h"
 
+#include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -43,7 +44,8 @@ static enum err list_drives(const struct node_metadata *metadata, struct group_d
                  out->status[i].state != DRIVE_STATE_DRAINING;
     /* Else full drives are needed, too. From three hosts on, each has a single replica. */
     bool has_one_replica =
-        metadata->cluster != NULL && cluster_hosts_listed(metadata->cluster->cluster) >= 3;
+        metadata->cluster != NULL && cluster_hosts_listed(metadata->cluster->cluster) >= 3 &&
+        (metadata->group == NULL || meta_group_eligible_hosts(metadata->group) >= 3);
     bool others = roomy >= (has_one_replica ? 1 : storage_roomy_drives_min(out->count));
     for (uint32_t i = 0; i < out->count; i++) {
         const struct drive_status *status = &out->status[i];
@@ -90,6 +92,13 @@ static void host_domains(void *context, uint64_t host, uint8_t out_domains[2])
     const struct node_metadata *metadata = context;
     if (!metadata->left)
         storage_host_domains(metadata->storage, host, out_domains);
+}
+
+static bool host_is_replicaless(void *context, uint64_t host)
+{
+    const struct node_metadata *metadata = context;
+    return !metadata->left &&
+           !host_roles_include(storage_host_roles(metadata->storage, host), HOST_ROLE_META);
 }
 
 static void superseded(struct io *io, void *context, const struct meta_incarnation *newer)
@@ -187,7 +196,8 @@ static enum err start(struct io *io, const struct node_options *options,
     TRY(list_drives(metadata, list));
     TRY(find_traces(io, list, &traces));
     const struct node_cluster *cluster = metadata->cluster;
-    bool elsewhere = cluster != NULL && !cluster_founds(cluster->cluster);
+    bool replicaless = !host_roles_include(options->roles, HOST_ROLE_META);
+    bool elsewhere = cluster != NULL && (replicaless || !cluster_founds(cluster->cluster));
     if (!traces.replica && !elsewhere)
         TRY(clear_early_end(io, list, &traces));
     metadata->marked = traces.all_marked;
@@ -200,12 +210,16 @@ static enum err start(struct io *io, const struct node_options *options,
             metadata_peers_seam(cluster->metadata, storage_identity_of(metadata->storage)->node_id);
     struct meta_group_options group = {
         .create = !traces.replica && !elsewhere,
+        .replicaless = replicaless,
         .peers = cluster != NULL ? &peers : NULL,
+        /* The metadata is never repaired later than the data. */
+        .replace_after_s = options->out_s < META_REPLACE_AFTER_S ? options->out_s : 0,
         .hosts_min = cluster != NULL ? cluster_hosts_listed(cluster->cluster) : 0,
         .drive_is_here = drive_is_here,
         .incarnation = metadata->fence->own,
         .superseded = superseded,
         .host_domains = host_domains,
+        .host_is_replicaless = host_is_replicaless,
         .context = metadata,
         .auto_recover = options->auto_recover,
         .group_id = 1,
@@ -270,9 +284,11 @@ static bool has_joined(struct io *io, const struct node_metadata *metadata)
     struct meta_voters voters;
     meta_group_status(io, metadata->group, &status);
     meta_group_voters(metadata->group, &voters);
-    if (status.voters + status.learners == 0 || !meta_group_ready(metadata->group) ||
-        !storage_is_bootstrapped(metadata->storage) || voters.wanted < 3 ||
-        voters.current.count < 3)
+    bool has_member = status.voters + status.learners > 0;
+    bool is_replicated = voters.wanted >= 3 && voters.current.count >= 3;
+    if (!meta_group_ready(metadata->group) || !storage_is_bootstrapped(metadata->storage))
+        return false;
+    if (!(has_member && is_replicated) && !meta_group_is_spared(metadata->group))
         return false;
     return voters.current.count >= voters.wanted || is_any_host_offline(metadata->cluster);
 }

@@ -6,6 +6,7 @@
 #include "group_core.h"
 #include "group_fence.h"
 #include "group_hosts.h"
+#include "group_level.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 #include <assert.h>
@@ -212,7 +213,7 @@ static enum err open_replicas(struct io *io, struct reconciler *r, struct group_
 {
     bool among_hosts = r->group->hosts != NULL;
     if (survey->found == 0 && among_hosts && !r->options.create)
-        return OK; /* it gets a copy */
+        return OK; /* it gets a copy, if it is to have one */
     if (survey->found == 0)
         return create_first(io, r);
     if (among_hosts)
@@ -268,9 +269,12 @@ static enum err start(struct io *io, struct reconciler *r)
     TRY(err);
     group_hurry(r->group);
     TRY(fiber_group_spawn(io, &r->fibers, group_reconcile_fiber, r));
-    if (r->group->hosts != NULL)
-        TRY(fiber_group_spawn(io, &r->fibers, group_compare_fiber, r));
-    return r->group->hosts != NULL ? wait_for_hosts(io, r->group) : wait_for_leader(io, r);
+    if (r->group->hosts == NULL)
+        return wait_for_leader(io, r);
+    TRY(fiber_group_spawn(io, &r->fibers, group_level_fiber, r));
+    TRY(fiber_group_spawn(io, &r->group->hosts->fibers, group_heartbeat_fiber, r->group));
+    TRY(fiber_group_spawn(io, &r->fibers, group_compare_fiber, r));
+    return wait_for_hosts(io, r->group);
 }
 
 static void register_metrics(struct reconciler *r)
@@ -290,12 +294,14 @@ enum err meta_group_start(struct io *io, const struct meta_group_options *option
                           const struct meta_group_drive *drives, uint32_t count,
                           struct meta_group **out_group)
 {
-    assert(count > 0);
+    assert(count > 0 || options->replicaless);
+    assert(!options->replicaless || (options->peers != NULL && !options->create));
     assert(count <= META_DRIVES_MAX);
     struct meta_group *group = mem_new(struct meta_group);
     struct reconciler *r = mem_new(struct reconciler);
     group_init(io, group, options->metrics);
     group->reconciler = r;
+    group->command_bytes_max = LOG_ENTRY_BYTES_MAX; /* until a log here says otherwise */
     r->group = group;
     r->options = *options;
     signal_init(&r->wake);
@@ -443,6 +449,8 @@ static void read_status(struct io *io, void *argument)
     if (server != NULL)
         membership = *raft_membership_get(server->raft, NULL);
     out->voters_of_all_hosts = membership.voter_count;
+    if (server == NULL && query->group->hosts != NULL)
+        out->voters_of_all_hosts = query->group->hosts->voters.current.count;
     if (server != NULL && server->role == RAFT_LEADER && !server->failed)
         fill_leader(server, out);
     uint32_t listed = 0;

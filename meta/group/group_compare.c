@@ -10,7 +10,11 @@
 #include <assert.h>
 #include <inttypes.h>
 
-enum { VOTES_MAX = META_HOSTS_MAX * GROUP_REPLICAS_MAX, QUESTION_BYTES_MAX = 16 };
+enum {
+    BALLOTS_MAX = 16, /* of hosts in one round; fewer than that have a member */
+    VOTES_MAX = BALLOTS_MAX * GROUP_REPLICAS_MAX,
+    QUESTION_BYTES_MAX = 16,
+};
 #define ROUND_NS (2 * IO_NS_PER_S)
 #define FIRST_ROUND_NS (100 * IO_NS_PER_MS) /* until one had an answer */
 #define CATCH_UP_NS (200 * IO_NS_PER_MS)
@@ -178,12 +182,13 @@ static void collect_votes(struct io *io, struct round *round)
     struct fiber_group asking;
     uint32_t asked = 0;
     fiber_group_init(&asking);
-    for (uint32_t i = 0; i < META_HOSTS_MAX; i++) {
+    round->all_voted = !group->hosts->capped || group_knows_voter_hosts(group);
+    for (uint32_t i = 0; i < group->hosts->used; i++) {
         const struct group_host *host = &group->hosts->of[i];
         struct question question = {.round = round, .host = host->id};
-        if (host->id == 0)
+        if (host->id == 0 || (group->hosts->capped && host->word.replica_count == 0))
             continue;
-        if (++asked == META_HOSTS_MAX || !group_host_is_here(group, host) ||
+        if (!group_host_is_here(group, host) || ++asked >= BALLOTS_MAX ||
             fiber_group_spawn(io, &asking, ask_fiber, &question) != OK)
             round->all_voted = false;
     }
@@ -234,7 +239,7 @@ static void compare(struct io *io, struct comparer *comparer)
     const struct meta_server *furthest = group_reader(group);
     if (furthest == NULL || furthest->applied == 0)
         return;
-    struct round round = {.group = group, .index = furthest->applied, .all_voted = true};
+    struct round round = {.group = group, .index = furthest->applied};
     collect_votes(io, &round);
     struct ballot own = own_ballot(group, round.index);
     comparer->had_answer |= round.count > 0 || round.all_voted;

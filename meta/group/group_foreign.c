@@ -6,6 +6,8 @@
 #include "server_core.h"
 #include <assert.h>
 
+enum { ENTRY_HEADER_BYTES_MAX = 64 };
+
 void remote_proposals_walk(struct codec *codec, struct remote_proposals *proposals)
 {
     codec_count(codec, &proposals->count, REMOTE_PROPOSALS_MAX, 5);
@@ -70,6 +72,9 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
                         struct slice command, struct foreign *foreign)
 {
     TRY(check(command));
+    /* The sender may have no log of its own to measure it against. */
+    if (command.bytes + ENTRY_HEADER_BYTES_MAX > meta_log_entry_bytes_max(server->log))
+        return FAIL(ERR_LIMIT, "command too large bytes=%zu", command.bytes);
     if (!group_has_room(server, command))
         return group_transfer_to_host_with_space(server)
                    ? ERR_NOT_LEADER /* the sender repeats it */

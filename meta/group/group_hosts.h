@@ -1,48 +1,48 @@
-/* The other hosts of a group, and what each said of itself: twice a second, and when it changes.
- *
- * Everybody tells everybody, so hosts that start find each other's voters before there is a leader.
+/* The other members of the cluster, and what each said in its last heartbeat (group_heartbeat.h).
  * Nothing of this is kept on a drive. */
 #pragma once
-#include "base/codec.h"
 #include "group_core.h"
+#include "group_heartbeat.h"
 
-enum { HOST_TALK_MS = 500 };
 /* Nobody waits for it any more. */
 #define HOST_SILENT_NS (2 * IO_NS_PER_S)
-/* Others take the place of its replicas. */
+/* Its replicas count as lost, even if no other host can take their place. */
 #define HOST_OUT_NS (600 * IO_NS_PER_S)
 
-struct host_replica {
-    uint64_t id;
-    bool full; /* its drive is */
+/* What the leader here wants of a host. */
+struct host_orders {
+    uint64_t term;     /* in which they were decided */
+    uint64_t unwanted; /* a replica that is to go; 0: none */
+    bool retired;      /* because it is no member; otherwise it lags and is made anew */
+    bool invited;      /* to make a replica */
+    bool sent;
 };
-struct host_word {
-    uint64_t host; /* who speaks */
-    uint64_t term;
-    bool leads; /* the leader of that term is here, and serves */
-    /* Of who leads. */
-    bool settled;      /* the voters that the hosts call for are there and keep up */
-    uint64_t slowest;  /* what every member has of the log */
-    uint64_t unwanted; /* a replica of the listener that is to go; 0: none */
-    uint32_t replica_count;
-    struct host_replica replicas[GROUP_REPLICAS_MAX]; /* that run */
-};
-void host_word_walk(struct codec *codec, struct host_word *word);
 
 struct group_hosts;
 struct group_host {
     struct group_hosts *hosts;
-    uint64_t id;       /* 0: this place is free */
-    bool listed;       /* else it is to be forgotten */
-    uint64_t since_ns; /* it is known */
-    uint64_t heard_ns; /* its last word; 0: never */
+    uint64_t id;            /* 0: this place is free */
+    bool listed;            /* else it is to be forgotten */
+    bool is_legacy;         /* it does not know REMOTE_HEARTBEAT */
+    uint8_t flags;          /* enum heartbeat_flag */
+    uint64_t since_ns;      /* it is known */
+    uint64_t heard_ns;      /* its last heartbeat; 0: never */
+    uint64_t full_until_ns; /* a replica there was full lately, and a new one would be too */
     struct host_word word;
-    uint64_t unwanted; /* as told to it while a replica here leads */
-    struct fiber *talker;
+    struct host_orders orders; /* see group_host_orders */
+    struct fiber *caller;      /* of the heartbeat that is under way */
 };
 struct group_hosts {
     struct meta_group *group;
     struct group_host of[META_HOSTS_MAX];
+    uint32_t used; /* all places from here on are free */
+    /* The feature level is at least 9, so only the hosts that the leader chooses have replicas. */
+    bool capped;
+    uint64_t uncapped_term;    /* in this term the leader here found the level to be lower */
+    struct meta_voters voters; /* as another host reported them; no host is 0 */
+    uint64_t voters_term;
+    struct fiber *pacer; /* sends the heartbeats; NULL until the replicas are open */
+    uint32_t round;      /* of heartbeats */
     struct signal tell;
     struct fiber_group fibers;
     bool stopping;
@@ -53,27 +53,31 @@ struct group_hosts {
 
 /* Nobody is known yet. */
 void group_hosts_start(struct io *io, struct meta_group *group);
-/* No word is given or taken any more. */
+/* No heartbeat is sent or taken any more. */
 void group_hosts_stop(struct io *io, struct meta_group *group);
 /* Who is in the cluster now. */
 void group_hosts_follow(struct io *io, struct meta_group *group);
 /* Something that others are to know changed. */
 void group_hosts_tell(struct meta_group *group);
 
+/* NULL: it is not listed. */
+struct group_host *group_host_find(const struct meta_group *group, uint64_t id);
 struct group_host *group_host_of_replica(const struct meta_group *group, uint64_t replica);
 /* Where the leader is; NULL: here, or nobody knows. */
 struct group_host *group_leading_host(const struct meta_group *group);
 /* Said something lately. */
 bool group_host_is_here(const struct meta_group *group, const struct group_host *host);
-/* For a REMOTE_WORD. */
-enum err group_take_word(struct io *io, struct meta_group *group, struct slice fields,
-                         struct bytes *out_fields);
-/* What the plan needs to know of other hosts' replicas. */
-struct plan_view;
-void group_look_at_hosts(const struct meta_group *group, struct plan_view *view);
+bool group_host_is_replicaless(const struct meta_group *group, const struct group_host *host);
+/* A replica runs here, and the host of each voter in its membership is known. */
+bool group_knows_voter_hosts(const struct meta_group *group);
+/* This host serves without a replica while it has none. */
+bool group_reads_remotely(const struct meta_group *group);
+
+/* On the leader's host. Orders of an earlier term are void: the membership may have changed. */
+struct host_orders *group_host_orders(const struct meta_group *group, struct group_host *host);
 /* The leader does not want a replica of another host, which is told so. False: it knows, or is not
  * heard. */
-bool group_refuse_replica(struct meta_group *group, uint64_t replica);
+bool group_refuse_replica(struct meta_group *group, uint64_t replica, bool retired);
 /* Notes whether somebody leads; if not, the log says so now and then. */
 void group_hosts_complain(struct io *io, struct meta_group *group);
 /* Somebody leads, or did a moment ago: calls may wait. */

@@ -108,7 +108,11 @@ static void publish(struct meta_group *group)
         has_applied && holds_quorum(group, leader) && knows_no_later_term(group, leader->term);
     atomic_store(&group->serving, serves ? leader : find_reads_only(group));
     const struct group_host *host = has_applied ? NULL : group_leading_host(group);
-    bool led = has_applied || (host != NULL && group_reader(group) != NULL);
+    bool can_read = group_reader(group) != NULL || group_reads_remotely(group);
+    bool led = has_applied || (host != NULL && can_read);
+    /* Hosts without a replica take no part in elections, so a new leader tells them at once. */
+    if (has_applied && atomic_load(&group->leading_host) != group->peers.own_host)
+        group_hosts_tell(group);
     atomic_store(&group->leading_host, has_applied    ? group->peers.own_host
                                        : host != NULL ? host->id
                                                       : 0);

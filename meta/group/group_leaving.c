@@ -39,24 +39,53 @@ void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uin
         group_reconcile_wake(group);
 }
 
+bool group_host_is_excluded(const struct meta_group *group, const struct group_host *host)
+{
+    if (host == NULL)
+        return is_leaving(group, group->peers.own_host) || group->reconciler->options.replicaless;
+    return is_leaving(group, host->id) || group_host_is_replicaless(group, host);
+}
+
 uint32_t group_count_leaving(const struct meta_group *group)
 {
     uint32_t hosts = 1;
-    uint32_t leaving = is_leaving(group, group->peers.own_host);
-    for (uint32_t i = 0; group->hosts != NULL && i < META_HOSTS_MAX; i++) {
-        uint64_t id = group->hosts->of[i].id;
-        hosts += id != 0;
-        leaving += id != 0 && is_leaving(group, id);
+    uint32_t leaving = group_host_is_excluded(group, NULL);
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
+        const struct group_host *host = &group->hosts->of[i];
+        hosts += host->id != 0;
+        leaving += host->id != 0 && group_host_is_excluded(group, host);
     }
     /* The only remaining host may have joined too recently to be known here. */
     return leaving < hosts ? leaving : hosts - 1;
 }
 
+uint32_t meta_group_eligible_hosts(const struct meta_group *group)
+{
+    uint32_t hosts = 1;
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++)
+        hosts += group->hosts->of[i].id != 0;
+    return hosts - group_count_leaving(group);
+}
+
 void group_mark_leaving(const struct meta_group *group, struct plan_view *view)
 {
     view->hosts_leaving = group_count_leaving(group);
-    for (uint32_t i = 0; i < view->replica_count; i++)
-        view->replicas[i].leaving = is_leaving(group, view->replicas[i].host);
+    for (uint32_t i = 0; i < view->replica_count; i++) {
+        struct plan_replica *replica = &view->replicas[i];
+        replica->leaving = group_host_is_excluded(group, group_host_find(group, replica->host));
+    }
+}
+
+bool group_hears_all_hosts(const struct meta_group *group)
+{
+    uint32_t hosts = 1;
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
+        const struct group_host *host = &group->hosts->of[i];
+        if (host->id != 0 && !group_host_is_here(group, host) && !is_leaving(group, host->id))
+            return false;
+        hosts += host->id != 0;
+    }
+    return hosts >= group->reconciler->options.hosts_min;
 }
 
 void group_transfer_from_leaving(struct meta_group *group, uint64_t voter)
@@ -66,7 +95,7 @@ void group_transfer_from_leaving(struct meta_group *group, uint64_t voter)
     if (now_ns < leader->transfer_next_ns || raft_transfer_leader(leader->raft, voter) != OK)
         return;
     leader->transfer_next_ns = now_ns + TRANSFER_INTERVAL_NS;
-    log_info("meta: this host is being removed; transferring leadership to another host");
+    log_info("meta: this host is giving up its replica; transferring leadership to another host");
     server_wake(leader);
 }
 

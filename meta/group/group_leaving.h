@@ -1,5 +1,7 @@
-/* Hosts that are being removed, as the group sees them (meta_group_set_leaving). */
+/* Hosts that must not keep a replica: those that are being removed (meta_group_set_leaving), and
+ * replicaless ones. The plan treats both as leaving. */
 #pragma once
+#include "group_hosts.h"
 #include "group_plan.h"
 
 /* How many of the group's hosts are leaving; always fewer than all. */
@@ -8,3 +10,7 @@ uint32_t group_count_leaving(const struct meta_group *group);
 void group_mark_leaving(const struct meta_group *group, struct plan_view *view);
 /* Start handing the leadership to `voter`, unless an attempt was made a moment ago. */
 void group_transfer_from_leaving(struct meta_group *group, uint64_t voter);
+/* The host (NULL: this one) must not keep a replica. */
+bool group_host_is_excluded(const struct meta_group *group, const struct group_host *host);
+/* Every host that the cluster is to have is online, except those that are being removed. */
+bool group_hears_all_hosts(const struct meta_group *group);

@@ -41,9 +41,18 @@ static void forget_try(struct group_drive *drive)
 bool group_drive_takes_replica(struct io *io, const struct reconciler *r,
                                const struct group_drive *drive)
 {
-    return drive->listed && drive->usable && !drive->full && drive->server == NULL &&
-           (!drive->unknown || drive->broken) && !group_drive_in_use(r, drive) &&
-           io_now_ns(io) >= drive->no_space_until_ns && !given_up(io, drive);
+    return !r->options.replicaless && drive->listed && drive->usable && !drive->full &&
+           drive->server == NULL && (!drive->unknown || drive->broken) &&
+           !group_drive_in_use(r, drive) && io_now_ns(io) >= drive->no_space_until_ns &&
+           !given_up(io, drive);
+}
+
+bool group_offers_room(struct io *io, const struct reconciler *r)
+{
+    bool has_room = false;
+    for (uint32_t i = 0; i < r->drive_count; i++)
+        has_room |= group_drive_takes_replica(io, r, r->drives[i]);
+    return has_room && io_now_ns(io) >= r->declines_until_ns;
 }
 
 /* Twice the largest reserve of a drive (storaged). */
@@ -65,6 +74,17 @@ static enum err make_room(struct io *io, struct group_drive *drive)
     drive->keeps = false;
     drive->leftovers = true;
     return io_rename(io, drive->directory, aside);
+}
+
+void group_discard_failed(struct io *io, struct reconciler *r, struct group_drive *drive)
+{
+    if (!drive->broken || !drive->listed || !drive->usable || drive->server != NULL ||
+        group_drive_in_use(r, drive) || io_now_ns(io) < drive->again_ns)
+        return;
+    if (group_drive_is_here(io, r, drive) && make_room(io, drive) == OK)
+        drive->broken = drive->unknown = false;
+    else
+        drive->again_ns = io_now_ns(io) + RECONCILE_DECLINE_NS;
 }
 
 static struct meta_server *choose_source(const struct meta_group *group)
@@ -161,8 +181,11 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
     note_try(io, drive);
     if (source != NULL)
         group_retain(r->group, source->applied);
+    r->copying = true;
+    group_hosts_tell(r->group);
     enum err err = make_copy(io, r, drive, source, &copy);
     group_copy_end(io, &copy);
+    r->copying = false;
     drive->broken = err != OK;
     drive->joins = err == OK;
     if (err == OK) {
@@ -179,6 +202,8 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
     if (err == ERR_NO_SPACE || (source == NULL && copy.source_err != OK))
         forget_try(drive);
     drive->absent_until_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;
+    if (err != ERR_BUSY) /* the leader would lend to no other host either */
+        r->declines_until_ns = io_now_ns(io) + RECONCILE_DECLINE_NS;
     if (err != ERR_CANCELED)
         log_warn("meta: cannot create a replica directory=%s cause=%s%s", drive->directory,
                  err_text(err), given_up(io, drive) ? "; retrying in an hour" : "");

@@ -41,11 +41,11 @@ static struct plan_step settle_outsiders(const struct plan_view *view, bool othe
 {
     for (uint32_t i = 0; i < view->replica_count; i++) {
         const struct plan_replica *replica = &view->replicas[i];
-        if (!replica->runs || replica->silent ||
+        if (!replica->runs || replica->silent || replica->retiring ||
             raft_membership_has(&view->membership, replica->id) ||
             (others_only && replica->host == view->own_host))
             continue;
-        if (has_member(view, replica))
+        if (has_member(view, replica) || !plan_needs(view, replica))
             return (struct plan_step){.kind = PLAN_DELETE, .replica = replica->id};
         if (view->membership.learner_count == RAFT_LEARNERS_MAX)
             continue;
@@ -158,22 +158,45 @@ static bool may_share_domain(uint8_t a, uint8_t b)
 /* Lower is better. In order of importance: voters that are gone, pairs of voters that share a
  * domain, and voters on full drives. The fewest pairs also means the fewest voters in any one
  * domain. */
-static uint32_t voter_cost(const struct plan_view *view, const struct raft_membership *m)
+uint32_t plan_voter_cost(const struct plan_replica *const *voters, uint32_t count)
 {
     uint32_t gone = 0;
     uint32_t pairs[2] = {0};
     uint32_t full = 0;
-    for (uint32_t i = 0; i < m->voter_count; i++) {
-        const struct plan_replica *voter = find(view, m->voters[i]);
-        gone += voter == NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct plan_replica *voter = voters[i];
+        gone += voter == NULL || voter->overdue;
         full += voter != NULL && voter->full;
         for (uint32_t j = 0; voter != NULL && j < i; j++) {
-            const struct plan_replica *other = find(view, m->voters[j]);
+            const struct plan_replica *other = voters[j];
             for (unsigned level = 0; other != NULL && level < 2; level++)
                 pairs[level] += may_share_domain(voter->domains[level], other->domains[level]);
         }
     }
     return gone << 24 | pairs[0] << 16 | pairs[1] << 8 | full;
+}
+
+uint32_t plan_exchange_gain(const struct plan_view *view, const struct plan_replica *candidate,
+                            uint32_t *out_at)
+{
+    const struct raft_membership *m = &view->membership;
+    const struct plan_replica *voters[RAFT_VOTERS_MAX] = {0};
+    for (uint32_t i = 0; i < m->voter_count; i++)
+        voters[i] = find(view, m->voters[i]);
+    uint32_t before = plan_voter_cost(voters, m->voter_count);
+    uint32_t best = before;
+    for (uint32_t i = 0; i < m->voter_count; i++) {
+        const struct plan_replica *voter = voters[i];
+        voters[i] = candidate;
+        uint32_t cost = plan_voter_cost(voters, m->voter_count);
+        voters[i] = voter;
+        if (m->voters[i] == view->leader || cost >= best)
+            continue;
+        best = cost;
+        if (out_at != NULL)
+            *out_at = i;
+    }
+    return before - best;
 }
 
 static bool can_vote(const struct plan_view *view, uint64_t learner)
@@ -197,18 +220,19 @@ static struct plan_step exchange_voter(const struct plan_view *view)
 {
     const struct raft_membership *m = &view->membership;
     struct plan_step step = {0};
-    uint32_t best = voter_cost(view, m);
+    uint32_t best = 0;
     for (uint32_t l = 0; l < m->learner_count; l++) {
-        for (uint32_t v = 0; can_vote(view, m->learners[l]) && v < m->voter_count; v++) {
-            struct raft_membership target = *m;
-            target.voters[v] = m->learners[l];
-            target.learners[l] = m->voters[v]; /* if it is gone, leave_out_gone follows */
-            uint32_t cost = voter_cost(view, &target);
-            if (m->voters[v] == view->leader || cost >= best)
-                continue;
-            best = cost;
-            step = change(&target, "another host is a better location for a voter");
-        }
+        uint32_t v = 0;
+        if (!can_vote(view, m->learners[l]))
+            continue;
+        uint32_t gain = plan_exchange_gain(view, find(view, m->learners[l]), &v);
+        if (gain <= best)
+            continue;
+        struct raft_membership target = *m;
+        target.voters[v] = m->learners[l];
+        target.learners[l] = m->voters[v]; /* if it is gone, leave_out_gone follows */
+        best = gain;
+        step = change(&target, "another host is a better location for a voter");
     }
     return step;
 }
@@ -366,6 +390,33 @@ static struct plan_step move_votes(const struct plan_view *view)
     return change(&target, "hosts are leaving");
 }
 
+/* --- learners beyond the cap --- */
+
+static bool voters_are_current(const struct plan_view *view)
+{
+    const struct raft_membership *m = &view->membership;
+    for (uint32_t i = 0; i < m->voter_count; i++) {
+        if (!is_current(view, m->voters[i]))
+            return false;
+    }
+    return m->voter_count >= voters_wanted(plan_hosts_remaining(view));
+}
+
+/* While a voter is in doubt, a learner that works is kept: it may be the successor. */
+static struct plan_step drop_surplus(const struct plan_view *view)
+{
+    struct raft_membership target = view->membership;
+    bool are_current = voters_are_current(view);
+    for (uint32_t i = target.learner_count; i > 0; i--) {
+        const struct plan_replica *learner = find(view, target.learners[i - 1]);
+        if (learner != NULL && (are_current || learner->overdue) && !plan_needs(view, learner))
+            remove_learner(&target, i - 1);
+    }
+    if (target.learner_count == view->membership.learner_count)
+        return (struct plan_step){0};
+    return change(&target, "a learner is no longer needed");
+}
+
 /* --- the whole --- */
 
 struct plan_step plan_hosts_next(const struct plan_view *view)
@@ -384,6 +435,8 @@ struct plan_step plan_hosts_next(const struct plan_view *view)
         step = exchange_voter(view);
     if (step.kind == PLAN_NOTHING && !few)
         step = leave_full_drive(view);
+    if (step.kind == PLAN_NOTHING)
+        step = drop_surplus(view);
     return step;
 }
 
@@ -399,6 +452,8 @@ bool plan_hosts_are_settled(const struct plan_view *view)
         voters += raft_membership_is_voter(m, replica->id);
         members += raft_membership_has(m, replica->id);
     }
-    return voters >= voters_wanted(plan_hosts_remaining(view)) && voters == m->voter_count &&
-           members >= plan_hosts_remaining(view);
+    uint32_t hosts = plan_hosts_remaining(view);
+    bool is_capped = view->capped && hosts > PLAN_REPLICA_HOSTS_MAX;
+    return voters >= voters_wanted(hosts) && voters == m->voter_count &&
+           members >= (is_capped ? PLAN_REPLICA_HOSTS_MAX : hosts);
 }

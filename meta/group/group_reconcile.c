@@ -6,6 +6,7 @@
 #include "group_hosts.h"
 #include "group_leaving.h"
 #include "group_lend.h"
+#include "group_view.h"
 #include "group_voters.h"
 #include "server_core.h"
 #include <assert.h>
@@ -17,7 +18,7 @@ void group_reconcile_wake(struct meta_group *group)
 {
     if (group->reconciler == NULL)
         return;
-    group->reconciler->settled = false;
+    group->reconciler->settled = group->reconciler->complete = false;
     signal_wake_all(group->home, &group->reconciler->wake);
 }
 
@@ -273,12 +274,12 @@ static void carry_out(struct io *io, struct reconciler *r, const struct plan_ste
         return;
     case PLAN_DELETE:
         if (drive == NULL)
-            (void)group_refuse_replica(r->group, step->replica);
+            (void)group_refuse_replica(r->group, step->replica, true);
         else
             group_delete_replica(io, r, drive);
         return;
     case PLAN_REMAKE:
-        if (drive == NULL && !group_refuse_replica(r->group, step->replica))
+        if (drive == NULL && !group_refuse_replica(r->group, step->replica, false))
             return;
         log_error("meta: a follower needs entries that were compacted from the log; its replica "
                   "must be rebuilt follower=%016" PRIx64,
@@ -333,19 +334,33 @@ static void tidy_up(struct io *io, struct reconciler *r)
             group_clear_leftovers(io, r->drives[i]);
 }
 
-/* Carry out what the leader's host wants of this one. */
-static void obey(struct io *io, struct reconciler *r, uint64_t unwanted, uint32_t running)
+/* Give up the replica that the leader's host does not want. The order of a leader that the replica
+ * knows to be deposed is void: its successor may have made the replica a member (I76). */
+static void obey(struct io *io, struct reconciler *r, const struct group_host *leader,
+                 uint32_t running)
 {
+    uint64_t unwanted = leader->word.unwanted;
     struct group_drive *drive = unwanted == 0 ? NULL : drive_of(r, unwanted);
-    if (drive == NULL || drive->server->failed)
+    if (drive == NULL || drive->server->failed || leader->word.term < drive->server->term)
         return;
-    if (running > 1)
+    if (running > 1 || (leader->flags & HEARTBEAT_RETIRED) != 0)
         group_delete_replica(io, r, drive);
     else
         server_fail(drive->server, ERR_COMPACTED, "catching up");
+    group_hosts_tell(r->group);
 }
 
-/* Another host leads and plans; this one sees to it that it has a replica. */
+/* A leader before format version 9 sends no invitations, and expects a replica of every host. */
+static bool is_invited(const struct reconciler *r, const struct group_host *leader, bool has_none)
+{
+    if (r->options.replicaless)
+        return false;
+    if (leader->is_legacy && !r->group->hosts->capped)
+        return has_none || r->options.hosts_min >= 3;
+    return (leader->flags & HEARTBEAT_INVITED) != 0;
+}
+
+/* Another host leads and plans; this one makes and gives up replicas as it is told. */
 static bool follow_leader(struct io *io, struct reconciler *r)
 {
     const struct group_host *host = group_leading_host(r->group);
@@ -360,20 +375,25 @@ static bool follow_leader(struct io *io, struct reconciler *r)
         full += drive->server != NULL && !drive->server->failed && drive->full;
         coming += drive->listed && drive->usable && (drive->returns || drive->busy);
     }
-    obey(io, r, host->word.unwanted, running);
+    obey(io, r, host, running);
     /* The leader replaces a replica on a full drive once there is a second one. */
-    bool moves = running == 1 && full == 1 && r->options.hosts_min >= 3;
-    if ((running == 0 || moves) && coming == 0)
+    bool moves = running == 1 && full == 1;
+    bool makes = (running == 0 || moves) && is_invited(r, host, running == 0);
+    if (makes && coming == 0)
         make(io, r);
-    r->settled = host->word.settled && running > 0;
-    if (r->settled)
-        tidy_up(io, r);
+    bool is_spared = meta_group_is_spared(r->group);
+    bool may_tidy = host->word.settled || (host->flags & HEARTBEAT_COMPLETE) != 0;
+    r->settled = host->word.settled && (running > 0 || is_spared);
     signal_wake_all(io, &r->group->changed);
-    return running == 0;
+    for (uint32_t i = 0; may_tidy && is_spared && i < r->drive_count; i++)
+        group_discard_failed(io, r, r->drives[i]);
+    if (may_tidy && (running > 0 || is_spared))
+        tidy_up(io, r);
+    return running == 0 && makes;
 }
 
 /* Whether the plan is fulfilled, of this host's drives or of all hosts. */
-static bool is_settled(const struct plan_view *view, const struct plan_count *count)
+static bool is_complete(const struct plan_view *view, const struct plan_count *count)
 {
     return view->hosts > 1 ? plan_hosts_are_settled(view) &&
                                  (plan_hosts_remaining(view) > 2 || plan_is_settled(count))
@@ -397,9 +417,11 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     leave_full_leader(r, &count);
     r->moves = count.moving > 0;
     /* The wanted voters are there: a start does not wait for those that move. */
-    r->settled = is_settled(&view, &count) && r->moves;
+    bool hears_all = group_hears_all_hosts(r->group);
+    r->settled = is_complete(&view, &count) && hears_all && r->moves;
     if (r->settled)
         signal_wake_all(io, &r->group->changed);
+    group_invite_hosts(r->group, &view);
     struct plan_step step = view.hosts > 1 ? plan_hosts_next(&view) : plan_next(&view);
     bool mine = step.replica == 0 || drive_of(r, step.replica) != NULL;
     if (step.kind != PLAN_REMAKE && view.lagging != 0)
@@ -408,8 +430,9 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     carry_out(io, r, &step);
     if (step.kind != PLAN_NOTHING)
         return mine;
-    r->settled = is_settled(&view, &count);
-    if (r->settled && count.dead_count == 0 && !r->moves)
+    r->complete = is_complete(&view, &count);
+    r->settled = r->complete && hears_all;
+    if (r->complete && count.dead_count == 0 && !r->moves)
         tidy_up(io, r);
     signal_wake_all(io, &r->group->changed);
     return (!r->settled && view.hosts <= 1) || r->moves;
@@ -431,7 +454,7 @@ static bool reconcile(struct io *io, struct reconciler *r)
 {
     fail_lost(r);
     look_around(io, r);
-    r->settled = false;
+    r->settled = r->complete = false;
     bool changes = !r->read_only && let_go_of_learners(io, r);
     close_lost(io, r);
     if (r->read_only)

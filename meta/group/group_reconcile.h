@@ -12,6 +12,7 @@ enum {
     RECONCILE_AGAIN_MS = 500, /* before a replica is opened that stopped for a shortage */
 };
 #define RECONCILE_NO_SPACE_NS (30 * IO_NS_PER_S) /* between attempts on a drive without space */
+#define RECONCILE_DECLINE_NS (10 * IO_NS_PER_S)
 #define RECONCILE_TRIES_NS (3600 * IO_NS_PER_S)
 /* A voter whose drive is gone is left out without a successor only after this. */
 #define RECONCILE_SHRINK_NS (60 * IO_NS_PER_S)
@@ -50,9 +51,12 @@ struct reconciler {
     bool host_stops; /* meta_group_begin_stop */
     bool stopping;
     bool read_only;
-    bool settled;
-    bool moves;               /* a voter leaves a full drive */
-    uint64_t shrink_since_ns; /* a voter is to be left out since then; 0: none */
+    bool settled;               /* complete, and all hosts are online */
+    bool complete;              /* of the leader: the wanted replicas exist and keep up */
+    bool copying;               /* a replica is being made */
+    uint64_t declines_until_ns; /* a copy failed, so the leader had better invite another host */
+    bool moves;                 /* a voter leaves a full drive */
+    uint64_t shrink_since_ns;   /* a voter is to be left out since then; 0: none */
     struct counter *rebuilt_total;
     struct gauge *voters, *voters_missing;
     uint64_t leaving[META_HOSTS_MAX]; /* meta_group_set_leaving */
@@ -93,6 +97,10 @@ uint64_t group_new_replica_id(struct io *io);
 /* --- group_make.c --- */
 bool group_drive_takes_replica(struct io *io, const struct reconciler *reconciler,
                                const struct group_drive *drive);
+/* The leader may choose this host for a new replica. */
+bool group_offers_room(struct io *io, const struct reconciler *reconciler);
+/* This host is to have no replica, so the files of one that failed go. */
+void group_discard_failed(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
 /* Whether it is still in its place. */
 bool group_drive_is_here(struct io *io, const struct reconciler *reconciler,
                          const struct group_drive *drive);

@@ -70,6 +70,7 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_HASHES] = group_serve_hashes,
     [REMOTE_QUERY] = group_serve_queries,
     [REMOTE_QUERY_PAGE] = group_serve_query_page,
+    [REMOTE_HEARTBEAT] = group_serve_heartbeat,
 };
 
 enum err meta_group_serve(struct io *io, struct meta_group *group, struct slice request,

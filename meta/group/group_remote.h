@@ -24,6 +24,8 @@ enum remote_kind {
     /* Reads of a host without a replica (group_query.h). */
     REMOTE_QUERY = 8,      /* struct remote_queries -> struct remote_query_results */
     REMOTE_QUERY_PAGE = 9, /* id, offset -> the next bytes of that result; a short page ends it */
+    /* Replaces REMOTE_WORD (group_heartbeat.h). */
+    REMOTE_HEARTBEAT = 12, /* struct heartbeat -> struct heartbeat */
 };
 
 /* Entries as the group of another host numbered them: carried out once, however often they come. */

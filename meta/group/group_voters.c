@@ -53,13 +53,14 @@ static void locate_all(const struct meta_group *group, const uint64_t *replicas,
 static uint32_t count_wanted(const struct meta_group *group, const struct meta_voter_set *current)
 {
     const struct reconciler *r = group->reconciler;
-    uint32_t hosts = 1;
-    for (uint32_t i = 0; group->hosts != NULL && i < META_HOSTS_MAX; i++)
-        hosts += group->hosts->of[i].id != 0;
-    hosts -= group_count_leaving(group);
+    uint32_t hosts = meta_group_eligible_hosts(group);
+    /* Only the leader hears every host, and so knows all that are replicaless. */
+    if (hosts >= 3 && group_leading_host(group) != NULL && group->hosts->capped &&
+        group->hosts->voters.wanted > 0)
+        return group->hosts->voters.wanted;
     if (hosts >= 3)
         return hosts >= META_VOTERS_WANTED_MAX ? META_VOTERS_WANTED_MAX : 3;
-    bool votes_here = hosts == 1;
+    bool votes_here = hosts == 1 && !r->options.replicaless;
     for (uint32_t i = 0; i < current->count; i++)
         votes_here = votes_here || current->of[i].host == 0;
     if (!votes_here) /* the drives of the other host decide, and that host reports them */
@@ -70,16 +71,47 @@ static uint32_t count_wanted(const struct meta_group *group, const struct meta_v
     return plan_wanted_of(drives).voters;
 }
 
+/* Without a leader this host calls the voters itself, and then only what it hears counts. */
+static void adopt_reported(const struct meta_group *group, struct meta_voter_set *set)
+{
+    bool is_led = group_leading_host(group) != NULL;
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct meta_voter *voter = &set->of[i];
+        const struct group_host *host = group_host_find(group, voter->host);
+        if (voter->host == group->peers.own_host)
+            *voter = (struct meta_voter){.host = 0, .runs = false};
+        else if (!is_led)
+            voter->runs =
+                host != NULL && group_host_is_here(group, host) && host->word.replica_count > 0;
+    }
+}
+
 void meta_group_voters(const struct meta_group *group, struct meta_voters *out_voters)
 {
     assert(group->reconciler != NULL);
     const struct raft_membership *membership = newest_membership(group);
+    if (membership == NULL && group->hosts != NULL && group->hosts->voters.current.count > 0) {
+        *out_voters = group->hosts->voters;
+        adopt_reported(group, &out_voters->current);
+        adopt_reported(group, &out_voters->former);
+        return;
+    }
     *out_voters = (struct meta_voters){0};
     if (membership != NULL) {
         locate_all(group, membership->voters, membership->voter_count, &out_voters->current);
         locate_all(group, membership->old_voters, membership->old_voter_count, &out_voters->former);
     }
     out_voters->wanted = count_wanted(group, &out_voters->current);
+}
+
+bool meta_group_is_spared(const struct meta_group *group)
+{
+    const struct group_host *leader = group_leading_host(group);
+    const struct reconciler *r = group->reconciler;
+    if (leader == NULL || !group_reads_remotely(group) || group_reader(group) != NULL || r->copying)
+        return false;
+    return r->options.replicaless ||
+           (leader->flags & (HEARTBEAT_LISTED | HEARTBEAT_INVITED)) == HEARTBEAT_LISTED;
 }
 
 void group_voters_publish(struct reconciler *reconciler)

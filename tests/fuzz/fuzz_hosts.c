@@ -2,7 +2,7 @@
  * accepted is within its bounds, and is encoded again to the same bytes. */
 #include "base/mem.h"
 #include "cluster/founding.h"
-#include "group_hosts.h"
+#include "group_heartbeat.h"
 #include "group_remote.h"
 #include "hello.h"
 #include "job_wire.h"
@@ -32,6 +32,7 @@ DEFINE_TRY(hello, hello)
 DEFINE_TRY(members, members)
 DEFINE_TRY(founding_word, founding_word)
 DEFINE_TRY(host_word, host_word)
+DEFINE_TRY(heartbeat, heartbeat)
 DEFINE_TRY(remote_proposals, remote_proposals)
 DEFINE_TRY(remote_results, remote_results)
 DEFINE_TRY(wire_shard, wire_shard)
@@ -52,7 +53,7 @@ static try_fn *const kinds[] = {
     try_hello,          try_members,    try_founding_word,    try_host_word,   try_remote_proposals,
     try_remote_results, try_wire_shard, try_wire_state,       try_wire_origin, try_wire_write,
     try_wire_drives,    try_wire_keys,  try_wire_report,      try_wire_pins,   try_wire_pinned,
-    try_job_report,     try_job_reply,  try_rebalance_status,
+    try_job_report,     try_job_reply,  try_rebalance_status, try_heartbeat,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

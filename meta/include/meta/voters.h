@@ -14,13 +14,18 @@ struct meta_voter_set {
 
 struct meta_voters {
     uint32_t wanted;               /* by the number of hosts, or of drives with up to two hosts */
-    struct meta_voter_set current; /* empty: this host has no replica to learn them from */
+    struct meta_voter_set current; /* empty: not known yet */
     /* During a membership change a majority of the former voters is needed too; otherwise empty. */
     struct meta_voter_set former;
 };
 
-/* Does not wait, and works without a leader. From the home reactor. */
+/* A host without a replica knows them from heartbeats. Does not wait, and works without a leader.
+ * From the home reactor, as are the next two. */
 void meta_group_voters(const struct meta_group *group, struct meta_voters *out_voters);
+/* The hosts that may keep a replica and are not being removed; at least 1. */
+uint32_t meta_group_eligible_hosts(const struct meta_group *group);
+/* This host has no replica, and the leader is known not to expect one of it. */
+bool meta_group_is_spared(const struct meta_group *group);
 
 /* Name the hosts that are being removed, possibly this one; their votes then move to other hosts.
  * `hosts_min` replaces the option of that name. Does not wait. From the home reactor. */

@@ -1,0 +1,362 @@
+/* See group_heartbeat.h. */
+#include "group_heartbeat.h"
+
+#include "base/log.h"
+#include "group_hosts.h"
+#include "group_reconcile.h"
+#include "group_remote.h"
+#include "group_space.h"
+#include "server_core.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum {
+    HEARTBEAT_BYTES_MAX = 1024,
+    ELECTION_POLL_MS = 100, /* a host without a replica does not see an election end */
+    SEARCH_HOSTS_MAX = 8,   /* called in one round of a search */
+};
+#define OVERDUE_NS (2 * IO_NS_PER_MS * HEARTBEAT_MS)
+
+/* --- encoding --- */
+
+void host_word_walk(struct codec *codec, struct host_word *word)
+{
+    codec_u64(codec, &word->host);
+    codec_number(codec, &word->term, UINT64_MAX);
+    CODEC_NUMBER(codec, word->leads, 1);
+    CODEC_NUMBER(codec, word->settled, 1);
+    codec_number(codec, &word->slowest, UINT64_MAX);
+    codec_u64(codec, &word->unwanted);
+    codec_count(codec, &word->replica_count, GROUP_REPLICAS_MAX, sizeof(uint64_t) + 1);
+    for (uint32_t i = 0; i < word->replica_count; i++) {
+        codec_u64(codec, &word->replicas[i].id);
+        CODEC_NUMBER(codec, word->replicas[i].full, 1);
+        if (codec_reading(codec) && word->replicas[i].id == 0)
+            codec_fail(codec);
+    }
+}
+
+static void voter_set_walk(struct codec *codec, struct meta_voter_set *set)
+{
+    codec_count(codec, &set->count, RAFT_VOTERS_MAX, sizeof(uint64_t) + 1);
+    for (uint32_t i = 0; i < set->count; i++) {
+        codec_u64(codec, &set->of[i].host);
+        CODEC_NUMBER(codec, set->of[i].runs, 1);
+        if (codec_reading(codec) && set->of[i].host == 0)
+            codec_fail(codec);
+    }
+}
+
+void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat)
+{
+    host_word_walk(codec, &heartbeat->word);
+    CODEC_NUMBER(codec, heartbeat->flags, UINT8_MAX);
+    CODEC_NUMBER(codec, heartbeat->voters.wanted, RAFT_VOTERS_MAX);
+    voter_set_walk(codec, &heartbeat->voters.current);
+    voter_set_walk(codec, &heartbeat->voters.former);
+}
+
+static void walk(struct codec *codec, enum remote_kind kind, struct heartbeat *heartbeat)
+{
+    if (kind == REMOTE_HEARTBEAT)
+        heartbeat_walk(codec, heartbeat);
+    else
+        host_word_walk(codec, &heartbeat->word);
+}
+
+static enum err decode(enum remote_kind kind, struct slice fields, struct heartbeat *out)
+{
+    struct codec codec = codec_reader(fields);
+    walk(&codec, kind, out);
+    return codec_finish(&codec, "heartbeat");
+}
+
+/* --- what this host says --- */
+
+static bool serves_as_leader(const struct meta_group *group)
+{
+    return group_leads(group) && group->leader->applied_term == group->leader->term;
+}
+
+static void describe_replicas(const struct meta_group *group, struct host_word *word)
+{
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        const struct meta_server *server = r->drives[i]->server;
+        if (server == NULL || server->failed || word->replica_count == GROUP_REPLICAS_MAX)
+            continue;
+        word->term = server->term > word->term ? server->term : word->term;
+        word->replicas[word->replica_count++] = (struct host_replica){
+            .id = server->options.replica_id, .full = group_replica_is_full(group, server)};
+    }
+}
+
+static uint8_t own_flags(const struct meta_group *group)
+{
+    const struct reconciler *r = group->reconciler;
+    return (group->hosts->capped ? HEARTBEAT_CAPPED : 0) |
+           (r->options.replicaless ? HEARTBEAT_REPLICALESS : 0) |
+           (group_offers_room(group->home, r) ? HEARTBEAT_HAS_ROOM : 0) |
+           (r->copying ? HEARTBEAT_COPYING : 0);
+}
+
+static void name_own_host(struct meta_voter_set *set, uint64_t own_host)
+{
+    for (uint32_t i = 0; i < set->count; i++)
+        set->of[i].host = set->of[i].host == 0 ? own_host : set->of[i].host;
+}
+
+static void add_orders(const struct meta_group *group, struct group_host *receiver,
+                       struct heartbeat *heartbeat)
+{
+    struct host_orders *orders = group_host_orders(group, receiver);
+    orders->sent = true;
+    heartbeat->word.unwanted = orders->unwanted;
+    heartbeat->flags |= HEARTBEAT_LISTED | (orders->invited ? HEARTBEAT_INVITED : 0) |
+                        (orders->retired ? HEARTBEAT_RETIRED : 0);
+}
+
+/* `receiver` NULL: it is no member. */
+static void encode(const struct meta_group *group, enum remote_kind kind,
+                   struct group_host *receiver, struct bytes *out)
+{
+    struct heartbeat heartbeat = {.word = {.host = group->peers.own_host},
+                                  .flags = own_flags(group)};
+    describe_replicas(group, &heartbeat.word);
+    meta_group_voters(group, &heartbeat.voters);
+    name_own_host(&heartbeat.voters.current, group->peers.own_host);
+    name_own_host(&heartbeat.voters.former, group->peers.own_host);
+    if (serves_as_leader(group)) {
+        heartbeat.word.leads = true;
+        heartbeat.word.term = group->leader->term;
+        heartbeat.word.settled = group->reconciler->settled;
+        heartbeat.word.slowest = group_slowest(group);
+        heartbeat.flags |= group->reconciler->complete ? HEARTBEAT_COMPLETE : 0;
+        if (receiver != NULL)
+            add_orders(group, receiver, &heartbeat);
+    }
+    struct codec codec = codec_writer(out);
+    walk(&codec, kind, &heartbeat);
+    assert(!out->overflow);
+}
+
+/* --- what others say --- */
+
+static bool is_news(const struct group_host *host, const struct heartbeat *heartbeat)
+{
+    const struct host_word *before = &host->word;
+    const struct host_word *word = &heartbeat->word;
+    bool news = before->leads != word->leads || before->settled != word->settled ||
+                before->unwanted != word->unwanted ||
+                before->replica_count != word->replica_count || host->flags != heartbeat->flags;
+    for (uint32_t i = 0; !news && i < word->replica_count; i++)
+        news = before->replicas[i].id != word->replicas[i].id ||
+               before->replicas[i].full != word->replicas[i].full;
+    return news;
+}
+
+/* The leader's view counts. Without a leader that of a replica does, and hearsay is still a place
+ * to begin the search. */
+static void take_voters(struct meta_group *group, const struct group_host *sender,
+                        const struct heartbeat *heartbeat)
+{
+    struct group_hosts *hosts = group->hosts;
+    const struct group_host *leader = group_leading_host(group);
+    bool is_first_hand = sender->word.replica_count > 0 && sender->word.term > hosts->voters_term;
+    if (heartbeat->voters.current.count == 0 ||
+        !(sender == leader || (leader == NULL && is_first_hand) ||
+          hosts->voters.current.count == 0))
+        return;
+    hosts->voters = heartbeat->voters;
+    hosts->voters_term = sender->word.term;
+}
+
+static void take(struct io *io, struct meta_group *group, struct group_host *sender,
+                 const struct heartbeat *heartbeat)
+{
+    bool news = !group_host_is_here(group, sender) || is_news(sender, heartbeat);
+    sender->heard_ns = io_now_ns(io);
+    sender->word = heartbeat->word;
+    sender->flags = heartbeat->flags;
+    for (uint32_t i = 0; i < sender->word.replica_count; i++) {
+        if (sender->word.replicas[i].full)
+            sender->full_until_ns = sender->heard_ns + HOST_OUT_NS;
+    }
+    if (group_host_of_replica(group, sender->orders.unwanted) != sender) { /* it is gone */
+        sender->orders.unwanted = 0;
+        sender->orders.retired = false;
+    }
+    group->hosts->capped |= (heartbeat->flags & HEARTBEAT_CAPPED) != 0;
+    take_voters(group, sender, heartbeat);
+    if (news) {
+        group_update(group);
+        group_reconcile_wake(group);
+    }
+}
+
+static enum err serve(struct io *io, struct meta_group *group, enum remote_kind kind,
+                      struct slice fields, struct bytes *out_fields)
+{
+    struct heartbeat heartbeat = {0};
+    /* A replica that is still being opened would be taken for lost. */
+    if (group->hosts == NULL || group->hosts->pacer == NULL || group->hosts->stopping)
+        return ERR_CLOSED;
+    TRY(decode(kind, fields, &heartbeat));
+    struct group_host *sender = group_host_find(group, heartbeat.word.host);
+    if (sender == NULL && (kind == REMOTE_WORD || heartbeat.word.replica_count > 0))
+        return FAIL(ERR_NOT_FOUND, "heartbeat from an unexpected host=%016" PRIx64,
+                    heartbeat.word.host);
+    if (sender != NULL) {
+        sender->is_legacy &= kind == REMOTE_WORD;
+        take(io, group, sender, &heartbeat);
+    }
+    encode(group, kind, sender, out_fields);
+    return OK;
+}
+
+enum err group_serve_heartbeat(struct io *io, struct meta_group *group, struct slice fields,
+                               struct bytes *out_fields)
+{
+    return serve(io, group, REMOTE_HEARTBEAT, fields, out_fields);
+}
+
+enum err group_take_word(struct io *io, struct meta_group *group, struct slice fields,
+                         struct bytes *out_fields)
+{
+    return serve(io, group, REMOTE_WORD, fields, out_fields);
+}
+
+/* --- one call --- */
+
+static enum err exchange(struct io *io, struct group_host *host, enum remote_kind kind)
+{
+    struct meta_group *group = host->hosts->group;
+    AUTO_VALUE(bytes) fields = {.max = HEARTBEAT_BYTES_MAX};
+    AUTO_VALUE(remote_answer) answer = {0};
+    struct heartbeat reply = {0};
+    encode(group, kind, host, &fields);
+    TRY(group_ask(io, group, host->id, kind, bytes_slice(&fields), &answer));
+    TRY(answer.verdict);
+    TRY(decode(kind, bytes_slice(&answer.fields), &reply));
+    if (reply.word.host != host->id)
+        return FAIL(ERR_MISMATCH, "heartbeat from an unexpected host=%016" PRIx64, reply.word.host);
+    take(io, group, host, &reply);
+    return OK;
+}
+
+/* After a failure the new form is tried again, since the host may be restarting for an upgrade. */
+static void call_fiber(struct io *io, void *argument)
+{
+    struct group_host *host = argument;
+    host->caller = io_self(io);
+    (void)io_set_deadline(io, io_now_ns(io) + HOST_SILENT_NS);
+    bool is_legacy = host->is_legacy && !host->hosts->capped;
+    if (is_legacy || exchange(io, host, REMOTE_HEARTBEAT) == ERR_UNSUPPORTED)
+        host->is_legacy = exchange(io, host, REMOTE_WORD) == OK;
+    host->caller = NULL;
+}
+
+/* --- whom to call --- */
+
+enum audience {
+    AUDIENCE_ALL,
+    AUDIENCE_LEADER,
+    AUDIENCE_REPLICAS,
+    AUDIENCE_REPLICAS_AND_UNINFORMED,
+    AUDIENCE_REPLICAS_AND_SEARCH,
+};
+
+static bool is_punctual(const struct meta_group *group, const struct group_host *host)
+{
+    return host != NULL && host->heard_ns != 0 &&
+           io_now_ns(group->home) - host->heard_ns < OVERDUE_NS;
+}
+
+static enum audience choose_audience(const struct meta_group *group)
+{
+    bool has_replica = group_reader(group) != NULL;
+    bool is_led = is_punctual(group, group_leading_host(group));
+    if (!group->hosts->capped && (has_replica || !group->reconciler->options.replicaless))
+        return AUDIENCE_ALL;
+    if (group_leads(group))
+        return AUDIENCE_REPLICAS_AND_UNINFORMED;
+    if (is_led)
+        return has_replica ? AUDIENCE_REPLICAS : AUDIENCE_LEADER;
+    /* Voters cannot elect anybody before they have found each other. */
+    if (has_replica && !group_knows_voter_hosts(group))
+        return AUDIENCE_ALL;
+    bool is_lost = group->hosts->voters.current.count == 0 || !group_hosts_hope(group);
+    return is_lost ? AUDIENCE_REPLICAS_AND_SEARCH : AUDIENCE_REPLICAS;
+}
+
+static bool names_host(const struct meta_voter_set *set, uint64_t host)
+{
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (set->of[i].host == host)
+            return true;
+    }
+    return false;
+}
+
+static bool may_have_replica(const struct group_host *host)
+{
+    const struct meta_voters *voters = &host->hosts->voters;
+    return host->word.replica_count > 0 || names_host(&voters->current, host->id) ||
+           names_host(&voters->former, host->id);
+}
+
+static bool is_in_audience(const struct meta_group *group, enum audience audience,
+                           struct group_host *host)
+{
+    const struct group_hosts *hosts = group->hosts;
+    uint32_t windows = (hosts->used + SEARCH_HOSTS_MAX - 1) / SEARCH_HOSTS_MAX;
+    switch (audience) {
+    case AUDIENCE_ALL:
+        return true;
+    case AUDIENCE_LEADER:
+        return host->word.leads && host == group_leading_host(group);
+    case AUDIENCE_REPLICAS:
+        return may_have_replica(host);
+    case AUDIENCE_REPLICAS_AND_UNINFORMED:
+        return host->word.replica_count > 0 || !group_host_is_here(group, host) ||
+               !group_host_orders(group, host)->sent;
+    case AUDIENCE_REPLICAS_AND_SEARCH:
+        return may_have_replica(host) ||
+               (uint32_t)(host - hosts->of) / SEARCH_HOSTS_MAX == hosts->round % windows;
+    }
+    assert(false);
+    return false;
+}
+
+static void call_audience(struct io *io, struct meta_group *group, enum audience audience)
+{
+    struct group_hosts *hosts = group->hosts;
+    hosts->round++;
+    for (uint32_t i = 0; i < hosts->used; i++) {
+        struct group_host *host = &hosts->of[i];
+        if (host->listed && host->caller == NULL && is_in_audience(group, audience, host))
+            (void)fiber_group_spawn(io, &hosts->fibers, call_fiber, host); /* or next round */
+    }
+}
+
+void group_heartbeat_fiber(struct io *io, void *argument)
+{
+    struct meta_group *group = argument;
+    struct group_hosts *hosts = group->hosts;
+    hosts->pacer = io_self(io);
+    (void)io_set_deadline(io, 0);
+    while (!hosts->stopping) {
+        enum audience audience = choose_audience(group);
+        call_audience(io, group, audience);
+        bool has_replica = group_reader(group) != NULL;
+        if (!has_replica) /* otherwise its driver does this */
+            group_expire(group, io_now_ns(io));
+        bool awaits_election = !has_replica && audience != AUDIENCE_LEADER &&
+                               audience != AUDIENCE_ALL && group_hosts_hope(group);
+        uint64_t wait_ms = awaits_election ? ELECTION_POLL_MS : HEARTBEAT_MS;
+        if (signal_wait(io, &hosts->tell, io_now_ns(io) + wait_ms * IO_NS_PER_MS) == ERR_CANCELED)
+            break;
+    }
+    hosts->pacer = NULL;
+}

@@ -1,0 +1,575 @@
+/* Which hosts keep a replica (I75, I76), with real groups on one simulated machine. Hosts are
+ * numbered from 1, and an offline host is one whose messages are lost. */
+#include "base/mem.h"
+#include "group_heartbeat.h"
+#include "group_remote.h"
+#include "kv/memory.h"
+#include "meta/availability.h"
+#include "meta/features.h"
+#include "meta/voters.h"
+#include "runtime/sim.h"
+#include "seeds.h"
+#include "server_core.h"
+#include <inttypes.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+enum { HOSTS_MAX = 41, REPLACE_S = 5, PATIENCE_S = 30 };
+
+struct host {
+    struct world *world;
+    uint64_t id;
+    char drive[16], directory[24];
+    bool replicaless, is_gateway, offline, full;
+    bool is_format_8; /* it knows only REMOTE_WORD */
+    uint8_t zone;
+    struct metrics *metrics;
+    struct meta_group *attached, *group; /* during the start too; once it serves */
+    struct meta_client *client;
+    struct fiber_group serving;
+    uint64_t heartbeats_sent, heartbeats_taken;
+};
+
+struct world {
+    struct sim *sim;
+    struct kv_memory_world *stores;
+    struct host hosts[1 + HOSTS_MAX];
+    uint32_t count;
+    uint32_t replicas_peak;
+    uint32_t buckets;
+    struct fiber_group starting;
+    void (*story)(struct io *io, struct world *world);
+    uint64_t seed;
+    bool ended;
+};
+
+#define EACH_HOST(host, world)                                                                     \
+    for (struct host *host = &(world)->hosts[1]; host <= &(world)->hosts[(world)->count]; host++)
+
+/* Checks inside fibers end the process: cmocka's jump does not cross stacks. */
+#define CHECK(world, condition) check(world, condition, #condition, __LINE__)
+static void check(const struct world *world, bool holds, const char *text, int line)
+{
+    if (holds)
+        return;
+    fprintf(stderr, "line %d, seed %" PRIu64 ": %s\n", line, world->seed, text);
+    abort();
+}
+
+/* --- the network --- */
+
+static uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
+{
+    struct host *own = context;
+    uint32_t count = 0;
+    EACH_HOST(host, own->world)
+    {
+        if (host != own && !host->is_gateway)
+            out_hosts[count++] = host->id;
+    }
+    return count;
+}
+
+static bool reaches(const struct host *from, const struct host *to)
+{
+    CHECK(from->world, !to->is_gateway);
+    return !from->offline && !to->offline && to->attached != NULL;
+}
+
+static void send_message(void *context, uint64_t to_host, struct slice message)
+{
+    struct host *own = context;
+    if (reaches(own, &own->world->hosts[to_host]))
+        meta_group_receive(own->world->hosts[to_host].attached, message);
+}
+
+/* A request begins with a version and its kind, a response with a version and a verdict. */
+static enum err call(struct io *io, void *context, uint64_t to_host, struct slice request,
+                     struct bytes *out_reply)
+{
+    struct host *own = context;
+    struct host *to = &own->world->hosts[to_host];
+    bool is_heartbeat = request.data[1] == REMOTE_HEARTBEAT;
+    own->heartbeats_sent += is_heartbeat;
+    TRY(io_sleep_ms(io, 1 + sim_draw(own->world->sim, 3)));
+    if (!reaches(own, to))
+        return ERR_CLOSED;
+    to->heartbeats_taken += is_heartbeat;
+    if (is_heartbeat && (to->is_format_8 || own->is_format_8)) {
+        bytes_append(out_reply, slice_of((const uint8_t[]){request.data[0], ERR_UNSUPPORTED}, 2));
+        return OK;
+    }
+    fiber_group_enter(&to->serving);
+    enum err err = meta_group_serve(io, to->attached, request, out_reply);
+    fiber_group_leave(io, &to->serving);
+    return err;
+}
+
+static void attach(struct io *io, void *context, struct meta_group *group)
+{
+    struct host *host = context;
+    host->attached = group;
+    if (group == NULL)
+        fiber_group_wait(io, &host->serving);
+}
+
+/* --- hosts --- */
+
+static void host_domains(void *context, uint64_t host, uint8_t out_domains[2])
+{
+    out_domains[0] = ((struct host *)context)->world->hosts[host].zone;
+}
+
+static struct meta_group_drive drive_of(const struct host *host)
+{
+    return (struct meta_group_drive){
+        .directory = host->directory, .drive = {1}, .usable = true, .full = host->full};
+}
+
+static void start_fiber(struct io *io, void *argument)
+{
+    struct host *host = argument;
+    struct world *world = host->world;
+    struct meta_peers peers = {host->id, list_hosts, send_message, call, attach, host};
+    struct meta_group_drive drive = drive_of(host);
+    uint64_t others[META_HOSTS_MAX];
+    host->metrics = metrics_new();
+    struct meta_group_options options = {.cluster_id = "replica cap",
+                                         .group_id = 1,
+                                         .kv = kv_memory_provider(world->stores),
+                                         .metrics = host->metrics,
+                                         .log_segment_bytes = META_LOG_SEGMENT_BYTES_MIN,
+                                         .create = host->id == 1 && world->buckets == 0,
+                                         .replicaless = host->replicaless,
+                                         .host_domains = host_domains,
+                                         .context = host,
+                                         .peers = &peers,
+                                         .hosts_min = list_hosts(host, others) + !host->is_gateway,
+                                         .replace_after_s = REPLACE_S};
+    (void)io_set_deadline(io, UINT64_MAX);
+    (void)io_make_directory(io, host->drive); /* it exists after a restart */
+    CHECK(world, meta_group_start(io, &options, &drive, !host->is_gateway, &host->group) == OK);
+    host->client = meta_client_new(host->group);
+}
+
+static void start(struct io *io, struct host *host)
+{
+    CHECK(host->world, fiber_group_spawn(io, &host->world->starting, start_fiber, host) == OK);
+}
+
+static void stop(struct io *io, struct host *host)
+{
+    meta_group_stop(io, TAKE(host->group));
+    meta_client_free(TAKE(host->client));
+    metrics_free(TAKE(host->metrics));
+}
+
+/* As a node does it, the first host sets the level before the others join. */
+static void found(struct io *io, struct world *world, uint32_t level)
+{
+    start(io, &world->hosts[1]);
+    fiber_group_wait(io, &world->starting);
+    CHECK(world, meta_feature_level_raise(io, world->hosts[1].client, level) == OK);
+    CHECK(world, io_sleep_ms(io, 200) == OK);
+    for (uint32_t i = 2; i <= world->count; i++)
+        start(io, &world->hosts[i]);
+    fiber_group_wait(io, &world->starting);
+}
+
+/* --- observations --- */
+
+static bool has_files(struct io *io, const struct host *host)
+{
+    struct file_info info;
+    return io_stat(io, host->directory, &info) == OK;
+}
+
+static bool has_replica(const struct host *host)
+{
+    return host->attached != NULL && host->attached->replica_count > 0;
+}
+
+static struct host *leader_of(struct world *world)
+{
+    EACH_HOST(host, world)
+    {
+        if (!host->offline && host->group != NULL && group_leads(host->group))
+            return host;
+    }
+    return NULL;
+}
+
+/* Another online host than the leader's, with or without a replica. */
+static struct host *find_host(struct world *world, bool with_replica)
+{
+    EACH_HOST(host, world)
+    {
+        if (!host->offline && host != leader_of(world) && has_replica(host) == with_replica)
+            return host;
+    }
+    abort();
+}
+
+static uint32_t count_replicas(struct world *world)
+{
+    uint32_t count = 0;
+    EACH_HOST(host, world)
+    {
+        count += !host->offline && has_replica(host);
+    }
+    return count;
+}
+
+static bool reports_voters(const struct host *host, uint32_t count)
+{
+    struct meta_voters voters;
+    uint32_t running = 0;
+    meta_group_voters(host->group, &voters);
+    for (uint32_t i = 0; i < voters.current.count; i++)
+        running += voters.current.of[i].runs;
+    return running == count && voters.current.count == count && voters.wanted == count &&
+           voters.former.count == 0;
+}
+
+static bool has_shape(struct world *world, uint32_t voters, uint32_t learners)
+{
+    const struct host *leader = leader_of(world);
+    uint32_t replicas = count_replicas(world);
+    world->replicas_peak = replicas > world->replicas_peak ? replicas : world->replicas_peak;
+    if (leader == NULL || replicas != voters + learners ||
+        raft_membership_get(leader->group->leader->raft, NULL)->learner_count != learners)
+        return false;
+    EACH_HOST(host, world)
+    {
+        if (!host->offline && (!meta_group_ready(host->group) || !reports_voters(host, voters) ||
+                               meta_group_leading_host(host->group) != leader->id))
+            return false;
+    }
+    return true;
+}
+
+/* Until the online hosts have had just these replicas for two seconds, and all of them say so. */
+static void await_shape(struct io *io, struct world *world, uint32_t voters, uint32_t learners)
+{
+    uint64_t until_ns = io_now_ns(io) + PATIENCE_S * IO_NS_PER_S;
+    for (unsigned held = 0; held < 200; held = has_shape(world, voters, learners) ? held + 1 : 0) {
+        CHECK(world, io_now_ns(io) < until_ns);
+        CHECK(world, io_sleep_ms(io, 10) == OK);
+    }
+}
+
+static enum err create_bucket(struct io *io, struct host *host, uint32_t number)
+{
+    AUTO_STRING name = mem_format("bucket-%u", number);
+    struct bucket bucket;
+    (void)io_set_deadline(io, io_now_ns(io) + 10 * IO_NS_PER_S);
+    enum err err = meta_bucket_create(io, host->client, slice_of_text(name), SLICE_LITERAL("owner"),
+                                      SLICE_LITERAL(""), &bucket);
+    (void)io_set_deadline(io, UINT64_MAX);
+    return err;
+}
+
+/* Every online host reads and writes, and no earlier write is lost. */
+static void check_service(struct io *io, struct world *world)
+{
+    EACH_HOST(host, world)
+    {
+        if (host->offline)
+            continue;
+        CHECK(world, create_bucket(io, host, world->buckets++) == OK);
+        CHECK(world, meta_group_probe(io, host->group) == OK);
+    }
+    for (uint32_t i = 0; i < world->buckets; i++)
+        CHECK(world, create_bucket(io, leader_of(world), i) == ERR_EXISTS);
+}
+
+/* --- running a story --- */
+
+static void story_fiber(struct io *io, void *argument)
+{
+    struct world *world = argument;
+    (void)io_set_deadline(io, UINT64_MAX);
+    world->story(io, world);
+    EACH_HOST(host, world)
+    {
+        stop(io, host);
+    }
+    world->ended = true;
+}
+
+static bool has_ended(void *context)
+{
+    return ((struct world *)context)->ended;
+}
+
+static void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts)
+{
+    for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
+        struct world *world = mem_new(struct world);
+        *world = (struct world){.sim = sim_new(&(struct sim_options){.seed = seed}),
+                                .stores = kv_memory_world_new(),
+                                .count = hosts,
+                                .story = story,
+                                .seed = seed};
+        fiber_group_init(&world->starting);
+        EACH_HOST(host, world)
+        {
+            *host = (struct host){.world = world, .id = (uint64_t)(host - world->hosts)};
+            snprintf(host->drive, sizeof host->drive, "/h%u", (unsigned)host->id);
+            snprintf(host->directory, sizeof host->directory, "%s/meta", host->drive);
+            fiber_group_init(&host->serving);
+        }
+        assert_int_equal(sim_spawn(sim_machine_new(world->sim, 1), 0, story_fiber, world), OK);
+        assert_true(sim_run(world->sim, has_ended, world, 3600 * IO_NS_PER_S));
+        sim_free(world->sim);
+        kv_memory_world_free(world->stores);
+        mem_free(world);
+    }
+}
+
+#define STORY(name, hosts)                                                                         \
+    static void name##_story(struct io *io, struct world *world);                                  \
+    static void name(void **state)                                                                 \
+    {                                                                                              \
+        (void)state;                                                                               \
+        run_story(name##_story, hosts);                                                            \
+    }                                                                                              \
+    static void name##_story(struct io *io, struct world *world)
+
+/* --- stories --- */
+
+STORY(two_hosts_can_be_lost_and_then_two_more, 9)
+{
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    for (unsigned round = 0; round < 2; round++) {
+        check_service(io, world);
+        find_host(world, true)->offline = true;
+        leader_of(world)->offline = true;
+        await_shape(io, world, 5, 0);
+    }
+    CHECK(world, world->replicas_peak == 5);
+    EACH_HOST(host, world)
+    {
+        host->offline = false;
+    }
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+    EACH_HOST(host, world)
+    {
+        CHECK(world, has_files(io, host) == has_replica(host));
+    }
+}
+
+STORY(a_short_absence_or_a_restart_of_all_hosts_moves_nothing, 7)
+{
+    bool had[1 + HOSTS_MAX];
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+    EACH_HOST(host, world)
+    {
+        had[host->id] = has_replica(host);
+    }
+    struct host *absent = find_host(world, true);
+    absent->offline = true;
+    CHECK(world, io_sleep_ms(io, (REPLACE_S - 2) * 1000) == OK);
+    CHECK(world, !reports_voters(find_host(world, false), 5));
+    absent->offline = false;
+    await_shape(io, world, 5, 0);
+    for (uint32_t i = 1; i <= world->count; i++)
+        stop(io, &world->hosts[i]);
+    for (uint32_t i = world->count; i > 0; i--)
+        start(io, &world->hosts[i]);
+    fiber_group_wait(io, &world->starting);
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+    CHECK(world, world->replicas_peak == 5);
+    EACH_HOST(host, world)
+    {
+        CHECK(world, has_replica(host) == had[host->id]);
+    }
+}
+
+STORY(an_upgrade_removes_the_learners, 8)
+{
+    world->hosts[1].is_format_8 = world->hosts[4].is_format_8 = true;
+    found(io, world, FEATURE_LEVEL_8);
+    await_shape(io, world, 5, 3);
+    check_service(io, world);
+    world->hosts[1].is_format_8 = world->hosts[4].is_format_8 = false;
+    await_shape(io, world, 5, 3);
+    CHECK(world, meta_feature_level_raise(io, world->hosts[2].client, FEATURE_LEVEL_9) == OK);
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+    CHECK(world, !has_files(io, find_host(world, false)));
+}
+
+STORY(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive, 12)
+{
+    uint32_t in_zone[4] = {0};
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    uint32_t spares = 0;
+    EACH_HOST(host, world)
+    {
+        host->zone = (uint8_t)(has_replica(host) ? 1 : 1 + spares++ % 3);
+    }
+    await_shape(io, world, 5, 0);
+    struct host *full = find_host(world, true);
+    full->full = true;
+    struct meta_group_drive drive = drive_of(full);
+    CHECK(world, meta_group_set_drives(io, full->group, &drive, 1) == OK);
+    await_shape(io, world, 5, 0);
+    EACH_HOST(host, world)
+    {
+        in_zone[host->zone] += has_replica(host);
+    }
+    CHECK(world, in_zone[1] <= 2 && in_zone[2] <= 2 && in_zone[3] <= 2);
+    CHECK(world, !has_replica(full));
+    CHECK(world, world->replicas_peak <= 6);
+    check_service(io, world);
+}
+
+STORY(all_voters_can_leave_at_once, 10)
+{
+    uint64_t leaving[5];
+    uint32_t count = 0;
+    uint64_t term = 0;
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+    EACH_HOST(host, world)
+    {
+        if (has_replica(host))
+            leaving[count++] = host->id;
+    }
+    EACH_HOST(host, world)
+    {
+        meta_group_set_leaving(host->group, leaving, count, world->count);
+    }
+    await_shape(io, world, 5, 0);
+    CHECK(world, meta_group_has_moved_votes(leader_of(world)->group, &term));
+    for (uint32_t i = 0; i < count; i++)
+        CHECK(world, !has_files(io, &world->hosts[leaving[i]]));
+    check_service(io, world);
+}
+
+STORY(only_hosts_that_may_keep_a_replica_count, 8)
+{
+    for (uint32_t i = 5; i <= world->count; i++)
+        world->hosts[i].replicaless = true;
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 3, 1);
+    check_service(io, world);
+    EACH_HOST(host, world)
+    {
+        CHECK(world, meta_group_settle(io, host->group, io_now_ns(io) + IO_NS_PER_S) == OK);
+        CHECK(world, has_files(io, host) == !host->replicaless);
+    }
+    /* The founder is restarted with another role, and its replica goes. */
+    stop(io, &world->hosts[1]);
+    world->hosts[1].replicaless = true;
+    start(io, &world->hosts[1]);
+    fiber_group_wait(io, &world->starting);
+    await_shape(io, world, 3, 0);
+    CHECK(world, !has_files(io, &world->hosts[1]));
+    check_service(io, world);
+}
+
+STORY(a_host_without_a_replica_talks_only_to_the_leader, HOSTS_MAX)
+{
+    enum { SECONDS = 4, BEATS = SECONDS * 1000 / HEARTBEAT_MS };
+    struct host *gateway = &world->hosts[world->count];
+    gateway->is_gateway = gateway->replicaless = true;
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    leader_of(world)->offline = true;
+    CHECK(world, create_bucket(io, gateway, world->buckets++) == OK);
+    await_shape(io, world, 5, 0);
+    EACH_HOST(host, world)
+    {
+        host->heartbeats_sent = host->heartbeats_taken = 0;
+    }
+    CHECK(world, io_sleep_ms(io, SECONDS * 1000) == OK);
+    EACH_HOST(host, world)
+    {
+        if (host->offline)
+            continue;
+        CHECK(world, host->heartbeats_sent <= (BEATS + 1) * (has_replica(host) ? 5 : 1));
+        CHECK(world, has_replica(host) || host->heartbeats_taken == 0);
+    }
+    check_service(io, world);
+}
+
+STORY(a_host_without_a_replica_knows_that_the_quorum_is_lost, 7)
+{
+    struct meta_voters voters;
+    uint32_t running = 0;
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    struct host *spare = find_host(world, false);
+    for (unsigned i = 0; i < 3; i++)
+        find_host(world, true)->offline = true;
+    CHECK(world, io_sleep_ms(io, 2 * REPLACE_S * 1000) == OK);
+    meta_group_voters(spare->group, &voters);
+    for (uint32_t i = 0; i < voters.current.count; i++)
+        running += voters.current.of[i].runs;
+    CHECK(world, voters.current.count == 5 && running == 2);
+    CHECK(world, !meta_group_ready(spare->group) && !has_files(io, spare));
+    CHECK(world, meta_group_obstacle(spare->group) == META_OBSTACLE_NO_LEADER);
+    CHECK(world, create_bucket(io, spare, 0) == ERR_NOT_LEADER);
+    EACH_HOST(host, world)
+    {
+        host->offline = false;
+    }
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+}
+
+/* A heartbeat that the leader sent in an earlier term arrives late. */
+STORY(the_order_of_an_earlier_term_deletes_nothing, 5)
+{
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    struct host *voter = find_host(world, true);
+    const struct meta_server *replica = voter->group->replicas[0];
+    uint64_t id = replica->options.replica_id;
+    struct heartbeat late = {
+        .word = {.host = leader_of(world)->id,
+                 .term = replica->term - 1,
+                 .leads = true,
+                 .unwanted = id,
+                 .replica_count = 1,
+                 .replicas = {{.id = leader_of(world)->group->leader->options.replica_id}}},
+        .flags = HEARTBEAT_CAPPED | HEARTBEAT_LISTED | HEARTBEAT_RETIRED};
+    AUTO_VALUE(bytes) fields = {.max = 1024};
+    AUTO_VALUE(bytes) reply = {.max = 1024};
+    struct codec codec = codec_writer(&fields);
+    heartbeat_walk(&codec, &late);
+    CHECK(world, group_serve_heartbeat(io, voter->group, bytes_slice(&fields), &reply) == OK);
+    await_shape(io, world, 5, 0);
+    CHECK(world, group_replica(voter->group, id) != NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(two_hosts_can_be_lost_and_then_two_more),
+        cmocka_unit_test(a_short_absence_or_a_restart_of_all_hosts_moves_nothing),
+        cmocka_unit_test(an_upgrade_removes_the_learners),
+        cmocka_unit_test(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive),
+        cmocka_unit_test(all_voters_can_leave_at_once),
+        cmocka_unit_test(only_hosts_that_may_keep_a_replica_count),
+        cmocka_unit_test(a_host_without_a_replica_talks_only_to_the_leader),
+        cmocka_unit_test(a_host_without_a_replica_knows_that_the_quorum_is_lost),
+        cmocka_unit_test(the_order_of_an_earlier_term_deletes_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

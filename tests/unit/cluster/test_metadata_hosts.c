@@ -963,6 +963,7 @@ static void a_stopping_host_does_not_wait_for_a_write_that_has_no_quorum(void **
 
     host_start(followers[0]);
     host_start(followers[1]);
+    run_until(world, is_whole, 100, "the followers do not return"); /* a start cannot be stopped */
     world->faults_over = true;
     run_until(world, clients_ended, 100, "clients do not end");
     world_free(world);

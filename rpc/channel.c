@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "greeting.h"
 #include "peer.h"
+#include "rpc/idle.h"
 #include <stdio.h>
 
 enum {
@@ -43,6 +44,7 @@ void channel_init(struct channel *channel, struct rpc_peer *peer, enum rpc_class
     calls_init(&channel->calls);
     sender_init(&channel->sender, FRAME_PING, IO_PATIENCE_NS);
     fiber_group_init(&channel->users);
+    signal_init(&channel->went_down);
 }
 
 /* --- the connection --- */
@@ -130,6 +132,18 @@ static enum err read_frame(struct io *io, struct connection *connection)
     return FAIL(ERR_CORRUPT, "unexpected frame from a server type=%d", (int)frame.type);
 }
 
+/* Called after each frame, of which one arrives every second. */
+static bool is_idle(struct channel *channel, uint64_t now_ns, uint64_t *used_ns)
+{
+    if (channel->was_used || channel->calls.count > 0 || channel->sender.bytes > 0)
+        *used_ns = now_ns;
+    channel->was_used = false;
+    uint64_t idle_s = channel->class == RPC_BULK ? RPC_IDLE_BULK_S : RPC_IDLE_CONSENSUS_S;
+    return now_ns - *used_ns >= idle_s * IO_NS_PER_S &&
+           atomic_load(&channel->peer->rpc->closes_idle);
+}
+
+/* OK: the connection was closed because it was idle. */
 static enum err converse(struct io *io, struct connection *connection)
 {
     struct channel *channel = connection->channel;
@@ -137,8 +151,12 @@ static enum err converse(struct io *io, struct connection *connection)
     fiber_group_init(&senders);
     enum err result = fiber_group_spawn(io, &senders, send_requests, connection);
     connection->receiver.silence_ns = SILENCE_NS;
-    while (result == OK)
+    uint64_t used_ns = io_now_ns(io);
+    while (result == OK && channel->state == CHANNEL_UP) {
         result = read_frame(io, connection);
+        if (result == OK && is_idle(channel, connection->receiver.heard_ns, &used_ns))
+            channel->state = CHANNEL_IDLE;
+    }
     sender_end(io, &channel->sender);
     link_end(io, connection->link);
     fiber_group_wait(io, &senders);
@@ -195,19 +213,21 @@ static void drive(struct io *io, void *argument)
         result = converse(io, connection);
         (void)atomic_fetch_sub(&peer->connections, 1);
     }
-    if (result != ERR_CANCELED)
+    if (result != OK && result != ERR_CANCELED)
         (void)atomic_fetch_add(&peer->failures, 1);
-    back_off(io, channel, channel->state == CHANNEL_UP ? io_now_ns(io) - up_ns : 0);
+    back_off(io, channel, channel->state != CHANNEL_CONNECTING ? io_now_ns(io) - up_ns : 0);
     channel->state = CHANNEL_DOWN;
     sender_deinit(&channel->sender);
     sender_init(&channel->sender, FRAME_PING, IO_PATIENCE_NS);
     calls_end(io, &channel->calls, ERR_CLOSED);
+    signal_wake_all(io, &channel->went_down);
 }
 
 /* There is a connection, or one is being made. */
 static enum err be_up(struct io *io, struct channel *channel)
 {
-    if (channel->closing)
+    channel->was_used = true;
+    if (channel->closing || channel->state == CHANNEL_IDLE)
         return ERR_CLOSED;
     if (channel->state == CHANNEL_UP)
         return OK;
@@ -266,6 +286,14 @@ static enum err wait_for_answer(struct io *io, struct channel *channel, struct c
     return call->result;
 }
 
+/* A call must not fail because an idle connection is just being closed. The caller is a user. */
+static enum err await_up(struct io *io, struct channel *channel)
+{
+    while (channel->state == CHANNEL_IDLE)
+        TRY(signal_wait(io, &channel->went_down, io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS));
+    return be_up(io, channel);
+}
+
 enum err channel_call(struct io *io, struct channel *channel, const struct rpc_request *request,
                       struct rpc_answer *out_answer)
 {
@@ -273,12 +301,14 @@ enum err channel_call(struct io *io, struct channel *channel, const struct rpc_r
         return ERR_CANCELED;
     if (channel->calls.count >= CALLS_MAX)
         return FAIL(ERR_BUSY, "too many calls to a host count=%u", channel->calls.count);
-    TRY(be_up(io, channel));
     struct call call = {.fiber = io_self(io), .into = request->into, .answer = out_answer};
     fiber_group_enter(&channel->users);
-    calls_add(&channel->calls, &call);
-    put(io, channel, FRAME_REQUEST, call.id, request);
-    enum err result = wait_for_answer(io, channel, &call);
+    enum err result = await_up(io, channel);
+    if (result == OK) {
+        calls_add(&channel->calls, &call);
+        put(io, channel, FRAME_REQUEST, call.id, request);
+        result = wait_for_answer(io, channel, &call);
+    }
     fiber_group_leave(io, &channel->users);
     return result;
 }

@@ -10,12 +10,14 @@
 struct channel {
     struct rpc_peer *peer;
     enum rpc_class class;
-    enum { CHANNEL_DOWN, CHANNEL_CONNECTING, CHANNEL_UP } state;
+    enum { CHANNEL_DOWN, CHANNEL_CONNECTING, CHANNEL_UP, CHANNEL_IDLE /* being closed */ } state;
     struct sender sender;
     struct calls calls;
     struct fiber *driver;     /* while not down */
     struct fiber_group users; /* fibers in it: callers, the driver, the one that sends */
+    struct signal went_down;
     bool closing;
+    bool was_used;         /* since the driver last looked */
     unsigned failures;     /* in a row */
     uint64_t retry_ns;     /* no try before */
     uint64_t hint_version; /* of the peer, when the last try began */

@@ -38,6 +38,7 @@ struct rpc {
     struct stream_listener *listener;
     struct io *io; /* that opened the listener */
     _Atomic unsigned peer_count;
+    _Atomic bool closes_idle;
     bool stopped;
     unsigned reactor_count;
     struct service services[];

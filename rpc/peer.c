@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "rpc/hint.h"
+#include "rpc/idle.h"
 #include <assert.h>
 #include <stdio.h>
 
@@ -64,6 +65,11 @@ void rpc_send(struct io *io, struct rpc_peer *peer, const struct rpc_request *re
 }
 
 /* --- state --- */
+
+void rpc_set_closes_idle(struct rpc *rpc, bool closes)
+{
+    atomic_store(&rpc->closes_idle, closes);
+}
 
 void rpc_peer_set_address(struct rpc_peer *peer, const char *address)
 {

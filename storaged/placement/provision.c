@@ -256,6 +256,9 @@ static enum err create_spares(struct io *io, struct pass *pass)
         if (!is_first_of_host(&pass->room, i))
             continue;
         uint64_t host = pass->room.targets[i]->host;
+        /* Fitting a profile visits every drive, and most hosts of a large cluster need no spare. */
+        if (count_spares(pass, host, pass->room.choice.rung.parity_shards) >= SPARES_MIN)
+            continue;
         struct redundancy rung = leave_host_out(pass, host);
         for (uint32_t count = count_spares(pass, host, rung.parity_shards);
              count < SPARES_MIN && rung.data_shards > 0; count++)

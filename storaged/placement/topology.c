@@ -167,10 +167,14 @@ static void mark_removed(void *context, const struct host_tombstone *tombstone)
         layout->hosts[i].leaving |= layout->hosts[i].id == tombstone->host.id;
 }
 
-/* *out_consented has a bit for each host of the layout whose departure may lower the parity, or is
- * 0 if no removal in progress allows that. */
+/* Which departures may lower the parity. */
+struct consent {
+    bool is_given;              /* by some removal in progress; otherwise `hosts` is meaningless */
+    bool hosts[META_HOSTS_MAX]; /* by index in the layout */
+};
+
 static enum err mark_leaving(struct io *io, const struct storage *storage, struct layout *layout,
-                             uint32_t *out_consented)
+                             struct consent *out_consent)
 {
     struct host_removals removals;
     TRY(meta_removals_find(io, storage->meta, &removals));
@@ -178,15 +182,14 @@ static enum err mark_leaving(struct io *io, const struct storage *storage, struc
      * committed parity would rise to one that the remaining hosts cannot hold. */
     if (removals.removed_count > 0)
         TRY(meta_tombstones_visit(io, storage->meta, mark_removed, layout));
-    uint32_t removed = 0;
-    *out_consented = 0;
+    *out_consent = (struct consent){.is_given = false};
     for (uint32_t i = 0; i < layout->host_count; i++) {
         const struct leaving_host *leaving = host_removals_find(&removals, layout->hosts[i].id);
-        removed |= (uint32_t)layout->hosts[i].leaving << i;
+        bool lowers_parity = leaving != NULL && leaving->lowers_parity;
+        out_consent->is_given |= lowers_parity;
+        out_consent->hosts[i] = lowers_parity || layout->hosts[i].leaving; /* or already removed */
         layout->hosts[i].leaving |= leaving != NULL;
-        *out_consented |= (uint32_t)(leaving != NULL && leaving->lowers_parity) << i;
     }
-    *out_consented |= *out_consented != 0 ? removed : 0;
     return OK;
 }
 
@@ -215,9 +218,9 @@ bool topology_expects_hosts(const struct storage *storage)
  * objects unnoticed. --accept-loss, or a removal with --allow-lower-parity, lowers it to what the
  * layout asks for. */
 static enum err commit_parity(struct io *io, struct storage *storage, struct layout *layout,
-                              const struct drive_page *drives, uint32_t consented)
+                              const struct drive_page *drives, const struct consent *consent)
 {
-    bool removal_lowers = consented != 0;
+    bool removal_lowers = consent->is_given;
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
     enum err err = meta_setting_find(io, storage->meta, SETTING_PARITY, 0, &stored);
     if (err != OK && err != ERR_NOT_FOUND)
@@ -234,7 +237,7 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
         /* The consent does not extend to removals that were requested later without it. */
         struct layout allowed = *layout;
         for (uint32_t i = 0; i < allowed.host_count; i++)
-            allowed.hosts[i].leaving = (consented >> i & 1) != 0;
+            allowed.hosts[i].leaving = consent->hosts[i];
         parity = policy_parity_after_removal(allowed, drives->drives, drives->count);
         parity = parity < committed ? parity : committed;
     }
@@ -332,9 +335,9 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     struct topology *topology = storage->topology;
     struct layout layout;
     TRY(load_layout(io, storage, drives, &layout));
-    uint32_t consented = 0;
-    TRY(mark_leaving(io, storage, &layout, &consented));
-    TRY(commit_parity(io, storage, &layout, drives, consented));
+    struct consent consent;
+    TRY(mark_leaving(io, storage, &layout, &consent));
+    TRY(commit_parity(io, storage, &layout, drives, &consent));
     struct storage_policy policy = policy_derive(&layout);
     struct storage_policy class_policies[STORAGE_CLASS_COUNT];
     for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++)

@@ -16,12 +16,15 @@
 #include "storaged/estimate.h"
 
 enum {
-    PLAN_DRIVES_MAX = 1024,
-    PLAN_SITES_MAX = 64, /* hosts, zones and racks are numbered below this */
-    PLAN_JOBS_MAX = 256, /* started, and cancelled, in one round */
+    PLAN_DRIVES_MAX = 4096,
+    PLAN_SITES_MAX = 256, /* hosts, zones and racks are numbered below this */
+    PLAN_JOBS_MAX = 256,  /* started, and cancelled, in one round */
     PLAN_NAME_BYTES = 128,
     PLAN_NO_DRIVE = UINT16_MAX,
 };
+
+static_assert((int)LADDER_DRIVES_MAX < (int)PLAN_DRIVES_MAX);
+static_assert((int)TOLERANCE_HOSTS_MAX <= (int)PLAN_SITES_MAX);
 
 struct plan_drive {
     struct spread_site site;
@@ -44,7 +47,7 @@ struct plan_volume {
     uint64_t bytes, blocks;     /* live, before encoding */
     uint32_t first_block_bytes; /* the smallest possible range; 0: assume the average block */
     struct plan_placement placement;
-    uint64_t shunned_hosts; /* a bit each: its last job failed there, so others are preferred */
+    uint8_t shunned_host; /* its last job failed there, so others are preferred; 0: none */
     uint8_t storage_class;
     bool cannot_reencode; /* its range is empty, and only unreadable blocks remain */
     bool postponed;       /* its last job failed a moment ago */

@@ -130,10 +130,10 @@ static void consider_slot(const struct planner *planner, enum plan_stage stage, 
                             .avoided = &volume->placement};
     if (stage == BALANCE_SPLIT)
         demand.room_bytes = 0; /* make_split checks it */
-    uint64_t unsafe_hosts = 0;
+    bool unsafe_hosts[PLAN_SITES_MAX] = {false};
     for (uint32_t to = 0; to < cluster->drive_count; to++) {
-        uint64_t host = UINT64_C(1) << cluster->drives[to].site.host;
-        if ((unsafe_hosts & host) != 0 || !drive_is_usable(&cluster->drives[to]))
+        uint64_t host = cluster->drives[to].site.host;
+        if (unsafe_hosts[host] || !drive_is_usable(&cluster->drives[to]))
             continue;
         struct offer offer = {.gap = fill_of(planner, from) - fill_of(planner, to)};
         if (offer.gap <= (best->is_busy ? 0 : best->gap) ||
@@ -148,7 +148,7 @@ static void consider_slot(const struct planner *planner, enum plan_stage stage, 
                                       .bytes = volume->bytes};
         offer.job.placement.drives[slot] = (uint16_t)to;
         if (!survival_covers(place_survival(cluster, &offer.job.placement), floor)) {
-            unsafe_hosts |= host;
+            unsafe_hosts[host] = true;
             continue;
         }
         if (stage == BALANCE_SPLIT && !make_split(planner, from, to, &offer.job))

@@ -81,16 +81,16 @@ static struct storage_outlook outlook_of(const struct side *side, uint8_t storag
         .profile = goal->profile,
         .tolerates = tolerance_of_goal(goal, cluster->targets[storage_class].rule),
         .stored_bytes = (uint64_t)side->planner->final_bytes};
-    uint64_t hosts = 0;
+    bool is_counted[PLAN_SITES_MAX] = {false};
     for (uint32_t i = 0; i < cluster->drive_count; i++) {
         if (cluster->drives[i].standing != DRIVE_IN_SERVICE)
             continue;
-        hosts |= UINT64_C(1) << cluster->drives[i].site.host;
+        outlook.hosts += !is_counted[cluster->drives[i].site.host];
+        is_counted[cluster->drives[i].site.host] = true;
         outlook.drives++;
         outlook.full_drives += cluster->drives[i].online && cluster->drives[i].room_bytes == 0;
         outlook.capacity_bytes += (uint64_t)side->capacities[i];
     }
-    outlook.hosts = (uint32_t)__builtin_popcountll(hosts);
     outlook.usable_bytes = (uint64_t)usable_bytes(side, goal, (double)outlook.capacity_bytes);
     return outlook;
 }

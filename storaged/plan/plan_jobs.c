@@ -197,7 +197,7 @@ static enum attempt try_move(struct task *task)
                             .shard_bytes = shard_bytes(volume->bytes, profile),
                             .room_bytes = jobs_room_needed(volume, volume->bytes, profile),
                             .is_rebuild = task->diagnosis.reason == WORK_REBUILD,
-                            .shunned_hosts = volume->shunned_hosts,
+                            .shunned_host = volume->shunned_host,
                             .avoided = &volume->placement};
     demand.margin_percent = demand.is_rebuild ? 0 : GROWTH_MARGIN_PERCENT;
     struct plan_job job = {.action = PLAN_MOVE,
@@ -270,7 +270,7 @@ static enum attempt try_profile(struct task *task, struct redundancy profile)
     bool shrinks = plan_width(profile) * old.data_shards < plan_width(old) * profile.data_shards;
     bool is_rebuild = task->diagnosis.reason == WORK_REBUILD;
     struct demand demand = {.rule = task->target->rule,
-                            .shunned_hosts = volume->shunned_hosts,
+                            .shunned_host = volume->shunned_host,
                             .margin_percent = shrinks || is_rebuild ? 0 : GROWTH_MARGIN_PERCENT};
     struct plan_job job = {.action = PLAN_REENCODE,
                            .reason = task->diagnosis.reason,

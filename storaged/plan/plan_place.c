@@ -138,7 +138,7 @@ static uint64_t rank_of(const struct planner *planner, const struct demand *dema
     uint64_t overfills = (demand->rule.domain == DOMAIN_ZONE && in_zone >= parity) ||
                          (demand->rule.domain == DOMAIN_RACK && in_rack >= parity);
     uint64_t rebuilds = demand->is_rebuild ? planner->host_rebuilds[site.host] : 0;
-    uint64_t shunned = demand->shunned_hosts >> site.host & 1;
+    uint64_t shunned = site.host != 0 && site.host == demand->shunned_host;
     return overfills << 56 | on_host << 48 | in_zone << 40 | in_rack << 32 | shunned << 31 |
            rebuilds;
 }
@@ -191,18 +191,19 @@ void place_refine(struct planner *planner, const struct demand *demand, uint32_t
     struct survival floor = place_survival(cluster, placement);
     for (; slots != 0; slots &= slots - 1) {
         int slot = __builtin_ctz(slots);
-        uint64_t unsafe_hosts = demand->shunned_hosts;
+        bool unsafe_hosts[PLAN_SITES_MAX] = {false};
+        unsafe_hosts[demand->shunned_host] = demand->shunned_host != 0;
         for (uint32_t drive = 0; drive < cluster->drive_count; drive++) {
             uint16_t current = placement->drives[slot];
-            uint64_t host = UINT64_C(1) << cluster->drives[drive].site.host;
-            if ((unsafe_hosts & host) != 0 || !place_accepts(planner, demand, drive) ||
+            uint64_t host = cluster->drives[drive].site.host;
+            if (unsafe_hosts[host] || !place_accepts(planner, demand, drive) ||
                 fill_with(planner, demand, drive) >= fill_with(planner, demand, current) ||
                 place_uses(placement, drive))
                 continue;
             placement->drives[slot] = (uint16_t)drive;
             if (!survival_covers(place_survival(cluster, placement), floor)) {
                 placement->drives[slot] = current;
-                unsafe_hosts |= host;
+                unsafe_hosts[host] = true;
             }
         }
     }

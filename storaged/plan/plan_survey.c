@@ -171,12 +171,12 @@ static unsigned count_moving(const struct planner *planner, const struct plan_vo
     const struct plan_placement *placement = &volume->placement;
     uint32_t slots = planner_slots(planner, placement, DRIVE_LOST) |
                      planner_slots(planner, placement, DRIVE_DRAINING);
-    uint64_t hosts = 0;
+    bool has_slot[PLAN_SITES_MAX] = {false};
     for (unsigned slot = 0; reason == WORK_SPREAD && slot < plan_width(placement->profile);
          slot++) {
-        uint64_t host = UINT64_C(1) << planner->cluster->drives[placement->drives[slot]].site.host;
-        slots |= (uint32_t)((hosts & host) != 0) << slot;
-        hosts |= host;
+        uint64_t host = planner->cluster->drives[placement->drives[slot]].site.host;
+        slots |= (uint32_t)has_slot[host] << slot;
+        has_slot[host] = true;
     }
     return slots != 0 ? (unsigned)__builtin_popcount(slots) : 1;
 }

@@ -119,7 +119,7 @@ struct demand {
     uint64_t room_bytes;
     unsigned margin_percent; /* of a drive's capacity that must stay free in addition */
     bool is_rebuild;
-    uint64_t shunned_hosts;
+    uint8_t shunned_host;                 /* 0: none */
     const struct plan_placement *avoided; /* whose drives are not chosen; may be NULL */
 };
 

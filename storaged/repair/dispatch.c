@@ -64,7 +64,7 @@ static void apply_setbacks(struct dispatch *dispatch, struct snapshot *snapshot,
         struct plan_volume *volume = &snapshot->volumes[index];
         volume->postponed = now_ns < setback.again_ns;
         volume->first_block_bytes = setback.first_block_bytes;
-        volume->shunned_hosts = UINT64_C(1) << snapshot_host(snapshot, setback.worker);
+        volume->shunned_host = (uint8_t)snapshot_host(snapshot, setback.worker);
     }
     dispatch->count = kept;
 }

@@ -13,7 +13,8 @@
 #include <stdlib.h>
 
 enum {
-    KIND_CLOCK = 0x012, /* no request fields -> struct clock_report */
+    KIND_CLOCK = 0x012,         /* no request fields -> struct clock_report */
+    KIND_CLOCK_SUMMARY = 0x021, /* no request fields -> struct clock_summary */
     POLL_MS = 2000,
     POLL_UNSET_MS = 200,
 };
@@ -30,6 +31,12 @@ enum clock_state {
 struct clock_report {
     uint64_t system_ms;
     uint64_t agreed_ms; /* 0: the host has none */
+};
+
+/* The result of a monitor's polls. */
+struct clock_summary {
+    uint64_t agreed_ms; /* 0: it has none */
+    bool sees_outlier;
 };
 
 struct cluster_clock {
@@ -78,6 +85,25 @@ static enum err handle_clock(struct io *io, void *context, const struct rpc_arri
     struct codec codec = codec_writer(&answer->head);
     report_codec(&codec, &report);
     return codec_finish(&codec, "clock report");
+}
+
+static void summary_codec(struct codec *codec, struct clock_summary *summary)
+{
+    codec_number(codec, &summary->agreed_ms, WALL_MS_MAX);
+    CODEC_NUMBER(codec, summary->sees_outlier, 1);
+}
+
+static enum err handle_summary(struct io *io, void *context, const struct rpc_arrival *arrival,
+                               struct rpc_answer *answer)
+{
+    const struct cluster_clock *clock = context;
+    (void)arrival; /* as in handle_clock */
+    struct clock_summary summary = {
+        .agreed_ms = atomic_load(&clock->state) == CLOCK_AGREED ? io_wall_ms(io) : 0,
+        .sees_outlier = atomic_load(&clock->sees_outlier)};
+    struct codec codec = codec_writer(&answer->head);
+    summary_codec(&codec, &summary);
+    return codec_finish(&codec, "clock summary");
 }
 
 /* --- deciding --- */
@@ -218,12 +244,50 @@ static void poll_hosts(struct io *io, struct cluster_clock *clock)
     decide(io, &poll, clock->quorum(clock->context) == quorum ? quorum : CLOCK_QUORUM_NONE);
 }
 
+static enum err ask_summary(struct io *io, const struct cluster_clock *clock, uint64_t node_id,
+                            struct clock_summary *out_summary)
+{
+    struct rpc_peer *peer = connections_find(io, clock->connections, node_id);
+    if (peer == NULL)
+        return ERR_CLOSED;
+    struct rpc_request request = {.kind = KIND_CLOCK_SUMMARY};
+    AUTO_VALUE(rpc_answer) answer = {0};
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = rpc_call(io, peer, &request, &answer);
+    (void)io_set_deadline(io, former_ns);
+    TRY(err);
+    struct codec codec = codec_reader(bytes_slice(&answer.head));
+    summary_codec(&codec, out_summary);
+    return codec_finish(&codec, "clock summary");
+}
+
+/* In a large cluster only the monitors read all clocks regularly. Their time can confirm the one
+ * that this host has, but only a poll of its own changes it (I32). False: that poll is needed. */
+static bool confirm_time(struct io *io, struct cluster_clock *clock)
+{
+    uint64_t ids[MONITORS_MAX];
+    uint32_t count = connections_list_monitors(io, clock->connections, ids);
+    for (uint32_t i = 0; i < count && atomic_load(&clock->state) == CLOCK_AGREED; i++) {
+        struct clock_summary summary = {0};
+        if (clock->stopping)
+            return true;
+        if (ask_summary(io, clock, ids[i], &summary) != OK ||
+            llabs((int64_t)summary.agreed_ms - (int64_t)io_wall_ms(io)) > CLOCK_NOISE_MS)
+            continue;
+        atomic_store(&clock->sees_outlier, summary.sees_outlier);
+        publish_offset(io, clock);
+        return true;
+    }
+    return false;
+}
+
 static void poll_fiber(struct io *io, void *argument)
 {
     struct cluster_clock *clock = argument;
     while (!clock->stopping) {
         clock->polls_begun++;
-        poll_hosts(io, clock);
+        if (!confirm_time(io, clock))
+            poll_hosts(io, clock);
         clock->polls_ended++;
         signal_wake_all(io, &clock->polled);
         uint64_t pause_ms = atomic_load(&clock->state) == CLOCK_AGREED ? POLL_MS : POLL_UNSET_MS;
@@ -251,6 +315,7 @@ struct cluster_clock *cluster_clock_new(struct io *io, struct rpc *rpc,
     signal_init(&clock->polled);
     wall_clock_anchor(io, 0);
     rpc_handle(rpc, KIND_CLOCK, handle_clock, clock);
+    rpc_handle(rpc, KIND_CLOCK_SUMMARY, handle_summary, clock);
     return clock;
 }
 

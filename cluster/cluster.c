@@ -19,7 +19,6 @@ enum {
     ASK_MS = 200,
     EXCHANGE_MS = 2000,
     COMPLAIN_MS = 10000,
-    TABLE_BYTES_MAX = 8 << 10,
 };
 #define ASK_NS (2 * IO_NS_PER_S)
 #define NO_FOUNDER_NS (2 * IO_NS_PER_S) /* lets the other hosts notice it too */
@@ -43,6 +42,7 @@ struct cluster {
     struct io *home;
     struct host_list list;
     enum err (*keep)(struct io *io, void *context, struct slice text);
+    enum err (*check_growth)(struct io *io, void *context);
     void *context;
     cluster_admit_fn *admit;
     void *admit_context;
@@ -64,6 +64,7 @@ struct cluster {
     struct signal changed;
     bool has_met; /* the others are asked nothing more about founding */
     bool table_changed;
+    bool allows_growth;
     bool stopping;
     uint64_t said_ns;       /* in the log, for whom it waits */
     uint32_t same, foreign; /* hosts of this and of another cluster, when it met them */
@@ -216,6 +217,19 @@ static void write_members(struct cluster *cluster, struct bytes *out)
     members_walk(&codec, &cluster->members);
 }
 
+/* Earlier releases cannot decode a longer table, so one that exists proves that they are gone. */
+static uint32_t members_max(const struct cluster *cluster)
+{
+    return cluster->allows_growth || cluster->members.count > CLUSTER_HOSTS_FORMAT_8_MAX
+               ? CLUSTER_HOSTS_MAX
+               : CLUSTER_HOSTS_FORMAT_8_MAX;
+}
+
+void cluster_allow_growth(struct cluster *cluster)
+{
+    cluster->allows_growth = true;
+}
+
 /* Each host alone knows what is true of itself. */
 static enum err take_members(struct cluster *cluster, struct slice text)
 {
@@ -223,11 +237,14 @@ static enum err take_members(struct cluster *cluster, struct slice text)
     struct codec codec = codec_reader(text);
     members_walk(&codec, members);
     enum err err = codec_finish(&codec, "cluster members");
+    if (err == OK && members->count > CLUSTER_HOSTS_FORMAT_8_MAX)
+        cluster_allow_growth(cluster);
     for (uint32_t i = 0; err == OK && i < members->count; i++) {
         bool changed = false;
         if (members->of[i].node_id != cluster->hello.node_id &&
             !tombstones_cover(&cluster->tombstones, &members->of[i]))
-            err = members_put(&cluster->members, &members->of[i], &changed);
+            err = members_put_within(&cluster->members, &members->of[i], members_max(cluster),
+                                     &changed);
         cluster->table_changed |= changed;
     }
     mem_free(members);
@@ -481,7 +498,7 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
 static void exchange_with_all(struct io *io, struct cluster *cluster)
 {
     uint64_t ids[CLUSTER_HOSTS_MAX];
-    uint32_t count = connections_list(io, cluster->connections, ids);
+    uint32_t count = connections_list_unsynchronized(io, cluster->connections, ids);
     for (uint32_t i = 0; i < count && !cluster->stopping; i++) {
         struct rpc_peer *peer = connections_find(io, cluster->connections, ids[i]);
         /* Only this fiber frees peers. After any other error the host is asked again soon. */
@@ -558,6 +575,19 @@ static enum err learn_members(struct io *io, struct cluster *cluster)
     return OK;
 }
 
+static enum err check_growth(struct io *io, struct cluster *cluster)
+{
+    enum err err =
+        cluster->check_growth != NULL ? cluster->check_growth(io, cluster->context) : ERR_LIMIT;
+    if (err == OK)
+        cluster_allow_growth(cluster);
+    if (err == ERR_LIMIT)
+        log_error("cluster: cannot add a host: more than %d need format version 9; first run this "
+                  "release on every host, until shale_feature_level is 9",
+                  CLUSTER_HOSTS_FORMAT_8_MAX);
+    return err;
+}
+
 static enum err add_own(struct io *io, struct cluster *cluster)
 {
     const struct member *known = members_find(&cluster->members, cluster->hello.node_id);
@@ -570,12 +600,14 @@ static enum err add_own(struct io *io, struct cluster *cluster)
     own.changes = 0;
     if (known == NULL)
         members_seat(&cluster->members, &own, io_wall_ms(io));
-    enum err err = members_put(&cluster->members, &own, &changed);
-    if (err == OK && known == NULL && cluster->members.count > CLUSTER_HOSTS_FORMAT_8_MAX)
-        err = ERR_LIMIT;
+    enum err err = members_put_within(&cluster->members, &own, members_max(cluster), &changed);
+    if (err == ERR_LIMIT && members_max(cluster) < CLUSTER_HOSTS_MAX) {
+        TRY(check_growth(io, cluster));
+        err = members_put(&cluster->members, &own, &changed);
+    }
     if (err == ERR_LIMIT)
         log_error("cluster: cannot add a host: the cluster already has the maximum of %d",
-                  CLUSTER_HOSTS_FORMAT_8_MAX);
+                  CLUSTER_HOSTS_MAX);
     cluster->table_changed = true;
     return err;
 }
@@ -757,6 +789,7 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
     *cluster = (struct cluster){.home = io,
                                 .list = *options->list,
                                 .keep = options->keep,
+                                .check_growth = options->check_growth,
                                 .context = options->context,
                                 .admit = options->admit,
                                 .admit_context = options->admit_context,

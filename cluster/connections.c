@@ -3,11 +3,14 @@
  * rpc_peer_free waits for the calls that began before. */
 #include "cluster/connections.h"
 #include "base/mem.h"
+#include "monitors.h"
+#include "rpc/idle.h"
 #include "runtime/sync.h"
 #include <assert.h>
 #include <pthread.h>
 
-enum { LOOK_MS = 500 };
+/* In a large cluster a change passes through two hosts, so each looks twice as often. */
+enum { LOOK_MS = 500, LOOK_LARGE_MS = 250 };
 /* Both sides of a connection say something each second. */
 #define AWAY_NS (4 * IO_NS_PER_S)
 
@@ -17,6 +20,8 @@ struct route {
 };
 
 struct routes {
+    uint64_t own_node_id; /* 0: the table does not list this process */
+    uint64_t members_hash;
     uint32_t count;
     struct route of[CLUSTER_HOSTS_MAX];
 };
@@ -24,6 +29,9 @@ struct routes {
 struct watched {
     struct rpc_peer *peer;
     struct host_state state;
+    uint64_t reported_ns;   /* when a monitor last reported it online; 0: not since it failed */
+    uint64_t unobserved_ns; /* when this host last left it to the monitors */
+    bool is_heard;          /* by this host, recently */
     struct gauge *gauge;
     struct histogram *round_trips;
 };
@@ -32,6 +40,9 @@ struct connections {
     struct rpc *rpc;
     struct metrics *metrics;
     struct io *home;
+    struct monitors *monitors;
+    uint64_t own_node_id; /* 0: this process is no member */
+    uint64_t members_hash;
     bool following;
     struct fiber *watcher; /* NULL: it ended */
     struct fiber_group group;
@@ -81,12 +92,38 @@ uint64_t connections_whom(struct io *io, const struct connections *connections,
 
 /* --- who is here --- */
 
+static bool is_large(const struct connections *connections)
+{
+    return connections->watched_count >= CONNECTIONS_LARGE_MIN;
+}
+
+/* Read the monitors' reports, and observe the host unless one of them has it online. */
+static void observe(struct io *io, const struct connections *connections, struct watched *watched)
+{
+    struct host_state *state = &watched->state;
+    struct monitors_report report = monitors_report(io, connections->monitors, state->node_id);
+    /* Without any report, the last one bridges the time until this host has connected. */
+    if (report.online_ns != 0 || report.offline)
+        watched->reported_ns = report.online_ns;
+    state->is_observed = report.online_ns == 0 || state->trouble[0] != '\0' ||
+                         monitors_is_serving(io, connections->monitors) ||
+                         monitors_include(connections->monitors, state->node_id);
+    if (!state->is_observed)
+        watched->unobserved_ns = io_now_ns(io);
+}
+
+static bool is_recent(struct io *io, uint64_t then_ns)
+{
+    return then_ns != 0 && io_now_ns(io) < then_ns + AWAY_NS;
+}
+
 static void look_at(struct io *io, struct watched *watched)
 {
     struct rpc_peer_state peer;
     rpc_peer_get_state(watched->peer, &peer);
     bool is_lost = peer.connections == 0 && peer.trouble[0] != '\0';
-    bool here = peer.heard_ns != 0 && !is_lost && io_now_ns(io) < peer.heard_ns + AWAY_NS;
+    watched->is_heard = !is_lost && is_recent(io, peer.heard_ns);
+    bool here = watched->is_heard || (!is_lost && is_recent(io, watched->reported_ns));
     struct host_state *state = &watched->state;
     if (here != state->here)
         state->since_ms = io_wall_ms(io);
@@ -95,18 +132,69 @@ static void look_at(struct io *io, struct watched *watched)
     state->failures = peer.failures;
     memcpy(state->trouble, peer.trouble, sizeof state->trouble);
     gauge_set(watched->gauge, here ? 1 : 2);
-    if (here && peer.latency_ns != 0)
+    if (watched->is_heard && peer.latency_ns != 0)
         histogram_record_ns(watched->round_trips, peer.latency_ns);
+}
+
+static void publish_view(struct io *io, const struct connections *connections)
+{
+    struct monitor_view view = {.members_hash = connections->members_hash};
+    for (uint32_t i = 0; i < connections->watched_count; i++) {
+        const struct watched *watched = &connections->watched[i];
+        /* Silence says nothing until this host has listened for long enough. */
+        if (watched->is_heard || !watched->state.here || !is_recent(io, watched->unobserved_ns))
+            view.of[view.count++] = (struct observation){.node_id = watched->state.node_id,
+                                                         .online = watched->is_heard};
+    }
+    if (connections->own_node_id != 0)
+        view.of[view.count++] =
+            (struct observation){.node_id = connections->own_node_id, .online = true};
+    monitors_publish(io, connections->monitors, &view, connections->own_node_id);
+}
+
+/* The lowest id above `after` of an online member, this host included; 0: there is none. */
+static uint64_t next_online(const struct connections *connections, uint64_t after)
+{
+    uint64_t next = connections->own_node_id > after ? connections->own_node_id : 0;
+    for (uint32_t i = 0; i < connections->watched_count; i++) {
+        const struct host_state *state = &connections->watched[i].state;
+        if (state->here && state->node_id > after && (next == 0 || state->node_id < next))
+            next = state->node_id;
+    }
+    return next;
+}
+
+static void send_heartbeats(struct io *io, const struct connections *connections)
+{
+    uint64_t chosen[MONITORS_MAX] = {0};
+    uint32_t count = 0;
+    uint64_t id = 0;
+    for (uint32_t i = 0; i < MONITORS_MAX && is_large(connections); i++) {
+        id = next_online(connections, id);
+        if (id == 0)
+            break;
+        if (id != connections->own_node_id)
+            chosen[count++] = id;
+    }
+    monitors_send(io, connections->monitors, chosen, count);
 }
 
 static void look_at_all(struct io *io, struct connections *connections)
 {
-    for (uint32_t i = 0; i < connections->watched_count; i++)
-        rpc_peer_connect(io, connections->watched[i].peer, RPC_CONSENSUS);
+    for (uint32_t i = 0; i < connections->watched_count; i++) {
+        struct watched *watched = &connections->watched[i];
+        pthread_mutex_lock(&connections->mutex);
+        observe(io, connections, watched);
+        pthread_mutex_unlock(&connections->mutex);
+        if (watched->state.is_observed)
+            rpc_peer_connect(io, watched->peer, RPC_CONSENSUS);
+    }
     pthread_mutex_lock(&connections->mutex);
     for (uint32_t i = 0; i < connections->watched_count; i++)
         look_at(io, &connections->watched[i]);
     pthread_mutex_unlock(&connections->mutex);
+    publish_view(io, connections);
+    send_heartbeats(io, connections);
 }
 
 static void watch(struct io *io, void *argument)
@@ -116,7 +204,7 @@ static void watch(struct io *io, void *argument)
     io_set_request(io, 0);
     do
         look_at_all(io, connections);
-    while (io_sleep_ms(io, LOOK_MS) == OK);
+    while (io_sleep_ms(io, is_large(connections) ? LOOK_LARGE_MS : LOOK_MS) == OK);
     connections->watcher = NULL;
 }
 
@@ -128,6 +216,49 @@ uint32_t connections_show(struct connections *connections, struct host_state out
         out[i] = connections->watched[i].state;
     pthread_mutex_unlock(&connections->mutex);
     return count;
+}
+
+/* --- what other polls can omit --- */
+
+uint32_t connections_list_monitors(struct io *io, const struct connections *connections,
+                                   uint64_t out_node_ids[MONITORS_MAX])
+{
+    uint64_t hashes[MONITORS_MAX];
+    if (monitors_is_serving(io, connections->monitors))
+        return 0;
+    return monitors_list(io, connections->monitors, out_node_ids, hashes);
+}
+
+uint32_t connections_list_unsynchronized(struct io *io, const struct connections *connections,
+                                         uint64_t out_node_ids[CLUSTER_HOSTS_MAX])
+{
+    uint64_t ids[MONITORS_MAX];
+    uint64_t hashes[MONITORS_MAX];
+    uint32_t monitor_count = monitors_list(io, connections->monitors, ids, hashes);
+    if (monitor_count == 0)
+        return connections_list(io, connections, out_node_ids);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < monitor_count; i++) {
+        if (hashes[i] != connections->members_hash)
+            out_node_ids[count++] = ids[i];
+    }
+    return count;
+}
+
+bool connections_announce(struct connections *connections, uint64_t digest)
+{
+    monitors_announce(connections->monitors, digest);
+    return is_large(connections);
+}
+
+uint64_t connections_digest(struct io *io, const struct connections *connections, uint64_t node_id)
+{
+    for (uint32_t i = 0; i < connections->watched_count; i++) {
+        const struct host_state *state = &connections->watched[i].state;
+        if (state->node_id == node_id && state->here)
+            return monitors_report(io, connections->monitors, node_id).digest;
+    }
+    return 0;
 }
 
 /* --- following the table --- */
@@ -160,9 +291,9 @@ static struct watched *find_watched(struct watched *watched, uint32_t count,
 static void watch_routes(struct io *io, struct connections *connections,
                          const struct routes *routes)
 {
-    struct watched former[CLUSTER_HOSTS_MAX];
     uint32_t former_count = connections->watched_count;
-    memcpy(former, connections->watched, sizeof former);
+    struct watched *former = mem_alloc_array(former_count + 1, sizeof *former);
+    memcpy(former, connections->watched, former_count * sizeof *former);
     pthread_mutex_lock(&connections->mutex);
     connections->watched_count = 0;
     for (uint32_t i = 0; i < former_count; i++)
@@ -175,7 +306,11 @@ static void watch_routes(struct io *io, struct connections *connections,
         else
             add_watched(io, connections, route);
     }
+    connections->own_node_id = routes->own_node_id;
+    connections->members_hash = routes->members_hash;
     pthread_mutex_unlock(&connections->mutex);
+    mem_free(former);
+    rpc_set_closes_idle(connections->rpc, is_large(connections));
     look_at_all(io, connections);
 }
 
@@ -230,7 +365,10 @@ void connections_follow(struct io *io, struct connections *connections,
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->of[i].node_id != own_node_id)
             add_route(io, connections, routes_here(io, connections), &members->of[i], routes);
+        else
+            routes->own_node_id = own_node_id;
     }
+    routes->members_hash = members_hash(members);
     put_in_force(io, connections, routes);
     connections->following = false;
 }
@@ -249,6 +387,7 @@ enum err connections_new(struct io *io, struct rpc *rpc, struct metrics *metrics
     fiber_group_init(&connections->group);
     int result = pthread_mutex_init(&connections->mutex, NULL);
     assert(result == 0);
+    connections->monitors = monitors_new(io, rpc, connections);
     put_in_force(io, connections, mem_new(struct routes));
     enum err err = fiber_group_spawn(io, &connections->group, watch, connections);
     if (err == OK)
@@ -265,6 +404,8 @@ void connections_free(struct io *io, struct connections *connections)
         io_cancel(io, connections->watcher);
     fiber_group_wait(io, &connections->group);
     put_in_force(io, connections, mem_new(struct routes));
+    monitors_stop(io, connections->monitors);
+    monitors_free(connections->monitors);
     mem_free(connections->reactors[io_reactor_index(io)]);
     pthread_mutex_destroy(&connections->mutex);
     mem_free(connections);

@@ -184,12 +184,14 @@ static bool call_hosts(struct io *io, struct endpoints *endpoints)
     bool answered = false;
     for (uint32_t i = 0; i < endpoints->host_count; i++) {
         struct table table;
+        if (!endpoints->hosts[i].is_observed)
+            continue;
         enum err err = call_host(io, endpoints, endpoints->hosts[i].node_id, &table);
         answered |= err != ERR_CLOSED;
         for (uint32_t j = 0; err == OK && j < endpoints->host_count; j++) {
             const struct host_state *host = &endpoints->hosts[j];
-            const struct entry *report = find_entry(&table, host->node_id);
-            if (report == NULL || reported[j] || host->here ||
+            const struct entry *report = host->here ? NULL : find_entry(&table, host->node_id);
+            if (report == NULL || reported[j] ||
                 is_fresh(io, find_entry(&endpoints->table, host->node_id)))
                 continue;
             reported[j] = true;
@@ -211,7 +213,8 @@ static void set_hints(struct io *io, struct endpoints *endpoints)
             continue;
         AUTO_STRING hint = mem_format("%s%s", entry->ip, strrchr(host->address, ':'));
         rpc_peer_set_hint(peer, hint);
-        rpc_peer_connect(io, peer, RPC_CONSENSUS);
+        if (host->is_observed)
+            rpc_peer_connect(io, peer, RPC_CONSENSUS);
     }
 }
 

@@ -1,6 +1,8 @@
 /* See cluster/members.h. */
 #include "cluster/members.h"
 
+#include <assert.h>
+
 struct member *members_find(struct members *members, uint64_t node_id)
 {
     for (uint32_t i = 0; i < members->count; i++) {
@@ -48,6 +50,13 @@ static bool is_newer(const struct member *known, const struct member *member)
 
 enum err members_put(struct members *members, const struct member *member, bool *out_changed)
 {
+    return members_put_within(members, member, CLUSTER_HOSTS_MAX, out_changed);
+}
+
+enum err members_put_within(struct members *members, const struct member *member,
+                            uint32_t count_max, bool *out_changed)
+{
+    assert(count_max <= CLUSTER_HOSTS_MAX);
     struct member *place = members_find(members, member->node_id);
     *out_changed = false;
     if (members_find_successor(members, member->seat, member->number) != NULL ||
@@ -57,13 +66,27 @@ enum err members_put(struct members *members, const struct member *member, bool 
         if (members->of[i].seat == member->seat)
             place = &members->of[i];
     }
-    if (place == NULL && members->count == CLUSTER_HOSTS_MAX)
-        return FAIL(ERR_LIMIT, "more than %d hosts", CLUSTER_HOSTS_MAX);
+    if (place == NULL && members->count >= count_max)
+        return FAIL(ERR_LIMIT, "more than %u hosts", count_max);
     if (place == NULL)
         place = &members->of[members->count++];
     *place = *member;
     *out_changed = true;
     return OK;
+}
+
+uint64_t members_hash(const struct members *members)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member *member = &members->of[i];
+        uint8_t version[3 * sizeof(uint64_t)];
+        store_u64(version, member->node_id);
+        store_u64(version + sizeof(uint64_t), member->starts);
+        store_u64(version + 2 * sizeof(uint64_t), member->changes);
+        sum += hash64_of(slice_of(version, sizeof version));
+    }
+    return sum;
 }
 
 static bool is_address(const char *text)

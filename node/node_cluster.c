@@ -183,12 +183,26 @@ static uint64_t find_steward(void *context)
     return group == NULL ? 0 : meta_group_leading_host(group);
 }
 
+static bool announce_digest(void *context, uint64_t digest)
+{
+    const struct node_cluster *cluster = context;
+    return connections_announce(cluster_connections(cluster->cluster), digest);
+}
+
+static uint64_t find_digest(struct io *io, void *context, uint64_t host)
+{
+    const struct node_cluster *cluster = context;
+    return connections_digest(io, cluster_connections(cluster->cluster), host);
+}
+
 struct storage_peers node_cluster_storage_peers(struct node_cluster *cluster)
 {
     return (struct storage_peers){.service = cluster->service,
                                   .find = find_peer,
                                   .name = name_host,
                                   .steward = find_steward,
+                                  .announce = announce_digest,
+                                  .digest = find_digest,
                                   .context = cluster,
                                   .hosts_min = cluster_hosts_listed(cluster->cluster)};
 }
@@ -233,6 +247,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .admit_context = cluster->fence,
         .tombstones = tombstones,
         .keep = keep,
+        .check_growth = node_roles_check_growth,
         .context = cluster,
     };
     memcpy(with.cluster_id, identity->cluster_id, sizeof with.cluster_id);

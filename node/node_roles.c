@@ -94,3 +94,10 @@ enum err node_roles_check_level(struct io *io, const struct node_cluster *cluste
               host_roles_command(options->roles));
     return ERR_UNSUPPORTED;
 }
+
+enum err node_roles_check_growth(struct io *io, void *cluster)
+{
+    uint32_t version = 0;
+    TRY(ask_hosts(io, cluster, &version));
+    return version >= FEATURE_LEVEL_9 ? OK : ERR_LIMIT;
+}

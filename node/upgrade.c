@@ -148,12 +148,19 @@ static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prep
     return OK;
 }
 
+static void note_level(struct upgrade *upgrade, uint32_t level)
+{
+    gauge_set(upgrade->level_gauge, level);
+    if (upgrade->cluster != NULL && level >= FEATURE_LEVEL_9)
+        cluster_allow_growth(upgrade->cluster);
+}
+
 /* OK: the level is the latest. */
 static enum err raise_level(struct io *io, struct upgrade *upgrade)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, upgrade->meta, &level));
-    gauge_set(upgrade->level_gauge, level);
+    note_level(upgrade, level);
     /* This host may have joined or returned since the level rose. */
     TRY(storage_raise_format_version(io, upgrade->storage, level));
     if (level >= FEATURE_LEVEL_LATEST)
@@ -163,7 +170,7 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade)
     TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST));
     TRY(storage_raise_format_version(io, upgrade->storage, FEATURE_LEVEL_LATEST));
     TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_LATEST));
-    gauge_set(upgrade->level_gauge, FEATURE_LEVEL_LATEST);
+    note_level(upgrade, FEATURE_LEVEL_LATEST);
     log_info("upgrade: all hosts support the new format feature_level=%d", FEATURE_LEVEL_LATEST);
     return OK;
 }

@@ -5,6 +5,7 @@
 #include "collector.h"
 #include "damage.h"
 #include "health.h"
+#include "hosts.h"
 #include "jobs.h"
 #include "peer_inventory.h"
 #include "placement.h"
@@ -306,14 +307,37 @@ static struct wire_drive describe(const struct target *target)
     return drive;
 }
 
+/* Drive `index` of the roster, if other hosts are told about it; otherwise NULL. */
+static const struct target *reported_drive(const struct storage *storage, uint32_t index)
+{
+    const struct target *target = storage->known[index].target;
+    return storage->known[index].state != ROSTER_LOST && target != NULL && target->registered
+               ? target
+               : NULL;
+}
+
+void service_announce_fiber(struct io *io, void *argument)
+{
+    struct storage *storage = argument;
+    const struct storage_peers *peers = &storage->peers;
+    bool is_read = false;
+    do {
+        uint64_t digest = 1;
+        for (uint32_t i = 0; i < storage->known_count && !peers->service->leaving; i++)
+            digest += hosts_digest_term(reported_drive(storage, i));
+        is_read = peers->announce(peers->context, digest);
+    } while (storage_sleep(io, storage, is_read ? HOSTS_DIGEST_MS : 1000));
+    (void)peers->announce(peers->context, 1); /* no drive is online any more */
+}
+
 static enum err list_drives(struct io *io, const struct request *request)
 {
     const struct storage *storage = request->storage;
     struct wire_drives *drives = mem_new(struct wire_drives);
     drives->health = health_here(io, storage);
     for (uint32_t i = 0; i < storage->known_count; i++) {
-        const struct target *target = storage->known[i].target;
-        if (storage->known[i].state != ROSTER_LOST && target != NULL && target->registered)
+        const struct target *target = reported_drive(storage, i);
+        if (target != NULL)
             drives->of[drives->count++] = describe(target);
     }
     for (uint32_t i = 0; storage->peers.service->leaving && i < drives->count; i++)

@@ -252,6 +252,8 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
         service_attach(io, storage->peers.service, storage);
         TRY(fiber_group_spawn(io, &storage->background, hosts_fiber, storage));
     }
+    if (storage->peers.announce != NULL)
+        TRY(fiber_group_spawn(io, &storage->background, service_announce_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, watch_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, place_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, catalog_fiber, storage));

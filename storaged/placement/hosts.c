@@ -8,9 +8,10 @@
 #include "placement.h"
 #include <inttypes.h>
 
-enum { LOOK_MS = 1000, RESTART_POLL_MS = 50 };
+enum { LOOK_MS = 1000, RESTART_POLL_MS = 50, DIGEST_SPACE_BITS = 8 };
 #define RESTART_NS (10 * IO_NS_PER_S)
 #define ASK_NS (2 * IO_NS_PER_S)
+#define ASK_OVERDUE_NS IO_NS_PER_S
 #define ASK_DRAIN_NS (4 * IO_NS_PER_S) /* the other host waits for its writers */
 #define SILENT_NS (3 * IO_NS_PER_S)
 /* A host that reached nobody for so long reads no shards of others either. */
@@ -132,9 +133,69 @@ static enum err take_drives(struct io *io, struct storage *storage, uint64_t hos
     return err;
 }
 
+/* --- digests --- */
+
+static uint64_t leading_bits(uint64_t value)
+{
+    unsigned shift = 0;
+    while (value >> shift >= 1U << DIGEST_SPACE_BITS)
+        shift++;
+    return value >> shift << shift;
+}
+
+uint64_t hosts_digest_term(const struct target *target)
+{
+    if (!target_is_ok(target))
+        return 0;
+    const struct drive_health *health = target->health;
+    uint64_t free_bytes = atomic_load(&health->free_bytes);
+    uint64_t reserve_bytes = atomic_load(&health->reserve_bytes);
+    AUTO_VALUE(bytes) state = {.max = sizeof target->id + 2 * sizeof(uint64_t) + 2};
+    bytes_append(&state, slice_of(target->id.bytes, sizeof target->id.bytes));
+    encode_u64(&state, leading_bits(atomic_load(&health->total_bytes)));
+    encode_u64(&state, leading_bits(free_bytes > reserve_bytes ? free_bytes - reserve_bytes : 0));
+    encode_u8(&state, atomic_load(&health->full));
+    encode_u8(&state, atomic_load(&health->lacks_shards));
+    return hash64_of(bytes_slice(&state)) << 1; /* even, so that a digest is never 0 */
+}
+
+enum digest_state { DIGEST_NONE, DIGEST_DIFFERS, DIGEST_MATCHES };
+
+static enum digest_state compare_digest(struct io *io, const struct storage *storage, uint64_t host)
+{
+    const struct storage_peers *peers = &storage->peers;
+    uint64_t announced = peers->digest != NULL ? peers->digest(io, peers->context, host) : 0;
+    if (announced == 0)
+        return DIGEST_NONE;
+    uint64_t known = 1;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct target *target = storage->targets[i];
+        if (target->host == host && !target->lost)
+            known += hosts_digest_term(target);
+    }
+    return known == announced ? DIGEST_MATCHES : DIGEST_DIFFERS;
+}
+
+/* A matching digest counts as a response. Otherwise a host that has not been asked for a while
+ * would appear cut off, and its readers would be ignored (I27). */
+static void note_match(struct io *io, const struct storage *storage, uint64_t host)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        struct target *target = storage->targets[i];
+        if (target->host != host)
+            continue;
+        target->heard_ns = io_now_ns(io);
+        if (target_is_ok(target))
+            atomic_store(&target->served_ns, target->heard_ns);
+    }
+}
+
+/* --- polling --- */
+
 struct look {
     struct storage *storage;
     uint64_t host;
+    bool is_overdue; /* its heartbeats have just stopped, so most of SILENT_NS has passed */
 };
 
 static void look_fiber(struct io *io, void *argument)
@@ -142,28 +203,60 @@ static void look_fiber(struct io *io, void *argument)
     struct look look = *(const struct look *)argument; /* the spawner's */
     struct storage *storage = look.storage;
     AUTO_VALUE(rpc_answer) answer = {0};
-    enum err err = ask(io, storage, look.host, WIRE_DRIVES, slice_of(NULL, 0), &answer);
+    struct rpc_request request = {.kind = WIRE_DRIVES, .class = RPC_CONSENSUS};
+    (void)io_set_deadline(io, io_now_ns(io) + (look.is_overdue ? ASK_OVERDUE_NS : ASK_NS));
+    enum err err = peer_ask(io, storage, look.host, &request, &answer);
     if (err == OK) {
         inventory_ask(io, storage, look.host); /* before its drives count as online */
         err = take_drives(io, storage, look.host, bytes_slice(&answer.head));
     }
     for (uint32_t i = 0; err != OK && i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target->host == look.host && io_now_ns(io) - target->heard_ns >= SILENT_NS)
+        if (target->host == look.host &&
+            (look.is_overdue || io_now_ns(io) - target->heard_ns >= SILENT_NS))
             atomic_store(&target->told.hangs, true);
     }
 }
 
-static void look_at_all(struct io *io, struct storage *storage)
+/* `skipped` are the hosts that were not asked: the last time on entry, this time on return. The
+ * coordinator plans from exact figures, and its response has the health of the cluster. */
+static void look_at_all(struct io *io, struct storage *storage, struct host_ids *skipped)
 {
     struct host_ids hosts = list_hosts(storage, false);
+    struct host_ids before = *skipped;
+    uint64_t coordinator = storage->peers.steward(storage->peers.context);
     struct fiber_group group;
     fiber_group_init(&group);
+    skipped->count = 0;
     for (uint32_t i = 0; i < hosts.count; i++) {
-        struct look look = {storage, hosts.of[i]};
+        uint64_t host = hosts.of[i];
+        enum digest_state digest = compare_digest(io, storage, host);
+        if (digest == DIGEST_MATCHES && coordinator != host &&
+            coordinator != storage->identity.node_id) {
+            note_match(io, storage, host);
+            skipped->of[skipped->count++] = host;
+            continue;
+        }
+        struct look look = {storage, host, digest == DIGEST_NONE && has(&before, host)};
         (void)fiber_group_spawn(io, &group, look_fiber, &look); /* the next time */
     }
     fiber_group_wait(io, &group);
+}
+
+/* For LOOK_MS, or until the digest of a skipped host changes. False: the storage stops. */
+static bool await_change(struct io *io, struct storage *storage, const struct host_ids *skipped)
+{
+    if (skipped->count == 0)
+        return storage_sleep(io, storage, LOOK_MS);
+    for (unsigned waited_ms = 0; waited_ms < LOOK_MS; waited_ms += HOSTS_DIGEST_MS) {
+        for (uint32_t i = 0; waited_ms > 0 && i < skipped->count; i++) {
+            if (compare_digest(io, storage, skipped->of[i]) != DIGEST_MATCHES)
+                return true;
+        }
+        if (!storage_sleep(io, storage, HOSTS_DIGEST_MS))
+            return false;
+    }
+    return true;
 }
 
 enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_page *page)
@@ -180,7 +273,7 @@ enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_
         added = true;
     }
     if (added)
-        look_at_all(io, storage);
+        look_at_all(io, storage, &(struct host_ids){.count = 0});
     return OK;
 }
 
@@ -189,15 +282,16 @@ void hosts_fiber(struct io *io, void *argument)
 {
     struct storage *storage = argument;
     uint32_t served = 0;
+    struct host_ids skipped = {.count = 0};
     do {
-        look_at_all(io, storage);
+        look_at_all(io, storage, &skipped);
         uint32_t serves = 0;
         for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++)
             serves += storage->targets[i]->host != 0 && target_is_ok(storage->targets[i]);
         if (serves != served)
             (void)placement_reconcile(io, storage); /* tried again with the next tick */
         served = serves;
-    } while (storage_sleep(io, storage, LOOK_MS));
+    } while (await_change(io, storage, &skipped));
 }
 
 /* --- readers --- */

@@ -1,11 +1,18 @@
 /* The drives of the other hosts, as this one knows them: which there are stands in the metadata,
- * how they are each host tells once a second. On the home reactor, but what is marked. */
+ * how they are each host tells when asked, once a second. In a large cluster only the coordinator
+ * asks everyone; the others ask a host when the digest that it announces differs from what they
+ * know. On the home reactor, but what is marked. */
 #pragma once
 #include "storage.h"
 #include "wire.h"
 
+enum { HOSTS_DIGEST_MS = 250 }; /* how often digests are announced and compared */
+
 /* Take the drives of other hosts from the list. */
 enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_page *page);
+/* The digest of a host is 1 plus these terms of its drives. It covers whether a drive is online,
+ * is full or lacks shards, and its free space to within one percent. */
+uint64_t hosts_digest_term(const struct target *target);
 /* Asks each second, until the storage stops. */
 void hosts_fiber(struct io *io, void *storage);
 /* After ERR_FENCED: if a host went offline a moment ago, it may be restarting, or another one may

@@ -2,6 +2,7 @@
  * that a majority agrees with (cluster/clock_agreement.h), so that modification times, retention,
  * expiration and signatures do not depend on any single clock.
  *
+ * In a large cluster a host repeats that poll only when its time differs from its monitors'.
  * While the reachable clocks disagree, a host keeps the last agreed time running on its monotonic
  * clock; a host that has just started borrows that from another one. Hosts of a release without
  * cluster time have no say. Functions are called on the home reactor unless they say otherwise. */

@@ -46,6 +46,9 @@ struct cluster_options {
     struct metrics *metrics;
     /* Write it to the drives, durably. Secret. */
     enum err (*keep)(struct io *io, void *context, struct slice text);
+    /* Called before this host joins as one of more than CLUSTER_HOSTS_FORMAT_8_MAX. OK: every
+     * member has format version 9. ERR_LIMIT: not yet. NULL: the same as ERR_LIMIT. */
+    enum err (*check_growth)(struct io *io, void *context);
     void *context;
     struct slice incarnation; /* of the metadata, opaque here; empty: never recovered */
     uint64_t starts_min;      /* the count of starts continues from here at least */
@@ -70,10 +73,12 @@ bool cluster_founds(const struct cluster *cluster);
 /* Zeros: the founder's drives are to make one up. */
 const uint8_t *cluster_id_of(const struct cluster *cluster);
 /* The drives are made. Waits for the first of the others, unless this host founds or knows them.
- * ERR_LIMIT: there are CLUSTER_HOSTS_MAX hosts. */
+ * ERR_LIMIT: the cluster has as many hosts as its format version allows. */
 enum err cluster_join(struct io *io, struct cluster *cluster,
                       const uint8_t cluster_id[CLUSTER_ID_BYTES], uint64_t node_id);
 void cluster_settle(struct cluster *cluster);
+/* Every member has format version 9: accept more than CLUSTER_HOSTS_FORMAT_8_MAX of them. */
+void cluster_allow_growth(struct cluster *cluster);
 /* Nothing is kept any more (cluster_options.keep); hosts are called and answered as before. */
 void cluster_rest(struct io *io, struct cluster *cluster);
 /* No host is called or answered any more. The rpc and the connections live until the end. */

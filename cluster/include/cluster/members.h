@@ -48,4 +48,9 @@ void members_seat(struct members *members, struct member *host, uint64_t now_ms)
 /* Take what is newer about a host, and let it have its seat. `out_changed`: the table did.
  * ERR_LIMIT: there are CLUSTER_HOSTS_MAX others. */
 enum err members_put(struct members *members, const struct member *member, bool *out_changed);
+/* The same, but ERR_LIMIT if a new seat would make more than `count_max` members. */
+enum err members_put_within(struct members *members, const struct member *member,
+                            uint32_t count_max, bool *out_changed);
+/* Equal for tables with the same entries, in any order. */
+uint64_t members_hash(const struct members *members);
 void members_walk(struct codec *codec, struct members *members);

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { HOSTS_MAX = 15 };
+enum { HOSTS_MAX = CLUSTER_HOSTS_MAX + 1, LARGE = 18 };
 #define SECRET "a secret of at least thirty-two characters"
 
 struct drives {
@@ -44,17 +44,24 @@ struct world {
     struct host hosts[HOSTS_MAX];
     uint32_t count;
     uint64_t seed;
+    bool plain, has_format_9;
 };
 
 static enum err keep(struct io *io, void *context, struct slice text)
 {
-    struct drives *drives = context;
+    struct drives *drives = &((struct host *)context)->drives;
     enum err err = io_sleep_ms(io, 1);
     if (err != OK)
         return err;
     memcpy(drives->kept, text.data, text.bytes);
     drives->kept_bytes = text.bytes;
     return OK;
+}
+
+static enum err check_growth(struct io *io, void *context)
+{
+    (void)io;
+    return ((const struct host *)context)->world->has_format_9 ? OK : ERR_LIMIT;
 }
 
 static bool is_set(const uint8_t *id)
@@ -86,6 +93,8 @@ static enum err take_part(struct io *io, struct host *host)
     if (err != OK)
         return err;
     drives->settled = true;
+    if (host->world->has_format_9)
+        cluster_allow_growth(host->cluster);
     cluster_settle(host->cluster);
     while (!host->stopping && err == OK)
         err = io_sleep_ms(io, 10);
@@ -108,7 +117,9 @@ static void host_fiber(struct io *io, void *argument)
         .settled = host->drives.settled,
         .metrics = metrics,
         .keep = keep,
-        .context = &host->drives,
+        .check_growth = check_growth,
+        .context = host,
+        .plain = host->world->plain,
     };
     memcpy(options.cluster_id, host->drives.cluster_id, sizeof options.cluster_id);
     host->result = cluster_open(io, &options, &host->cluster);
@@ -251,7 +262,7 @@ static void more_hosts_join_by_the_same_list(void **state)
     }
     run_until(world, is_whole, 60);
     check_one_cluster(world);
-    world_add(world); /* one too many */
+    world_add(world); /* one too many for earlier releases */
     struct host *last = &world->hosts[world->count - 1];
     start(last);
     run_for(world, 20 * IO_NS_PER_S);
@@ -259,6 +270,145 @@ static void more_hosts_join_by_the_same_list(void **state)
     assert_int_equal(last->result, ERR_LIMIT);
     world->count--;
     assert_true(is_whole(world));
+    world->count++;
+    world->has_format_9 = true;
+    start(last);
+    run_for(world, 5 * IO_NS_PER_S);
+    assert_true(is_whole(world));
+    world_free(world);
+}
+
+/* --- large clusters --- */
+
+static struct world *large_world_new(uint64_t seed, uint32_t count)
+{
+    struct world *world = world_new(seed, 3);
+    world->plain = world->has_format_9 = true;
+    while (world->count < count)
+        world_add(world);
+    for (uint32_t i = 0; i < count; i++)
+        start(&world->hosts[i]);
+    run_for(world, 20 * IO_NS_PER_S);
+    assert_true(is_whole(world));
+    return world;
+}
+
+/* The host with the `rank`th lowest node id. Ranks below MONITORS_MAX are the monitors. */
+static struct host *host_of_rank(struct world *world, uint32_t rank)
+{
+    for (uint32_t i = 0;; i++) {
+        uint32_t lower = 0;
+        for (uint32_t j = 0; j < world->count; j++)
+            lower += world->hosts[j].drives.node_id < world->hosts[i].drives.node_id;
+        if (lower == rank)
+            return &world->hosts[i];
+    }
+}
+
+static uint32_t count_connections(const struct host *host)
+{
+    struct io *io = sim_machine_io(host->machine, 0);
+    const struct connections *connections = cluster_connections(host->cluster);
+    uint64_t ids[CLUSTER_HOSTS_MAX];
+    uint32_t total = 0;
+    for (uint32_t i = connections_list(io, connections, ids); i > 0; i--) {
+        struct rpc_peer_state peer;
+        rpc_peer_get_state(connections_find(io, connections, ids[i - 1]), &peer);
+        total += peer.connections;
+    }
+    return total;
+}
+
+static void expect_only_monitors_connected(struct world *world)
+{
+    for (uint32_t rank = 0; rank < world->count; rank++)
+        assert_int_equal(count_connections(host_of_rank(world, rank)),
+                         rank < MONITORS_MAX ? world->count - 1 : MONITORS_MAX);
+}
+
+/* Every running host has the other running ones online, and with `exactly` no others. */
+static void expect_states(const struct world *world, bool exactly)
+{
+    struct host_state states[CLUSTER_HOSTS_MAX];
+    for (uint32_t i = 0; i < world->count; i++) {
+        if (!world->hosts[i].running)
+            continue;
+        uint32_t count = connections_show(cluster_connections(world->hosts[i].cluster), states);
+        for (uint32_t j = 0; j < count; j++) {
+            const struct host *other = &world->hosts[atoi(states[j].address + 1) - 1];
+            if (other->running || exactly)
+                assert_int_equal(states[j].here, other->running);
+        }
+    }
+}
+
+static void link_host(struct host *host, bool is_cut)
+{
+    struct sim_link link = {.cut_until_ns = is_cut ? UINT64_MAX : 0};
+    sim_set_link(host->machine, NULL, &link);
+    sim_set_link(NULL, host->machine, &link);
+}
+
+static void failures_are_noticed_through_three_connections(void **state)
+{
+    (void)state;
+    /* A killed process refuses connections; a host without power is silent for four seconds. */
+    static const struct {
+        uint32_t first_rank, count;
+        bool is_silent;
+        uint32_t within_ms;
+    } cases[] = {{7, 2, false, 1500}, {7, 2, true, 5250}, {0, 4, false, 1500}, {0, 4, true, 5250}};
+    struct world *world = large_world_new(seeds_first(), LARGE);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        expect_only_monitors_connected(world);
+        for (uint32_t j = 0; j < cases[i].count; j++) {
+            struct host *host = host_of_rank(world, cases[i].first_rank + j);
+            link_host(host, cases[i].is_silent);
+            sim_kill(host->machine);
+            sim_power_on(host->machine);
+            host->running = false;
+        }
+        for (uint32_t ms = 0; ms < 7000; ms += 250) {
+            expect_states(world, ms >= cases[i].within_ms);
+            run_for(world, 250 * IO_NS_PER_MS);
+        }
+        for (uint32_t j = 0; j < cases[i].count; j++) {
+            link_host(host_of_rank(world, cases[i].first_rank + j), false);
+            start(host_of_rank(world, cases[i].first_rank + j));
+        }
+        run_for(world, 25 * IO_NS_PER_S);
+        expect_states(world, true);
+    }
+    world_free(world);
+}
+
+static void a_new_member_becomes_known_to_hosts_that_it_cannot_reach(void **state)
+{
+    (void)state;
+    struct world *world = large_world_new(seeds_first(), LARGE);
+    struct host *remote = host_of_rank(world, LARGE - 1);
+    world_add(world);
+    struct host *added = &world->hosts[LARGE];
+    sim_set_link(added->machine, remote->machine, &(struct sim_link){.cut_until_ns = UINT64_MAX});
+    start(added);
+    run_for(world, 15 * IO_NS_PER_S);
+    assert_int_equal(cluster_members(remote->cluster)->count, LARGE + 1);
+    world_free(world);
+}
+
+static void the_last_seat_can_be_taken_and_no_more(void **state)
+{
+    (void)state;
+    struct world *world = large_world_new(1, CLUSTER_HOSTS_MAX);
+    world_add(world);
+    struct host *last = &world->hosts[CLUSTER_HOSTS_MAX];
+    start(last);
+    run_for(world, 15 * IO_NS_PER_S);
+    assert_false(last->running);
+    assert_int_equal(last->result, ERR_LIMIT);
+    world->count--;
+    assert_true(is_whole(world));
+    expect_only_monitors_connected(world);
     world_free(world);
 }
 
@@ -315,11 +465,16 @@ static void keys_go_under_the_secret(void **state)
     world_free(world);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    const struct CMUnitTest slow[] = {cmocka_unit_test(the_last_seat_can_be_taken_and_no_more)};
+    if (argc > 1 && strcmp(argv[1], "--slow") == 0)
+        return cmocka_run_group_tests(slow, NULL, NULL);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_started_in_any_order_are_one_cluster),
         cmocka_unit_test(more_hosts_join_by_the_same_list),
+        cmocka_unit_test(failures_are_noticed_through_three_connections),
+        cmocka_unit_test(a_new_member_becomes_known_to_hosts_that_it_cannot_reach),
         cmocka_unit_test(strangers_are_refused),
         cmocka_unit_test(keys_go_under_the_secret),
     };

@@ -11,6 +11,7 @@ struct peer_host {
     uint64_t id;
     char name[8];
     struct rpc_peer *others[PEERS_MAX];
+    uint64_t digest; /* as announced */
     bool running, ready, stopping;
 };
 
@@ -18,6 +19,7 @@ struct peers {
     struct sim *sim;
     struct meta_group *meta;
     uint32_t count;
+    bool passes_digests; /* as the monitors of a large cluster do */
     struct peer_host hosts[PEERS_MAX];
 };
 
@@ -51,6 +53,24 @@ static inline uint64_t peers_coordinator(void *context)
     return 0;
 }
 
+static inline bool peers_announce(void *context, uint64_t digest)
+{
+    struct peer_host *host = context;
+    host->digest = digest;
+    return host->peers->passes_digests;
+}
+
+static inline uint64_t peers_digest(struct io *io, void *context, uint64_t id)
+{
+    (void)io;
+    const struct peers *peers = ((struct peer_host *)context)->peers;
+    for (uint32_t i = 0; peers->passes_digests && i < peers->count; i++) {
+        if (peers->hosts[i].id == id)
+            return peers->hosts[i].digest;
+    }
+    return 0;
+}
+
 static inline void peer_serve(struct io *io, struct peer_host *host,
                               struct storage_service *service)
 {
@@ -58,6 +78,8 @@ static inline void peer_serve(struct io *io, struct peer_host *host,
     struct storage_peers peers = {.service = service,
                                   .find = peers_find,
                                   .steward = peers_coordinator,
+                                  .announce = peers_announce,
+                                  .digest = peers_digest,
                                   .context = host,
                                   .hosts_min = host->peers->count};
     struct storage_options options = node_options(node);

@@ -1,4 +1,5 @@
 /* A reader on any host keeps the blocks that it pins from the collector, and no others (I27). */
+#include "hosts.h"
 #include "peers_test.h"
 #include "readers.h"
 
@@ -91,6 +92,57 @@ static void pins_hold_while_their_host_is_briefly_unreachable(void **state)
     peers_free(peers);
 }
 
+static struct {
+    uint64_t host;
+    uint32_t online;
+    bool is_cut_off;
+} seen;
+
+static void look_at_host(struct io *io, struct node *node)
+{
+    seen.online = hosts_count(node->storage).here;
+    seen.is_cut_off = hosts_is_cut_off(io, node->storage, seen.host);
+}
+
+static void expect_seen(struct peers *peers, uint64_t after_ms, uint32_t online, bool is_cut_off)
+{
+    peers_pass(peers, after_ms);
+    seen.host = peers->hosts[2].id;
+    node_run(&peers->hosts[1].node, look_at_host);
+    assert_int_equal(seen.online, online);
+    assert_int_equal(seen.is_cut_off, is_cut_off);
+}
+
+/* The link is cut throughout, so a single poll would show. */
+static void a_host_that_is_not_polled_does_not_count_as_cut_off(void **state)
+{
+    (void)state;
+    struct peers *peers = peers_new(1, 3, 1);
+    peers->passes_digests = true;
+    expect_seen(peers, 3000, 3, false);
+    struct sim_link cut = {.cut_until_ns = UINT64_MAX};
+    sim_set_link(peers->hosts[1].node.machine, peers->hosts[2].node.machine, &cut);
+    expect_seen(peers, 30000, 3, false);
+    peers->passes_digests = false;
+    expect_seen(peers, 1500, 2, false);
+    expect_seen(peers, 11000, 2, false);
+    expect_seen(peers, 4000, 2, true);
+    peers_free(peers);
+}
+
+static void a_changed_digest_is_followed_by_a_poll(void **state)
+{
+    (void)state;
+    struct peers *peers = peers_new(1, 3, 1);
+    peers->passes_digests = true;
+    expect_seen(peers, 3000, 3, false);
+    peer_stop(&peers->hosts[2]);
+    expect_seen(peers, 500, 2, false);
+    peer_start(&peers->hosts[2]);
+    expect_seen(peers, 2000, 3, false);
+    peers_free(peers);
+}
+
 /* It knows only WIRE_GUARDS, and punches everything once the answer is 0. */
 static void ask_as_an_earlier_coordinator(struct io *io, struct node *node)
 {
@@ -120,6 +172,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reader_pins_only_what_it_has_yet_to_read),
         cmocka_unit_test(pins_hold_while_their_host_is_briefly_unreachable),
+        cmocka_unit_test(a_host_that_is_not_polled_does_not_count_as_cut_off),
+        cmocka_unit_test(a_changed_digest_is_followed_by_a_poll),
         cmocka_unit_test(an_earlier_coordinator_waits_for_pins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

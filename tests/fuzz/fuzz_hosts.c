@@ -6,6 +6,7 @@
 #include "group_remote.h"
 #include "hello.h"
 #include "job_wire.h"
+#include "policy.h"
 #include "wire.h"
 #include <assert.h>
 
@@ -47,13 +48,14 @@ DEFINE_TRY(wire_pinned, wire_pinned)
 DEFINE_TRY(job_report, job_report)
 DEFINE_TRY(job_reply, job_reply)
 DEFINE_TRY(rebalance_status, rebalance_status)
+DEFINE_TRY(host_flags, host_flags)
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
     try_hello,          try_members,    try_founding_word,    try_host_word,   try_remote_proposals,
     try_remote_results, try_wire_shard, try_wire_state,       try_wire_origin, try_wire_write,
     try_wire_drives,    try_wire_keys,  try_wire_report,      try_wire_pins,   try_wire_pinned,
-    try_job_report,     try_job_reply,  try_rebalance_status, try_heartbeat,
+    try_job_report,     try_job_reply,  try_rebalance_status, try_heartbeat,   try_host_flags,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -6,7 +6,9 @@
 
 #include <assert.h>
 
-enum { KIND_HEARTBEAT = 0x020 }; /* struct heartbeat -> struct monitor_view; empty if unchanged */
+enum {
+    KIND_HEARTBEAT = 0x020
+}; /* struct monitor_heartbeat -> struct monitor_view; empty if unchanged */
 #define HEARTBEAT_NS (500 * IO_NS_PER_MS)
 #define DIGEST_NS (3 * HEARTBEAT_NS)   /* a digest is passed on for this long */
 #define VIEW_NS (4 * HEARTBEAT_NS)     /* a view is current for this long */
@@ -65,7 +67,7 @@ static struct received *find_received(struct monitors *monitors, uint64_t node_i
 struct arrival {
     struct monitors *monitors;
     uint64_t node_id;
-    struct heartbeat heartbeat;
+    struct monitor_heartbeat heartbeat;
     struct bytes *out_reply;
 };
 
@@ -91,7 +93,7 @@ static enum err handle_heartbeat(struct io *io, void *context, const struct rpc_
     if (request->peer->id == 0)
         return FAIL(ERR_MISMATCH, "heartbeat from a non-member address=%s", request->peer->address);
     struct codec codec = codec_reader(request->head);
-    heartbeat_walk(&codec, &arrival.heartbeat);
+    monitor_heartbeat_walk(&codec, &arrival.heartbeat);
     TRY(codec_finish(&codec, "heartbeat"));
     io_call(io, arrival.monitors->home, receive_at_home, &arrival);
     return OK;
@@ -129,10 +131,10 @@ static enum err call(struct io *io, const struct source *source, struct rpc_answ
     struct rpc_peer *peer = connections_find(io, source->monitors->connections, source->node_id);
     if (peer == NULL)
         return ERR_CLOSED;
-    struct heartbeat heartbeat = {source->monitors->own_digest, source->view_hash};
+    struct monitor_heartbeat heartbeat = {source->monitors->own_digest, source->view_hash};
     AUTO_VALUE(bytes) head = {.max = 1 + sizeof heartbeat};
     struct codec codec = codec_writer(&head);
-    heartbeat_walk(&codec, &heartbeat);
+    monitor_heartbeat_walk(&codec, &heartbeat);
     struct rpc_request request = {.kind = KIND_HEARTBEAT, .head = bytes_slice(&head)};
     (void)io_set_deadline(io, io_now_ns(io) + VIEW_NS);
     return rpc_call(io, peer, &request, answer);

@@ -9,7 +9,7 @@
  * Part of cluster/connections.h. All functions are called on its home reactor. */
 #pragma once
 #include "cluster/connections.h"
-#include "heartbeat.h"
+#include "monitor_wire.h"
 
 struct monitors;
 

@@ -1,9 +1,9 @@
-/* See heartbeat.h. */
-#include "heartbeat.h"
+/* See monitor_wire.h. */
+#include "monitor_wire.h"
 
 enum { HEARTBEAT_VERSION = 1 };
 
-void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat)
+void monitor_heartbeat_walk(struct codec *codec, struct monitor_heartbeat *heartbeat)
 {
     codec_version(codec, HEARTBEAT_VERSION);
     codec_u64(codec, &heartbeat->digest);

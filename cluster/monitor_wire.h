@@ -5,11 +5,11 @@
 
 enum { MONITOR_VIEW_BYTES_MAX = 16 + CLUSTER_HOSTS_MAX * 17 };
 
-struct heartbeat {
+struct monitor_heartbeat {
     uint64_t digest;    /* of the sender's state (connections_announce); 0: none */
     uint64_t view_hash; /* of the encoded view that the sender has from this monitor; 0: none */
 };
-void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat);
+void monitor_heartbeat_walk(struct codec *codec, struct monitor_heartbeat *heartbeat);
 
 /* What a monitor has observed itself. It omits the members that it knows only from other monitors,
  * so that no report outlives the observation behind it. */

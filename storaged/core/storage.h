@@ -130,7 +130,8 @@ struct storage {
     _Atomic uint32_t drive_count;
     struct target *targets[STORAGE_TARGETS_MAX]; /* known in this life; only grows */
     _Atomic uint32_t target_count;
-    bool reads_only; /* storage_start_reading */
+    _Atomic uint16_t target_slots[2 * STORAGE_TARGETS_MAX]; /* hash table by id: index + 1, or 0 */
+    bool reads_only;                                        /* storage_start_reading */
     struct known_drive known[STORAGE_DRIVES_MAX];
     uint32_t known_count;
     uint64_t table_version;

@@ -1,6 +1,7 @@
 /* See target.h. */
 #include "target.h"
 
+#include "base/encode.h"
 #include "base/mem.h"
 #include "peer.h"
 #include "record_check.h"
@@ -198,14 +199,23 @@ void shard_writer_free(struct shard_writer *writer)
 
 /* --- all of them --- */
 
+/* The slot of the hash table that holds the id, or the free one where it belongs. Entries are never
+ * removed, so readers need no lock. */
+static uint32_t probe(const struct storage *storage, const struct drive_id *id, uint16_t *out_entry)
+{
+    enum { SLOTS = sizeof storage->target_slots / sizeof storage->target_slots[0] };
+    for (uint32_t slot = load_u32(id->bytes) % SLOTS;; slot = (slot + 1) % SLOTS) {
+        *out_entry = atomic_load(&storage->target_slots[slot]);
+        if (*out_entry == 0 || drive_id_equal(&storage->targets[*out_entry - 1]->id, id))
+            return slot;
+    }
+}
+
 struct target *targets_find(const struct storage *storage, const struct drive_id *id)
 {
-    uint32_t count = atomic_load(&storage->target_count);
-    for (uint32_t i = 0; i < count; i++) {
-        if (drive_id_equal(&storage->targets[i]->id, id))
-            return storage->targets[i];
-    }
-    return NULL;
+    uint16_t entry = 0;
+    (void)probe(storage, id, &entry);
+    return entry != 0 ? storage->targets[entry - 1] : NULL;
 }
 
 static struct target *add(struct storage *storage, struct target *target)
@@ -214,6 +224,10 @@ static struct target *add(struct storage *storage, struct target *target)
     assert(index < STORAGE_TARGETS_MAX);
     storage->targets[index] = target;
     atomic_store(&storage->target_count, index + 1);
+    uint16_t entry = 0;
+    uint32_t slot = probe(storage, &target->id, &entry);
+    if (entry == 0)
+        atomic_store(&storage->target_slots[slot], (uint16_t)(index + 1));
     return target;
 }
 

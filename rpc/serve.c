@@ -11,7 +11,7 @@
 #include <assert.h>
 
 enum {
-    CONNECTIONS_MAX = 1024, /* of a reactor */
+    CONNECTIONS_MAX = 4096, /* of a reactor */
     /* Handlers that run and answers that wait, of a connection. */
     REQUESTS_MAX = 1024,
     UNREAD_ANSWERS_MAX = 4 * REQUESTS_MAX, /* of a peer whose requests are read all the same */

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/clock_agreement.h"
+#include "monitor_wire.h"
 #include "runtime/sync.h"
 #include "runtime/wall_clock.h"
 
@@ -31,12 +32,6 @@ enum clock_state {
 struct clock_report {
     uint64_t system_ms;
     uint64_t agreed_ms; /* 0: the host has none */
-};
-
-/* The result of a monitor's polls. */
-struct clock_summary {
-    uint64_t agreed_ms; /* 0: it has none */
-    bool sees_outlier;
 };
 
 struct cluster_clock {
@@ -87,12 +82,6 @@ static enum err handle_clock(struct io *io, void *context, const struct rpc_arri
     return codec_finish(&codec, "clock report");
 }
 
-static void summary_codec(struct codec *codec, struct clock_summary *summary)
-{
-    codec_number(codec, &summary->agreed_ms, WALL_MS_MAX);
-    CODEC_NUMBER(codec, summary->sees_outlier, 1);
-}
-
 static enum err handle_summary(struct io *io, void *context, const struct rpc_arrival *arrival,
                                struct rpc_answer *answer)
 {
@@ -102,7 +91,7 @@ static enum err handle_summary(struct io *io, void *context, const struct rpc_ar
         .agreed_ms = atomic_load(&clock->state) == CLOCK_AGREED ? io_wall_ms(io) : 0,
         .sees_outlier = atomic_load(&clock->sees_outlier)};
     struct codec codec = codec_writer(&answer->head);
-    summary_codec(&codec, &summary);
+    clock_summary_walk(&codec, &summary);
     return codec_finish(&codec, "clock summary");
 }
 
@@ -257,7 +246,7 @@ static enum err ask_summary(struct io *io, const struct cluster_clock *clock, ui
     (void)io_set_deadline(io, former_ns);
     TRY(err);
     struct codec codec = codec_reader(bytes_slice(&answer.head));
-    summary_codec(&codec, out_summary);
+    clock_summary_walk(&codec, out_summary);
     return codec_finish(&codec, "clock summary");
 }
 

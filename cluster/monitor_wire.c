@@ -21,3 +21,9 @@ void monitor_view_walk(struct codec *codec, struct monitor_view *view)
         codec_u64(codec, &view->of[i].digest);
     }
 }
+
+void clock_summary_walk(struct codec *codec, struct clock_summary *summary)
+{
+    codec_number(codec, &summary->agreed_ms, INT64_MAX);
+    CODEC_NUMBER(codec, summary->sees_outlier, 1);
+}

@@ -1,5 +1,5 @@
 /* The messages between a host and its monitors (monitors.h). Pure; decoding is safe on any bytes.
- * Formats: docs/formats.md. */
+ * Formats: docs/formats.md#monitors. */
 #pragma once
 #include "cluster/members.h"
 
@@ -23,3 +23,10 @@ struct monitor_view {
     } of[CLUSTER_HOSTS_MAX];
 };
 void monitor_view_walk(struct codec *codec, struct monitor_view *view);
+
+/* The result of a monitor's polls of all clocks. */
+struct clock_summary {
+    uint64_t agreed_ms; /* 0: it has no cluster time */
+    bool sees_outlier;
+};
+void clock_summary_walk(struct codec *codec, struct clock_summary *summary);

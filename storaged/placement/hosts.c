@@ -177,7 +177,7 @@ static enum digest_state compare_digest(struct io *io, const struct storage *sto
 }
 
 /* A matching digest counts as a response. Otherwise a host that has not been asked for a while
- * would appear cut off, and its readers would be ignored (I27). */
+ * would appear cut off, and its readers would be ignored (I77). */
 static void note_match(struct io *io, const struct storage *storage, uint64_t host)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {

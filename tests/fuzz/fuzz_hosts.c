@@ -6,6 +6,7 @@
 #include "group_remote.h"
 #include "hello.h"
 #include "job_wire.h"
+#include "monitor_wire.h"
 #include "policy.h"
 #include "wire.h"
 #include <assert.h>
@@ -49,13 +50,20 @@ DEFINE_TRY(job_report, job_report)
 DEFINE_TRY(job_reply, job_reply)
 DEFINE_TRY(rebalance_status, rebalance_status)
 DEFINE_TRY(host_flags, host_flags)
+DEFINE_TRY(monitor_heartbeat, monitor_heartbeat)
+DEFINE_TRY(monitor_view, monitor_view)
+DEFINE_TRY(clock_summary, clock_summary)
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
-    try_hello,          try_members,    try_founding_word,    try_host_word,   try_remote_proposals,
-    try_remote_results, try_wire_shard, try_wire_state,       try_wire_origin, try_wire_write,
-    try_wire_drives,    try_wire_keys,  try_wire_report,      try_wire_pins,   try_wire_pinned,
-    try_job_report,     try_job_reply,  try_rebalance_status, try_heartbeat,   try_host_flags,
+    try_hello,        try_members,          try_founding_word,
+    try_host_word,    try_remote_proposals, try_remote_results,
+    try_wire_shard,   try_wire_state,       try_wire_origin,
+    try_wire_write,   try_wire_drives,      try_wire_keys,
+    try_wire_report,  try_wire_pins,        try_wire_pinned,
+    try_job_report,   try_job_reply,        try_rebalance_status,
+    try_heartbeat,    try_host_flags,       try_monitor_heartbeat,
+    try_monitor_view, try_clock_summary,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -146,6 +146,8 @@ MUTANTS = (
     Mutant("balance-never-ends", "storaged/plan/plan_balance.c", "slot_bytes < 1.5 * leveling;", "leveling > 0;",
            ("test_plan",)),
     Mutant("voters-stay-in-one-zone", "meta/group/group_plan_hosts.c", "pairs[0] << 16 |", "", ("test_plan_hosts",)),
+    Mutant("unpolled-host-is-cut-off", "storaged/placement/hosts.c", "note_match(io, storage, host);",
+           "(void)note_match;", ("test_readers",)),
     Mutant("frame-header-unchecked", "rpc/frame.c",
            "if (load_u32(at + CRC_OFFSET) != crc32c_update(0, slice_of(at, CRC_OFFSET)))", "if (false)",
            ("test_rpc_frame",)),
@@ -161,7 +163,7 @@ MUTANTS = (
     Mutant("removed-host-raises-the-parity", "storaged/placement/topology.c", "if (removals.removed_count > 0)",
            "if (false)", ("test_committed_parity",)),
     Mutant("consent-covers-later-removals", "storaged/placement/topology.c",
-           "allowed.hosts[i].leaving = (consented >> i & 1) != 0;", ";", ("test_committed_parity",)),
+           "allowed.hosts[i].leaving = consent->hosts[i];", ";", ("test_committed_parity",)),
     # Broken promises, which the oracle must find by itself.
     Mutant("promise-recovery-fences", "cluster/cluster.c",
            "if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))", "if (true)",

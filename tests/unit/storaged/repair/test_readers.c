@@ -113,7 +113,7 @@ static void expect_seen(struct peers *peers, uint64_t after_ms, uint32_t online,
     assert_int_equal(seen.is_cut_off, is_cut_off);
 }
 
-/* The link is cut throughout, so a single poll would show. */
+/* I77. The link is cut throughout, so a single poll would show. */
 static void a_host_that_is_not_polled_does_not_count_as_cut_off(void **state)
 {
     (void)state;

@@ -30,7 +30,8 @@ struct plan_drive {
     struct spread_site site;
     enum drive_standing standing; /* DRIVE_DRAINING also if its host is leaving */
     bool online;
-    bool may_return; /* it was given up, but its host is offline and cannot confirm the loss */
+    bool is_saturated; /* its host is, so balancing writes nothing to it */
+    bool may_return;   /* it was given up, but its host is offline and cannot confirm the loss */
     uint64_t capacity_bytes;
     uint64_t room_bytes; /* free above its reserve */
     const char *name;    /* for messages; may be NULL */
@@ -121,7 +122,8 @@ enum plan_obstacle_kind {
     OBSTACLE_SPACE,
     OBSTACLE_STRANDED, /* blocks stayed behind because re-encoding could not read them */
     OBSTACLE_HELD,
-    OBSTACLE_DEGRADED, /* balancing waits for drives that are offline */
+    OBSTACLE_DEGRADED,  /* balancing waits for drives that are offline */
+    OBSTACLE_SATURATED, /* balancing waits for a host that is saturated */
 };
 
 struct plan_obstacle {

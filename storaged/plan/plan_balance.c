@@ -110,11 +110,22 @@ static bool make_split(const struct planner *planner, uint32_t from, uint32_t to
     return true;
 }
 
+/* New blocks avoid such a host, and balancing must not send it the same bytes by another way. */
+static bool writes_to_saturated(const struct planner *planner, const struct plan_job *job)
+{
+    for (uint32_t slots = job->slots; slots != 0; slots &= slots - 1) {
+        if (planner->cluster->drives[job->placement.drives[__builtin_ctz(slots)]].is_saturated)
+            return true;
+    }
+    return false;
+}
+
 /* The best job found for one volume so far. */
 struct offer {
     struct plan_job job;
     double gap; /* between the fills of its drives; 0: there is none */
     bool is_busy;
+    bool awaits_host; /* a job was passed over because of a saturated host */
 };
 
 static void consider_slot(const struct planner *planner, enum plan_stage stage, uint32_t index,
@@ -153,6 +164,10 @@ static void consider_slot(const struct planner *planner, enum plan_stage stage, 
         }
         if (stage == BALANCE_SPLIT && !make_split(planner, from, to, &offer.job))
             continue;
+        if (writes_to_saturated(planner, &offer.job)) {
+            best->awaits_host = true;
+            continue;
+        }
         offer.is_busy = planner_is_busy(planner, &offer.job);
         if (!offer.is_busy || best->gap == 0)
             *best = offer;
@@ -184,8 +199,10 @@ static bool is_candidate(const struct planner *planner, enum plan_stage stage, u
 
 /* --- one stage --- */
 
-/* True if the stage has something to do. The work is bounded: a large cluster is sampled. */
-static bool run_stage(struct planner *planner, enum plan_stage stage, bool may_start)
+/* True if the stage has something to do. Sets *awaits_host if a saturated host prevents a job. The
+ * work is bounded: a large cluster is sampled. */
+static bool run_stage(struct planner *planner, enum plan_stage stage, bool may_start,
+                      bool *awaits_host)
 {
     const struct plan_cluster *cluster = planner->cluster;
     /* A prime above any number of volumes visits each of them once, old and new ones mixed. */
@@ -205,6 +222,7 @@ static bool run_stage(struct planner *planner, enum plan_stage stage, bool may_s
         struct offer best = {.gap = 0};
         for (unsigned slot = 0; slot < plan_width(placement->profile); slot++)
             consider_slot(planner, stage, index, slot, floor, &best);
+        *awaits_host = *awaits_host || best.awaits_host;
         if (best.gap == 0)
             continue;
         if (!may_start)
@@ -271,11 +289,21 @@ void balance_plan(struct planner *planner, bool may_start)
                                                             : cluster->stage;
     double excess = sum_excess(planner);
     bool found = false;
-    for (enum plan_stage stage = BALANCE_DIRECT; stage <= last && !found; stage++) {
-        found = run_stage(planner, stage, may_start);
+    bool awaits_host = false;
+    /* Waiting for a saturated host is no reason for a split, which writes much more. */
+    for (enum plan_stage stage = BALANCE_DIRECT;
+         stage <= last && !found && !(awaits_host && stage == BALANCE_SPLIT); stage++) {
+        found = run_stage(planner, stage, may_start, &awaits_host);
         if (found && may_start)
             plan->stage = stage;
     }
+    if (awaits_host && may_start && !found && !is_running) {
+        plan->blocked_reasons |= 1u << WORK_BALANCE;
+        if (plan->obstacle.kind == OBSTACLE_NONE)
+            plan->obstacle =
+                (struct plan_obstacle){.kind = OBSTACLE_SATURATED, .reason = WORK_BALANCE};
+    }
+    found = found || awaits_host;
     if (!found && !is_running)
         return;
     double slot_bytes = planner->limits.drive / cluster->volume_count;

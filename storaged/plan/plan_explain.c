@@ -78,6 +78,12 @@ void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TE
                        "the offline drives (shale admin drives)");
         return;
     }
+    if (obstacle->kind == OBSTACLE_SATURATED) {
+        (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
+                       "cannot balance the drives: the data would go to a saturated host (shale "
+                       "admin status); balancing continues when its load falls");
+        return;
+    }
     if (obstacle->kind == OBSTACLE_HELD) {
         (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
                        "cannot move data: no space is freed until the recovery of the metadata is "

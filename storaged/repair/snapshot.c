@@ -110,6 +110,7 @@ static void take_drives(struct io *io, const struct storage *storage, struct sna
             (struct plan_drive){.site = site_of(snapshot, record->node_id),
                                 .standing = standing_of(snapshot, record),
                                 .online = target_is_ok(target),
+                                .is_saturated = target != NULL && atomic_load(&target->penalty) > 0,
                                 .capacity_bytes = total > 0 ? total : record->capacity_bytes,
                                 .room_bytes = room_of(target),
                                 .name = target != NULL ? snapshot->names[i] : NULL};

@@ -31,10 +31,49 @@ static void balancing_remains_while_a_host_restarts(void **state)
     assert_true(plan_is_finished(&model->plan));
 }
 
+/* The host is far below its share, as if new blocks had avoided it for long. */
+static void balancing_waits_for_a_saturated_host(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 7, 1, 1024 * GIB, 0);
+    model_write(model, 200, GIB, true);
+    model_run(model);
+    model_add_hosts(model, 2, 1, 1024 * GIB, 0);
+    model->drives[8].is_saturated = true;
+    model_reset_counts(model);
+    model_run(model);
+    assert_int_equal(model_drive_bytes(model, 8), 0);
+    assert_true(model_drive_bytes(model, 7) > model_stored_bytes(model) / 10);
+    assert_int_equal(model->reencoded, 0);
+    assert_false(plan_is_finished(&model->plan));
+    assert_int_equal(model->plan.obstacle.kind, OBSTACLE_SATURATED);
+
+    model->drives[8].is_saturated = false;
+    model_run(model);
+    assert_true(plan_is_finished(&model->plan));
+    assert_true(model_drive_bytes(model, 8) > model_stored_bytes(model) / 10);
+}
+
+static void a_rebuild_does_not_wait_for_a_saturated_host(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 7, 1, 1024 * GIB, 0);
+    model_write(model, 20, GIB, true);
+    model->drives[0].is_saturated = true;
+    model_set_host(model, 3, DRIVE_LOST, false);
+    model_run(model);
+    assert_true(model->written[WORK_REBUILD] > 0);
+    assert_int_equal(model->plan.remaining[WORK_REBUILD].volumes, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(balancing_remains_while_a_host_restarts),
+        cmocka_unit_test(balancing_waits_for_a_saturated_host),
+        cmocka_unit_test(a_rebuild_does_not_wait_for_a_saturated_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

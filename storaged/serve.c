@@ -5,6 +5,7 @@
 #include "collector.h"
 #include "damage.h"
 #include "health.h"
+#include "host_load.h"
 #include "hosts.h"
 #include "jobs.h"
 #include "peer_inventory.h"
@@ -446,6 +447,16 @@ static enum err serve_place(const struct request *request)
     return at_home(request, place);
 }
 
+static enum err take_load_report(struct io *io, const struct request *request)
+{
+    return host_load_serve(io, request->storage, request->arrival->head, &request->answer->head);
+}
+
+static enum err serve_load_report(const struct request *request)
+{
+    return at_home(request, take_load_report);
+}
+
 static enum err list_damage(struct io *io, const struct request *request)
 {
     (void)io; /* it is the home */
@@ -548,6 +559,7 @@ HANDLER(report)
 HANDLER(damage)
 HANDLER(lacking)
 HANDLER(place)
+HANDLER(load_report)
 HANDLER(job_report)
 HANDLER(job_news)
 HANDLER(drive_gone)
@@ -579,6 +591,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_DAMAGE, handle_damage, service);
     rpc_handle(rpc, WIRE_LACKING, handle_lacking, service);
     rpc_handle(rpc, WIRE_PLACE, handle_place, service);
+    rpc_handle(rpc, WIRE_LOAD_REPORT, handle_load_report, service);
     rpc_handle(rpc, WIRE_JOB_REPORT, handle_job_report, service);
     rpc_handle(rpc, WIRE_JOB_NEWS, handle_job_news, service);
     rpc_handle(rpc, WIRE_DRIVE_GONE, handle_drive_gone, service);

@@ -7,6 +7,7 @@
 #include "collector.h"
 #include "compaction.h"
 #include "drives.h"
+#include "host_load.h"
 #include "hosts.h"
 #include "inventory.h"
 #include "placement.h"
@@ -92,6 +93,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     make_counters(storage);
     volumes_init(storage);
     storage->topology = mem_new(struct topology);
+    storage->load = host_load_new(storage->metrics);
     storage->repair = repair_new(storage->metrics);
     storage->repair_queue.degraded_gauge = storage->repair->degraded_gauge;
     storage->scrub = scrub_new(storage->metrics);
@@ -251,6 +253,7 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     if (storage->peers.find != NULL) {
         service_attach(io, storage->peers.service, storage);
         TRY(fiber_group_spawn(io, &storage->background, hosts_fiber, storage));
+        TRY(fiber_group_spawn(io, &storage->background, host_load_fiber, storage));
     }
     if (storage->peers.announce != NULL)
         TRY(fiber_group_spawn(io, &storage->background, service_announce_fiber, storage));
@@ -358,6 +361,7 @@ void storage_stop(struct io *io, struct storage *storage)
     pthread_mutex_destroy(storage->mutex);
     mem_free(storage->mutex);
     mem_free(storage->topology);
+    mem_free(storage->load);
     repair_free(storage->repair);
     scrub_free(storage->scrub);
     if (storage->peers.service != NULL)
@@ -424,6 +428,7 @@ static struct drive_status status_of(struct storage *storage, const struct known
     status.full = atomic_load(&drive->health.full);
     status.tight = drive_is_tight(drive);
     status.slow = atomic_load(&known->target->slow);
+    status.saturated = atomic_load(&known->target->penalty) > 0;
     struct drive_contents contents = drive_contents_of(drive);
     status.segment_count = contents.segment_count;
     status.record_count = contents.record_count;

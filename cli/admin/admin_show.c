@@ -186,7 +186,8 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         sum->free_bytes += left;
         table_add(table, "%s", host != NULL ? host : text_of(drive, "host"));
         table_add(table, "%s", text_of(drive, "directory"));
-        table_add(table, "%s%s", state, is_set(drive, "slow") ? ", slow" : "");
+        table_add(table, "%s%s%s", state, is_set(drive, "slow") ? ", slow" : "",
+                  is_set(drive, "saturated") ? ", saturated" : "");
         table_add(table, "%s", total > 0 ? table_size(total, size) : "");
         if (total > 0)
             table_add(table, "%.0f %%", 100 - 100 * (double)left / (double)total);
@@ -237,6 +238,24 @@ static int show_hosts_in_short(const json_t *hosts, FILE *out)
     return here == json_array_size(hosts) ? 0 : 1;
 }
 
+/* One line for each saturated host. The drives of a host are adjacent in `list`. */
+static void show_saturated(const json_t *list, const char *own_name, FILE *out)
+{
+    const char *shown = NULL;
+    size_t index = 0;
+    json_t *drive = NULL;
+    json_array_foreach(list, index, drive)
+    {
+        const char *host = own_name != NULL ? own_name : text_of(drive, "host");
+        if (!is_set(drive, "saturated") || (shown != NULL && strcmp(shown, host) == 0))
+            continue;
+        fputs("load    ", out);
+        admin_print_text(out, host);
+        fputs(" is saturated; new blocks avoid it where the layout allows\n", out);
+        shown = host;
+    }
+}
+
 static int show_actions(const json_t *cluster, FILE *out)
 {
     const json_t *actions = json_object_get(cluster, "actions");
@@ -272,6 +291,9 @@ int admin_show_status(const json_t *answer, FILE *out)
     admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
     admin_targets_summarize(cluster, out);
     status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
+    const json_t *drives = json_object_get(answer, "drives");
+    show_saturated(json_object_get(drives, "drives"), "this host", out);
+    show_saturated(json_object_get(drives, "others"), NULL, out);
     fprintf(out, "writes  ");
     admin_print_text(out, text_of(cluster, "writes"));
     fputc('\n', out);

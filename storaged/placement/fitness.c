@@ -30,9 +30,9 @@ static bool admits_degraded_block(const struct storage *storage, const struct vo
 }
 
 enum fitness fitness_judge(struct storage *storage, const struct volume_entry *entry,
-                           uint32_t bytes, uint32_t *out_load)
+                           uint32_t bytes, uint8_t penalty_max, uint32_t *out_load)
 {
-    unsigned absent = 0, full = 0, slow = 0, unsure = 0;
+    unsigned absent = 0, full = 0, slow = 0, saturated = 0, unsure = 0;
     unsigned slots = volume_slots(entry);
     *out_load = 0;
     if (entry->volume.state != VOLUME_OPEN || atomic_load(&entry->drained) ||
@@ -51,6 +51,7 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
         }
         full += !target_has_space(target, bytes / entry->volume.data_shards);
         slow += atomic_load(&target->slow);
+        saturated += atomic_load(&target->penalty) > penalty_max;
         unsure += atomic_load(&target->draining) || atomic_load(&target->late) > 0 ||
                   room_is_tight(target, tight_bytes);
         *out_load += atomic_load(&target->load);
@@ -69,5 +70,7 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
     struct redundancy profile = {entry->volume.data_shards, entry->volume.parity_shards};
     if (fitness_pack_rung(profile) != rung)
         return FITS_OTHER;
+    if (saturated > 0 && atomic_load(&placement->diverts))
+        return FITS_SATURATED;
     return slow > 0 ? FITS_SLOW : FITS_BEST;
 }

@@ -3,7 +3,7 @@
  *
  * Nothing is stored. A new coordinator continues from the penalties that it has heard last, and a
  * host that hears no coordinator drops them. A penalty only chooses among volumes of the same
- * profile and tolerance, so hosts need not agree on it. */
+ * profile and tolerance (I83), so hosts need not agree on it. */
 #pragma once
 #include "saturation.h"
 #include "storage.h"

@@ -9,6 +9,7 @@
 #include "meta/features.h"
 #include "provision.h"
 #include "room.h"
+#include "saturation.h"
 #include "topology_state.h"
 #include "upkeep.h"
 #include <assert.h>
@@ -83,13 +84,16 @@ static struct volume_entry *pick(struct storage *storage, struct reactor_store *
                                  uint8_t storage_class, uint32_t bytes, struct choice *out_choice)
 {
     struct choice choice = {.placement = &storage->classes[storage_class], .fitness = FULL};
+    uint8_t penalty_max =
+        atomic_load(&choice.placement->diverts) ? saturation_draw_penalty(&reactor->random) : 0;
     pthread_mutex_lock(storage->mutex);
     const struct volume_index *open = volumes_open_locked(storage);
     for (uint32_t i = 0; i < open->count; i++) {
         struct candidate candidate = {.entry = open->entries[i]};
         if (candidate.entry->volume.storage_class != storage_class)
             continue;
-        enum fitness fitness = fitness_judge(storage, candidate.entry, bytes, &candidate.load);
+        enum fitness fitness =
+            fitness_judge(storage, candidate.entry, bytes, penalty_max, &candidate.load);
         if (fitness == FULL)
             choice.full_bytes = bytes / candidate.entry->volume.data_shards;
         consider(&choice, candidate, fitness, &reactor->random);

@@ -50,7 +50,7 @@ static enum fitness fitness_of(const struct pass *pass, const struct volume_entr
         return BROKEN;
     uint32_t load;
     pthread_mutex_lock(pass->storage->mutex);
-    enum fitness fitness = fitness_judge(pass->storage, entry, 0, &load);
+    enum fitness fitness = fitness_judge(pass->storage, entry, 0, 0, &load);
     pthread_mutex_unlock(pass->storage->mutex);
     return fitness;
 }
@@ -142,6 +142,9 @@ static struct redundancy look(struct pass *pass)
     atomic_store(&placement->rung, fitness_pack_rung(pass->room.choice.rung));
     atomic_store(&placement->lacks_space, pass->room.choice.lacks_space);
     atomic_store(&placement->tight_bytes, pass->room.tight_bytes);
+    /* If so, only volumes without a saturated host count as intact, and more of them are made. */
+    atomic_store(&placement->diverts,
+                 pass->room.choice.worst == LADDER_GOOD && pass->room.counts[LADDER_SLOW] > 0);
     return pass->room.choice.rung;
 }
 

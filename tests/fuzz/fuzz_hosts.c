@@ -8,6 +8,7 @@
 #include "job_wire.h"
 #include "monitor_wire.h"
 #include "policy.h"
+#include "saturation.h"
 #include "wire.h"
 #include <assert.h>
 
@@ -46,6 +47,8 @@ DEFINE_TRY(wire_keys, wire_keys)
 DEFINE_TRY(wire_report, wire_report)
 DEFINE_TRY(wire_pins, wire_pins)
 DEFINE_TRY(wire_pinned, wire_pinned)
+DEFINE_TRY(load_report, load_report)
+DEFINE_TRY(load_penalties, load_penalties)
 DEFINE_TRY(job_report, job_report)
 DEFINE_TRY(job_reply, job_reply)
 DEFINE_TRY(rebalance_status, rebalance_status)
@@ -56,14 +59,15 @@ DEFINE_TRY(clock_summary, clock_summary)
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
-    try_hello,        try_members,          try_founding_word,
-    try_host_word,    try_remote_proposals, try_remote_results,
-    try_wire_shard,   try_wire_state,       try_wire_origin,
-    try_wire_write,   try_wire_drives,      try_wire_keys,
-    try_wire_report,  try_wire_pins,        try_wire_pinned,
-    try_job_report,   try_job_reply,        try_rebalance_status,
-    try_heartbeat,    try_host_flags,       try_monitor_heartbeat,
-    try_monitor_view, try_clock_summary,
+    try_hello,          try_members,          try_founding_word,
+    try_host_word,      try_remote_proposals, try_remote_results,
+    try_wire_shard,     try_wire_state,       try_wire_origin,
+    try_wire_write,     try_wire_drives,      try_wire_keys,
+    try_wire_report,    try_wire_pins,        try_wire_pinned,
+    try_job_report,     try_job_reply,        try_rebalance_status,
+    try_heartbeat,      try_host_flags,       try_monitor_heartbeat,
+    try_monitor_view,   try_clock_summary,    try_load_report,
+    try_load_penalties,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

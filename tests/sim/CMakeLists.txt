@@ -14,13 +14,15 @@ add_executable(sim_fencing sim_fencing.c sim_story.c sim_request.c sim_encryptio
 target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_backup sim_backup.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_backup sim_node sim_slow sim_cluster sim_fencing)
+add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
 # `./dev test` runs these under the sanitizers, except those labelled `full`, and those labelled
 # `quick` in the release build, which the target `quick` builds. `./dev full` runs the rest. They
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
-add_dependencies(quick sim_backup sim_node sim_slow sim_cluster sim_fencing)
+add_dependencies(quick sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
     set_tests_properties(sim.${name} PROPERTIES TIMEOUT 3600 COST 300 LABELS "sim;seeds;${labels}")
@@ -63,4 +65,6 @@ endforeach()
 shale_sim_test(fencing "quick;full" sim_fencing)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup full sim_backup 1 4)
+shale_sim_test(load_0 quick sim_load 1 1 four_hosts)
+shale_sim_test(load_1 "quick;full" sim_load 2 4)
 shale_sim_test(slow_drive "quick;full" sim_slow)

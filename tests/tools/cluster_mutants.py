@@ -223,6 +223,8 @@ MUTANTS = (
            "out->wanted |= slot < volume->data_shards ? 1u << slot : 0;", GROWTH),
     Mutant("growth-switch-before-the-last-block", "storaged/repair/reencode.c", "if (ref->id.sequence >= job->end)",
            "if (ref->id.sequence + 1 >= job->end)", GROWTH),
+    Mutant("saturation-narrows-the-profile", "storaged/placement/room.c", "return is_slow ? LADDER_SLOW : LADDER_GOOD;",
+           "return is_slow ? LADDER_AWAY : LADDER_GOOD;", ("sim_load", "1", "1", "needed_host")),
     Mutant("growth-balance-lowers-tolerance", "storaged/plan/plan_balance.c",
            "if (!survival_covers(place_survival(cluster, &offer.job.placement), floor)) {",
            "if (!survival_covers(floor, floor)) {", GROWTH),

@@ -4,7 +4,7 @@ shale_headers(meta_headers
             meta/key_options.h meta/offline.h meta/quota.h meta/recovery.h meta/reencode.h
             meta/relocate.h meta/removal.h meta/server.h meta/settings.h meta/storage_class.h
             meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h meta/voters.h
-            meta/query_mode.h
+            meta/pack.h meta/query_mode.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.
@@ -20,7 +20,7 @@ add_subdirectory(group)
 shale_library(meta
     SOURCES client.c client_access.c client_backup.c client_block.c client_class_names.c
             client_events.c client_expire.c client_object.c client_quota.c client_recovery.c
-            client_reencode.c client_removal.c
+            client_pack.c client_reencode.c client_removal.c
             client_rewrap.c client_repair.c client_setting.c client_volume.c
             offline.c seal.c
     USES meta_group PkgConfig::CRYPTO

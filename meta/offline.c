@@ -417,7 +417,7 @@ enum err meta_offline_extents(struct io *io, struct meta_offline *offline,
 {
     assert(object->layout != LAYOUT_INLINE);
     AUTO(extent_page) page = NULL;
-    if (object->layout == LAYOUT_BLOCKS) {
+    if (object->layout != LAYOUT_PARTS) {
         page = extents_of_blocks(object, offset, UINT32_MAX);
     } else {
         struct object_query query = {.object = object, .offset = offset};

@@ -342,6 +342,9 @@ int admin_show_where(const json_t *answer, FILE *out)
     table_size(number_of(answer, "bytes"), size);
     if (strcmp(text_of(answer, "stored_in"), "metadata") == 0)
         fprintf(out, "%s, stored inline in the metadata\n", size);
+    else if (is_set(answer, "packed"))
+        fprintf(out, "%s, packed with other objects in 1 block, %" PRIu64 " degraded\n", size,
+                number_of(answer, "degraded_blocks"));
     else
         fprintf(out, "%s in %" PRIu64 " block%s, %" PRIu64 " degraded\n", size, blocks,
                 plural(blocks), number_of(answer, "degraded_blocks"));

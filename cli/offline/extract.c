@@ -70,7 +70,9 @@ static bool by_records(const struct extract_options *options)
 /* How many bytes of the output a piece makes. */
 static uint32_t output_bytes(const struct extract *extract, const struct piece *piece)
 {
-    return extract->decryptor != NULL ? piece->extent.bytes : piece->ref.bytes;
+    if (extract->decryptor != NULL)
+        return piece->extent.bytes;
+    return piece->is_packed ? piece->extent.ref.bytes : piece->ref.bytes;
 }
 
 void extract_add_piece(struct extract *extract, const struct piece *piece)
@@ -97,6 +99,11 @@ static enum err pieces_of_object(struct extract *extract, const struct object *o
             const struct extent *extent = &page->extents[i];
             struct piece piece = {
                 .offset = extract->bytes, .ref = extent->ref, .has_ref = true, .extent = *extent};
+            if (object->layout == LAYOUT_PACKED) {
+                piece.is_packed = true;
+                piece.slot = object->pack;
+                piece.extent = extent_of_small(object);
+            }
             extract_add_piece(extract, &piece);
             offset = extent->offset + extent->bytes;
         }
@@ -198,7 +205,12 @@ static enum err write_piece(struct extract *extract, const struct piece *piece)
     if (piece->lost || !survey_find(extract->node.survey, piece->ref.id, &block))
         return ERR_CORRUPT; /* told by the caller */
     TRY(survey_read(extract->node.io, extract->node.survey, &block, ref_of(piece), &buf));
-    return write_stored(extract, &piece->extent, buf, block.bytes);
+    if (!piece->is_packed)
+        return write_stored(extract, &piece->extent, buf, block.bytes);
+    struct slice stored = buf_slice(buf, piece->slot.offset, piece->extent.ref.bytes);
+    TRY(packed_bytes_check(&piece->slot, stored));
+    memmove(buf->data, stored.data, stored.bytes);
+    return write_stored(extract, &piece->extent, buf, stored.bytes);
 }
 
 /* Some pieces cannot be read. The object is lost only if more drives would not help. */
@@ -258,7 +270,7 @@ static enum offline_status write_inline(struct extract *extract, const struct ob
         return OFFLINE_WHOLE;
     AUTO(buf) buf = buf_new(object->inline_bytes.bytes);
     memcpy(buf->data, object->inline_bytes.data, object->inline_bytes.bytes);
-    struct extent extent = extent_of_inline(object);
+    struct extent extent = extent_of_small(object);
     enum err err = write_stored(extract, &extent, buf, object->inline_bytes.bytes);
     if (err != OK)
         extract_complain(extract, err_text(err));
@@ -275,6 +287,8 @@ static void tell_object(const struct extract *extract, const struct object *obje
     report_number(&line, "modified_ms", object->modified_ms);
     if (object->layout == LAYOUT_INLINE)
         report_text(&line, "where", SLICE_LITERAL("metadata"));
+    if (object->layout == LAYOUT_PACKED)
+        report_block(&line, "pack", object->blocks[0].id);
     if (object->encryption.bytes > 0)
         report_text(&line, "encrypted", SLICE_LITERAL("yes"));
     if (object->upload_id != 0)
@@ -370,7 +384,7 @@ static enum offline_status extract_by_records(struct extract *extract)
     uint32_t count = extract_choose_write(extract, 0, false, &end, &write);
     if (count == 0)
         return extract_not_found(extract, "no records found on these drives; objects of up to 16 "
-                                          "KiB are stored only in the metadata");
+                                          "KiB can be found only through the metadata");
     extract_pieces_of_write(extract, &write);
     warn(extract, count - 1);
     extract->may_be_ciphertext = !extract->options->ciphertext;

@@ -36,6 +36,8 @@ struct piece {
     struct block_ref ref;
     bool has_ref;         /* with hash and length, from the metadata */
     struct extent extent; /* with `has_ref` */
+    bool is_packed;       /* `ref` is a pack, and `extent` describes the bytes at `slot` */
+    struct pack_slot slot;
     bool lost;
     bool elsewhere; /* `lost` on these drives only: others may have it */
 };

@@ -67,7 +67,8 @@ void extract_candidates_deinit(struct extract_candidates *candidates)
 
 static bool is_asked_for(const struct extract_options *options, const struct block_hint *hint)
 {
-    if (!slice_equal(hint->bucket_name, options->bucket))
+    bool is_pack = hint->key.bytes == 0; /* only the metadata knows its members */
+    if (is_pack || !slice_equal(hint->bucket_name, options->bucket))
         return false;
     return options->list ? slice_starts_with(hint->key, options->key)
                          : slice_equal(hint->key, options->key);

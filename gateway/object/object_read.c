@@ -209,20 +209,25 @@ static void locate(const struct object_reader *reader, const struct extent *exte
     fetch->stored_bytes = (uint32_t)((end < extent->ref.bytes ? end : extent->ref.bytes) - from);
 }
 
-static enum err read_block(struct io *io, struct object_reader *reader, const struct extent *extent,
-                           struct fetch *fetch)
+/* Read fetch->stored_bytes from `offset` of the block. */
+static enum err read_stored(struct io *io, const struct gateway *gateway,
+                            const struct block_ref *block, uint32_t offset, struct fetch *fetch)
 {
-    const struct gateway *gateway = reader->context->gateway;
     uint64_t until_ns = io_now_ns(io) + BUSY_WAIT_NS_MAX;
     for (;;) {
-        enum err err = block_read(io, gateway->options.storage, &extent->ref, fetch->stored_offset,
-                                  fetch->stored_bytes, gateway->pool, &fetch->buf, &fetch->offset);
-        if (err == OK)
-            return decode(reader, extent, fetch);
+        enum err err = block_read(io, gateway->options.storage, block, offset, fetch->stored_bytes,
+                                  gateway->pool, &fetch->buf, &fetch->offset);
         if (err != ERR_BUSY || io_now_ns(io) >= until_ns)
             return err;
         TRY(io_sleep_ms(io, BUSY_WAIT_MS));
     }
+}
+
+static enum err read_block(struct io *io, struct object_reader *reader, const struct extent *extent,
+                           struct fetch *fetch)
+{
+    TRY(read_stored(io, reader->context->gateway, &extent->ref, fetch->stored_offset, fetch));
+    return decode(reader, extent, fetch);
 }
 
 struct distant_read {
@@ -255,13 +260,26 @@ static enum err read_in_parallel(struct io *io, struct object_reader *reader,
 
 static enum s3_error fetch_inline(struct io *io, struct object_reader *reader, struct fetch *fetch)
 {
-    struct extent extent = extent_of_inline(reader->object);
+    struct extent extent = extent_of_small(reader->object);
     assert(reader->end <= extent.bytes);
     locate(reader, &extent, fetch);
     TRY(context_buf(io, reader->context, fetch->stored_bytes, &fetch->buf));
     memcpy(fetch->buf->data, reader->object->inline_bytes.data + fetch->stored_offset,
            fetch->stored_bytes);
     return s3_error_from(decode(reader, &extent, fetch), "object read");
+}
+
+/* The whole version is read whatever the range, because its checksum covers all of it. */
+static enum err fetch_packed(struct io *io, struct object_reader *reader, struct fetch *fetch)
+{
+    const struct object *object = reader->object;
+    struct extent extent = extent_of_small(object);
+    fetch->stored_offset = 0;
+    fetch->stored_bytes = extent.ref.bytes;
+    TRY(read_stored(io, reader->context->gateway, &object->blocks[0], object->pack.offset, fetch));
+    TRY(packed_bytes_check(&object->pack,
+                           buf_slice(fetch->buf, fetch->offset, fetch->stored_bytes)));
+    return decode(reader, &extent, fetch);
 }
 
 static enum err fetch_block(struct io *io, struct object_reader *reader, struct fetch *fetch)
@@ -285,6 +303,8 @@ static enum s3_error fetch_next(struct io *io, struct object_reader *reader, str
         return S3_OK;
     if (reader->object->layout == LAYOUT_INLINE) {
         TRY(fetch_inline(io, reader, fetch));
+    } else if (reader->object->layout == LAYOUT_PACKED) {
+        TRY(s3_error_from(fetch_packed(io, reader, fetch), "object read"));
     } else {
         TRY(s3_error_from(fetch_block(io, reader, fetch), "object read"));
     }

@@ -225,7 +225,7 @@ static enum s3_error answer(struct io *io, struct context *context, const struct
 static bool shares_blocks(const struct copy *copy, const struct object *source,
                           const struct encryption *encryption)
 {
-    if (source->storage_class != copy->storage_class && source->layout != LAYOUT_INLINE)
+    if (source->storage_class != copy->storage_class && !layout_is_small(source->layout))
         return false;
     /* The sums of the whole, derived from those of the parts, would give the content away. */
     if (encryption_hides_digests(encryption) && source->etag.part_count > 0)

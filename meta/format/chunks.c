@@ -1,5 +1,6 @@
 /* See meta/chunks.h. */
 #include "meta/chunks.h"
+#include "base/crc.h"
 #include "base/mem.h"
 #include <assert.h>
 
@@ -27,15 +28,31 @@ struct extent_page *extents_of_blocks(const struct object *object, uint64_t offs
     for (uint32_t i = 0; i < object->block_count && page->count < max; i++) {
         extent = extent_after(&extent, object->blocks[i], object->encryption.bytes > 0,
                               i + 1 == object->block_count);
+        if (object->layout == LAYOUT_PACKED)
+            extent.bytes = (uint32_t)object->bytes;
         if (extent.offset + extent.bytes > offset)
             page->extents[page->count++] = extent;
     }
     return page;
 }
 
-struct extent extent_of_inline(const struct object *object)
+struct extent extent_of_small(const struct object *object)
 {
-    assert(object->layout == LAYOUT_INLINE);
-    struct block_ref ref = {.bytes = (uint32_t)object->inline_bytes.bytes};
+    assert(layout_is_small(object->layout));
+    struct block_ref ref = {.bytes = (uint32_t)chunks_bytes_of(object->bytes, object->encryption)};
     return extent_after(&(struct extent){.offset = 0}, ref, object->encryption.bytes > 0, true);
+}
+
+bool pack_slot_fits(const struct pack_slot *slot, uint64_t bytes, struct slice encryption,
+                    const struct block_ref *pack)
+{
+    return bytes > 0 && bytes <= META_INLINE_BYTES_MAX &&
+           slot->offset + chunks_bytes_of(bytes, encryption) <= pack->bytes;
+}
+
+enum err packed_bytes_check(const struct pack_slot *slot, struct slice stored)
+{
+    if (crc32c_update(0, stored) != slot->crc)
+        return FAIL(ERR_CORRUPT, "packed object has a wrong checksum offset=%u", slot->offset);
+    return OK;
 }

@@ -81,6 +81,12 @@ void codec_block_ref(struct codec *codec, struct block_ref *ref)
         codec_fail(codec);
 }
 
+void codec_pack_slot(struct codec *codec, struct pack_slot *slot)
+{
+    CODEC_NUMBER(codec, slot->offset, META_BLOCK_BYTES_MAX);
+    CODEC_NUMBER(codec, slot->crc, UINT32_MAX);
+}
+
 void codec_etag(struct codec *codec, struct object_etag *etag)
 {
     codec_raw(codec, etag->md5, sizeof etag->md5);

@@ -6,6 +6,7 @@
 #include "meta/types.h"
 
 void codec_block_ref(struct codec *codec, struct block_ref *ref);
+void codec_pack_slot(struct codec *codec, struct pack_slot *slot);
 void codec_etag(struct codec *codec, struct object_etag *etag);
 void codec_checksum(struct codec *codec, struct object_checksum *checksum);
 void codec_lock(struct codec *codec, struct object_lock *lock);

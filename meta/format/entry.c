@@ -383,6 +383,25 @@ static void walk_relocate(struct codec *codec, struct command *command)
     }
 }
 
+static void walk_pack(struct codec *codec, struct command *command)
+{
+    struct pack_commit *pack = &command->pack;
+    codec_number(codec, &pack->bucket_id, UINT64_MAX);
+    codec_number(codec, &pack->intent, UINT64_MAX);
+    codec_number(codec, &pack->block.volume, UINT64_MAX);
+    codec_number(codec, &pack->block.sequence, UINT64_MAX);
+    codec_count(codec, &pack->count, PACK_COMMIT_MEMBERS_MAX, 6);
+    pack->members =
+        command_array(codec, command, pack->count, sizeof *pack->members, pack->members);
+    for (uint32_t i = 0; i < pack->count; i++) {
+        struct pack_member *member = &pack->members[i];
+        walk_key(codec, &member->key);
+        codec_number(codec, &member->stamp, UINT64_MAX);
+        CODEC_NUMBER(codec, member->bytes, META_INLINE_ENCRYPTED_BYTES_MAX);
+        codec_pack_slot(codec, &member->slot);
+    }
+}
+
 static void walk_quota(struct codec *codec, struct quota_change *change)
 {
     codec_number(codec, &change->bucket_id, UINT64_MAX);
@@ -627,6 +646,10 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_EVENT_ACCESS:
         codec_event(codec, &command->event);
         return;
+    case COMMAND_PACK_COMMIT:
+        walk_pack(codec, command);
+        return;
+    case COMMAND_PACK_QUEUE_BUILD:
     case COMMAND_EXPAND:
     case COMMAND_USAGE_COUNT:
         return;

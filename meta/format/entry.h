@@ -12,6 +12,7 @@
 #include "event_rows.h"
 #include "meta/client.h"
 #include "meta/expire.h"
+#include "meta/pack.h"
 #include "meta/quota.h"
 #include "meta/reencode.h"
 #include "meta/relocate.h"
@@ -124,6 +125,8 @@ enum command_type {
     COMMAND_EVENT_ACK = 114,
     COMMAND_EVENT_DISCARD = 115,
     COMMAND_EVENT_ACCESS = 116,
+    COMMAND_PACK_QUEUE_BUILD = 117, /* a bounded step; feature level 9 */
+    COMMAND_PACK_COMMIT = 118,      /* feature level 9 */
 };
 
 /* Feature level 8: any command with the origin of its event. It is decoded as that command:
@@ -326,6 +329,7 @@ struct command {
         struct command_delete delete;
         struct expire_request expire;
         struct relocation relocate; /* owns its blocks after decoding */
+        struct pack_commit pack;    /* owns its members after decoding */
         struct quota_change quota;
         struct command_upload upload;
         struct command_tag tag;

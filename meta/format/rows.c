@@ -1,5 +1,6 @@
 /* Keys and values of the tables. */
 #include "rows.h"
+#include "meta/chunks.h"
 #include <assert.h>
 
 /* --- keys --- */
@@ -96,6 +97,15 @@ struct row_key row_key_upload(uint64_t bucket_id, struct slice name, uint64_t up
     struct row_key key = row_key_name_prefix(TABLE_UPLOAD, bucket_id, name);
     key_append(&key, "", 1);
     key_append_u64(&key, upload_id);
+    return key;
+}
+
+struct row_key row_key_pack_queue(enum row_table table, uint64_t bucket_id, struct slice name,
+                                  uint64_t stamp)
+{
+    struct row_key key = row_key_name_prefix(table, bucket_id, name);
+    key_append(&key, "", 1);
+    key_append_u64(&key, stamp);
     return key;
 }
 
@@ -248,10 +258,20 @@ static void walk_version_head(struct codec *codec, struct version_row *row)
     codec_checksum(codec, &row->checksum);
 }
 
+static void walk_packed(struct codec *codec, struct version_row *row)
+{
+    codec_pack_slot(codec, &row->pack);
+    struct block_ref pack = {.bytes = 0};
+    if (row_block_count(row->blocks) == 1)
+        pack = row_block(row->blocks, 0);
+    if (!pack_slot_fits(&row->pack, row->bytes, row->encryption, &pack))
+        codec_fail(codec);
+}
+
 static void walk_version_row(struct codec *codec, struct version_row *row)
 {
     walk_version_head(codec, row);
-    CODEC_NUMBER(codec, row->layout, LAYOUT_PARTS);
+    CODEC_NUMBER(codec, row->layout, LAYOUT_PACKED);
     codec_number(codec, &row->origin_session, UINT64_MAX);
     codec_number(codec, &row->origin_sequence, UINT64_MAX);
     codec_number(codec, &row->upload_id, UINT64_MAX);
@@ -261,6 +281,8 @@ static void walk_version_row(struct codec *codec, struct version_row *row)
     codec_slice(codec, &row->attributes, META_ATTRIBUTES_BYTES_MAX);
     codec_slice(codec, &row->tags, META_TAGS_BYTES_MAX);
     walk_blocks(codec, &row->blocks);
+    if (row->layout == LAYOUT_PACKED)
+        walk_packed(codec, row);
     if (codec_reading(codec) && row->layout == 0)
         codec_fail(codec);
 }
@@ -370,6 +392,20 @@ static void walk_job_row(struct codec *codec, struct job_row *row)
     codec_slice(codec, &row->kept, META_PARTS_MAX / 8 + 1);
     bool has_bits = row->kind == JOB_LEFTOVER;
     if (codec_reading(codec) && (row->kind == 0 || has_bits != (row->kept.bytes > 0)))
+        codec_fail(codec);
+}
+
+static void walk_pack_queue_row(struct codec *codec, struct pack_queue_row *row)
+{
+    codec_number(codec, &row->queued_ms, UINT64_MAX);
+    CODEC_NUMBER(codec, row->inline_bytes, META_INLINE_ENCRYPTED_BYTES_MAX);
+}
+
+static void walk_pack_row(struct codec *codec, struct pack_row *row)
+{
+    CODEC_NUMBER(codec, row->state, PACK_SPARSE);
+    codec_number(codec, &row->live_bytes, UINT64_MAX);
+    if (row->state == 0 || row->live_bytes == 0)
         codec_fail(codec);
 }
 

@@ -58,6 +58,10 @@ enum row_table {
     TABLE_EVENT_TARGET = 0x55, /* event_rows.h, as are the next two */
     TABLE_EVENT_CONFIG = 0x56,
     TABLE_EVENT = 0x57,
+    TABLE_PACK_BUILD = 0x58, /* state_pack.h, as are the next three */
+    TABLE_PACK_QUEUE = 0x59,
+    TABLE_PACK = 0x5a,
+    TABLE_REPACK_QUEUE = 0x5b,
 };
 
 enum {
@@ -113,6 +117,8 @@ struct row_key row_key_null(uint64_t bucket_id, struct slice key);
 /* Newer ones come first. */
 struct row_key row_key_history(uint64_t bucket_id, struct slice key, uint64_t stamp);
 struct row_key row_key_upload(uint64_t bucket_id, struct slice key, uint64_t upload_id);
+struct row_key row_key_pack_queue(enum row_table table, uint64_t bucket_id, struct slice key,
+                                  uint64_t stamp);
 struct row_key row_key_part(uint64_t upload_id, uint32_t number);
 
 enum referrer_kind {
@@ -206,12 +212,13 @@ struct version_row {
     struct block_id write_id;
     struct slice attributes, tags, acl;
     struct slice encryption; /* as in struct object */
-    struct slice blocks;     /* LAYOUT_BLOCKS: BLOCK_REF_BYTES each */
+    struct slice blocks;     /* LAYOUT_BLOCKS: BLOCK_REF_BYTES each. LAYOUT_PACKED: the pack */
+    struct pack_slot pack;   /* LAYOUT_PACKED */
 };
-/* False for an inline or empty version, whose storage class is only a name. */
+/* False for an inline, packed or empty version, whose storage class is only a name. */
 static inline bool version_row_has_blocks(const struct version_row *row)
 {
-    return row->layout != LAYOUT_INLINE && row->bytes > 0;
+    return !layout_is_small(row->layout) && row->bytes > 0;
 }
 /* The current version of a key is the one that is meant. */
 static inline bool version_row_is_meant(const struct version_row *current,
@@ -261,6 +268,19 @@ struct job_row {
     uint32_t cursor;   /* JOB_LEFTOVER: part numbers up to this one are done */
     struct slice kept; /* JOB_LEFTOVER: bit per part number */
 };
+struct pack_queue_row {
+    uint64_t queued_ms;
+    uint32_t inline_bytes; /* 0: the version is in a sparse pack */
+};
+enum pack_state {
+    PACK_FILLING = 1, /* its intent is open, so it may gain members */
+    PACK_DENSE = 2,
+    PACK_SPARSE = 3, /* less than half was live at some time; its members are queued */
+};
+struct pack_row {
+    enum pack_state state;
+    uint64_t live_bytes; /* the sum over its members, copies included; never 0 */
+};
 
 /* One pair per row type. Encoders append; the caller's `out` is large enough
  * (ROW_VALUE_BYTES_MAX). Decoders answer ERR_CORRUPT or ERR_UNSUPPORTED. */
@@ -279,7 +299,9 @@ struct job_row {
     X(manifest_row)                                                                                \
     X(referrer_row)                                                                                \
     X(intent_row)                                                                                  \
-    X(job_row)
+    X(job_row)                                                                                     \
+    X(pack_queue_row)                                                                              \
+    X(pack_row)
 #define DECLARE_ROW(type)                                                                          \
     void type##_encode(struct bytes *out, const struct type *row);                                 \
     enum err type##_decode(struct slice value, struct type *out_row);

@@ -4,6 +4,7 @@
 #include "base/encode.h"
 #include "base/mem.h"
 #include "meta/client.h"
+#include "meta/pack.h"
 
 void object_free(struct object *object)
 {
@@ -61,3 +62,10 @@ DEFINE_PAGE_FREE(volume_page, volumes)
 DEFINE_PAGE_FREE(free_page, entries)
 DEFINE_PAGE_FREE(drive_page, drives)
 DEFINE_PAGE_FREE(block_page, blocks)
+
+void pack_queue_page_free(struct pack_queue_page *page)
+{
+    if (page != NULL)
+        bytes_deinit(&page->keys);
+    mem_free(page);
+}

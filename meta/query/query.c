@@ -7,6 +7,7 @@
 #include "query_cluster.h"
 #include "query_event.h"
 #include "query_object.h"
+#include "query_pack.h"
 #include "query_usage.h"
 #include "query_volume.h"
 
@@ -47,6 +48,8 @@ static const struct query_type *const types[] = {
 
     [70] = &target_find_query,    [71] = &target_list_query,       [72] = &target_buckets_query,
     [73] = &event_queue_query,    [74] = &event_feed_query,
+
+    [90] = &pack_queue_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

@@ -25,7 +25,9 @@ static void walk_object(struct codec *codec, struct object *object)
     codec_slice(codec, &object->acl, META_ACL_BYTES_MAX);
     CODEC_NUMBER(codec, object->storage_class, STORAGE_CLASS_COUNT - 1);
     codec_slice(codec, &object->encryption, META_ENCRYPTION_BYTES_MAX);
-    CODEC_NUMBER(codec, object->layout, LAYOUT_PARTS);
+    CODEC_NUMBER(codec, object->layout, LAYOUT_PACKED);
+    if (object->layout == LAYOUT_PACKED)
+        codec_pack_slot(codec, &object->pack);
     codec_number(codec, &object->upload_id, UINT64_MAX);
     codec_number(codec, &object->manifest, UINT64_MAX);
     codec_number(codec, &object->write_id.volume, UINT64_MAX);
@@ -33,9 +35,12 @@ static void walk_object(struct codec *codec, struct object *object)
     codec_slice(codec, &object->inline_bytes, META_INLINE_ENCRYPTED_BYTES_MAX);
 }
 
-/* Readers index the inline bytes by the size of the object. */
+/* Readers index the inline bytes, or the pack, by the size of the object. */
 static bool is_consistent(const struct object *object, bool inline_too)
 {
+    if (object->layout == LAYOUT_PACKED)
+        return object->block_count == 1 &&
+               pack_slot_fits(&object->pack, object->bytes, object->encryption, &object->blocks[0]);
     if (!inline_too || object->layout != LAYOUT_INLINE || object->bytes == 0)
         return object->layout != 0;
     if (object->bytes > META_INLINE_ENCRYPTED_BYTES_MAX)

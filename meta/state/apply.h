@@ -62,7 +62,8 @@ enum err apply_object_delete(struct change *change, const struct command_delete 
 enum err apply_object_tag(struct change *change, const struct command_tag *command);
 enum err apply_version_acl(struct change *change, const struct command_acl *command);
 /* Give up what a version refers to. */
-enum err version_release(struct change *change, uint64_t bucket_id, const struct version_row *row);
+enum err version_release(struct change *change, uint64_t bucket_id, struct slice key,
+                         const struct version_row *row);
 
 /* The current version of a key, held together with the bytes it was decoded from. */
 struct version {

@@ -23,7 +23,8 @@ struct open_buckets {
     /* Kinds of configuration, a bit each, that some bucket ever had: read by every thread, who need
      * not ask for others. */
     _Atomic uint32_t config_kinds;
-    _Atomic bool any_quota; /* likewise */
+    _Atomic bool any_quota;                /* likewise */
+    bool knows_pack_queue, has_pack_queue; /* whether the row of TABLE_PACK_BUILD exists */
 };
 
 /* Neighbouring block ids that the store has as unwritten: nothing refers to them, and their lease

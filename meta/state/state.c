@@ -9,6 +9,7 @@
 #include "session.h"
 #include "state_backup.h"
 #include "state_events.h"
+#include "state_pack.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
 #include "state_removal.h"
@@ -315,6 +316,10 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_rewrap(change, &command->rewrap);
     case COMMAND_RELOCATE:
         return apply_relocate(change, &command->relocate);
+    case COMMAND_PACK_QUEUE_BUILD:
+        return apply_pack_queue_build(change);
+    case COMMAND_PACK_COMMIT:
+        return apply_pack_commit(change, &command->pack);
     case COMMAND_VERSION_LOCK:
         return apply_version_lock(change, &command->lock);
     case COMMAND_OBJECT_TAG:

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "meta/chunks.h"
 #include "state_backup.h"
+#include "state_pack.h"
 #include "state_recovery.h"
 #include "state_volume.h"
 #include <inttypes.h>
@@ -311,7 +312,7 @@ static enum err intent_end(struct change *change, uint64_t intent)
         if (change_check(change, block_row_decode(scan.value, &ref)) != OK)
             break;
         change_delete_at(change, scan.key);
-        if (reference_drop(change, &ref, owner) != OK)
+        if (reference_drop(change, &ref, owner) != OK || pack_finish(change, &ref) != OK)
             break;
     }
     change_scan_deinit(&scan);

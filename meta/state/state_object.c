@@ -1,6 +1,7 @@
 /* Versions of objects: put, copy, tag, delete. */
 #include "apply.h"
 #include "state_events.h"
+#include "state_pack.h"
 #include "state_usage.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -67,15 +68,18 @@ static enum err manifest_unlink(struct change *change, uint64_t manifest, uint64
     return change->broken;
 }
 
-enum err version_release(struct change *change, uint64_t bucket_id, const struct version_row *row)
+enum err version_release(struct change *change, uint64_t bucket_id, struct slice key,
+                         const struct version_row *row)
 {
     switch (row->layout) {
     case LAYOUT_INLINE: {
-        struct row_key key = row_key_2(TABLE_INLINE, bucket_id, row->stamp);
+        struct row_key at = row_key_2(TABLE_INLINE, bucket_id, row->stamp);
         if (row->bytes > 0)
-            change_delete(change, &key);
-        return OK;
+            change_delete(change, &at);
+        return pack_dequeue_inline(change, bucket_id, key, row);
     }
+    case LAYOUT_PACKED:
+        return pack_remove_member(change, bucket_id, key, row);
     case LAYOUT_BLOCKS:
         return blocks_unlink(change, row->blocks,
                              (struct referrer){.kind = REFERRER_VERSION, .id = row->stamp});
@@ -118,6 +122,7 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
     };
     struct row_key row_key = row_key_current(bucket_id, key);
     CHANGE_WRITE(change, &row_key, version_row, row);
+    TRY(pack_enqueue_inline(change, bucket_id, key, row));
     if (old->exists)
         usage_note_version(change, bucket_id, &row_key, USAGE_REMOVE, &old->row);
     usage_note_version(change, bucket_id, &row_key, USAGE_ADD, row);
@@ -199,6 +204,8 @@ static enum err copy_contents(struct change *change, const struct command_copy *
         change_put(change, &to, &value);
         return OK;
     }
+    case LAYOUT_PACKED:
+        return pack_add_member(change, command->bucket_id, command->key, row);
     case LAYOUT_BLOCKS:
         return blocks_share(change, row->blocks, command->bucket_id, command->key,
                             (struct referrer){.kind = REFERRER_VERSION, .id = row->stamp});
@@ -304,7 +311,8 @@ static enum err delete_version(struct change *change, const struct command_delet
         result->deleted = old->exists;
         if (old->exists)
             event_note(change, EVENT_REMOVED_DELETE, command->bucket_id, command->key, &old->row);
-        return old->exists ? version_release(change, command->bucket_id, &old->row) : OK;
+        return old->exists ? version_release(change, command->bucket_id, command->key, &old->row)
+                           : OK;
     }
     result->kind = RESULT_VERSION_DELETED;
     result->version_deleted = (struct version_deleted){.existed = old->exists};

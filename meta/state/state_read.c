@@ -139,6 +139,7 @@ static struct object *object_build(uint64_t bucket_id, struct slice key,
         .layout = row->layout,
         .block_count = count,
         .blocks = count == 0 ? NULL : blocks,
+        .pack = row->pack,
         .upload_id = row->upload_id,
         .manifest = row->manifest,
         .write_id = row->write_id,
@@ -219,7 +220,7 @@ static enum err read_version(struct lane *lane, struct state *state, uint64_t bu
     return version_row_decode(bytes_slice(value), out_row);
 }
 
-/* ERR_STALE: the version was replaced between the two reads. */
+/* ERR_STALE: the version was replaced or packed between the two reads. */
 static enum err object_read(struct lane *lane, struct state *state, uint64_t bucket_id,
                             struct slice key, const struct version_ref *ref, bool inline_too,
                             struct object **out_object)
@@ -235,7 +236,7 @@ static enum err object_read(struct lane *lane, struct state *state, uint64_t buc
         if (err != OK)
             return err == ERR_NOT_FOUND ? ERR_STALE : err;
         TRY(bytes_row_decode(bytes_slice(&inline_value), &inline_bytes));
-        uint64_t expected = row.encryption.bytes > 0 ? chunks_stored_bytes(row.bytes) : row.bytes;
+        uint64_t expected = chunks_bytes_of(row.bytes, row.encryption);
         if (inline_bytes.bytes != expected)
             return FAIL(ERR_CORRUPT, "inline data size mismatch bytes=%zu expected=%" PRIu64,
                         inline_bytes.bytes, expected);

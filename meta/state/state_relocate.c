@@ -124,7 +124,7 @@ static enum err relocate_version(struct change *change, const struct relocation 
             row.write_id = row_block(row.blocks, 0).id;
         }
         TRY(apply_intent_drop(change, command->intent));
-        TRY(version_release(change, command->reason.bucket_id, old));
+        TRY(version_release(change, command->reason.bucket_id, command->reason.key, old));
     }
     CHANGE_WRITE(change, key, version_row, &row);
     event_note(change, EVENT_TRANSITION, command->reason.bucket_id, command->reason.key, &row);

@@ -6,6 +6,7 @@
  * the key has its stamp. */
 #include "apply.h"
 #include "state_events.h"
+#include "state_pack.h"
 #include "state_usage.h"
 
 /* --- the history --- */
@@ -101,7 +102,7 @@ static enum err drop_kept_null(struct change *change, uint64_t bucket_id, struct
     if (!kept.exists)
         return OK;
     forget(change, bucket_id, key, &kept.row);
-    return version_release(change, bucket_id, &kept.row);
+    return version_release(change, bucket_id, key, &kept.row);
 }
 
 enum err version_make_way(struct change *change, uint64_t bucket_id, struct slice key,
@@ -111,7 +112,7 @@ enum err version_make_way(struct change *change, uint64_t bucket_id, struct slic
     if (versioning == VERSIONING_SUSPENDED && !replaces)
         TRY(drop_kept_null(change, bucket_id, key));
     if (replaces)
-        return version_release(change, bucket_id, &old->row);
+        return version_release(change, bucket_id, key, &old->row);
     if (old->exists)
         keep(change, bucket_id, key, &old->row);
     return OK;
@@ -222,6 +223,7 @@ static enum err promote(struct change *change, uint64_t bucket_id, struct slice 
         CHANGE_WRITE(change, &current, version_row, &row);
         usage_note_version(change, bucket_id, &current, USAGE_ADD, &row);
         forget(change, bucket_id, key, &row);
+        err = pack_enqueue_inline(change, bucket_id, key, &row); /* see build_step */
     }
     change_scan_deinit(&scan);
     return err != OK ? err : change->broken;
@@ -239,7 +241,7 @@ static enum err delete_found(struct change *change, const struct command_delete 
     } else {
         forget(change, command->bucket_id, command->key, row);
     }
-    TRY(version_release(change, command->bucket_id, row));
+    TRY(version_release(change, command->bucket_id, command->key, row));
     event_note(change, EVENT_REMOVED_DELETE, command->bucket_id, command->key, row);
     enum err err = was_current ? ERR_NOT_FOUND : change_has(change, &current);
     if (err == OK)

@@ -81,6 +81,8 @@ static enum err look(struct io *io, struct node *node, struct slice bucket_name,
         "blocks", (int)looked.blocks, "degraded_blocks", (int)looked.degraded, "unreadable_blocks",
         (int)looked.unreadable, "places", looked.shown, "redundancy",
         admin_describe_health(&health, looked.blocks == 0));
+    if (object->layout == LAYOUT_PACKED)
+        (void)json_object_set_new(*out_answer, "packed", json_true()); /* cannot fail */
     return OK;
 }
 

@@ -252,7 +252,7 @@ def test_without_metadata_the_records_say_whose_they_are(drive):
     small = ["empty", "inline", "one block"]
     extract_all([drive], but=small)
     status, out, errors = shale("extract", "-o", "-", drive, "bucket/inline")
-    assert (status, out) == (2, b"") and "stored only in the metadata" in errors
+    assert (status, out) == (2, b"") and "found only through the metadata" in errors
     # Two writes of it are there when the first was not collected yet; the newest is not told by a clock.
     status, out, errors = shale("extract", "--list", drive, "bucket/one block")
     assert status == 0

@@ -4,6 +4,7 @@
  * stored chunk is as large as a cell, so blocks, stripes and reads all consist of whole chunks. The
  * metadata records plaintext sizes and offsets; only `struct block_ref` counts stored bytes. */
 #pragma once
+#include "base/err.h"
 #include "meta/types.h"
 
 enum {
@@ -20,6 +21,12 @@ static inline uint64_t chunks_stored_bytes(uint64_t plain_bytes)
     return plain_bytes + count * CHUNK_TRAILER_BYTES;
 }
 
+/* The stored size of a version without parts, given its envelope, which may be empty. */
+static inline uint64_t chunks_bytes_of(uint64_t plain_bytes, struct slice encryption)
+{
+    return encryption.bytes > 0 ? chunks_stored_bytes(plain_bytes) : plain_bytes;
+}
+
 /* The inverse of chunks_stored_bytes. An incomplete trailer counts as no plaintext. */
 static inline uint64_t chunks_plain_bytes(uint64_t stored_bytes)
 {
@@ -33,8 +40,16 @@ static inline uint64_t chunks_plain_bytes(uint64_t stored_bytes)
 struct extent extent_after(const struct extent *previous, struct block_ref ref, bool encrypted,
                            bool ends_part);
 
-/* Up to `max` extents of a version that is not LAYOUT_PARTS, from the one with byte `offset`. */
+/* Up to `max` extents of a version that is not LAYOUT_PARTS, from the one with byte `offset`.
+ * That of a packed version names the whole pack, in which its bytes start at `object->pack`. */
 struct extent_page *extents_of_blocks(const struct object *object, uint64_t offset, uint32_t max);
 
-/* The inline bytes of a version, described as if they were its only block. */
-struct extent extent_of_inline(const struct object *object);
+/* The bytes of an inline or packed version, described as if they were its only block. */
+struct extent extent_of_small(const struct object *object);
+
+/* Whether a packed version of this plaintext size and envelope is valid and lies in its pack. */
+bool pack_slot_fits(const struct pack_slot *slot, uint64_t bytes, struct slice encryption,
+                    const struct block_ref *pack);
+
+/* Verify the stored bytes of a packed version, which were read from its pack. ERR_CORRUPT. */
+enum err packed_bytes_check(const struct pack_slot *slot, struct slice stored);

@@ -76,6 +76,17 @@ enum object_layout {
     LAYOUT_INLINE = 1, /* bytes in the state store; also the empty object */
     LAYOUT_BLOCKS = 2, /* block list in the version row */
     LAYOUT_PARTS = 3,  /* list of parts in manifest rows; each part keeps its blocks */
+    LAYOUT_PACKED = 4, /* was inline; bytes in a block shared with other versions (meta/pack.h) */
+};
+/* Such a version has at most META_INLINE_BYTES_MAX, and its storage class is only a name. */
+static inline bool layout_is_small(enum object_layout layout)
+{
+    return layout == LAYOUT_INLINE || layout == LAYOUT_PACKED;
+}
+
+/* Where the stored bytes of a packed version start in its pack, and their CRC32C. */
+struct pack_slot {
+    uint32_t offset, crc;
 };
 
 /* Whether a bucket keeps what is replaced or deleted. Numbers are stored. */
@@ -145,8 +156,9 @@ struct object {
      * inline bytes are chunks (meta/chunks.h), and `bytes` is the size of the plaintext. */
     struct slice encryption;
     enum object_layout layout;
-    uint32_t block_count; /* LAYOUT_BLOCKS */
+    uint32_t block_count; /* LAYOUT_BLOCKS. LAYOUT_PACKED: 1, the pack */
     const struct block_ref *blocks;
+    struct pack_slot pack;     /* LAYOUT_PACKED */
     uint64_t upload_id;        /* of the multipart upload that made it, else 0 */
     uint64_t manifest;         /* LAYOUT_PARTS: the upload whose parts it has, also of a copy */
     struct block_id write_id;  /* id of its first block, null when inline */

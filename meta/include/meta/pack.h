@@ -1,0 +1,73 @@
+/* Packs: blocks that hold the bytes of many small versions.
+ *
+ * A small version is written inline, and waits in the pack queue of its bucket. The packer
+ * (node/packer.c) writes queued versions into a block, stages the block under an intent, switches
+ * the versions to it in batches and drops the intent. Each version is then a referrer of the block.
+ * When less than half of a pack is live, its versions enter a second queue, to be repacked.
+ *
+ *     inline, queued --> packed --(pack is sparse)--> packed, queued --> packed elsewhere
+ *
+ * Packing changes nothing but the location of a version's bytes (I84). All of this needs
+ * FEATURE_LEVEL_9; below it the commands return ERR_UNSUPPORTED. */
+#pragma once
+#include "meta/client.h"
+
+enum {
+    PACK_INLINE_BYTES_MAX = 1 << 10, /* a version of up to this size stays inline */
+    PACK_BYTES_MAX = 8 << 20,
+    PACK_COMMIT_MEMBERS_MAX = 64, /* bounds the time for which one entry delays the next */
+    PACK_QUEUE_PAGE_MAX = 256,
+};
+
+/* One bounded step towards a complete queue of inline versions. From the first on, every write
+ * maintains the queue, and the steps add the versions that existed before. ERR_EXISTS: it is
+ * complete. */
+enum err meta_pack_queue_build(struct io *io, struct meta_client *client);
+
+struct pack_candidate {
+    struct slice key;
+    uint64_t stamp;
+    uint64_t queued_ms;
+    uint32_t inline_bytes; /* 0: the version is in a sparse pack */
+};
+struct pack_queue_page {
+    struct pack_candidate candidates[PACK_QUEUE_PAGE_MAX];
+    uint32_t count;
+    bool truncated;    /* continue after the last candidate */
+    struct bytes keys; /* what the candidates point to */
+};
+/* Accepts NULL. */
+void pack_queue_page_free(struct pack_queue_page *page);
+DEFINE_AUTO(pack_queue_page, pack_queue_page_free)
+
+struct pack_queue_position {
+    bool repack; /* the queue of versions in sparse packs, instead of that of inline ones */
+    uint64_t bucket_id;
+    struct slice key; /* empty: before the first version of the bucket */
+    uint64_t stamp;
+};
+/* The queued versions of a bucket that follow a position, by key and then by stamp. */
+enum err meta_pack_queue_list(struct io *io, struct meta_client *client,
+                              const struct pack_queue_position *after,
+                              struct pack_queue_page **out_page);
+
+struct pack_member {
+    struct slice key;
+    uint64_t stamp;
+    uint32_t bytes; /* stored */
+    struct pack_slot slot;
+};
+struct pack_commit {
+    uint64_t bucket_id;
+    uint64_t intent; /* holds `block`, and stays open */
+    struct block_id block;
+    struct pack_member *members;
+    uint32_t count; /* PACK_COMMIT_MEMBERS_MAX at most */
+};
+/* Switch the members to the block and release their former location. A member that is no longer
+ * queued is skipped. On an error none is switched.
+ * ERR_STALE_EPOCH  the intent is gone, or does not hold the block
+ * ERR_INVALID      the block lacks shards, or a member lies outside it or differs from its version
+ *                  in length or checksum */
+enum err meta_pack_commit(struct io *io, struct meta_client *client,
+                          const struct pack_commit *commit);

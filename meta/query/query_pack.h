@@ -1,0 +1,10 @@
+/* The query of the pack queues; see meta/pack.h. */
+#pragma once
+#include "meta/pack.h"
+#include "query.h"
+
+struct pack_queue_query {
+    struct pack_queue_position after;
+    struct pack_queue_page *page;
+};
+extern const struct query_type pack_queue_query;

@@ -1,0 +1,366 @@
+/* See state_pack.h. */
+#include "state_pack.h"
+
+#include "base/crc.h"
+#include "meta/chunks.h"
+#include "read.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum { BUILD_ROWS_PER_ENTRY = 1024 };
+
+/* --- the queues --- */
+
+static bool is_packable(const struct version_row *row)
+{
+    return row->layout == LAYOUT_INLINE && row->bytes > PACK_INLINE_BYTES_MAX;
+}
+
+/* The stored size of an inline or packed version. */
+static uint32_t member_bytes(const struct version_row *row)
+{
+    assert(row->bytes <= META_INLINE_BYTES_MAX);
+    return (uint32_t)chunks_bytes_of(row->bytes, row->encryption);
+}
+
+/* The row that an inline or packed version has while it is queued. */
+static struct row_key queue_key(uint64_t bucket_id, struct slice key, const struct version_row *row)
+{
+    enum row_table table = row->layout == LAYOUT_PACKED ? TABLE_REPACK_QUEUE : TABLE_PACK_QUEUE;
+    return row_key_pack_queue(table, bucket_id, key, row->stamp);
+}
+
+static void enqueue(struct change *change, uint64_t bucket_id, struct slice key,
+                    const struct version_row *row, uint64_t queued_ms)
+{
+    struct row_key at = queue_key(bucket_id, key, row);
+    struct pack_queue_row queued = {.queued_ms = queued_ms,
+                                    .inline_bytes =
+                                        row->layout == LAYOUT_INLINE ? member_bytes(row) : 0};
+    CHANGE_WRITE(change, &at, pack_queue_row, &queued);
+}
+
+static void dequeue(struct change *change, uint64_t bucket_id, struct slice key,
+                    const struct version_row *row)
+{
+    struct row_key at = queue_key(bucket_id, key, row);
+    change_delete(change, &at);
+}
+
+/* Every small PUT asks, so the answer is cached. */
+static enum err queue_exists(struct change *change, bool *out_exists)
+{
+    struct open_buckets *cache = change->open_buckets;
+    if (!cache->knows_pack_queue) {
+        struct row_key key = row_key_table(TABLE_PACK_BUILD);
+        enum err err = change_has(change, &key);
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
+        cache->has_pack_queue = err == OK;
+        cache->knows_pack_queue = true;
+    }
+    *out_exists = cache->has_pack_queue;
+    return OK;
+}
+
+enum err pack_enqueue_inline(struct change *change, uint64_t bucket_id, struct slice key,
+                             const struct version_row *row)
+{
+    bool exists = false;
+    if (is_packable(row))
+        TRY(queue_exists(change, &exists));
+    if (exists)
+        enqueue(change, bucket_id, key, row, change->wall_ms);
+    return OK;
+}
+
+enum err pack_dequeue_inline(struct change *change, uint64_t bucket_id, struct slice key,
+                             const struct version_row *row)
+{
+    bool exists = false;
+    if (is_packable(row))
+        TRY(queue_exists(change, &exists));
+    if (exists)
+        dequeue(change, bucket_id, key, row);
+    return OK;
+}
+
+static enum err enqueue_scanned(struct change *change, enum row_table table,
+                                const struct change_scan *scan)
+{
+    struct version_row row;
+    struct slice key;
+    uint64_t bucket_id = 0;
+    uint64_t inverted_stamp = 0;
+    TRY(version_row_decode(scan->value, &row));
+    if (!is_packable(&row))
+        return OK;
+    TRY(row_key_read_name(scan->key, table, &key, table == TABLE_HISTORY ? &inverted_stamp : NULL));
+    TRY(row_key_read_numbers(slice_first(scan->key, 1 + sizeof bucket_id), table, 1, &bucket_id));
+    enqueue(change, bucket_id, key, &row, row.modified_ms);
+    return OK;
+}
+
+/* Queue the versions after *cursor in its table, and advance it; bytes 0: both tables are done. The
+ * history comes last, so a version that moves there is still found. One that moves back is queued
+ * by the entry that moves it. */
+static enum err build_step(struct change *change, struct row_key *cursor)
+{
+    enum row_table table = (enum row_table)cursor->data[0];
+    if (table != TABLE_CURRENT && table != TABLE_HISTORY)
+        return change_check(change, FAIL(ERR_CORRUPT, "invalid cursor of the pack queue"));
+    struct row_key prefix = row_key_table(table);
+    struct change_scan scan;
+    uint32_t rows = 0;
+    change_scan_init(&scan, change, &prefix);
+    change_scan_after(&scan, cursor);
+    while (rows < BUILD_ROWS_PER_ENTRY && change_scan_next(&scan) &&
+           change_check(change, enqueue_scanned(change, table, &scan)) == OK)
+        rows++;
+    *cursor = rows == BUILD_ROWS_PER_ENTRY ? scan.last
+              : table == TABLE_CURRENT     ? row_key_table(TABLE_HISTORY)
+                                           : (struct row_key){.bytes = 0};
+    change_scan_deinit(&scan);
+    return change->broken;
+}
+
+enum err apply_pack_queue_build(struct change *change)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_table(TABLE_PACK_BUILD);
+    struct row_key cursor = row_key_table(TABLE_CURRENT);
+    struct slice stored = {0};
+    enum err err = CHANGE_READ(change, &key, bytes_row, &value, &stored);
+    if (err != ERR_NOT_FOUND) {
+        TRY(err);
+        if (stored.bytes == 0)
+            return FAIL(ERR_EXISTS, "the pack queue is complete");
+        if (stored.bytes > sizeof cursor.data)
+            return change_check(change, FAIL(ERR_CORRUPT, "cursor of the pack queue is too long"));
+        memcpy(cursor.data, stored.data, stored.bytes);
+        cursor.bytes = stored.bytes;
+    }
+    TRY(build_step(change, &cursor));
+    CHANGE_WRITE(change, &key, bytes_row, row_key_slice(&cursor));
+    change->open_buckets->knows_pack_queue = false;
+    return OK;
+}
+
+/* --- members --- */
+
+static struct row_key pack_key(struct block_id id)
+{
+    return row_key_2(TABLE_PACK, id.volume, id.sequence);
+}
+
+/* ERR_NOT_FOUND: the block has no members. */
+static enum err pack_read(struct change *change, struct block_id id, struct pack_row *out_row)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = pack_key(id);
+    return CHANGE_READ(change, &key, pack_row, &value, out_row);
+}
+
+static enum err enqueue_referrer(struct change *change, const struct change_scan *scan)
+{
+    struct referrer_row row;
+    TRY(referrer_row_decode(scan->value, &row));
+    struct decoder in = decoder_of(slice_skip(scan->key, scan->prefix.bytes));
+    struct version_row member = {.stamp = decode_key_u64(&in), .layout = LAYOUT_PACKED};
+    TRY(decode_finish(&in, "referrer key"));
+    enqueue(change, row.bucket_id, row.key, &member, change->wall_ms);
+    return OK;
+}
+
+/* Less than half of the pack is live and copies count, so there are fewer than 4,096 members. */
+static enum err enqueue_members(struct change *change, struct block_id id)
+{
+    struct row_key prefix = row_key_referrer(id, (struct referrer){.kind = REFERRER_VERSION});
+    prefix.bytes -= sizeof(uint64_t);
+    struct change_scan scan;
+    change_scan_init(&scan, change, &prefix);
+    while (change_scan_next(&scan))
+        (void)change_check(change, enqueue_referrer(change, &scan)); /* ends the scan */
+    change_scan_deinit(&scan);
+    return change->broken;
+}
+
+static enum err pack_write(struct change *change, const struct block_ref *block,
+                           struct pack_row pack)
+{
+    assert(pack.live_bytes > 0);
+    if (pack.state == PACK_DENSE && 2 * pack.live_bytes < block->bytes) {
+        pack.state = PACK_SPARSE;
+        TRY(enqueue_members(change, block->id));
+    }
+    struct row_key key = pack_key(block->id);
+    CHANGE_WRITE(change, &key, pack_row, &pack);
+    return OK;
+}
+
+static struct referrer referrer_of(const struct version_row *row)
+{
+    return (struct referrer){.kind = REFERRER_VERSION, .id = row->stamp};
+}
+
+enum err pack_add_member(struct change *change, uint64_t bucket_id, struct slice key,
+                         const struct version_row *row)
+{
+    assert(row->layout == LAYOUT_PACKED);
+    struct block_ref block = row_block(row->blocks, 0);
+    struct pack_row pack;
+    enum err err = pack_read(change, block.id, &pack);
+    if (err == ERR_NOT_FOUND)
+        pack = (struct pack_row){.state = PACK_FILLING};
+    else
+        TRY(err);
+    TRY(blocks_share(change, row->blocks, bucket_id, key, referrer_of(row)));
+    if (pack.state == PACK_SPARSE)
+        enqueue(change, bucket_id, key, row, change->wall_ms);
+    pack.live_bytes += member_bytes(row);
+    return pack_write(change, &block, pack);
+}
+
+enum err pack_remove_member(struct change *change, uint64_t bucket_id, struct slice key,
+                            const struct version_row *row)
+{
+    assert(row->layout == LAYOUT_PACKED);
+    struct block_ref block = row_block(row->blocks, 0);
+    struct pack_row pack;
+    if (pack_read(change, block.id, &pack) != OK || pack.live_bytes < member_bytes(row))
+        return change_check(change, FAIL(ERR_CORRUPT, "pack does not count its member"));
+    if (pack.state == PACK_SPARSE)
+        dequeue(change, bucket_id, key, row);
+    pack.live_bytes -= member_bytes(row);
+    if (pack.live_bytes == 0) {
+        struct row_key at = pack_key(block.id);
+        change_delete(change, &at);
+        return blocks_unlink(change, row->blocks, referrer_of(row));
+    }
+    /* Other members remain. Searching for one would step over the tombstones of all former ones. */
+    struct row_key referrer = row_key_referrer(block.id, referrer_of(row));
+    change_delete(change, &referrer);
+    return pack_write(change, &block, pack);
+}
+
+enum err pack_finish(struct change *change, const struct block_ref *block)
+{
+    struct pack_row pack;
+    enum err err = pack_read(change, block->id, &pack);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    pack.state = PACK_DENSE;
+    return pack_write(change, block, pack);
+}
+
+/* --- committing --- */
+
+static enum err crc_of_version(struct change *change, uint64_t bucket_id,
+                               const struct version_row *row, uint32_t *out_crc)
+{
+    if (row->layout == LAYOUT_PACKED) {
+        *out_crc = row->pack.crc;
+        return OK;
+    }
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_2(TABLE_INLINE, bucket_id, row->stamp);
+    struct slice stored = {0};
+    if (CHANGE_READ(change, &key, bytes_row, &value, &stored) != OK)
+        return change_check(change, FAIL(ERR_CORRUPT, "version without its inline bytes"));
+    *out_crc = crc32c_update(0, stored);
+    return OK;
+}
+
+/* The row is the one that the version has now, so tags, locks and envelopes that changed since the
+ * packer read it are kept. Its size and table stay the same, and so does the bucket's usage. */
+static enum err move_member(struct change *change, uint64_t bucket_id, struct slice blocks,
+                            const struct pack_member *member)
+{
+    AUTO_VALUE(version) version = {.exists = false};
+    struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = member->stamp};
+    struct row_key at;
+    TRY(version_find(change, bucket_id, member->key, &ref, &version, &at));
+    if (!version.exists)
+        return OK;
+    struct row_key queued = queue_key(bucket_id, member->key, &version.row);
+    enum err err = change_has(change, &queued);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    uint32_t crc = 0;
+    TRY(crc_of_version(change, bucket_id, &version.row, &crc));
+    if (member->bytes != member_bytes(&version.row) || member->slot.crc != crc)
+        return FAIL(ERR_INVALID, "packed bytes differ from the version stamp=%" PRIu64,
+                    member->stamp);
+    TRY(version_release(change, bucket_id, member->key, &version.row));
+    struct version_row row = version.row;
+    row.layout = LAYOUT_PACKED;
+    row.blocks = blocks;
+    row.pack = member->slot;
+    CHANGE_WRITE(change, &at, version_row, &row);
+    return pack_add_member(change, bucket_id, member->key, &row);
+}
+
+enum err apply_pack_commit(struct change *change, const struct pack_commit *command)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key staged = row_key_3(TABLE_INTENT_BLOCK, command->intent, command->block.volume,
+                                      command->block.sequence);
+    struct block_ref block;
+    enum err err = CHANGE_READ(change, &staged, block_row, &value, &block);
+    if (err == ERR_NOT_FOUND)
+        return FAIL(ERR_STALE_EPOCH, "pack is not staged under intent=%" PRIu64, command->intent);
+    TRY(err);
+    if (block.missing != 0 || block.bytes > PACK_BYTES_MAX)
+        return FAIL(ERR_INVALID, "invalid pack bytes=%u missing=%u", block.bytes, block.missing);
+    uint8_t blocks[BLOCK_REF_BYTES];
+    block_ref_store(blocks, &block);
+    for (uint32_t i = 0; i < command->count; i++) {
+        const struct pack_member *member = &command->members[i];
+        if ((uint64_t)member->slot.offset + member->bytes > block.bytes)
+            return FAIL(ERR_INVALID, "member lies outside its pack index=%u", i);
+        TRY(move_member(change, command->bucket_id, slice_of(blocks, sizeof blocks), member));
+    }
+    return OK;
+}
+
+/* --- reading the queue --- */
+
+static enum err add_candidate(struct pack_queue_page *page, enum row_table table, struct slice key,
+                              struct slice value)
+{
+    struct pack_candidate *candidate = &page->candidates[page->count++];
+    struct pack_queue_row row;
+    TRY(row_key_read_name(key, table, &candidate->key, &candidate->stamp));
+    TRY(pack_queue_row_decode(value, &row));
+    candidate->queued_ms = row.queued_ms;
+    candidate->inline_bytes = row.inline_bytes;
+    bytes_append(&page->keys, candidate->key);
+    return page->keys.overflow ? FAIL(ERR_CORRUPT, "queued key is too long") : OK;
+}
+
+enum err state_pack_queue_list(struct lane *lane, struct state *state,
+                               const struct pack_queue_position *after,
+                               struct pack_queue_page **out_page)
+{
+    AUTO(pack_queue_page) page = mem_new(struct pack_queue_page);
+    page->keys.max = (size_t)PACK_QUEUE_PAGE_MAX * META_KEY_BYTES_MAX;
+    enum row_table table = after->repack ? TABLE_REPACK_QUEUE : TABLE_PACK_QUEUE;
+    struct row_key prefix = row_key_1(table, after->bucket_id);
+    struct row_key from = row_key_pack_queue(table, after->bucket_id, after->key, after->stamp);
+    row_key_next_prefix(&from);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&from));
+    for (; kv_iterator_valid(iterator) && page->count < PACK_QUEUE_PAGE_MAX;
+         kv_iterator_next(iterator))
+        TRY(add_candidate(page, table, kv_iterator_key(iterator), kv_iterator_value(iterator)));
+    page->truncated = kv_iterator_valid(iterator);
+    TRY(kv_iterator_error(iterator));
+    const uint8_t *at = page->keys.data;
+    for (uint32_t i = 0; i < page->count; i++) {
+        page->candidates[i].key.data = at;
+        at += page->candidates[i].key.bytes;
+    }
+    *out_page = TAKE(page);
+    return OK;
+}

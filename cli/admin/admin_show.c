@@ -54,21 +54,45 @@ static const char *address_of(const json_t *host)
     return address[0] != '\0' ? address : "this host";
 }
 
+/* NULL if the host has all roles. */
+static const char *single_role_of(const json_t *host)
+{
+    const json_t *roles = json_object_get(host, "roles");
+    return json_array_size(roles) == 1 ? json_string_value(json_array_get(roles, 0)) : NULL;
+}
+
+/* With `role` NULL, the hosts that have any single role. */
+static size_t count_with_single_role(const json_t *hosts, const char *role)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *own = single_role_of(json_array_get(hosts, i));
+        count += own != NULL && (role == NULL || strcmp(own, role) == 0);
+    }
+    return count;
+}
+
 int admin_show_hosts(const json_t *answer, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 9};
+    bool shows_roles = count_with_single_role(json_object_get(answer, "hosts"), NULL) > 0;
+    AUTO_VALUE(table) table = {.columns = 9 + shows_roles};
     size_t index = 0;
     json_t *host = NULL;
     int status = 0;
     static const char *const titles[] = {"HOST",  "STATE", "DURATION", "ROUND TRIP", "LEADER",
                                          "VOTER", "ZONE",  "RACK",     "ERROR"};
-    for (unsigned i = 0; i < table.columns; i++)
+    for (unsigned i = 0; i < sizeof titles / sizeof titles[0]; i++) {
         table_add(&table, "%s", titles[i]);
+        if (i == 0 && shows_roles)
+            table_add(&table, "ROLE");
+    }
     json_array_foreach(json_object_get(answer, "hosts"), index, host)
     {
         char duration[TABLE_SIZE_BYTES];
         status = is_here(host) ? status : 1;
         table_add(&table, "%s", address_of(host));
+        if (shows_roles)
+            table_add(&table, "%s", single_role_of(host) != NULL ? single_role_of(host) : "all");
         const char *removal = text_of(host, "removal");
         table_add(&table, "%s%s%s", is_here(host) ? "online" : "offline",
                   removal[0] != '\0' ? ", " : "", removal);
@@ -182,12 +206,14 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         const char *state = text_of(drive, "state");
         sum->count++;
         sum->ok += strcmp(state, "ok") == 0 || strcmp(state, "draining") == 0;
-        sum->total_bytes += total;
-        sum->free_bytes += left;
+        bool metadata_only = is_set(drive, "metadata_only");
+        sum->total_bytes += metadata_only ? 0 : total;
+        sum->free_bytes += metadata_only ? 0 : left;
         table_add(table, "%s", host != NULL ? host : text_of(drive, "host"));
         table_add(table, "%s", text_of(drive, "directory"));
-        table_add(table, "%s%s%s", state, is_set(drive, "slow") ? ", slow" : "",
-                  is_set(drive, "saturated") ? ", saturated" : "");
+        table_add(table, "%s%s%s%s", state, is_set(drive, "slow") ? ", slow" : "",
+                  is_set(drive, "saturated") ? ", saturated" : "",
+                  metadata_only ? ", metadata only" : "");
         table_add(table, "%s", total > 0 ? table_size(total, size) : "");
         if (total > 0)
             table_add(table, "%.0f %%", 100 - 100 * (double)left / (double)total);
@@ -232,6 +258,11 @@ static int show_hosts_in_short(const json_t *hosts, FILE *out)
     }
     fprintf(out, "hosts   %zu of %zu online, leader: ", here, json_array_size(hosts));
     admin_print_text(out, leader);
+    size_t meta = count_with_single_role(hosts, "meta");
+    size_t storage = count_with_single_role(hosts, "storage");
+    if (meta + storage > 0)
+        fprintf(out, "; roles: %zu meta, %zu storage, %zu all", meta, storage,
+                json_array_size(hosts) - count_with_single_role(hosts, NULL));
     if (leaving > 0)
         fprintf(out, "; %zu being removed", leaving);
     fputc('\n', out);

@@ -310,8 +310,10 @@ static enum err learn_drives(struct io *io, struct storage *storage)
 {
     AUTO(drive_page) page = NULL;
     TRY(meta_drive_list(io, storage->meta, &page));
-    /* First, so that no drive is known before the roles of its host are. */
-    TRY(topology_refresh(io, storage, page));
+    /* First, so that no drive takes shards before the roles of its host are known (I78). Readers
+     * need the drives even if this fails. */
+    enum err layout_err = topology_refresh(io, storage, page);
+    const struct layout *layout = &storage->topology->layout;
     TRY(hosts_learn(io, storage, page));
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
@@ -324,17 +326,18 @@ static enum err learn_drives(struct io *io, struct storage *storage)
         struct target *target = targets_find(storage, &page->drives[i].id);
         if (target == NULL)
             continue;
-        bool metadata_only =
-            !layout_stores_shards(&storage->topology->layout, page->drives[i].node_id);
+        bool metadata_only = !layout_stores_shards(layout, page->drives[i].node_id);
+        bool roles_unknown =
+            layout_err != OK && target->host != 0 && layout_find(layout, target->host) == NULL;
         atomic_store(&target->metadata_only, metadata_only);
         atomic_store(&target->draining,
-                     metadata_only || page->drives[i].standing == DRIVE_DRAINING);
+                     metadata_only || roles_unknown || page->drives[i].standing == DRIVE_DRAINING);
         target->lost = page->drives[i].standing == DRIVE_LOST;
         /* Given up just when it came back. */
         if (target->lost && target->drive != NULL && target_is_ok(target))
             target->registered = false;
     }
-    return OK;
+    return layout_err;
 }
 
 static uint64_t newest_open_id(const struct storage *storage)

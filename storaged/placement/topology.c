@@ -39,7 +39,7 @@ static uint64_t node_id_of(const struct storage *storage, uint64_t host)
 }
 
 /* Giving up the storage role would move data and narrow the profile without the checks of a drain,
- * so the operator drains first. Once the role is given up, the planner moves any slot that
+ * so the operator drains first (I79). Once the role is given up, the planner moves any slot that
  * came in between. */
 static enum err check_holds_no_shards(struct io *io, struct storage *storage)
 {

@@ -85,7 +85,7 @@ static bool may_return(struct io *io, const struct storage *storage,
     return true;
 }
 
-/* For the planner, a drive of a host without the storage role is one to be kept empty. */
+/* For the planner, a drive of a host without the storage role is one to be kept empty (I78). */
 static enum drive_standing standing_of(const struct snapshot *snapshot,
                                        const struct drive_record *record)
 {

@@ -52,6 +52,7 @@ shale_sim_seeds(node_encrypted "quick;full" 2001 sim_node --encrypt)
 shale_sim_seeds(cluster_encrypted "quick;full" 2001 sim_cluster --encrypt --versions --faults 3)
 shale_sim_seeds(growth_encrypted "quick;full" 2001 sim_cluster --encrypt --growth --faults 3)
 shale_sim_seeds(cluster_events "quick;full" 1 sim_cluster --events --faults 3)
+shale_sim_seeds(cluster_roles "quick;full" 1 sim_cluster --roles --faults 3)
 # Seeds that found faults: a table kept on drives that were closed, drives that were forgotten while
 # their host was cut off, and drives refused because their start was tried twice.
 foreach(seed 41000371 41000799 51000638)

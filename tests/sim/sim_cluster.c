@@ -4,12 +4,14 @@
  * are whole. In the end everything is whole, and every host gives every object bit for bit.
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
- *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt]
+ *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
  * changes its profiles, and --faults is the number of such steps (sim_growth.h).
  * --events adds event notifications to the random faults (sim_events.h).
+ * --roles gives the random faults three meta hosts, three storage hosts, and in some seeds a host
+ * with all roles. Clients use the internal gateway of any of them.
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once. */
@@ -76,6 +78,17 @@ static void wait_for_requests(struct io *io, void *argument)
     fiber_group_wait(io, &host->requests[io_reactor_index(io)]);
 }
 
+/* I78 */
+static void check_roles(struct io *io, const struct host *host, struct node *node)
+{
+    struct drive_status drives[DRIVES_MAX];
+    uint32_t count = storage_drives(io, node_storage(node), drives, DRIVES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        if (drives[i].slots > 0 || drives[i].record_count > 0)
+            die(host->world, "a meta host has shards:", host->name);
+    }
+}
+
 static void serve(struct io *io, struct host *host, struct node *node)
 {
     if (host->world->seed % 3 == 0)
@@ -84,6 +97,8 @@ static void serve(struct io *io, struct host *host, struct node *node)
     while (!host->stopping && !node_must_restart(node) && !node_was_removed(node) &&
            io_sleep_ms(io, 10) == OK)
         ;
+    if (host->roles == HOST_ROLE_META && host->stopping)
+        check_roles(io, host, node);
     host->has_left |= node_was_removed(node);
     host->node = NULL;
     for (unsigned i = 0; i < REACTORS; i++)
@@ -106,6 +121,7 @@ static void host_fiber(struct io *io, void *argument)
     struct node_options options =
         sim_node_options(sim_directories, host->drive_count, host->stores, host->metrics);
     options.redundancy = host->redundancy;
+    options.roles = host->roles;
     if (host->zone != 0)
         snprintf(options.location.zone, sizeof options.location.zone, "zone-%u", host->zone);
     if (world->log_segment_bytes != 0)
@@ -621,10 +637,14 @@ static void free_world(struct world *world)
     log_set_sink(NULL, NULL);
 }
 
-static void live(struct world *world, unsigned hosts, unsigned faults)
+enum { HOSTS_WITH_ONE_ROLE = 6 };
+
+static void live(struct world *world, unsigned hosts, unsigned faults, bool has_roles)
 {
     for (unsigned i = 0; i < hosts; i++)
         world_add_host(world)->drive_count = 1 + world->seed / 2 % 2;
+    for (unsigned i = 0; has_roles && i < HOSTS_WITH_ONE_ROLE; i++)
+        world->hosts[i].roles = (i + world->seed) % 2 == 0 ? HOST_ROLE_META : HOST_ROLE_STORAGE;
     for (unsigned i = 0; i < world->host_count; i++)
         host_start(&world->hosts[i]);
     if (sim_spawn(world->outside, 0, clients_fiber, world) != OK)
@@ -663,7 +683,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool encrypts, verbose, versions, growth, events;
+    bool encrypts, verbose, versions, growth, events, roles;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -676,6 +696,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                      : strcmp(argv[i], "--versions") == 0 ? &given.versions
                      : strcmp(argv[i], "--events") == 0   ? &given.events
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
+                     : strcmp(argv[i], "--roles") == 0    ? &given.roles
                                                           : NULL;
         if (flag != NULL) {
             *flag = true;
@@ -693,8 +714,9 @@ static struct arguments parse_arguments(int argc, char **argv)
                           : strcmp(argv[i], "--faults") == 0 ? &given.faults
                                                              : NULL;
         if (value == NULL) {
-            puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
-                 "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events]");
+            puts(
+                "sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
+                "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -709,6 +731,11 @@ static struct arguments parse_arguments(int argc, char **argv)
     }
     if (given.events && (given.growth || given.scenarios != 0)) {
         fprintf(stderr, "sim_cluster: --events cannot be combined with --promise or --growth\n");
+        exit(2);
+    }
+    if (given.roles && (given.growth || given.scenarios != 0 || given.hosts != 0)) {
+        fprintf(stderr,
+                "sim_cluster: --roles cannot be combined with --promise, --growth or --hosts\n");
         exit(2);
     }
     return given;
@@ -732,8 +759,10 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
         growth_run(world, hosts, (unsigned)given->faults, growth);
     else if (given->scenarios != 0)
         scenarios_run(world, given->scenarios, hosts, (unsigned)given->faults);
+    else if (given->roles)
+        live(world, HOSTS_WITH_ONE_ROLE + (seed % 5 < 2), (unsigned)given->faults, true);
     else
-        live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults);
+        live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false);
     free_world(world);
     events_free(events);
     totals->acknowledged += world->acknowledged;

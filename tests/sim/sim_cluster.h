@@ -50,6 +50,7 @@ struct host {
     char name[16];
     unsigned drive_count, zone;   /* from its next start on; zone 0: none */
     struct redundancy redundancy; /* likewise */
+    uint32_t roles;               /* likewise; 0: all */
     struct sim_machine *machine;
     struct kv_memory_world *stores;
     struct metrics *metrics;

@@ -284,11 +284,14 @@ static bool has_joined(struct io *io, const struct node_metadata *metadata)
     struct meta_voters voters;
     meta_group_status(io, metadata->group, &status);
     meta_group_voters(metadata->group, &voters);
-    bool has_member = status.voters + status.learners > 0;
-    bool is_replicated = voters.wanted >= 3 && voters.current.count >= 3;
-    if (!meta_group_ready(metadata->group) || !storage_is_bootstrapped(metadata->storage))
-        return false;
-    if (!(has_member && is_replicated) && !meta_group_is_spared(metadata->group))
+    const struct cluster *cluster = metadata->cluster->cluster;
+    bool is_spared = meta_group_is_spared(metadata->group);
+    /* Fewer than three voters suffice only if no listed host is still to bring another. */
+    bool has_enough = (voters.wanted >= 3 && voters.current.count >= 3) ||
+                      (is_spared && voters.current.count >= voters.wanted &&
+                       cluster_members(cluster)->count >= cluster_hosts_listed(cluster));
+    if ((status.voters + status.learners == 0 && !is_spared) || !has_enough ||
+        !meta_group_ready(metadata->group) || !storage_is_bootstrapped(metadata->storage))
         return false;
     return voters.current.count >= voters.wanted || is_any_host_offline(metadata->cluster);
 }

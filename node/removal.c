@@ -1,12 +1,14 @@
 /* See node/removal.h. */
 #include "node/removal.h"
 
+#include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "node/health.h"
+#include "storaged/topology.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -67,6 +69,7 @@ struct roll {
     uint32_t expected; /* including hosts of --cluster that have yet to join */
     struct departing_host hosts[CLUSTER_HOSTS_MAX];
     bool online[CLUSTER_HOSTS_MAX];
+    bool all_have_replicas; /* below feature level 9, until they stop */
 };
 
 static void list_members(struct node *node, struct roll *out)
@@ -139,34 +142,46 @@ static enum err resolve(const struct tombstone_search *search, struct removal_ou
 
 /* --- checks --- */
 
-static enum err check_voters(const struct roll *roll, const struct host_removals *wanted,
-                             bool allows_lower_parity, char out_text[REMOVAL_TEXT_BYTES])
+/* Only hosts that may keep a metadata replica count. One that has yet to join is assumed to. */
+static enum err check_voters(struct node *node, const struct roll *roll,
+                             const struct host_removals *wanted, bool allows_lower_parity,
+                             char out_text[REMOVAL_TEXT_BYTES])
 {
-    uint32_t remaining = roll->expected;
+    uint32_t eligible = roll->expected;
+    uint32_t leaving = 0;
     uint32_t online = 0;
     for (uint32_t i = 0; i < roll->count; i++) {
-        bool leaves = host_removals_find(wanted, roll->hosts[i].id) != NULL;
-        remaining -= leaves;
-        online += !leaves && roll->online[i];
+        uint32_t roles = storage_host_roles(node_storage(node), roll->hosts[i].id);
+        if (!host_roles_include(roles, HOST_ROLE_META))
+            eligible--;
+        else if (host_removals_find(wanted, roll->hosts[i].id) != NULL)
+            leaving++;
+        else
+            online += roll->online[i];
     }
+    const char *hosts = eligible == roll->expected ? "hosts" : "metadata hosts";
+    uint32_t remaining = eligible - leaving;
     uint32_t voters = remaining >= 5 ? 5 : remaining >= 3 ? 3 : 1;
     uint32_t needed = remaining >= 3 ? voters : remaining;
+    if (leaving == 0)
+        return OK;
     if (remaining == 0)
-        return refuse(ERR_INVALID, out_text, "no host would remain; add another host first");
+        return refuse(ERR_INVALID, out_text, "no %s would remain; add another host first",
+                      eligible == roll->expected ? "host" : "metadata host");
     if (online < needed)
         return refuse(ERR_INVALID, out_text,
-                      "%u of the %u remaining hosts are online, and the metadata needs %u; start "
+                      "%u of the %u remaining %s are online, and the metadata needs %u; start "
                       "the others, or remove them in the same command",
-                      online, remaining, needed);
-    if (remaining < 3 && roll->expected >= 3 && !allows_lower_parity)
+                      online, remaining, hosts, needed);
+    if (remaining < 3 && eligible >= 3 && !allows_lower_parity)
         return refuse(ERR_INVALID, out_text,
-                      "%u of %u hosts would remain, and the metadata needs 3 to tolerate a host "
+                      "%u of %u %s would remain, and the metadata needs 3 to tolerate a host "
                       "failure; add a host first, or pass --allow-lower-parity",
-                      remaining, roll->expected);
-    if (roll->count > voters + LEARNERS_MAX)
+                      remaining, eligible, hosts);
+    if (roll->all_have_replicas && roll->count > voters + LEARNERS_MAX)
         return refuse(ERR_INVALID, out_text,
-                      "%u of %u hosts cannot leave at once; shrink to 5 hosts first",
-                      roll->expected - remaining, roll->expected);
+                      "%u of %u hosts cannot leave at once; shrink to 5 hosts first", leaving,
+                      eligible);
     return OK;
 }
 
@@ -260,7 +275,7 @@ static enum err try_removal(struct io *io, struct node *node, const struct remov
     for (uint32_t i = 0; i < outcome->host_count; i++)
         TRY(add_leaving(&attempt->wanted, &outcome->hosts[i], lowers, outcome->refusal));
     if (attempt->wanted.count > attempt->current.count) {
-        TRY(check_voters(&attempt->roll, &attempt->wanted, lowers, outcome->refusal));
+        TRY(check_voters(node, &attempt->roll, &attempt->wanted, lowers, outcome->refusal));
         TRY(check_no_hold(io, node, outcome->refusal));
         TRY(check_readable(io, node, &attempt->roll, &attempt->wanted, outcome->refusal));
     }
@@ -282,6 +297,7 @@ enum err node_remove_hosts(struct io *io, struct node *node, const struct remova
                       "not all hosts are known to run this release; finish the upgrade first. If "
                       "a host is gone for good, restart the others without it in --cluster");
     struct attempt *attempt = mem_new(struct attempt);
+    attempt->roll.all_have_replicas = level < FEATURE_LEVEL_9;
     enum err err = ERR_PRECONDITION;
     for (unsigned i = 0; i < TRIES_MAX && err == ERR_PRECONDITION; i++)
         err = try_removal(io, node, request, attempt, out_outcome);

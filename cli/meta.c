@@ -121,8 +121,8 @@ static enum err change_replicas(struct io *io, struct meta_run *run)
         fprintf(stderr, "shale: cannot %s the metadata: %s\n", recovers ? "recover" : "set aside",
                 recovers && err == ERR_EXISTS ? "it has a quorum; start the server"
                 : recovers && err == ERR_NOT_FOUND
-                    ? "these drives have no usable replica; try another host, or run `shale meta "
-                      "restore` if there is a backup"
+                    ? "these drives have no usable replica, and not every host keeps one; try the "
+                      "other hosts with --dry-run, or run `shale meta restore` if none has one"
                     : err_text(err));
     return err;
 }

@@ -504,8 +504,8 @@ static enum offline_status status_of(const struct fsck *fsck)
 {
     const struct offline_node *node = &fsck->node;
     struct layout_scope scope = offline_layout_scope(node->layout);
-    bool meta_failed =
-        node->meta_is_cut || (node->meta == NULL && !fsck->options->offline.no_metadata);
+    bool needs_meta = !fsck->options->offline.no_metadata && !(node->is_spared && scope.partial);
+    bool meta_failed = node->meta_is_cut || (node->meta == NULL && needs_meta);
     if (fsck->lost_count > 0 || fsck->objects_lost > 0 || (meta_failed && !scope.partial))
         return OFFLINE_LOST;
     bool voters_missing =
@@ -546,7 +546,12 @@ static void tell_metadata(const struct fsck *fsck)
     struct report_line line = report_begin(&fsck->report, "metadata");
     report_number(&line, "replicas", node->replica_count);
     report_number(&line, "damaged", node->replicas_damaged);
-    if (node->meta == NULL) {
+    if (node->is_spared) {
+        report_text(
+            &line, "what",
+            SLICE_LITERAL("these hosts keep no replica: blocks are checked by their records "
+                          "only; add the drives of a voter's host to find missing shards"));
+    } else if (node->meta == NULL) {
         report_text(&line, "what",
                     SLICE_LITERAL("no readable replica: blocks are checked by their records only; "
                                   "objects of up to 16 KiB and deletions are unknown"));

@@ -261,6 +261,17 @@ static bool read_given_replica(struct offline_node *node, const struct report *r
     return fine && node->meta != NULL;
 }
 
+static bool are_all_spared(const struct offline_node *node)
+{
+    for (uint32_t i = 0; i < node->options->directory_count; i++) {
+        AUTO_STRING path = mem_format("%s/meta" META_SPARED_SUFFIX, node->options->directories[i]);
+        struct file_info info;
+        if (io_stat(node->io, path, &info) != OK)
+            return false;
+    }
+    return true;
+}
+
 bool offline_node_read_metadata(struct offline_node *node, const struct report *report)
 {
     uint32_t count = node->options->directory_count;
@@ -275,6 +286,7 @@ bool offline_node_read_metadata(struct offline_node *node, const struct report *
                              &replicas[i]);
     fine = fine && open_replicas(node, replicas, count, report);
     replica_free(replicas, count);
+    node->is_spared = node->replica_count == 0 && are_all_spared(node);
     return fine;
 }
 

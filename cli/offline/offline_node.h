@@ -16,6 +16,7 @@ struct offline_node {
     bool meta_is_current;          /* it provably holds everything that was acknowledged */
     struct offline_layout *layout; /* set by offline_node_locate */
     uint32_t replica_count, replicas_damaged;
+    bool is_spared; /* no replica, and all drives say that their host is meant to have none */
 };
 
 /* The callbacks of `survey` are the caller's; directories come from `options`. False after a

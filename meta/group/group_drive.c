@@ -7,6 +7,7 @@
 #include "group_hosts.h"
 #include "group_lend.h"
 #include "group_reconcile.h"
+#include "meta/offline.h"
 #include "offline_log.h"
 #include "server_core.h"
 #include <assert.h>
@@ -229,6 +230,23 @@ bool group_open_back(struct io *io, struct reconciler *r, struct group_drive *dr
         return open_later(io, drive);
     drive->broken = err != OK;
     return true;
+}
+
+/* --- hosts without a replica --- */
+
+void group_mark_spared(struct io *io, const struct reconciler *r, struct group_drive *drive,
+                       bool is_spared)
+{
+    enum spared_mark wanted = is_spared ? MARK_PRESENT : MARK_ABSENT;
+    if (drive->mark == wanted || !drive->listed || !drive->usable)
+        return;
+    AUTO_STRING path = mem_format("%s" META_SPARED_SUFFIX, drive->directory);
+    AUTO(file) file = NULL;
+    drive->mark = wanted;
+    /* A file in a directory that was emptied would keep its drive from being replaced. */
+    if (!is_spared || io_open(io, path, FILE_WRITE | FILE_CREATE, &file) != OK ||
+        !group_drive_is_here(io, r, drive))
+        (void)io_unlink(io, path); /* usually there is none */
 }
 
 /* --- deleting --- */

@@ -332,6 +332,8 @@ static void tidy_up(struct io *io, struct reconciler *r)
     for (uint32_t i = 0; i < r->drive_count; i++)
         if (r->drives[i]->leftovers && r->drives[i]->usable)
             group_clear_leftovers(io, r->drives[i]);
+    for (uint32_t i = 0; group_reads_remotely(r->group) && i < r->drive_count; i++)
+        group_mark_spared(io, r, r->drives[i], r->group->replica_count == 0);
 }
 
 /* Give up the replica that the leader's host does not want. The order of a leader that the replica

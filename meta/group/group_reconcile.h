@@ -17,6 +17,8 @@ enum {
 /* A voter whose drive is gone is left out without a successor only after this. */
 #define RECONCILE_SHRINK_NS (60 * IO_NS_PER_S)
 
+enum spared_mark { MARK_UNKNOWN, MARK_ABSENT, MARK_PRESENT };
+
 struct group_drive {
     char *directory;
     uint8_t drive[16];
@@ -31,6 +33,7 @@ struct group_drive {
     bool joins;     /* its replica is new and no member yet */
     bool leftovers; /* given up replicas may lie beside it */
     bool busy;      /* a fiber of its own closes its replica; nobody else touches the files */
+    enum spared_mark mark;      /* group_mark_spared */
     struct meta_server *server; /* or NULL */
     uint64_t again_ns;          /* not opened before */
     uint64_t absent_until_ns;   /* was not in its place: nothing is made there before */
@@ -85,6 +88,10 @@ void group_close_replica(struct io *io, struct reconciler *reconciler, struct gr
 void group_delete_replica(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
 /* Replicas that were given up and put aside go: all that the membership names run. */
 void group_clear_leftovers(struct io *io, struct group_drive *drive);
+/* Record whether this host is meant to have no replica, which `shale fsck` cannot tell from a lost
+ * one. The file is only a hint, so it is not synced, and a failure waits for the next start. */
+void group_mark_spared(struct io *io, const struct reconciler *reconciler,
+                       struct group_drive *drive, bool is_spared);
 void group_drive_free(struct group_drive *drive);
 /* Its files are, or those of another drive in the same place. */
 bool group_drive_in_use(const struct reconciler *reconciler, const struct group_drive *drive);

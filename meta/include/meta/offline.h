@@ -10,6 +10,10 @@
 #include "meta/types.h"
 #include "runtime/io.h"
 
+/* The name of a replica's directory with this suffix is an empty file on the drives of a host that
+ * is meant to have no replica. */
+#define META_SPARED_SUFFIX ".none"
+
 struct meta_offline;
 struct drive_page;
 struct volume_page;

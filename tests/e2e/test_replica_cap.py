@@ -1,0 +1,124 @@
+"""Clusters in which most hosts, or the hosts of some roles, have no metadata replica."""
+
+import json
+
+import pytest
+from test_fsck import fsck, shale
+from test_recovery import admin, recover, serves
+from test_rolling_upgrade import LATEST, level, release, switch
+from wire import eventually
+
+pytestmark = pytest.mark.full
+
+FLAGS = ["--reactors", "1"]
+RETRIES = {"total_max_attempts": 10, "mode": "standard"}
+
+
+def address_of(host):
+    return host.flags[host.flags.index("--cluster-address") + 1]
+
+
+def holders(hosts):
+    return [host for host in hosts if any((drive / "meta").exists() for drive in host.directories)]
+
+
+def voters_seen_by(host):
+    return {one["address"] for one in json.loads(host.admin("/cluster")[1])["hosts"] if one["votes"]}
+
+
+def wait_for_voters(hosts, count, seconds=60):
+    """Just so many of these hosts have a replica, and each host names them as the voters."""
+
+    def agree():
+        addresses = {address_of(host) for host in holders(hosts)}
+        return len(addresses) == count and all(voters_seen_by(host) == addresses for host in hosts)
+
+    assert eventually(agree, seconds), [voters_seen_by(host) for host in hosts]
+    return holders(hosts), [host for host in hosts if host not in holders(hosts)]
+
+
+def put(host, key, body):
+    host.client(retries=RETRIES).put_object(Bucket="capped", Key=key, Body=body)
+
+
+def get(host, key):
+    return host.client(retries=RETRIES).get_object(Bucket="capped", Key=key)["Body"].read()
+
+
+def test_lost_voters_are_replaced_so_that_two_more_can_be_lost(new_cluster):
+    cluster = new_cluster(7, 1, FLAGS).start()
+    voters, spares = wait_for_voters(cluster.hosts, 5)
+    spares[0].client().create_bucket(Bucket="capped")
+    put(spares[0], "before", b"one")
+    for host in voters[:2]:
+        host.kill9()
+    assert get(spares[1], "before") == b"one"
+    assert eventually(lambda: spares[1].metrics()["shale_voters_missing"] == 2)
+    wait_for_voters(voters[2:] + spares, 5, 150)
+    for host in voters[2:4]:
+        host.kill9()
+    assert get(spares[1], "before") == b"one"
+    spares[0].client(retries=RETRIES).create_bucket(Bucket="after")
+
+    cluster.start([cluster.hosts.index(host) for host in voters[:4]])
+    wait_for_voters(cluster.hosts, 5)
+    assert all(get(host, "before") == b"one" for host in cluster.hosts)
+
+
+def test_offline_tools_and_a_forced_recovery_with_a_host_that_has_no_replica(new_cluster, noise):
+    cluster = new_cluster(6, 1, FLAGS).start()
+    voters, [spare] = wait_for_voters(cluster.hosts, 5)
+    spare.client().create_bucket(Bucket="capped")
+    put(spare, "large", noise)
+    assert get(voters[0], "large") == noise
+    assert eventually((spare.directories[0] / "meta.none").exists)
+    cluster.kill9()
+
+    status, found, errors = fsck(*spare.directories)
+    assert status == 0 and "keep no replica" in found["metadata"][0]["what"], (found, errors)
+    drives = [host.directories[0] for host in cluster.hosts]
+    assert fsck(*drives)[0] == 0
+    assert shale("extract", "-o", "-", *drives, "capped/large")[:2] == (0, noise)
+    status, _, errors = shale("meta", "recover", "--accept-loss", *spare.directories)
+    assert status != 0 and "not every host keeps one" in str(errors)
+
+    recover(voters[0], "--accept-loss")
+    cluster.start()
+    assert eventually(lambda: all(serves(host, 1) for host in cluster.hosts), 60)
+    _, [spare] = wait_for_voters(cluster.hosts, 5)
+    assert get(spare, "large") == noise
+    assert eventually(lambda: admin(spare, "recovery", "accept")[0] == 0)
+
+
+def test_an_upgrade_deletes_the_learner(new_cluster, noise):
+    cluster = new_cluster(6, 1, FLAGS)
+    previous = release(8)
+    for host in cluster.hosts:
+        host.wrapper = previous
+    cluster.start()
+    cluster.hosts[0].client().create_bucket(Bucket="capped")
+    put(cluster.hosts[0], "old", noise)
+    for host in cluster.hosts:
+        assert len(holders(cluster.hosts)) == 6
+        switch(host, [])
+        assert get(host, "old") == noise
+    assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), 60)
+    _, [spare] = wait_for_voters(cluster.hosts, 5)
+    assert get(spare, "old") == noise
+
+
+def test_a_removal_counts_only_the_hosts_that_can_keep_metadata(new_role_cluster):
+    cluster = new_role_cluster("mmmsss").start()
+    metas, storage = wait_for_voters(cluster.hosts, 3)
+    assert metas == cluster.having("meta")
+
+    def refusal(*hosts):
+        where = f"{storage[0].address}:{storage[0].admin_port}"
+        status, out, errors = shale(
+            "admin", "--address", where, "hosts", "remove", "--dry-run", *map(address_of, hosts)
+        )
+        assert status != 0
+        return f"{out} {errors}"
+
+    assert "2 of 3 metadata hosts would remain" in refusal(metas[0])
+    assert "no metadata host would remain" in refusal(*metas)

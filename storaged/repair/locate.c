@@ -3,6 +3,7 @@
 
 #include "storage.h"
 #include <assert.h>
+#include <stdio.h>
 
 static enum drive_state state_of(const struct target *target)
 {
@@ -11,6 +12,15 @@ static enum drive_state state_of(const struct target *target)
     if (atomic_load(&target->draining) && !atomic_load(&target->metadata_only))
         return DRIVE_STATE_DRAINING;
     return atomic_load(&target->health->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
+}
+
+/* A target that was added before its host joined the member table is named by the host's id. */
+static void name_host(const struct storage *storage, const struct target *target,
+                      char out[STORAGE_HOST_NAME_BYTES])
+{
+    (void)snprintf(out, STORAGE_HOST_NAME_BYTES, "%s", target->name); /* it fits */
+    if (strchr(out, ':') == NULL && storage->peers.name != NULL)
+        storage->peers.name(storage->peers.context, target->host, out);
 }
 
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
@@ -22,9 +32,8 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
         const struct target *target = storage->targets[i];
         if (target->host == 0 || target->lost)
             continue;
-        out[count++] = (struct other_drive){
+        out[count] = (struct other_drive){
             .id = target->id,
-            .host = target->name,
             .directory = target->directory,
             .state = state_of(target),
             .slow = atomic_load(&target->slow),
@@ -34,6 +43,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             .free_bytes = atomic_load(&target->health->free_bytes),
             .reserve_bytes = atomic_load(&target->health->reserve_bytes),
         };
+        name_host(storage, target, out[count++].host);
     }
     return count;
 }

@@ -4,10 +4,10 @@
 
 enum { STORAGE_OTHER_DRIVES_MAX = META_HOSTS_MAX * STORAGE_DRIVES_MAX };
 
-/* Texts live until the storage stops; `directory` may change with the next wait. */
+/* `directory` lives until the storage stops, and may change with the next wait. */
 struct other_drive {
     struct drive_id id;
-    const char *host;
+    char host[STORAGE_HOST_NAME_BYTES];
     const char *directory; /* the end of it */
     enum drive_state state;
     bool slow, saturated;
@@ -22,5 +22,5 @@ struct shard_place {
     const char *host;      /* NULL: this one */
     const char *directory; /* NULL: a drive that is not known any more */
 };
-/* The names of a drive's host and directory. They live as long as those of struct other_drive. */
+/* The names of a drive's host and directory. They live until the storage stops. */
 struct shard_place storage_locate(const struct storage *storage, const struct drive_id *drive);

@@ -7,6 +7,8 @@
 #include "meta/features.h"
 #include "peer.h"
 #include "placement.h"
+#include <inttypes.h>
+#include <stdio.h>
 
 enum {
     TICK_MS = 1000,
@@ -150,7 +152,9 @@ static void update_penalties(struct io *io, struct storage *storage, bool polls)
 
 static void log_change(const struct storage *storage, uint64_t host, bool is_saturated)
 {
-    char name[STORAGE_HOST_NAME_BYTES] = "";
+    char name[STORAGE_HOST_NAME_BYTES] = "self";
+    if (host != storage->identity.node_id)
+        (void)snprintf(name, sizeof name, "%016" PRIx64, host); /* it fits */
     if (storage->peers.name != NULL)
         storage->peers.name(storage->peers.context, host, name);
     if (is_saturated)

@@ -29,6 +29,7 @@ export interface Drive {
   directory: string;
   state: "ok" | "full" | "fenced" | "missing" | "quarantined" | "draining" | "hanging";
   slow: boolean;
+  saturated: boolean;
   /** Its host stores no shards. */
   metadata_only?: boolean;
   total_bytes: number;

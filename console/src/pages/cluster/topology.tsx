@@ -58,6 +58,7 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
           <span class="status">
             {online && drive.state === "draining" && drive.slots === 0 ? "Drained" : state}
             {online && drive.slow && ", slow"}
+            {online && drive.saturated && ", saturated"}
           </span>
           {online && `${formatBytes(usedBytes)} of ${formatBytes(drive.total_bytes)}`}
         </p>

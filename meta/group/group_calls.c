@@ -129,6 +129,7 @@ void group_give_up(struct meta_group *group, enum err err)
 
 /* --- to the home reactor --- */
 
+/* Follow it with group_wake, which can examine the whole inbox. */
 static void accept_call(struct meta_group *group, struct call *call)
 {
     uint32_t count = group->inbox.count + group->waiting.count + group->forward.asking.count;
@@ -141,7 +142,6 @@ static void accept_call(struct meta_group *group, struct call *call)
     if (call->kind == CALL_PROPOSAL)
         proposal_of(call)->accepted_ns = io_now_ns(group->home);
     list_push_back(&group->inbox, &call->node);
-    group_wake(group);
 }
 
 static void accept_parcel(struct io *io, void *argument)
@@ -152,6 +152,7 @@ static void accept_parcel(struct io *io, void *argument)
     assert(io == group->home);
     while ((call = pop_call(&parcel->calls)) != NULL)
         accept_call(group, call);
+    group_wake(group);
     group_send_answers(group);
     mem_free(parcel);
 }
@@ -178,6 +179,7 @@ static enum err submit(struct io *io, struct group_port *port, struct call *call
     fiber_group_enter(&call->answered);
     if (io == port->group->home) {
         accept_call(port->group, call);
+        group_wake(port->group);
     } else {
         list_push_back(&port->outgoing, &call->node);
         if (!port->flushing) {

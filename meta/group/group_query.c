@@ -32,10 +32,14 @@ void remote_query_results_walk(struct codec *codec, struct remote_query_results 
 
 /* --- batches --- */
 
+static bool sends_queries(const struct meta_group *group)
+{
+    return atomic_load(&group->encodes_queries) || group_reader(group) == NULL;
+}
+
 bool group_query_is_remote(const struct meta_group *group, struct call *call)
 {
-    return call->kind == CALL_READ && read_of(call)->remote != NULL &&
-           (atomic_load(&group->encodes_queries) || group_reader(group) == NULL);
+    return call->kind == CALL_READ && read_of(call)->remote != NULL && sends_queries(group);
 }
 
 static bool belongs_in_batch(const struct meta_group *group, struct call *call, bool scans)
@@ -45,6 +49,8 @@ static bool belongs_in_batch(const struct meta_group *group, struct call *call, 
 
 bool group_has_queries(const struct meta_group *group, bool scans)
 {
+    if (!sends_queries(group))
+        return false;
     LIST_EACH(struct call, call, &group->inbox, node)
     {
         if (belongs_in_batch(group, call, scans))
@@ -97,8 +103,7 @@ void group_query_batch_fill(struct meta_group *group, bool scans, struct query_b
         bytes_deinit(&requests[i]);
 }
 
-/* The error of the whole batch: ERR_NOT_LEADER if no answer can be expected from sending it again,
- * otherwise ERR_CLOSED. */
+/* ERR_CLOSED: send the batch again. ERR_NOT_LEADER: that would not help. */
 static enum err decode_results(const struct query_batch *batch, enum err err,
                                const struct remote_answer *answer,
                                struct remote_query_results *results)

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cluster/founding.h"
 #include "group_heartbeat.h"
+#include "group_query.h"
 #include "group_remote.h"
 #include "hello.h"
 #include "job_wire.h"
@@ -38,6 +39,8 @@ DEFINE_TRY(host_word, host_word)
 DEFINE_TRY(heartbeat, heartbeat)
 DEFINE_TRY(remote_proposals, remote_proposals)
 DEFINE_TRY(remote_results, remote_results)
+DEFINE_TRY(remote_queries, remote_queries)
+DEFINE_TRY(remote_query_results, remote_query_results)
 DEFINE_TRY(wire_shard, wire_shard)
 DEFINE_TRY(wire_state, shard_state)
 DEFINE_TRY(wire_origin, wire_origin)
@@ -67,7 +70,7 @@ static try_fn *const kinds[] = {
     try_job_report,     try_job_reply,        try_rebalance_status,
     try_heartbeat,      try_host_flags,       try_monitor_heartbeat,
     try_monitor_view,   try_clock_summary,    try_load_report,
-    try_load_penalties,
+    try_load_penalties, try_remote_queries,   try_remote_query_results,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -1,0 +1,58 @@
+"""A host without a metadata replica serves reads through the leader (docs/design.md#reads-are-queries)."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import wire
+from test_listen import Listener
+from wire import eventually
+
+QUERIES = "shale_meta_remote_queries_total"
+BODY = bytes(range(256)) * 16
+
+
+def queries_of(host, action):
+    """The least of several runs, because background work also sends queries."""
+    counts = []
+    for _ in range(20):
+        before = host.metrics()[QUERIES]
+        action()
+        counts.append(host.metrics()[QUERIES] - before)
+    return min(counts)
+
+
+def queries_of_a_get(host):
+    def get():
+        assert wire.request(host, "GET", "remote", "small").body == BODY
+
+    return queries_of(host, get) - queries_of(host, lambda: None)  # rendering the metrics reads too
+
+
+@pytest.mark.full
+def test_a_host_without_a_replica_reads_through_the_leader(new_cluster):
+    cluster = new_cluster(6, 1, ["--reactors", "1"]).start()
+    cluster.wait_until_whole()
+    [host] = [one for one in cluster.hosts if not (one.directories[0] / "meta").exists()]
+    [leader] = [one for one in cluster.hosts if one.metrics()["shale_meta_leader"]]
+    s3 = host.client(retries={"total_max_attempts": 5, "mode": "standard"})
+    s3.create_bucket(Bucket="remote")
+
+    with Listener(host, "remote") as listener:
+        assert wire.request(leader, "PUT", "remote", "small", body=BODY).status == 200
+        assert listener.next() == ("s3:ObjectCreated:Put", "remote", "small")
+
+    assert queries_of_a_get(host) == 2
+    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteBucket", "Resource": "arn:aws:s3:::remote"}
+    s3.put_bucket_policy(Bucket="remote", Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+    assert queries_of_a_get(host) == 3
+
+    # This listing is larger than one response between hosts.
+    keys = [f"long/{number:04}".ljust(1024, "x") for number in range(1000)]
+    with ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(lambda key: wire.request(leader, "PUT", "remote", key, body=b"x").status, keys)) == {200}
+    assert [one["Key"] for one in s3.list_objects_v2(Bucket="remote", Prefix="long/")["Contents"]] == keys
+
+    leader.kill9()
+    assert s3.get_object(Bucket="remote", Key="small")["Body"].read() == BODY
+    assert eventually(host.is_ready, 30)

@@ -1,10 +1,10 @@
 shale_headers(meta_headers
     HEADERS meta/availability.h meta/backup.h meta/chunks.h meta/class_names.h meta/client.h
-            meta/events.h meta/expire.h meta/features.h meta/group.h meta/incarnation.h
-            meta/key_options.h meta/offline.h meta/quota.h meta/recovery.h meta/reencode.h
-            meta/relocate.h meta/removal.h meta/server.h meta/settings.h meta/storage_class.h
-            meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h meta/voters.h
-            meta/pack.h meta/query_mode.h
+            meta/events.h meta/expire.h meta/features.h meta/gateways.h meta/group.h
+            meta/incarnation.h meta/key_options.h meta/offline.h meta/quota.h meta/recovery.h
+            meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
+            meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
+            meta/voters.h meta/pack.h meta/query_mode.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.
@@ -19,9 +19,8 @@ add_subdirectory(group)
 # The client of the metadata service.
 shale_library(meta
     SOURCES client.c client_access.c client_backup.c client_block.c client_class_names.c
-            client_events.c client_expire.c client_object.c client_quota.c client_recovery.c
-            client_pack.c client_reencode.c client_removal.c
-            client_rewrap.c client_repair.c client_setting.c client_volume.c
-            offline.c seal.c
+            client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
+            client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
+            client_repair.c client_setting.c client_volume.c offline.c seal.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

@@ -141,13 +141,20 @@ enum err state_holds_find(struct lane *lane, struct state *state, struct meta_ho
 
 /* --- the catalog --- */
 
+/* Gateways rewrite their records every few seconds, and each host would read the catalog again. */
+static bool is_gateway_record(struct slice key)
+{
+    struct row_key prefix = row_key_1(TABLE_SETTING, SETTING_GATEWAY);
+    return slice_starts_with(key, row_key_slice(&prefix));
+}
+
 bool change_affects_catalog(const struct change *change)
 {
     /* Rows are sorted, and the tables of the object role, which most entries write, come last. */
     for (uint32_t i = 0; i < change->count && change->rows[i]->key.data[0] < TABLE_BUCKET; i++) {
         uint8_t table = change->rows[i]->key.data[0];
         /* A completed backup changes a setting, and with it `released_through`. */
-        if (table == TABLE_SETTING ||
+        if ((table == TABLE_SETTING && !is_gateway_record(change->rows[i]->key)) ||
             (table >= TABLE_DRIVE && catalog_has_key(change->rows[i]->key)))
             return true;
     }

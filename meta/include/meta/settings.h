@@ -26,6 +26,7 @@ enum setting_kind {
     SETTING_KMS_MASTER = 42,
     SETTING_KMS_HOST = 43,
     SETTING_KMS_REWRAP = 44,
+    SETTING_GATEWAY = 56, /* id: slot; meta/gateways.h */
 };
 
 enum {

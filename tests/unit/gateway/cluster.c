@@ -7,6 +7,7 @@
 #include "meta/class_names.h"
 #include "meta/events.h"
 #include "meta/features.h"
+#include "meta/gateways.h"
 #include "meta/key_options.h"
 #include "meta/quota.h"
 #include "meta/settings.h"
@@ -510,6 +511,7 @@ ABSENT(meta_event_target_find, struct slice name, struct event_target *out_targe
 ABSENT(meta_event_target_list, struct event_target_list **out_list)
 ABSENT(meta_key_options_find, const struct identity *key, struct bytes *out_record,
        struct slice *out_options)
+ABSENT(meta_gateways_list, struct gateway_list **out_list)
 ABSENT(meta_setting_list, enum setting_kind kind, uint64_t from, struct setting_page **out_page)
 ABSENT(meta_setting_put, enum setting_kind kind, uint64_t id, const struct slice *expected,
        struct slice value)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "meta/backup.h"
 #include "meta/features.h"
+#include "meta/gateways.h"
 #include "meta/recovery.h"
 #include "meta/reencode.h"
 #include "meta/removal.h"
@@ -760,6 +761,14 @@ enum err meta_setting_list(struct io *io, struct meta_client *client, enum setti
 {
     (void)io, (void)client, (void)kind, (void)from;
     *out_page = mem_new(struct setting_page);
+    return OK;
+}
+
+enum err meta_gateways_list(struct io *io, struct meta_client *client,
+                            struct gateway_list **out_list)
+{
+    (void)io, (void)client;
+    *out_list = mem_new(struct gateway_list);
     return OK;
 }
 

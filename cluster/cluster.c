@@ -54,6 +54,7 @@ struct cluster {
     struct members members; /* with this one, once it joined */
     struct tombstones tombstones;
     bool was_removed;
+    bool is_gateway;
     struct rpc *rpc;
     struct buf_pool *pool;
     struct connections *connections;
@@ -516,6 +517,8 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
 
 static enum err keep(struct io *io, struct cluster *cluster)
 {
+    if (cluster->is_gateway)
+        return OK;
     struct kept *kept = OPENSSL_secure_zalloc(sizeof *kept);
     AUTO_VALUE(bytes) text = {.max = CLUSTER_KEPT_BYTES_MAX};
     assert(kept != NULL); /* its size is reckoned with */
@@ -622,7 +625,8 @@ enum err cluster_join(struct io *io, struct cluster *cluster,
     show_hello(cluster);
     make_seeds(io, cluster);
     TRY(learn_members(io, cluster));
-    TRY(add_own(io, cluster));
+    if (!cluster->is_gateway)
+        TRY(add_own(io, cluster));
     TRY(keep(io, cluster));
     connections_follow(io, cluster->connections, &cluster->members, node_id);
     return fiber_group_spawn(io, &cluster->fibers, exchange_fiber, cluster);
@@ -737,7 +741,9 @@ static void begin_founding(struct cluster *cluster, const struct cluster_options
 static enum err listen_for_hosts(struct io *io, struct cluster *cluster, bool plain)
 {
     const char *address = cluster->list.own_address;
-    const char *listen = host_address_is_number(address) ? address : strrchr(address, ':');
+    const char *listen = cluster->is_gateway               ? NULL
+                         : host_address_is_number(address) ? address
+                                                           : strrchr(address, ':');
     AUTO_VALUE(bytes) hello = {.max = RPC_HELLO_BYTES_MAX};
     write_hello(cluster, false, &hello);
     struct rpc_options options = {.listen = listen,
@@ -785,9 +791,11 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                       struct cluster **out_cluster)
 {
     assert(options->secret.bytes <= CLUSTER_SECRET_BYTES_MAX);
+    assert(!options->gateway || options->list->own == HOST_OUTSIDE);
     struct cluster *cluster = mem_new(struct cluster);
     *cluster = (struct cluster){.home = io,
                                 .list = *options->list,
+                                .is_gateway = options->gateway,
                                 .keep = options->keep,
                                 .check_growth = options->check_growth,
                                 .context = options->context,

@@ -5,6 +5,9 @@
  *     cluster_join     the drives belong to it: a member, connected to the others
  *     cluster_settle   it has the metadata: who comes may join
  *
+ * A gateway takes the first three steps too, but it does not listen, keeps nothing, and is never
+ * in the member table. The members admit it by the secret, as they admit each other.
+ *
  * Everything from the home reactor but what is marked otherwise. */
 #pragma once
 #include "base/bytes.h"
@@ -38,6 +41,7 @@ struct cluster_options {
     struct slice secret;
     bool joins_only; /* it cannot keep the metadata, and so never founds a cluster */
     bool plain;      /* no encryption between hosts: for closed networks */
+    bool gateway;    /* the list has only seeds; `keep` is not called */
     /* What the drives say; zeros and empty: nothing yet. */
     uint8_t cluster_id[CLUSTER_ID_BYTES];
     uint64_t node_id;
@@ -91,7 +95,8 @@ struct connections *cluster_connections(const struct cluster *cluster);
 const char *cluster_own_address(const struct cluster *cluster);
 /* Of the list that the hosts are started with, without the addresses of removed hosts. */
 uint32_t cluster_hosts_listed(const struct cluster *cluster);
-/* The member table, which includes this host. Valid until the caller's next wait. */
+/* The member table, which includes this host unless it is a gateway.
+ * Valid until the caller's next wait. */
 const struct members *cluster_members(const struct cluster *cluster);
 
 /* The removed hosts that this one knows. Valid until the caller's next wait. */

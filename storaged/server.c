@@ -10,6 +10,7 @@
 #include "host_load.h"
 #include "hosts.h"
 #include "inventory.h"
+#include "meta/features.h"
 #include "placement.h"
 #include "repair.h"
 #include "room.h"
@@ -28,6 +29,11 @@ enum {
     STOP_DRAIN_S = 2,
     LEADER_MS = 100
 };
+
+static bool is_gateway(const struct storage *storage)
+{
+    return storage->options.roles == HOST_ROLE_GATEWAY;
+}
 
 /* --- opening --- */
 
@@ -103,10 +109,16 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
 enum err storage_open(struct io *io, const struct storage_options *options,
                       struct storage **out_storage)
 {
-    assert(options->directory_count > 0);
+    assert(options->directory_count > 0 || options->roles == HOST_ROLE_GATEWAY);
     assert(options->directory_count <= STORAGE_DRIVES_MAX);
     struct storage *storage = storage_new(io, options);
-    enum err err = drives_open(io, storage);
+    enum err err = OK;
+    if (is_gateway(storage)) {
+        storage->identity = options->identity;
+        storage->format_version = FEATURE_LEVEL_9; /* that it requires of the hosts */
+    } else {
+        err = drives_open(io, storage);
+    }
     if (err != OK) {
         storage_stop(io, storage);
         return err;
@@ -259,7 +271,8 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
         TRY(fiber_group_spawn(io, &storage->background, service_announce_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, watch_fiber, storage));
     TRY(fiber_group_spawn(io, &storage->background, place_fiber, storage));
-    TRY(fiber_group_spawn(io, &storage->background, catalog_fiber, storage));
+    if (!is_gateway(storage))
+        TRY(fiber_group_spawn(io, &storage->background, catalog_fiber, storage));
     TRY(repair_start(io, storage));
     return fiber_group_spawn(io, &storage->background, collect_fiber, storage);
 }
@@ -375,7 +388,7 @@ void storage_stop(struct io *io, struct storage *storage)
 
 bool storage_ready(const struct storage *storage)
 {
-    bool serves = false;
+    bool serves = is_gateway(storage);
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
         serves = serves || drive_is_ok(storage->drives[i]);
     return serves && !atomic_load(&storage->stopping);

@@ -2,6 +2,7 @@
 #include "peer.h"
 
 #include "base/mem.h"
+#include "rpc/gateway_id.h"
 #include "wire.h"
 
 enum { HEAD_BYTES_MAX = 8 << 10, BODY_BYTES_MAX = 4 << 20 };
@@ -21,6 +22,10 @@ enum err peer_ask(struct io *io, const struct storage *storage, uint64_t host,
                   const struct rpc_request *request, struct rpc_answer *answer)
 {
     const struct storage_peers *peers = &storage->peers;
+    if (node_id_is_gateway(host)) {
+        enum err err = peers->call_gateway(io, peers->context, host, request, answer);
+        return err == ERR_CLOSED || err == ERR_UNSUPPORTED ? ERR_FENCED : err;
+    }
     struct rpc_peer *peer = peers->find(io, peers->context, host);
     if (peer == NULL) { /* another one has its place */
         hosts_note_lost(storage, host);

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "hosts.h"
+#include "drain.h"
 #include "jobs.h"
 #include "meta/reencode.h"
 #include "placement.h"
@@ -169,9 +169,7 @@ static enum err seal(struct io *io, struct storage *storage, const struct volume
 
 static enum err close_leases(struct io *io, struct storage *storage, uint64_t volume)
 {
-    TRY(placement_drain_volume(io, storage, volume, io_now_ns(io) + LEASE_WAIT_S * IO_NS_PER_S));
-    TRY(hosts_drain_volume(io, storage, volume));
-    return meta_lease_close_volume(io, storage->meta, volume);
+    return drain_volume(io, storage, volume, io_now_ns(io) + LEASE_WAIT_S * IO_NS_PER_S);
 }
 
 static enum err commit_reencoding(struct io *io, struct launch *launch, const struct volume *row)

@@ -11,6 +11,7 @@ enum {
     WATCHES_MAX = 1024,
     RATE_SAMPLES = 30,
     HOST_FORGET_S = 3,
+    LOADS_MAX = META_HOSTS_MAX + META_GATEWAYS_MAX,
 };
 
 struct watch {
@@ -27,7 +28,7 @@ struct host_load {
 struct jobs {
     struct watch watches[WATCHES_MAX];
     uint32_t watch_count;
-    struct host_load hosts[META_HOSTS_MAX];
+    struct host_load hosts[LOADS_MAX];
     uint64_t bytes; /* that all workers have reported */
     struct sample {
         uint64_t at_ns, bytes;
@@ -153,7 +154,7 @@ bool jobs_are_paused(const struct storage *storage)
 static struct host_load *load_of(struct jobs *jobs, uint64_t host)
 {
     struct host_load *oldest = &jobs->hosts[0];
-    for (unsigned i = 0; i < META_HOSTS_MAX; i++) {
+    for (unsigned i = 0; i < LOADS_MAX; i++) {
         if (jobs->hosts[i].host == host)
             return &jobs->hosts[i];
         if (jobs->hosts[i].heard_ns < oldest->heard_ns)
@@ -165,7 +166,7 @@ static struct host_load *load_of(struct jobs *jobs, uint64_t host)
 static struct job_reply sum_others(const struct jobs *jobs, uint64_t host, uint64_t now_ns)
 {
     struct job_reply reply = {0};
-    for (unsigned i = 0; i < META_HOSTS_MAX; i++) {
+    for (unsigned i = 0; i < LOADS_MAX; i++) {
         const struct host_load *load = &jobs->hosts[i];
         if (load->host == host || now_ns - load->heard_ns > HOST_FORGET_S * IO_NS_PER_S)
             continue;

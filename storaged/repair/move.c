@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "block_reader.h"
+#include "drain.h"
 #include "gone.h"
-#include "hosts.h"
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
@@ -216,9 +216,7 @@ static enum err pass_volume(struct io *io, struct pass *pass)
 
 static enum err close_leases(struct io *io, struct storage *storage, uint64_t volume)
 {
-    TRY(placement_drain_volume(io, storage, volume, io_now_ns(io) + DRAIN_TRY_S * IO_NS_PER_S));
-    TRY(hosts_drain_volume(io, storage, volume));
-    return meta_lease_close_volume(io, storage->meta, volume);
+    return drain_volume(io, storage, volume, io_now_ns(io) + DRAIN_TRY_S * IO_NS_PER_S);
 }
 
 /* Passes until the one that began with all leases closed has found every block whole. */

@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 #include "hosts.h"
+#include "meta/gateways.h"
+#include "rpc/gateway_id.h"
 #include "volumes.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -151,16 +153,50 @@ bool readers_need_range(struct io *io, struct storage *storage, uint64_t epoch,
 
 /* --- all hosts --- */
 
+static enum err add_gateways(struct io *io, struct storage *storage, struct readers *readers)
+{
+    AUTO(gateway_list) gateways = NULL;
+    TRY(meta_gateways_list(io, storage->meta, &gateways));
+    for (uint32_t i = 0; i < gateways->count; i++) {
+        if (!gateways->of[i].expired)
+            readers->of[readers->count++].host = gateways->of[i].id;
+    }
+    return OK;
+}
+
+/* All at once, or each gateway that has vanished would cost a timeout. */
+static void drop_departed_gateways(struct io *io, struct storage *storage, struct readers *readers)
+{
+    AUTO(gateway_list) gateways = NULL;
+    if (meta_gateways_list(io, storage->meta, &gateways) != OK)
+        return;
+    for (uint32_t i = 0; i < readers->count; i++) {
+        uint64_t id = readers->of[i].host;
+        if (node_id_is_gateway(id) && gateway_list_find(gateways, id) == NULL)
+            readers->of[i].state = READERS_ENDED;
+    }
+}
+
+static bool can_no_longer_read(struct io *io, struct storage *storage, struct readers *readers,
+                               const struct readers_of_host *of)
+{
+    if (!node_id_is_gateway(of->host))
+        return hosts_is_cut_off(io, storage, of->host);
+    drop_departed_gateways(io, storage, readers);
+    return of->state == READERS_ENDED;
+}
+
 /* Without an answer, a host's readers are taken to be searching, which protects every block. */
-static void ask(struct io *io, struct storage *storage, struct readers_of_host *of,
-                struct wire_pins *question, struct wire_pinned *out_answer)
+static void ask(struct io *io, struct storage *storage, struct readers *readers,
+                struct readers_of_host *of, struct wire_pins *question,
+                struct wire_pinned *out_answer)
 {
     question->epoch = of->epoch;
     if (of->host == 0)
         readers_answer(io, storage, question, out_answer);
     else if (hosts_ask_pins(io, storage, of->host, question, out_answer) != OK)
-        *out_answer = (struct wire_pinned){.epoch = of->epoch,
-                                           .searching = !hosts_is_cut_off(io, storage, of->host)};
+        *out_answer = (struct wire_pinned){
+            .epoch = of->epoch, .searching = !can_no_longer_read(io, storage, readers, of)};
     of->epoch = out_answer->epoch;
     of->state = out_answer->searching ? READERS_SEARCHING
                 : out_answer->pinning ? READERS_PINNING
@@ -174,7 +210,7 @@ static bool any_searching(struct io *io, struct storage *storage, struct readers
     for (uint32_t i = 0; i < readers->count; i++) {
         struct wire_pinned answer;
         if (readers->of[i].state == READERS_SEARCHING)
-            ask(io, storage, &readers->of[i], question, &answer);
+            ask(io, storage, readers, &readers->of[i], question, &answer);
         searching = searching || readers->of[i].state == READERS_SEARCHING;
     }
     mem_free(question);
@@ -187,6 +223,8 @@ enum err readers_await(struct io *io, struct storage *storage, struct readers *o
     *out_readers = (struct readers){.count = 1 + hosts_list_others(storage, others)};
     for (uint32_t i = 1; i < out_readers->count; i++)
         out_readers->of[i].host = others[i - 1];
+    if (storage->peers.find != NULL)
+        TRY(add_gateways(io, storage, out_readers));
     for (uint64_t poll_ms = 1; any_searching(io, storage, out_readers);
          poll_ms = 2 * poll_ms < POLL_MS_MAX ? 2 * poll_ms : POLL_MS_MAX) {
         if (atomic_load(&storage->stopping))
@@ -208,7 +246,7 @@ void readers_find_pinned(struct io *io, struct storage *storage, struct readers 
         struct wire_pinned answer;
         if (readers->of[i].state == READERS_ENDED)
             continue;
-        ask(io, storage, &readers->of[i], question, &answer);
+        ask(io, storage, readers, &readers->of[i], question, &answer);
         for (uint32_t j = 0; j < count; j++)
             out_pinned[j] |= answer.searching || (answer.bits[j / 8] >> j % 8 & 1) != 0;
     }

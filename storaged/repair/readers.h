@@ -5,6 +5,9 @@
  * it learned that some blocks are unwanted, which is brief, and then asks which of them are pinned.
  * Later lookups cannot find those blocks. Guards are told apart by the epoch at which they began.
  *
+ * The readers of a gateway count for as long as it is registered (I80). One that registers after
+ * the collector has listed the gateways begins only later lookups.
+ *
  * All functions run on the home reactor. */
 #pragma once
 #include "storage.h"
@@ -16,19 +19,20 @@ enum readers_state {
     READERS_ENDED,
 };
 
-/* The guards that were held at one moment, on this host (the first entry) and on the others. */
+/* The guards that were held at one moment, on this host (the first entry), on the others and on
+ * the gateways. */
 struct readers {
     uint32_t count;
     struct readers_of_host {
         uint64_t host;  /* 0: this one */
         uint64_t epoch; /* of that host's later guards; 0: it has not answered yet */
         enum readers_state state;
-    } of[1 + META_HOSTS_MAX];
+    } of[1 + META_HOSTS_MAX + META_GATEWAYS_MAX];
 };
 
 /* Wait until every guard held now has been narrowed, has ended or has expired, or its host has been
  * offline for too long to read. A host of a release without WIRE_PINS cannot narrow its guards, so
- * they must end. ERR_CANCELED: the storage stops. */
+ * they must end. ERR_CANCELED: the storage stops. Other errors: meta/client.h. */
 enum err readers_await(struct io *io, struct storage *storage, struct readers *out_readers);
 /* After readers_await: set out_pinned[i] to whether one of these readers may still read the records
  * with the physical id blocks[i]. count is at most WIRE_KEYS_MAX. While a host with readers does

@@ -27,6 +27,9 @@ struct storage_peers {
      * connections_announce and connections_digest. On the home reactor. NULL: there are none. */
     bool (*announce)(void *context, uint64_t digest);
     uint64_t (*digest)(struct io *io, void *context, uint64_t host);
+    /* As rpc_relay_call, to a gateway. From the home reactor. */
+    enum err (*call_gateway)(struct io *io, void *context, uint64_t gateway,
+                             const struct rpc_request *request, struct rpc_answer *out_answer);
     void *context;
     uint32_t hosts_min; /* the first volume waits for the drives of so many hosts */
 };

@@ -52,7 +52,7 @@ struct storage_options {
     /* Of enum host_role; 0: all. Without the storage role, the drives take no shards. */
     uint32_t roles;
     const char *const *directories;
-    uint32_t directory_count; /* 1..STORAGE_DRIVES_MAX */
+    uint32_t directory_count; /* 1..STORAGE_DRIVES_MAX; on a gateway 0 */
     /* By directory: why no drive can be made or used there, for the operator; NULL: it can. NULL
      * for all. The start is refused with it, unless the redundancy bears that a drive is away. */
     const char *const *unfit;
@@ -61,7 +61,7 @@ struct storage_options {
     uint64_t segment_bytes;           /* 0 = by the rule of DESIGN [5]; tests use small ones */
     uint64_t drive_bytes_min;         /* refuse smaller file systems; 0 = 1 GiB */
     bool checks_mounts;               /* look the superblock up by path each second */
-    struct storage_identity identity; /* of a new node; zeros: random */
+    struct storage_identity identity; /* of a new node or a gateway; zeros: random */
     struct redundancy redundancy;
     struct host_location location;
     uint64_t seal_bytes_min; /* no volume is sealed for a smaller slot size; 0 = 4 MiB */

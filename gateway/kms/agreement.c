@@ -1,10 +1,12 @@
 /* Which master key the cluster uses (I67).
  *
  * Each host publishes the master key that it is configured with. The first choice needs a majority
- * of the hosts, and a change needs all of them, so a misconfigured host never decides. */
+ * of the hosts, and a change needs all of them, so a misconfigured host never decides. Gateways
+ * are not part of the majority, but a change waits for them too, or they would lose access. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "kms/master_keys.h"
+#include "meta/gateways.h"
 #include "meta/settings.h"
 #include "service.h"
 
@@ -32,18 +34,19 @@ void kms_reports_free(struct kms_reports *reports)
     mem_free(reports);
 }
 
-static enum err read_report(struct io *io, struct kms *kms, struct kms_host *host)
+enum err kms_report_read(struct io *io, struct kms *kms, uint64_t id, struct kms_host *out_host)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    if (host->id == kms->host_id) {
-        host->report = kms->report;
+    *out_host = (struct kms_host){.id = id};
+    if (id == kms->host_id) {
+        out_host->report = kms->report;
     } else {
-        enum err err = meta_setting_find(io, kms->meta, SETTING_KMS_HOST, host->id, &value);
+        enum err err = meta_setting_find(io, kms->meta, SETTING_KMS_HOST, id, &value);
         if (err != OK)
             return err == ERR_NOT_FOUND ? OK : err;
-        TRY(kms_report_decode(bytes_slice(&value), &host->report));
+        TRY(kms_report_decode(bytes_slice(&value), &out_host->report));
     }
-    host->has_reported = true;
+    out_host->has_reported = true;
     return OK;
 }
 
@@ -53,10 +56,8 @@ enum err kms_reports_read(struct io *io, struct kms *kms, struct kms_reports **o
     uint64_t ids[KMS_HOSTS_MAX] = {kms->host_id};
     reports->count =
         kms->cluster.list_hosts != NULL ? kms->cluster.list_hosts(kms->cluster.context, ids) : 1;
-    for (uint32_t i = 0; i < reports->count; i++) {
-        reports->hosts[i].id = ids[i];
-        TRY(read_report(io, kms, &reports->hosts[i]));
-    }
+    for (uint32_t i = 0; i < reports->count; i++)
+        TRY(kms_report_read(io, kms, ids[i], &reports->hosts[i]));
     *out_reports = TAKE(reports);
     return OK;
 }
@@ -77,6 +78,25 @@ enum err agreement_count(struct io *io, struct kms *kms, struct agreement *out_a
             agreement.differing++;
     }
     *out_agreement = agreement;
+    return OK;
+}
+
+enum err agreement_is_unanimous(struct io *io, struct kms *kms, bool *out_unanimous)
+{
+    struct agreement agreement;
+    AUTO(gateway_list) gateways = NULL;
+    TRY(agreement_count(io, kms, &agreement));
+    TRY(meta_gateways_list(io, kms->meta, &gateways));
+    bool unanimous = agreement.agreeing == agreement.hosts;
+    for (uint32_t i = 0; unanimous && i < gateways->count; i++) {
+        struct kms_host gateway;
+        if (gateways->of[i].expired)
+            continue;
+        TRY(kms_report_read(io, kms, gateways->of[i].id, &gateway));
+        unanimous = kms_master_equal(&gateway.report.configured, &agreement.configured);
+    }
+    /* The configuration may have changed during the reads. */
+    *out_unanimous = unanimous && kms_master_equal(&agreement.configured, &kms->report.configured);
     return OK;
 }
 
@@ -163,10 +183,11 @@ enum err agreement_follow(struct io *io, struct kms *kms, const struct kms_inven
 {
     if (kms_master_equal(&kms->report.configured, &inventory->master))
         return OK;
-    struct agreement agreement;
-    TRY(agreement_count(io, kms, &agreement));
-    if (agreement.agreeing < agreement.hosts || !can_unwrap_any(io, kms, inventory))
+    bool unanimous = false;
+    TRY(agreement_is_unanimous(io, kms, &unanimous));
+    struct kms_master master = kms->report.configured;
+    if (!unanimous || !can_unwrap_any(io, kms, inventory))
         return OK;
-    agreement.configured.epoch = inventory->master.epoch;
-    return agreement_replace(io, kms, &inventory->master, &agreement.configured);
+    master.epoch = inventory->master.epoch;
+    return agreement_replace(io, kms, &inventory->master, &master);
 }

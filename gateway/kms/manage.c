@@ -47,13 +47,13 @@ enum err kms_rewrap_all(struct io *io, struct kms *kms, bool force, struct kms_f
         return OK;
     struct kms_master master = inventory.master;
     if (force) {
-        struct agreement agreement;
-        TRY(agreement_count(io, kms, &agreement));
-        if (agreement.agreeing < agreement.hosts)
+        bool unanimous = false;
+        TRY(agreement_is_unanimous(io, kms, &unanimous));
+        if (!unanimous)
             return kms_fail(failure, ERR_MISMATCH,
                             "cannot replace the master key: not all hosts are configured with the "
                             "same usable one; see `shale admin kms status`");
-        master = agreement.configured;
+        master = kms->report.configured;
     }
     master.epoch = inventory.master.epoch + 1;
     TRY(agreement_replace(io, kms, &inventory.master, &master));

@@ -91,6 +91,8 @@ struct agreement {
 };
 /* Hosts that have not reported, or whose key is unavailable, neither agree nor differ. */
 enum err agreement_count(struct io *io, struct kms *kms, struct agreement *out_agreement);
+/* Whether every member and every gateway is configured with this host's master key. */
+enum err agreement_is_unanimous(struct io *io, struct kms *kms, bool *out_unanimous);
 /* Store kms->report if it has changed. */
 enum err agreement_publish(struct io *io, struct kms *kms);
 /* The cluster's master key; KMS_PROVIDER_NONE if none has been chosen. */

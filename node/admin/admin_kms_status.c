@@ -5,6 +5,7 @@
 #include "admin_json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/gateways.h"
 
 enum { BUCKET_PAGE = 1000 };
 
@@ -63,15 +64,14 @@ static json_t *describe_masters_in_use(const struct kms_inventory *inventory)
     return list;
 }
 
-static json_t *describe_host(struct node *node, const struct kms_host *host)
+static json_t *describe_host(const struct kms_host *host, json_t *address, bool online)
 {
     const struct kms_report *report = &host->report;
     json_t *held = json_array();
     for (uint32_t i = 0; i < report->held_count; i++) /* only memory can fail */
         (void)json_array_append_new(held, describe_master(&report->held[i]));
     return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o}", "id", admin_describe_id(host->id),
-                     "address", admin_describe_address(node, host->id), "online",
-                     (int)admin_host_is_online(node, host->id), "reported", (int)host->has_reported,
+                     "address", address, "online", (int)online, "reported", (int)host->has_reported,
                      "configured", describe_master(&report->configured), "master_keys", held,
                      "problem",
                      report->problem[0] != '\0' ? admin_json_text(report->problem) : json_null());
@@ -154,43 +154,72 @@ static json_t *describe_notes(const struct kms_inventory *inventory, const struc
     return notes;
 }
 
-/* The worst that is true. A host that has not reported may have any key. */
-static const char *assess(const struct kms_inventory *inventory, const struct kms_reports *reports,
+/* The reports of all members and gateways. One that has not reported may have any key. */
+struct survey {
+    json_t *hosts;
+    bool has_problem, differs;
+};
+
+static void add_host(struct survey *survey, const struct kms_inventory *inventory,
+                     const struct kms_host *host, json_t *address, bool online)
+{
+    survey->has_problem |= host->report.problem[0] != '\0';
+    survey->differs |= !kms_master_equal(&host->report.configured, &inventory->master);
+    (void)json_array_append_new(survey->hosts,
+                                describe_host(host, address, online)); /* only memory can fail */
+}
+
+static enum err survey_hosts(struct io *io, struct node *node,
+                             const struct kms_inventory *inventory, struct survey *survey)
+{
+    AUTO(kms_reports) reports = NULL;
+    AUTO(gateway_list) gateways = NULL;
+    TRY(kms_reports_read(io, node_kms(node), &reports));
+    TRY(meta_gateways_list(io, node_meta_client(node), &gateways));
+    for (uint32_t i = 0; i < reports->count; i++) {
+        uint64_t id = reports->hosts[i].id;
+        add_host(survey, inventory, &reports->hosts[i], admin_describe_address(node, id),
+                 admin_host_is_online(node, id));
+    }
+    for (uint32_t i = 0; i < gateways->count; i++) {
+        struct kms_host gateway;
+        if (gateways->of[i].expired)
+            continue;
+        TRY(kms_report_read(io, node_kms(node), gateways->of[i].id, &gateway));
+        add_host(survey, inventory, &gateway, admin_json_text(gateways->of[i].name), true);
+    }
+    return OK;
+}
+
+/* The worst that is true. */
+static const char *assess(const struct kms_inventory *inventory, const struct survey *survey,
                           const struct kms_pass *pass, uint32_t pending)
 {
     bool is_used = inventory->master.provider != KMS_PROVIDER_NONE;
-    bool is_failing = pending > 0 && pass->failed > 0;
-    bool differs = false;
-    for (uint32_t i = 0; i < reports->count; i++) {
-        const struct kms_report *report = &reports->hosts[i].report;
-        is_failing |= report->problem[0] != '\0';
-        differs |= !kms_master_equal(&report->configured, &inventory->master);
-    }
-    return is_failing    ? "error"
-           : !is_used    ? "unused"
-           : differs     ? "changing"
-           : pending > 0 ? "rewrapping"
-                         : "ok";
+    bool is_failing = survey->has_problem || (pending > 0 && pass->failed > 0);
+    return is_failing        ? "error"
+           : !is_used        ? "unused"
+           : survey->differs ? "changing"
+           : pending > 0     ? "rewrapping"
+                             : "ok";
 }
 
 enum err admin_kms_describe(struct io *io, struct node *node, json_t **out_status)
 {
     struct kms *kms = node_kms(node);
     AUTO_VALUE(kms_inventory) inventory = {0};
-    AUTO(kms_reports) reports = NULL;
+    json_auto_t *hosts = json_array();
+    struct survey survey = {.hosts = hosts};
     struct kms_pass pass;
     TRY(kms_inventory_read(io, kms, &inventory));
-    TRY(kms_reports_read(io, kms, &reports));
+    TRY(survey_hosts(io, node, &inventory, &survey));
     TRY(kms_pass_read(io, kms, &pass));
     struct bucket bucket = {0};
     if (pass.failed > 0)
         TRY(find_bucket(io, node, pass.first_failure.bucket_id, &bucket));
-    json_t *hosts = json_array();
-    for (uint32_t i = 0; i < reports->count; i++) /* only memory can fail */
-        (void)json_array_append_new(hosts, describe_host(node, &reports->hosts[i]));
     uint32_t pending = kms_rewraps_pending(&inventory);
-    *out_status = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "state",
-                            assess(&inventory, reports, &pass, pending), "master_key",
+    *out_status = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:O, s:o}", "state",
+                            assess(&inventory, &survey, &pass, pending), "master_key",
                             describe_master(&inventory.master), "master_keys_in_use",
                             describe_masters_in_use(&inventory), "keys",
                             admin_json_number(inventory.key_count), "rewraps_pending",

@@ -49,6 +49,8 @@ void kms_reports_free(struct kms_reports *reports);
 DEFINE_AUTO(kms_reports, kms_reports_free)
 /* Works at every feature level. */
 enum err kms_reports_read(struct io *io, struct kms *kms, struct kms_reports **out_reports);
+/* The report of one member or gateway. */
+enum err kms_report_read(struct io *io, struct kms *kms, uint64_t id, struct kms_host *out_host);
 
 /* The running or last pass over the envelopes; zero if there has been none. */
 enum err kms_pass_read(struct io *io, struct kms *kms, struct kms_pass *out_pass);

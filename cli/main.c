@@ -11,8 +11,17 @@
 #include <string.h>
 
 static const struct command *const commands[] = {
-    &server_command, &storaged_command, &admin_command,   &doctor_command, &import_command,
-    &bench_command,  &fsck_command,     &extract_command, &meta_command,   NULL,
+    &server_command,
+    &gateway_command,
+    &storaged_command,
+    &admin_command,
+    &doctor_command,
+    &import_command,
+    &bench_command,
+    &fsck_command,
+    &extract_command,
+    &meta_command,
+    NULL,
 };
 
 static const struct flag flags[] = {

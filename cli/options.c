@@ -734,6 +734,13 @@ static enum err check_cluster(struct server_options *options, const struct comma
             "the same value on each host, for example from `openssl rand -hex 32`",
             CLUSTER_SECRET_BYTES_MIN, CLUSTER_SECRET_BYTES_MAX);
     (void)gethostname(host_name, sizeof host_name - 1);
+    if (options->roles == HOST_ROLE_GATEWAY) {
+        const char *port = strrchr(options->address, ':');
+        options->cluster.own = HOST_OUTSIDE;
+        (void)snprintf(options->cluster.own_address, sizeof options->cluster.own_address, "%s%.6s",
+                       host_name, port != NULL ? port : ""); /* only a name; it fits */
+        return OK;
+    }
     if (host_list_find_own(&options->cluster, options->cluster_address, host_name, reason) == OK)
         return OK;
     return command_refuse(command, "%s", reason);

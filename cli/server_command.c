@@ -34,6 +34,11 @@ static int run_storaged(int argc, char **argv)
     return server_command_run(&storaged_command, argc, argv);
 }
 
+static int run_gateway(int argc, char **argv)
+{
+    return server_command_run(&gateway_command, argc, argv);
+}
+
 static int run_doctor(int argc, char **argv)
 {
     return parse_and_run(&doctor_command, argc, argv, doctor_main);
@@ -75,6 +80,27 @@ const struct command storaged_command = {
     .statuses = server_statuses,
     .usage_status = 2,
     .main = run_storaged,
+};
+
+static const struct exit_status gateway_statuses[] = {
+    {0, "The gateway shut down cleanly."},
+    {1, "The gateway could not start."},
+    {2, "Usage error."},
+    {0},
+};
+
+const struct command gateway_command = {
+    .name = "shale gateway",
+    .summary = "serve the S3 API of a cluster, without drives",
+    .description =
+        "Serve the S3 API of a cluster. A gateway stores nothing and is not a member, so "
+        "it can be started and stopped at any time. Requires --cluster with the "
+        "addresses of one or more members.",
+    .flags_of = &server_command,
+    .scope = HOST_ROLE_GATEWAY,
+    .statuses = gateway_statuses,
+    .usage_status = 2,
+    .main = run_gateway,
 };
 
 static const struct exit_status doctor_statuses[] = {

@@ -4,6 +4,7 @@
 #include "command.h"
 
 extern const struct command server_command;
+extern const struct command gateway_command;
 extern const struct command storaged_command;
 extern const struct command doctor_command;
 

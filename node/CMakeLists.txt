@@ -2,7 +2,8 @@ add_subdirectory(backup)
 
 # All roles of one host, assembled.
 shale_library(node
-    SOURCES credentials.c decommission.c health.c node.c node_cluster.c node_fence.c node_metadata.c
+    SOURCES credentials.c decommission.c gateway_registry.c gateway_start.c
+            health.c node.c node_cluster.c node_fence.c node_metadata.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_roles.c upgrade.c
     HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h

@@ -8,6 +8,7 @@
 #include "decommission.h"
 #include "gateway/event_dispatcher.h"
 #include "gateway/expiry.h"
+#include "gateway_start.h"
 #include "node/credentials.h"
 #include "node/health.h"
 #include "node/removal.h"
@@ -44,7 +45,9 @@ struct node {
     struct kms *kms;
     struct gateway *gateway;
     struct upgrade *upgrade;
-    struct decommission *decommission; /* in a cluster */
+    struct decommission *decommission;     /* in a cluster */
+    struct gateway_lease *lease;           /* on a gateway */
+    struct gateway_expiry *gateway_expiry; /* on a member of a cluster */
     struct readiness *readiness;
     bool reads_only; /* the metadata has no quorum */
     struct node_secrets *secrets;
@@ -99,6 +102,11 @@ struct cluster *node_cluster(const struct node *node)
     return node->cluster.cluster;
 }
 
+struct rpc_relay *node_relay(const struct node *node)
+{
+    return node->cluster.relay;
+}
+
 uint64_t node_seconds(struct io *io, const struct node *node)
 {
     return (io_now_ns(io) - node->serves_since_ns) / IO_NS_PER_S;
@@ -117,7 +125,7 @@ bool node_reads_only(const struct node *node)
 
 bool node_must_restart(const struct node *node)
 {
-    return atomic_load(&node->fence.superseded);
+    return atomic_load(&node->fence.superseded) || gateway_lease_is_lost(node->lease);
 }
 
 bool node_was_removed(const struct node *node)
@@ -242,7 +250,7 @@ static enum err root_changed(struct io *io, void *context)
     return credentials_remove_copies(io, directories, count);
 }
 
-static enum err examine_root(struct io *io, const struct node_options *options, struct node *node)
+static void prepare_root_sync(struct node *node)
 {
     struct root_sync *sync = &node->root_sync;
     sync->meta = node->meta_client;
@@ -250,8 +258,14 @@ static enum err examine_root(struct io *io, const struct node_options *options, 
     sync->root = &node->secrets->root;
     sync->changed = root_changed;
     sync->context = node;
-    return root_sync_examine(io, sync, node->secrets->seal_key, !node->cluster.had_metadata,
-                             options->root_user, options->root_password);
+}
+
+static enum err examine_root(struct io *io, const struct node_options *options, struct node *node)
+{
+    prepare_root_sync(node);
+    return root_sync_examine(io, &node->root_sync, node->secrets->seal_key,
+                             !node->cluster.had_metadata, options->root_user,
+                             options->root_password);
 }
 
 static enum err establish_root(struct io *io, const struct node_options *options, struct node *node)
@@ -376,10 +390,35 @@ static enum err start_backups(struct io *io, struct node *node)
     return backup_runner_start(io, &options, &node->backup);
 }
 
-static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
+/* It registers before it loads the volume map or looks anything up (I80). */
+static enum err join_as_gateway(struct io *io, const struct node_options *options,
+                                struct node *node)
+{
+    struct node_secrets *secrets = node->secrets;
+    node->lease =
+        gateway_lease_new(io, node->meta_client, storage_identity_of(node->storage)->node_id,
+                          cluster_own_address(node->cluster.cluster));
+    readiness_require_lease(node->readiness, node->lease);
+    TRY(rpc_relay_listen(io, node->cluster.relay));
+    TRY(gateway_start_register(io, node->readiness, node->lease));
+    readiness_begin_step(node->readiness, "loading the placement groups");
+    TRY(upgrade_start(io, node->upgrade, node->meta_client));
+    TRY(node_recovery_start(io, &node->fence, node->meta_client, options->metrics,
+                            &node->recovery));
+    TRY(storage_start(io, node->storage, node->meta_client));
+    decommission_follow(io, node->decommission);
+    node->storage_client = storage_client_new(node->storage);
+    TRY(gateway_start_borrow_secrets(io, node->readiness, &node->cluster, node->meta_client,
+                                     secrets->seal_key, &secrets->root));
+    node->has_seal_key = true;
+    prepare_root_sync(node);
+    TRY(root_sync_follow(io, &node->root_sync, options->root_user, options->root_password));
+    return cluster_clock_settle(io, node->cluster.clock);
+}
+
+static enum err join_as_member(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
-    node->meta_client = meta_client_new(metadata->group);
     node->reads_only = node_metadata_reads_only(io, metadata);
     readiness_begin_step(node->readiness, "registering the drives with the metadata service");
     if (node->reads_only) {
@@ -408,6 +447,23 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(root_sync_start(io, &node->root_sync));
         TRY(cluster_clock_settle(io, node->cluster.clock));
     }
+    if (node->cluster.cluster == NULL)
+        return OK;
+    struct gateway_expiry_options expiry = {.meta = node->meta_client,
+                                            .metrics = options->metrics,
+                                            .is_coordinator = is_steward,
+                                            .context = node};
+    return gateway_expiry_start(io, &expiry, &node->gateway_expiry);
+}
+
+static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
+{
+    struct node_metadata *metadata = &node->metadata;
+    node->meta_client = meta_client_new(metadata->group);
+    if (options->roles == HOST_ROLE_GATEWAY)
+        TRY(join_as_gateway(io, options, node));
+    else
+        TRY(join_as_member(io, options, node));
     TRY(start_kms(io, options, node));
     struct gateway_options gateway = {
         .meta = node->meta_client,
@@ -557,10 +613,10 @@ static enum err refuse_removed(const struct node_options *options)
     return ERR_FENCED;
 }
 
-/* Each repetition has a higher incarnation than the one before, so the loop ends. */
+/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry. */
 enum err node_start(struct io *io, const struct node_options *options, struct node **out_node)
 {
-    assert(options->directory_count >= 1);
+    assert((options->directory_count == 0) == (options->roles == HOST_ROLE_GATEWAY));
     struct meta_incarnation known = {0};
     for (;;) {
         struct node *node = node_new(io, options, &known);
@@ -603,6 +659,7 @@ void node_stop(struct io *io, struct node *node)
         io_cancel(io, node->dispatcher);
     fiber_group_wait(io, &node->expiring);
     fiber_group_wait(io, &node->dispatching);
+    gateway_expiry_stop(io, TAKE(node->gateway_expiry));
     upgrade_stop(io, node->upgrade);
     node_recovery_stop(io, node->recovery);
     node_fence_leave(io, &node->fence);
@@ -613,6 +670,7 @@ void node_stop(struct io *io, struct node *node)
     node_cluster_leave_storage(io, &node->cluster);
     if (node->storage != NULL)
         storage_stop(io, node->storage);
+    gateway_lease_release(io, node->lease); /* nothing opens a lease any more */
     meta_client_free(node->meta_client);
     atomic_store(&node->cluster.group, NULL);
     if (node->metadata.group != NULL)
@@ -623,6 +681,7 @@ void node_stop(struct io *io, struct node *node)
     kms_free(node->kms);
     upgrade_free(node->upgrade);
     readiness_free(node->readiness);
+    gateway_lease_free(node->lease);
     OPENSSL_secure_clear_free(node->secrets, sizeof *node->secrets);
     mem_free(node);
 }

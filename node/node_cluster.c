@@ -3,8 +3,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/voters.h"
 #include "node_roles.h"
 #include "removal_files.h"
+#include "rpc/gateway_id.h"
 #include "storaged/drive_file.h"
 
 #include <openssl/crypto.h>
@@ -126,9 +128,12 @@ static enum err handle_key(struct io *io, void *context, const struct rpc_arriva
     return question.result;
 }
 
-static enum err ask_key(struct io *io, const struct node_cluster *cluster, struct rpc_peer *peer,
-                        uint8_t out_key[META_SEAL_KEY_BYTES])
+enum err node_cluster_ask_key(struct io *io, const struct node_cluster *cluster, uint64_t host,
+                              uint8_t out_key[META_SEAL_KEY_BYTES])
 {
+    struct rpc_peer *peer = connections_find(io, cluster_connections(cluster->cluster), host);
+    if (peer == NULL)
+        return ERR_CLOSED;
     struct rpc_request request = {.kind = KIND_SEAL_KEY, .head = cluster_seal_request()};
     AUTO_VALUE(rpc_answer) answer = {0};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
@@ -146,8 +151,7 @@ enum err node_cluster_borrow_key(struct io *io, struct node_cluster *cluster, bo
     while (!cluster_founds(cluster->cluster)) {
         uint32_t count = connections_list(io, connections, ids);
         for (uint32_t i = 0; i < count; i++) {
-            struct rpc_peer *peer = connections_find(io, connections, ids[i]);
-            if (peer != NULL && ask_key(io, cluster, peer, out_key) == OK)
+            if (node_cluster_ask_key(io, cluster, ids[i], out_key) == OK)
                 return OK;
         }
         if (has_one || cluster->had_metadata)
@@ -195,12 +199,30 @@ static uint64_t find_digest(struct io *io, void *context, uint64_t host)
     return connections_digest(io, cluster_connections(cluster->cluster), host);
 }
 
+static enum err find_hub(struct io *io, void *context, struct rpc_peer **out_peer)
+{
+    const struct node_cluster *cluster = context;
+    uint64_t coordinator = find_steward(context);
+    if (coordinator == 0)
+        return ERR_CLOSED;
+    *out_peer = find_peer(io, context, coordinator);
+    return *out_peer != NULL || coordinator == cluster->own_id ? OK : ERR_CLOSED;
+}
+
+static enum err call_gateway(struct io *io, void *context, uint64_t gateway,
+                             const struct rpc_request *request, struct rpc_answer *out_answer)
+{
+    const struct node_cluster *cluster = context;
+    return rpc_relay_call(io, cluster->relay, gateway, request, out_answer);
+}
+
 struct storage_peers node_cluster_storage_peers(struct node_cluster *cluster)
 {
     return (struct storage_peers){.service = cluster->service,
                                   .find = find_peer,
                                   .name = name_host,
                                   .steward = find_steward,
+                                  .call_gateway = call_gateway,
                                   .announce = announce_digest,
                                   .digest = find_digest,
                                   .context = cluster,
@@ -216,6 +238,21 @@ static enum clock_quorum find_quorum(void *context)
     if (group == NULL || !meta_group_ready(group))
         return CLOCK_QUORUM_NONE;
     return meta_group_may_wait(group) ? CLOCK_QUORUM_LOCAL : CLOCK_QUORUM_REMOTE;
+}
+
+/* For a gateway, to which every voter is remote. */
+static enum clock_quorum find_members_quorum(void *context)
+{
+    const struct node_cluster *cluster = context;
+    struct meta_group *group = atomic_load(&cluster->group);
+    struct meta_voters voters;
+    if (group == NULL || !meta_group_ready(group))
+        return CLOCK_QUORUM_NONE;
+    meta_group_voters(group, &voters);
+    bool is_one_host = voters.current.count > 0;
+    for (uint32_t i = 1; i < voters.current.count; i++)
+        is_one_host &= voters.current.of[i].host == voters.current.of[0].host;
+    return is_one_host ? CLOCK_QUORUM_LOCAL : CLOCK_QUORUM_REMOTE;
 }
 
 /* --- life --- */
@@ -236,6 +273,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .secret = options->cluster->secret,
         .plain = options->cluster->plain,
         .joins_only = !host_roles_include(options->roles, HOST_ROLE_META),
+        .gateway = options->roles == HOST_ROLE_GATEWAY,
         .node_id = identity->node_id,
         .kept = bytes_slice(&kept),
         .settled = cluster->had_metadata,
@@ -266,7 +304,14 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
         storage_identify(io, options->directories, options->directory_count, out_identity);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
+    if (options->roles == HOST_ROLE_GATEWAY) {
+        io_random(io, &out_identity->node_id, sizeof out_identity->node_id);
+        out_identity->node_id = gateway_id_from(out_identity->node_id);
+    }
     TRY(open_cluster(io, options, cluster, out_identity));
+    cluster->relay = rpc_relay_new(
+        io, &(struct rpc_relay_options){
+                .rpc = cluster_rpc(cluster->cluster), .find_hub = find_hub, .context = cluster});
     rpc_handle(cluster_rpc(cluster->cluster), KIND_SEAL_KEY, handle_key, cluster);
     node_roles_serve(cluster);
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
@@ -288,10 +333,13 @@ enum err node_cluster_join(struct io *io, struct node_cluster *cluster, struct s
 {
     const struct storage_identity *identity = storage_identity_of(storage);
     cluster->storage = storage;
+    cluster->own_id = identity->node_id;
     TRY(cluster_join(io, cluster->cluster, identity->cluster_id, identity->node_id));
     cluster->metadata = metadata_peers_new(io, cluster_rpc(cluster->cluster),
                                            cluster_connections(cluster->cluster));
     TRY(start_endpoints(io, cluster));
+    if (cluster->options->roles == HOST_ROLE_GATEWAY)
+        return cluster_clock_follow(io, cluster->clock, find_members_quorum, cluster);
     return cluster_clock_start(io, cluster->clock, find_quorum, cluster);
 }
 
@@ -308,7 +356,9 @@ void node_cluster_stop(struct io *io, struct node_cluster *cluster)
     cluster->seal_key = NULL;
     cluster_clock_stop(io, cluster->clock);
     endpoints_stop(io, cluster->endpoints);
+    rpc_relay_stop(io, cluster->relay);
     cluster_free(io, TAKE(cluster->cluster));
+    rpc_relay_free(TAKE(cluster->relay));
     endpoints_free(TAKE(cluster->endpoints));
     cluster_clock_free(TAKE(cluster->clock));
     if (cluster->metadata != NULL)

@@ -7,6 +7,7 @@
 #include "cluster/metadata_peers.h"
 #include "node/node.h"
 #include "node_fence.h"
+#include "rpc/relay.h"
 #include <stdatomic.h>
 
 struct node_cluster {
@@ -14,6 +15,7 @@ struct node_cluster {
     const struct node_options *options;
     struct node_fence *fence;
     struct storage *storage; /* while it is open */
+    uint64_t own_id;         /* once it has joined */
     struct cluster *cluster;
     struct cluster_clock *clock;
     bool had_metadata;        /* at its start */
@@ -22,12 +24,16 @@ struct node_cluster {
     uint64_t leaving[1 + CLUSTER_HOSTS_MAX]; /* members that are being removed */
     uint32_t leaving_count;
     struct endpoints *endpoints;
+    struct rpc_relay *relay; /* to gateways, through the coordinator */
     struct metadata_peers *metadata;
     struct storage_service *service;
     _Atomic(struct meta_group *) group; /* NULL: not started, or stopped */
     /* For others; NULL: not there yet. */
     const uint8_t *seal_key;
 };
+
+/* Of a node that runs in a cluster. */
+struct rpc_relay *node_relay(const struct node *node);
 
 /* Found a cluster, or find the one to join: `out_identity` is for storage_open. Waits for the other
  * hosts. Errors as cluster_open and cluster_meet, each with a log line. */
@@ -37,6 +43,9 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
 struct storage_peers node_cluster_storage_peers(struct node_cluster *cluster);
 /* The drives are open. */
 enum err node_cluster_join(struct io *io, struct node_cluster *cluster, struct storage *storage);
+/* The key of the credentials, from one host. Errors as rpc_call and cluster_unseal. */
+enum err node_cluster_ask_key(struct io *io, const struct node_cluster *cluster, uint64_t host,
+                              uint8_t out_key[META_SEAL_KEY_BYTES]);
 /* The key of the credentials, from whoever has it. Waits for somebody, unless this host founds, has
  * one, or had metadata without one, which only a host alone can: then ERR_NOT_FOUND. */
 enum err node_cluster_borrow_key(struct io *io, struct node_cluster *cluster, bool has_one,

@@ -26,6 +26,7 @@ struct readiness {
     const struct node_cluster *cluster;
     struct storage *storage; /* NULL during the start, as is `group` */
     struct meta_group *group;
+    const struct gateway_lease *lease; /* NULL except on a gateway */
     struct readiness_report *report;
     struct readiness_report own_report; /* for the log, if the caller wants none */
     const char *step;
@@ -131,6 +132,11 @@ static bool check_clock(const struct cluster_clock *clock, struct bytes *out)
     return false;
 }
 
+static bool lacks_lease(const struct readiness *readiness)
+{
+    return readiness->lease != NULL && !gateway_lease_is_held(readiness->lease);
+}
+
 static bool check_cluster(struct readiness *readiness, const struct peers *peers, uint64_t now_ns,
                           struct bytes *out)
 {
@@ -143,6 +149,11 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
     }
     if (unread_ns >= NOT_READY_NS) {
         bytes_append_text(out, obstacle_text(meta_group_obstacle(readiness->group)));
+        return false;
+    }
+    if (lacks_lease(readiness)) {
+        bytes_append_text(out,
+                          "waiting for the metadata service to renew this gateway's registration");
         return false;
     }
     if (is_cut_off(readiness, peers, now_ns)) {
@@ -255,6 +266,11 @@ void readiness_begin_step(struct readiness *readiness, const char *step)
                    step); /* it fits */
 }
 
+void readiness_require_lease(struct readiness *readiness, const struct gateway_lease *lease)
+{
+    readiness->lease = lease;
+}
+
 enum err readiness_watch(struct io *io, struct readiness *readiness)
 {
     assert(readiness->step != NULL);
@@ -294,6 +310,6 @@ bool readiness_checks_pass(const struct readiness *readiness)
 bool readiness_admits_requests(const struct readiness *readiness)
 {
     const struct cluster_clock *clock = readiness->cluster->clock;
-    return atomic_load(&readiness->admits_requests) &&
+    return atomic_load(&readiness->admits_requests) && !lacks_lease(readiness) &&
            (clock == NULL || cluster_clock_is_set(clock));
 }

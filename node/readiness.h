@@ -6,6 +6,7 @@
  *
  * Functions are called on reactor 0 unless they say otherwise. */
 #pragma once
+#include "gateway_registry.h"
 #include "node/readiness_report.h"
 #include "node_cluster.h"
 
@@ -17,6 +18,9 @@ struct readiness *readiness_new(const struct node_cluster *cluster,
 
 /* The start has reached a step that may take long. `step` is a string constant. */
 void readiness_begin_step(struct readiness *readiness, const char *step);
+
+/* On a gateway: be ready, and admit requests, only while it holds this lease. Borrowed. */
+void readiness_require_lease(struct readiness *readiness, const struct gateway_lease *lease);
 
 /* Check in the background from now on; during the start that names the unreachable hosts. */
 enum err readiness_watch(struct io *io, struct readiness *readiness);

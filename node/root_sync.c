@@ -151,7 +151,7 @@ static bool refresh_root(struct io *io, struct root_sync *sync)
 static void watch(struct io *io, void *argument)
 {
     struct root_sync *sync = argument;
-    bool recorded = false;
+    bool recorded = sync->only_follows;
     bool notifies = false;
     sync->watcher = io_self(io);
     while (io_sleep_ms(io, WATCH_INTERVAL_MS) == OK) {
@@ -183,6 +183,19 @@ enum err root_sync_start(struct io *io, struct root_sync *sync)
         "credentials: root credentials replaced, waiting for the caches of other hosts wait_ms=%d",
         CACHE_EXPIRY_MS);
     return io_sleep_ms(io, CACHE_EXPIRY_MS);
+}
+
+enum err root_sync_follow(struct io *io, struct root_sync *sync, const char *user,
+                          const char *password)
+{
+    if (user != NULL && !credentials_equal(sync->root, user, password))
+        log_warn("credentials: SHALE_ROOT_USER and SHALE_ROOT_PASSWORD are not applied: a gateway "
+                 "uses the root credentials of the cluster; to change those, set the variables on "
+                 "a host with drives access_key=%s",
+                 sync->root->access_key);
+    sync->only_follows = true;
+    fiber_group_init(&sync->watching);
+    return fiber_group_spawn(io, &sync->watching, watch, sync);
 }
 
 void root_sync_stop(struct io *io, struct root_sync *sync)

@@ -26,6 +26,7 @@ struct root_sync {
     bool outdated; /* the variables must not be applied */
     bool replaces; /* applying them revokes other credentials */
 
+    bool only_follows;
     uint8_t fingerprint[ROOT_SYNC_FINGERPRINT_BYTES];
     struct fiber_group watching;
     struct fiber *watcher;
@@ -45,5 +46,9 @@ enum err root_sync_revoke(struct io *io, struct meta_client *meta, const uint8_t
 /* Start watching, once `root` is established. If this host has replaced the credentials, return
  * only when no other host can still have the old ones cached. */
 enum err root_sync_start(struct io *io, struct root_sync *sync);
+/* In place of all the above, on a gateway: it cannot tell whether its variables have changed, so it
+ * never applies or records them. `root` is the current identity. */
+enum err root_sync_follow(struct io *io, struct root_sync *sync, const char *user,
+                          const char *password);
 /* Also accepts one that was never started. */
 void root_sync_stop(struct io *io, struct root_sync *sync);

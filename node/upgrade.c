@@ -4,7 +4,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/features.h"
+#include "meta/gateways.h"
 #include "meta/quota.h"
+#include "rpc/gateway_id.h"
 #include "runtime/sync.h"
 #include "storaged/format.h"
 
@@ -155,6 +157,24 @@ static void note_level(struct upgrade *upgrade, uint32_t level)
         cluster_allow_growth(upgrade->cluster);
 }
 
+/* ERR_UNSUPPORTED: a gateway runs an older release. */
+static enum err check_gateways(struct io *io, struct upgrade *upgrade)
+{
+    AUTO(gateway_list) gateways = NULL;
+    TRY(meta_gateways_list(io, upgrade->meta, &gateways));
+    for (uint32_t i = 0; i < gateways->count; i++) {
+        const struct gateway_record *gateway = &gateways->of[i];
+        if (gateway->expired || gateway->format_version >= FEATURE_LEVEL_LATEST)
+            continue;
+        if (upgrade->blocker_id != gateway->id)
+            log_info("upgrade: waiting for a gateway that runs an older release gateway=%s",
+                     gateway->name);
+        upgrade->blocker_id = gateway->id;
+        return ERR_UNSUPPORTED;
+    }
+    return OK;
+}
+
 /* OK: the level is the latest. */
 static enum err raise_level(struct io *io, struct upgrade *upgrade)
 {
@@ -167,6 +187,8 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade)
         return OK;
 
     TRY(ask_members(io, upgrade, 0));
+    if (upgrade->cluster != NULL)
+        TRY(check_gateways(io, upgrade));
     TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST));
     TRY(storage_raise_format_version(io, upgrade->storage, FEATURE_LEVEL_LATEST));
     TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_LATEST));
@@ -175,10 +197,21 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade)
     return OK;
 }
 
+/* A gateway only reports the level. OK: it is the latest. */
+static enum err follow_level(struct io *io, struct upgrade *upgrade)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, upgrade->meta, &level));
+    note_level(upgrade, level);
+    return level >= FEATURE_LEVEL_LATEST ? OK : ERR_UNSUPPORTED;
+}
+
 /* OK: the upgrade is complete. ERR_WOULD_BLOCK: the count has advanced and needs further steps. */
 static enum err attempt(struct io *io, struct upgrade *upgrade)
 {
     bool done = false;
+    if (node_id_is_gateway(storage_identity_of(upgrade->storage)->node_id))
+        return follow_level(io, upgrade);
     if (!upgrade->is_counting)
         TRY(raise_level(io, upgrade));
     TRY(meta_bucket_usage_count(io, upgrade->meta, &done));

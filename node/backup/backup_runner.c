@@ -8,6 +8,7 @@
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "rpc/gateway_id.h"
 
 #include <inttypes.h>
 #include <openssl/crypto.h>
@@ -394,6 +395,8 @@ static uint64_t look(struct io *io, struct backup_runner *runner)
     bool was_idle = runner->worker == NULL; /* otherwise the view may predate the end of its run */
     if (backup_runner_view(io, runner, &view) != OK)
         return POLL_NS;
+    if (node_id_is_gateway(runner->identity->node_id))
+        return IDLE_POLL_NS; /* what it wrote to a directory would vanish with it (I82) */
     keep_lease(io, runner, &view);
     enum backup_space space = view.holds.blocks > 0 ? find_space(io, runner) : BACKUP_SPACE_AMPLE;
     bool runs_elsewhere =

@@ -1,6 +1,6 @@
-/* Takes the backups. Every host watches the schedule, and one that can reach the destination claims
- * a run that is due, with a lease in the status. A directory that only one host has therefore works
- * as long as that host is up, and a shared directory or a bucket works from any.
+/* Takes the backups. Every host watches the schedule, and a member that can reach the destination
+ * claims a run that is due, with a lease in the status. A directory that only one host has
+ * therefore works as long as that host is up, and a shared directory or a bucket works from any.
  *
  * A run writes a snapshot, reads the file back, and only then releases the blocks that were held
  * for the previous backup (I62). All functions run on the home reactor. */

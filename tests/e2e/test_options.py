@@ -17,6 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 USAGE_STATUS = {
     "": 2,
     "server": 2,
+    "gateway": 2,
     "storaged": 2,
     "admin": 2,
     "doctor": 2,

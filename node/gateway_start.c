@@ -1,0 +1,44 @@
+/* See gateway_start.h. */
+#include "gateway_start.h"
+
+enum { RETRY_MS = 200, BLOCKED_MS = 1000 };
+
+enum err gateway_start_register(struct io *io, struct readiness *readiness,
+                                struct gateway_lease *lease)
+{
+    static const char usual[] = "registering the gateway with the metadata service";
+    readiness_begin_step(readiness, usual);
+    for (;;) {
+        enum err err = gateway_lease_acquire(io, lease);
+        if (err == OK || err == ERR_CANCELED || err == ERR_CORRUPT || err == ERR_MISMATCH)
+            return err;
+        const char *step = usual;
+        if (err == ERR_UNSUPPORTED)
+            step = "waiting for the cluster's upgrade to finish: gateways need format version 9";
+        else if (err == ERR_LIMIT)
+            step = "waiting for another gateway to stop: the cluster has the maximum of 256";
+        static_assert(META_GATEWAYS_MAX == 256, "the message names it");
+        readiness_begin_step(readiness, step);
+        TRY(io_sleep_ms(io, step == usual ? RETRY_MS : BLOCKED_MS));
+    }
+}
+
+enum err gateway_start_borrow_secrets(struct io *io, struct readiness *readiness,
+                                      struct node_cluster *cluster, struct meta_client *meta,
+                                      uint8_t out_key[META_SEAL_KEY_BYTES],
+                                      struct identity *out_root)
+{
+    uint64_t members[CLUSTER_HOSTS_MAX];
+    readiness_begin_step(readiness, "waiting for a host that has the key of the credentials");
+    meta_client_seal(meta, out_key);
+    for (;;) {
+        uint32_t count = connections_list(io, cluster_connections(cluster->cluster), members);
+        /* A host that missed a change of the key still lends the earlier one. */
+        for (uint32_t i = 0; i < count; i++) {
+            if (node_cluster_ask_key(io, cluster, members[i], out_key) == OK &&
+                meta_identity_root(io, meta, out_root) == OK)
+                return OK;
+        }
+        TRY(io_sleep_ms(io, RETRY_MS));
+    }
+}

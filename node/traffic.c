@@ -2,12 +2,15 @@
 #include "node/traffic.h"
 
 #include "base/codec.h"
+#include "base/mem.h"
 #include "cluster/cluster.h"
+#include "meta/gateways.h"
+#include "node_cluster.h"
+#include "rpc/gateway_id.h"
 #include "runtime/sync.h"
 
 enum { KIND_TRAFFIC = 0x0d0, TRAFFIC_VERSION = 1 }; /* no request fields -> code_traffic */
 #define CALL_NS_MAX IO_NS_PER_S
-static_assert((int)NODE_TRAFFIC_HOSTS_MAX == (int)CLUSTER_HOSTS_MAX);
 static_assert(HISTOGRAM_BOUNDS == 19, "other buckets need another TRAFFIC_VERSION");
 
 static void code_traffic(struct codec *codec, struct host_traffic *host)
@@ -48,23 +51,69 @@ void node_traffic_serve(struct cluster *cluster, struct gateway *gateway)
 }
 
 struct call {
-    struct connections *connections;
+    struct node *node;
     struct host_traffic host;
     bool succeeded;
 };
+
+struct round {
+    struct node *node;
+    struct fiber_group calling;
+    uint32_t count;
+    struct call calls[NODE_TRAFFIC_HOSTS_MAX - 1];
+};
+
+static enum err ask(struct io *io, struct node *node, uint64_t id, struct rpc_answer *out_answer)
+{
+    struct rpc_request request = {.kind = KIND_TRAFFIC, .class = RPC_CONSENSUS};
+    if (node_id_is_gateway(id))
+        return rpc_relay_call(io, node_relay(node), id, &request, out_answer);
+    struct rpc_peer *peer = connections_find(io, cluster_connections(node_cluster(node)), id);
+    return peer != NULL ? rpc_call(io, peer, &request, out_answer) : ERR_CLOSED;
+}
 
 static void call_host(struct io *io, void *argument)
 {
     struct call *call = argument;
     AUTO_VALUE(rpc_answer) answer = {0};
-    struct rpc_request request = {.kind = KIND_TRAFFIC, .class = RPC_CONSENSUS};
-    struct rpc_peer *peer = connections_find(io, call->connections, call->host.node_id);
     (void)io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX); /* the fiber ends with the call */
-    if (peer == NULL || rpc_call(io, peer, &request, &answer) != OK)
+    if (ask(io, call->node, call->host.node_id, &answer) != OK)
         return;
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     code_traffic(&codec, &call->host);
     call->succeeded = codec_finish(&codec, "traffic report") == OK;
+}
+
+static void begin_call(struct io *io, struct round *round, uint64_t id)
+{
+    if (round->count == NODE_TRAFFIC_HOSTS_MAX - 1)
+        return;
+    struct call *call = &round->calls[round->count++];
+    *call = (struct call){.node = round->node, .host.node_id = id};
+    (void)fiber_group_spawn(io, &round->calling, call_host, call); /* else it is left out */
+}
+
+static void call_members(struct io *io, struct round *round)
+{
+    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    uint32_t count = connections_show(cluster_connections(node_cluster(round->node)), hosts);
+    for (uint32_t i = 0; i < count; i++) {
+        if (hosts[i].here)
+            begin_call(io, round, hosts[i].node_id);
+    }
+    mem_free(hosts);
+}
+
+static void call_gateways(struct io *io, struct round *round, uint64_t own_id)
+{
+    AUTO(gateway_list) gateways = NULL;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX);
+    enum err err = meta_gateways_list(io, node_meta_client(round->node), &gateways);
+    (void)io_set_deadline(io, former_ns);
+    for (uint32_t i = 0; err == OK && i < gateways->count; i++) {
+        if (!gateways->of[i].expired && gateways->of[i].id != own_id)
+            begin_call(io, round, gateways->of[i].id);
+    }
 }
 
 uint32_t node_traffic_collect(struct io *io, struct node *node,
@@ -74,21 +123,16 @@ uint32_t node_traffic_collect(struct io *io, struct node *node,
     out_hosts[0].node_id = storage_identity_of(node_storage(node))->node_id;
     if (node_cluster(node) == NULL)
         return 1;
-    struct connections *connections = cluster_connections(node_cluster(node));
-    struct host_state hosts[CLUSTER_HOSTS_MAX];
-    struct call calls[CLUSTER_HOSTS_MAX];
-    struct fiber_group calling;
-    uint32_t other_count = connections_show(connections, hosts);
-    fiber_group_init(&calling);
-    for (uint32_t i = 0; i < other_count; i++) {
-        calls[i] = (struct call){.connections = connections, .host.node_id = hosts[i].node_id};
-        if (hosts[i].here)
-            (void)fiber_group_spawn(io, &calling, call_host, &calls[i]); /* else it is left out */
-    }
-    fiber_group_wait(io, &calling);
+    struct round *round = mem_new(struct round);
+    round->node = node;
+    fiber_group_init(&round->calling);
+    call_members(io, round);
+    call_gateways(io, round, out_hosts[0].node_id);
+    fiber_group_wait(io, &round->calling);
     uint32_t count = 1;
-    for (uint32_t i = 0; i < other_count && count < NODE_TRAFFIC_HOSTS_MAX; i++)
-        if (calls[i].succeeded)
-            out_hosts[count++] = calls[i].host;
+    for (uint32_t i = 0; i < round->count; i++)
+        if (round->calls[i].succeeded)
+            out_hosts[count++] = round->calls[i].host;
+    mem_free(round);
     return count;
 }

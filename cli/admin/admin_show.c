@@ -72,6 +72,27 @@ static size_t count_with_single_role(const json_t *hosts, const char *role)
     return count;
 }
 
+static void show_gateways(const json_t *gateways, FILE *out)
+{
+    AUTO_VALUE(table) table = {.columns = 3};
+    size_t index = 0;
+    json_t *gateway = NULL;
+    if (json_array_size(gateways) == 0)
+        return;
+    table_add(&table, "GATEWAY");
+    table_add(&table, "UPTIME");
+    table_add(&table, "ID");
+    json_array_foreach(gateways, index, gateway)
+    {
+        char duration[TABLE_SIZE_BYTES];
+        table_add(&table, "%s", text_of(gateway, "name"));
+        table_add(&table, "%s", table_duration(number_of(gateway, "seconds"), duration));
+        table_add(&table, "%s", text_of(gateway, "id"));
+    }
+    fputc('\n', out);
+    table_print(&table, out);
+}
+
 int admin_show_hosts(const json_t *answer, FILE *out)
 {
     bool shows_roles = count_with_single_role(json_object_get(answer, "hosts"), NULL) > 0;
@@ -105,6 +126,7 @@ int admin_show_hosts(const json_t *answer, FILE *out)
         table_add(&table, "%s", text_of(host, "trouble"));
     }
     table_print(&table, out);
+    show_gateways(json_object_get(answer, "gateways"), out);
     return status;
 }
 
@@ -243,8 +265,10 @@ int admin_show_drives(const json_t *answer, FILE *out)
 
 /* --- all in short --- */
 
-static int show_hosts_in_short(const json_t *hosts, FILE *out)
+static int show_hosts_in_short(const json_t *cluster, FILE *out)
 {
+    const json_t *hosts = json_object_get(cluster, "hosts");
+    size_t gateways = json_array_size(json_object_get(cluster, "gateways"));
     size_t index = 0;
     size_t here = 0;
     size_t leaving = 0;
@@ -265,6 +289,8 @@ static int show_hosts_in_short(const json_t *hosts, FILE *out)
                 json_array_size(hosts) - count_with_single_role(hosts, NULL));
     if (leaving > 0)
         fprintf(out, "; %zu being removed", leaving);
+    if (gateways > 0)
+        fprintf(out, "; %zu gateway%s", gateways, gateways == 1 ? "" : "s");
     fputc('\n', out);
     return here == json_array_size(hosts) ? 0 : 1;
 }
@@ -305,7 +331,7 @@ int admin_show_status(const json_t *answer, FILE *out)
     struct drives_sum sum = {0};
     AUTO_VALUE(table) table = {.columns = 6};
     char size[TABLE_SIZE_BYTES];
-    int status = show_hosts_in_short(json_object_get(cluster, "hosts"), out);
+    int status = show_hosts_in_short(cluster, out);
     fill_drives(json_object_get(answer, "drives"), &table, &sum);
     fprintf(out, "drives  %" PRIu64 " of %" PRIu64 " ok, %.0f %% of %s used\n", sum.ok, sum.count,
             sum.total_bytes == 0 ? 0 : 100 - 100 * (double)sum.free_bytes / (double)sum.total_bytes,

@@ -1,15 +1,20 @@
 /* Which hosts there are and how they are, who leads, how far the data is from its redundancy. */
 #include "admin.h"
 #include "admin_health.h"
+#include "admin_ids.h"
 #include "admin_json.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
 #include "cluster/cluster.h"
+#include "meta/gateways.h"
 #include "meta/voters.h"
+#include "rpc/gateway_id.h"
 #include "storaged/topology.h"
 #include "target_status.h"
 #include <inttypes.h>
 #include <stdio.h>
+
+#define GATEWAYS_NS IO_NS_PER_S
 
 struct host_line {
     const char *address, *trouble; /* NULL: none */
@@ -91,10 +96,41 @@ static json_t *list_hosts(struct io *io, struct node *node)
                              .here = true,
                              .seconds = node_seconds(io, node)};
     json_t *list = json_array();
-    (void)json_array_append_new(list, describe_host(node, &line, leader));
+    if (!node_id_is_gateway(own))
+        (void)json_array_append_new(list, describe_host(node, &line, leader));
     if (cluster != NULL)
         add_others(io, node, leader, list);
     admin_mark_removals(node, list);
+    return list;
+}
+
+static json_t *describe_gateway(struct io *io, const struct gateway_record *gateway, uint64_t own)
+{
+    uint64_t now_ms = io_wall_ms(io);
+    uint64_t seconds = now_ms < gateway->started_ms ? 0 : (now_ms - gateway->started_ms) / 1000;
+    return json_pack("{s:o, s:o, s:o, s:i, s:b}", "name", admin_json_text(gateway->name), "id",
+                     admin_describe_id(gateway->id), "seconds", admin_json_number(seconds),
+                     "format_version", (int)gateway->format_version, "self",
+                     (int)(gateway->id == own));
+}
+
+/* Null if the registry cannot be read: the status must not wait for a leader. */
+static json_t *list_gateways(struct io *io, struct node *node)
+{
+    AUTO(gateway_list) gateways = NULL;
+    if (node_cluster(node) == NULL)
+        return json_array();
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + GATEWAYS_NS);
+    enum err err = meta_gateways_list(io, node_meta_client(node), &gateways);
+    (void)io_set_deadline(io, former_ns);
+    if (err != OK)
+        return json_null();
+    uint64_t own = storage_identity_of(node_storage(node))->node_id;
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < gateways->count; i++) {
+        if (!gateways->of[i].expired)
+            (void)json_array_append_new(list, describe_gateway(io, &gateways->of[i], own));
+    }
     return list;
 }
 
@@ -132,6 +168,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
         "hosts", list_hosts(io, admin->node), "data", describe_health(io, storage, counts),
         "writes", text_or_null(writes), "warning", text_or_null(warning), "redundancy",
         admin_describe_health(&health, false));
+    (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);
 }

@@ -3,6 +3,7 @@
 #include "admin_json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "rpc/gateway_id.h"
 #include "storaged/locate.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,6 +169,12 @@ void admin_show_scrub(struct io *io, const struct admin *admin, struct exchange 
 
 void admin_begin_scrub(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
+    if (node_id_is_gateway(storage_identity_of(node_storage(admin->node))->node_id)) {
+        admin_respond_error(io, exchange, 409,
+                            "cannot scrub: a gateway has no drives; send the request to each host "
+                            "that stores shards");
+        return;
+    }
     if (storage_scrub(io, node_storage(admin->node)) != OK) {
         admin_respond_error(io, exchange, 503, READS_ONLY);
         return;

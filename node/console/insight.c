@@ -1,5 +1,6 @@
 /* Figures for the console's pages that no other API has: traffic, and previews of lifecycle rules.
  */
+#include "base/mem.h"
 #include "console_request.h"
 #include "gateway/expiry.h"
 #include "node/traffic.h"
@@ -51,15 +52,16 @@ static json_t *describe_host(const struct host_traffic *host, uint64_t now_ms)
 void console_show_traffic(struct io *io, struct console_request *request)
 {
     struct access_question question = {.action = s3_admin_action_name(ADMIN_SERVER_INFO)};
-    struct host_traffic hosts[NODE_TRAFFIC_HOSTS_MAX];
     if (!console_require(io, request, &question))
         return;
     uint64_t now_ms = io_wall_ms(io);
+    struct host_traffic *hosts = mem_alloc_array(NODE_TRAFFIC_HOSTS_MAX, sizeof *hosts);
     uint32_t count = node_traffic_collect(io, request->node, hosts);
     json_t *own = describe_host(&hosts[0], now_ms);
     json_t *others = json_array();
     for (uint32_t i = 1; i < count; i++)
         (void)json_array_append_new(others, describe_host(&hosts[i], now_ms));
+    mem_free(hosts);
     (void)json_object_set_new(own, "others", others);
     admin_respond_json(io, request->exchange, 200, own);
 }

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "mc_call.h"
 #include "meta/storage_class.h"
+#include "rpc/gateway_id.h"
 #include "storaged/topology.h"
 
 static json_int_t number(const json_t *object, const char *field)
@@ -26,7 +27,8 @@ static json_t *describe_drive(const json_t *drive, bool host_is_online, json_int
 }
 
 struct overview {
-    const json_t *hosts;  /* of GET /cluster; this host is the first */
+    const json_t *hosts; /* of GET /cluster; this host is the first, if it is a member */
+    bool is_member;
     const json_t *drives; /* GET /drives */
     const char *own_address;
     json_int_t drive_count, online_count;
@@ -67,14 +69,15 @@ static json_t *list_servers(const struct mc_call *call, struct overview *overvie
     for (size_t i = 0; i < json_array_size(overview->hosts); i++) {
         const json_t *host = json_array_get(overview->hosts, i);
         const char *state = is_online(host) ? "online" : "offline";
+        bool is_own = i == 0 && overview->is_member;
         (void)json_object_set_new(network, address_of(overview, host), json_string(state));
         (void)json_array_append_new(
             servers,
             json_pack(
                 "{s:s, s:s, s:I, s:s, s:O*, s:o, s:i, s:[i]}", "state", state, "endpoint",
                 address_of(overview, host), "uptime", is_online(host) ? number(host, "seconds") : 0,
-                "version", i == 0 ? call->version : "unknown", "network", i == 0 ? network : NULL,
-                "drives", list_drives(overview, host, i == 0), "poolNumber", 1, "poolNumbers", 1));
+                "version", is_own ? call->version : "unknown", "network", i == 0 ? network : NULL,
+                "drives", list_drives(overview, host, is_own), "poolNumber", 1, "poolNumbers", 1));
     }
     return servers;
 }
@@ -119,8 +122,11 @@ json_t *mc_show_server(struct mc_call *call)
         return NULL;
     const struct s3_header *host = s3_head_find(&call->exchange->head, "host");
     AUTO_STRING own_address = slice_to_text(host != NULL ? host->value : SLICE_LITERAL(""));
-    struct overview overview = {
-        .hosts = json_object_get(cluster, "hosts"), .drives = drives, .own_address = own_address};
+    struct overview overview = {.hosts = json_object_get(cluster, "hosts"),
+                                .drives = drives,
+                                .own_address = own_address,
+                                .is_member = !node_id_is_gateway(
+                                    storage_identity_of(node_storage(call->admin->node))->node_id)};
     json_t *servers = list_servers(call, &overview);
     struct storage_policy policy =
         storage_class_policy(node_storage(call->admin->node), STORAGE_CLASS_STANDARD);

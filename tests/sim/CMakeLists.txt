@@ -1,8 +1,8 @@
 # The whole node in the simulator. Longer runs: ./dev sim --seeds N --base SEED.
 add_executable(sim_node sim_node.c sim_drives.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_node PRIVATE node gateway s3 meta storaged kv runtime_sim base)
+target_link_libraries(sim_node PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_slow sim_slow.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_slow PRIVATE node gateway s3 meta storaged kv runtime_sim base)
+target_link_libraries(sim_slow PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_versions.c
                sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c
@@ -16,6 +16,10 @@ add_executable(sim_backup sim_backup.c sim_story.c sim_request.c sim_encryption.
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_gateways PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
+                      base)
+add_dependencies(seeded sim_gateways)
 add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
 # `./dev test` runs these under the sanitizers, except those labelled `full`, and those labelled
@@ -53,6 +57,7 @@ shale_sim_seeds(cluster_encrypted "quick;full" 2001 sim_cluster --encrypt --vers
 shale_sim_seeds(growth_encrypted "quick;full" 2001 sim_cluster --encrypt --growth --faults 3)
 shale_sim_seeds(cluster_events "quick;full" 1 sim_cluster --events --faults 3)
 shale_sim_seeds(cluster_roles "quick;full" 1 sim_cluster --roles --faults 3)
+shale_sim_seeds(cluster_gateways "quick;full" 1 sim_cluster --gateways --faults 3)
 # Seeds that found faults: a table kept on drives that were closed, drives that were forgotten while
 # their host was cut off, and drives refused because their start was tried twice.
 foreach(seed 41000371 41000799 51000638)
@@ -64,6 +69,7 @@ foreach(seed 400619 400662 400787)
     shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
 endforeach()
 shale_sim_test(fencing "quick;full" sim_fencing)
+shale_sim_test(gateways full sim_gateways 1 2)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup full sim_backup 1 4)
 shale_sim_test(load_0 quick sim_load 1 1 four_hosts)

@@ -4,7 +4,7 @@
  * are whole. In the end everything is whole, and every host gives every object bit for bit.
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
- *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles]
+ *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -12,6 +12,7 @@
  * --events adds event notifications to the random faults (sim_events.h).
  * --roles gives the random faults three meta hosts, three storage hosts, and in some seeds a host
  * with all roles. Clients use the internal gateway of any of them.
+ * --gateways adds two gateways to the random faults. The slow reader then uses one of them.
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once. */
@@ -114,7 +115,8 @@ static void host_fiber(struct io *io, void *argument)
     char reason[HOST_REASON_BYTES] = "";
     struct node *node = NULL;
     (void)io_set_deadline(io, UINT64_MAX);
-    if (host_list_find_own(&list, NULL, host->name, reason) != OK)
+    bool is_gateway = host->roles == HOST_ROLE_GATEWAY;
+    if (!is_gateway && host_list_find_own(&list, NULL, host->name, reason) != OK)
         die(world, reason, host->name);
     struct node_cluster_options cluster = {.hosts = &list, .secret = SLICE_LITERAL(SECRET)};
     cluster.plain = world->seed % 2 == 0;
@@ -130,6 +132,8 @@ static void host_fiber(struct io *io, void *argument)
     options.out_s = options.out_no_spare_s = OUT_SECONDS;
     options.cluster = host->is_alone ? NULL : &cluster;
     options.day_ms = world->versions ? SIM_DAY_MS : world->day_ms;
+    if (is_gateway)
+        sim_make_gateway(&options, &list, host->name);
     if (world->configure != NULL)
         world->configure(world->context, host, &options);
     enum err err = OK;
@@ -574,7 +578,7 @@ static void inject(struct world *world)
     enum fault fault = (enum fault)draw(world, FAULT_COUNT);
     struct host *host = some_host(world);
     /* Of two hosts the first has the voters: without it the operator decides. */
-    if (world->host_count == 2 && host->number == 0 && fault >= FAULT_DRIVE)
+    if (world->list.count == 2 && host->number == 0 && fault >= FAULT_DRIVE)
         fault = FAULT_POWER;
     if (fault >= FAULT_DRIVE)
         wait_until_whole(world, "before a loss");
@@ -637,14 +641,18 @@ static void free_world(struct world *world)
     log_set_sink(NULL, NULL);
 }
 
-enum { HOSTS_WITH_ONE_ROLE = 6 };
+enum { HOSTS_WITH_ONE_ROLE = 6, GATEWAYS = 2 };
 
-static void live(struct world *world, unsigned hosts, unsigned faults, bool has_roles)
+static void live(struct world *world, unsigned hosts, unsigned faults, bool has_roles,
+                 bool has_gateways)
 {
     for (unsigned i = 0; i < hosts; i++)
         world_add_host(world)->drive_count = 1 + world->seed / 2 % 2;
     for (unsigned i = 0; has_roles && i < HOSTS_WITH_ONE_ROLE; i++)
         world->hosts[i].roles = (i + world->seed) % 2 == 0 ? HOST_ROLE_META : HOST_ROLE_STORAGE;
+    for (unsigned i = 0; has_gateways && i < GATEWAYS; i++)
+        world_add_host(world)->roles = HOST_ROLE_GATEWAY;
+    world->list.count = hosts; /* the members */
     for (unsigned i = 0; i < world->host_count; i++)
         host_start(&world->hosts[i]);
     if (sim_spawn(world->outside, 0, clients_fiber, world) != OK)
@@ -683,7 +691,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool encrypts, verbose, versions, growth, events, roles;
+    bool encrypts, verbose, versions, growth, events, roles, gateways;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -697,6 +705,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                      : strcmp(argv[i], "--events") == 0   ? &given.events
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
                      : strcmp(argv[i], "--roles") == 0    ? &given.roles
+                     : strcmp(argv[i], "--gateways") == 0 ? &given.gateways
                                                           : NULL;
         if (flag != NULL) {
             *flag = true;
@@ -714,9 +723,9 @@ static struct arguments parse_arguments(int argc, char **argv)
                           : strcmp(argv[i], "--faults") == 0 ? &given.faults
                                                              : NULL;
         if (value == NULL) {
-            puts(
-                "sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
-                "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles]");
+            puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
+                 "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
+                 "[--gateways]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -729,8 +738,10 @@ static struct arguments parse_arguments(int argc, char **argv)
                 PROMISE_HOSTS_MAX);
         exit(2);
     }
-    if (given.events && (given.growth || given.scenarios != 0)) {
-        fprintf(stderr, "sim_cluster: --events cannot be combined with --promise or --growth\n");
+    if ((given.events || given.gateways) && (given.growth || given.scenarios != 0)) {
+        fprintf(
+            stderr,
+            "sim_cluster: --events and --gateways cannot be combined with --promise or --growth\n");
         exit(2);
     }
     if (given.roles && (given.growth || given.scenarios != 0 || given.hosts != 0)) {
@@ -760,9 +771,11 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     else if (given->scenarios != 0)
         scenarios_run(world, given->scenarios, hosts, (unsigned)given->faults);
     else if (given->roles)
-        live(world, HOSTS_WITH_ONE_ROLE + (seed % 5 < 2), (unsigned)given->faults, true);
+        live(world, HOSTS_WITH_ONE_ROLE + (seed % 5 < 2), (unsigned)given->faults, true,
+             given->gateways);
     else
-        live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false);
+        live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false,
+             given->gateways);
     free_world(world);
     events_free(events);
     totals->acknowledged += world->acknowledged;

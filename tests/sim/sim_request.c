@@ -3,6 +3,7 @@
 
 #include "base/sha256.h"
 #include "base/text.h"
+#include "cluster/host_list.h"
 #include "s3/date.h"
 #include "s3/signer.h"
 #include "sim_encryption.h"
@@ -25,6 +26,15 @@ struct node_options sim_node_options(const char *const *directories, uint32_t co
         .drive_bytes_min = 1 << 20,
         .checks_mounts = count > 1,
     };
+}
+
+void sim_make_gateway(struct node_options *options, struct host_list *list, const char *name)
+{
+    options->roles = HOST_ROLE_GATEWAY;
+    options->directory_count = 0;
+    options->kv = NULL;
+    list->own = HOST_OUTSIDE;
+    snprintf(list->own_address, sizeof list->own_address, "%s:9000", name);
 }
 
 /* splitmix64 */

@@ -14,6 +14,9 @@ static const char sim_secret_key[] = "simulator-secret";
 struct node_options sim_node_options(const char *const *directories, uint32_t count,
                                      struct kv_memory_world *stores, struct metrics *metrics);
 
+/* Turn the options into those of a gateway, whose seeds are the hosts of `list`. */
+void sim_make_gateway(struct node_options *options, struct host_list *list, const char *name);
+
 struct requester {
     struct sim *sim;
     struct node *node;

@@ -32,12 +32,15 @@ static void host_fiber(struct io *io, void *argument)
     char reason[HOST_REASON_BYTES] = "";
     for (uint32_t i = 0; i < list.count; i++)
         snprintf(list.hosts[i], sizeof list.hosts[i], "%s:9100", world->hosts[i].name);
-    CHECK(world, host_list_find_own(&list, NULL, host->name, reason) == OK);
+    if (!host->is_gateway)
+        CHECK(world, host_list_find_own(&list, NULL, host->name, reason) == OK);
     struct node_cluster_options cluster = {
         .hosts = &list, .secret = SLICE_LITERAL(SECRET), .plain = true};
     struct node_options options =
         sim_node_options(drives, world->drive_count, host->stores, host->metrics);
     options.cluster = world->host_count > 1 ? &cluster : NULL;
+    if (host->is_gateway)
+        sim_make_gateway(&options, &list, host->name);
     (void)io_set_deadline(io, UINT64_MAX);
     while (!host->stopping && !io_canceled(io)) {
         struct node *node = NULL;
@@ -98,7 +101,7 @@ bool is_ready(void *context)
     return host->node != NULL && node_ready(host->node);
 }
 
-static bool has_ended(void *context)
+bool has_ended(void *context)
 {
     return !((const struct host *)context)->running;
 }
@@ -305,6 +308,33 @@ static void log_line(void *context, enum log_level level, const char *line)
                 sim_running_names(world->sim), line);
 }
 
+static void init_host(struct world *world, struct host *host, char letter, uint32_t number)
+{
+    *host = (struct host){.world = world,
+                          .machine = sim_machine_new(world->sim, 1),
+                          .stores = kv_memory_world_new(),
+                          .metrics = metrics_new(),
+                          .is_gateway = letter == 'g'};
+    snprintf(host->name, sizeof host->name, "%c%c", letter, (char)('1' + number));
+    sim_machine_set_names(host->machine, host->name);
+}
+
+static void stop_hosts(struct world *world, struct host *hosts, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        hosts[i].stopping = true;
+    for (uint32_t i = 0; i < count; i++)
+        wait_until(world, has_ended, &hosts[i]);
+}
+
+static void deinit_hosts(struct host *hosts, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        kv_memory_world_free(hosts[i].stores);
+        metrics_free(hosts[i].metrics);
+    }
+}
+
 static void live(const struct story *story, uint64_t seed)
 {
     struct world world = {.sim = sim_new(&(struct sim_options){.seed = seed}),
@@ -313,15 +343,10 @@ static void live(const struct story *story, uint64_t seed)
                           .host_count = story->hosts,
                           .drive_count = story->drives};
     log_set_sink(log_line, &world);
-    for (uint32_t i = 0; i < HOSTS_MAX; i++) { /* a story can add hosts */
-        struct host *host = &world.hosts[i];
-        *host = (struct host){.world = &world,
-                              .machine = sim_machine_new(world.sim, 1),
-                              .stores = kv_memory_world_new(),
-                              .metrics = metrics_new()};
-        snprintf(host->name, sizeof host->name, "h%c", (char)('1' + i));
-        sim_machine_set_names(host->machine, host->name);
-    }
+    for (uint32_t i = 0; i < HOSTS_MAX; i++) /* a story can add hosts */
+        init_host(&world, &world.hosts[i], 'h', i);
+    for (uint32_t i = 0; i < GATEWAYS_MAX; i++)
+        init_host(&world, &world.gateways[i], 'g', i);
     for (uint32_t i = 0; i < world.host_count; i++)
         start(&world.hosts[i]);
     wait_until(&world, is_united, &world);
@@ -331,15 +356,11 @@ static void live(const struct story *story, uint64_t seed)
     CHECK(&world, put(&world.hosts[0], "/bucket/large", 2, LARGE));
     pass_time(&world, SECOND_NS);
     story->tell(&world);
-    for (uint32_t i = 0; i < world.host_count; i++)
-        world.hosts[i].stopping = true;
-    for (uint32_t i = 0; i < world.host_count; i++)
-        wait_until(&world, has_ended, &world.hosts[i]);
+    stop_hosts(&world, world.gateways, GATEWAYS_MAX);
+    stop_hosts(&world, world.hosts, world.host_count);
     sim_free(world.sim);
-    for (uint32_t i = 0; i < HOSTS_MAX; i++) {
-        kv_memory_world_free(world.hosts[i].stores);
-        metrics_free(world.hosts[i].metrics);
-    }
+    deinit_hosts(world.hosts, HOSTS_MAX);
+    deinit_hosts(world.gateways, GATEWAYS_MAX);
     log_set_sink(NULL, NULL);
 }
 

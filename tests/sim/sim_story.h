@@ -4,7 +4,7 @@
 #include "sim_request.h"
 
 #define SECOND_NS IO_NS_PER_S
-enum { HOSTS_MAX = 7, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
+enum { HOSTS_MAX = 7, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
 
 static const char *const drives[] = {"/d1", "/d2"};
 static const char *const replicas[] = {"/d1/meta", "/d2/meta"};
@@ -16,6 +16,7 @@ struct host {
     struct kv_memory_world *stores;
     struct metrics *metrics;
     struct node *node; /* while it serves */
+    bool is_gateway;
     bool running, stopping;
     bool busy; /* a task uses the node */
     unsigned restarts;
@@ -27,6 +28,7 @@ struct world {
     const char *story;
     uint32_t host_count, drive_count;
     struct host hosts[HOSTS_MAX];
+    struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */
 };
 
 struct task {
@@ -67,6 +69,8 @@ void wait_until(struct world *world, bool (*done)(void *context), void *context)
 void pass_time(struct world *world, uint64_t ns);
 /* For wait_until, of a host. */
 bool is_ready(void *context);
+/* For wait_until, of a host: its server has stopped. */
+bool has_ended(void *context);
 /* The value of a gauge without labels. */
 int64_t gauge_of(const struct host *host, const char *name);
 /* For wait_until, of the world: all hosts serve the same incarnation. */

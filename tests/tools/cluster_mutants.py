@@ -230,6 +230,15 @@ MUTANTS = (
            "if (!survival_covers(floor, floor)) {", GROWTH),
     Mutant("growth-removal-ignores-sealed-volumes", "meta/state/state_removal.c",
            "volume->state != VOLUME_RETIRED && slot < slots", "volume->state == VOLUME_OPEN && slot < slots", GROWTH),
+    Mutant("gateway-readers-are-not-asked", "storaged/repair/readers.c", "TRY(add_gateways(io, storage, out_readers));",
+           "(void)add_gateways;", ("sim_gateways", "1", "2", "a_download")),
+    Mutant("expired-gateway-renews", "meta/client_gateways.c", "(err == OK && current.expired)", "false",
+           ("sim_gateways", "1", "1", "exclude")),
+    Mutant("gateway-leases-stay-open", "meta/client_gateways.c",
+           "TRY(meta_lease_close_stale(io, client, record->id, 0));", "", ("sim_gateways", "1", "1", "vanished")),
+    Mutant("gateway-clock-votes", "cluster/clock.c", "clock->follows = true;", "", ("sim_gateways", "1", "1", "clock")),
+    Mutant("gateway-writers-are-not-drained", "storaged/repair/drain.c", "TRY(drain_gateways(io, storage, volume));",
+           "(void)drain_gateways;", ("sim_gateways", "1", "1", "a_repair")),
 )  # fmt: skip
 
 

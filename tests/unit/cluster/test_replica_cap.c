@@ -49,7 +49,8 @@ struct world {
     bool ended;
 };
 
-#define EACH_HOST(host, world)                                                                     \
+/* The loop variable is `host`. */
+#define EACH_HOST(world)                                                                           \
     for (struct host *host = &(world)->hosts[1]; host <= &(world)->hosts[(world)->count]; host++)
 
 /* Checks inside fibers end the process: cmocka's jump does not cross stacks. */
@@ -68,7 +69,7 @@ static uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
 {
     struct host *own = context;
     uint32_t count = 0;
-    EACH_HOST(host, own->world)
+    EACH_HOST(own->world)
     {
         if (host != own && !host->is_gateway)
             out_hosts[count++] = host->id;
@@ -197,7 +198,7 @@ static bool has_replica(const struct host *host)
 
 static struct host *leader_of(struct world *world)
 {
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         if (!host->offline && host->group != NULL && group_leads(host->group))
             return host;
@@ -208,7 +209,7 @@ static struct host *leader_of(struct world *world)
 /* Another online host than the leader's, with or without a replica. */
 static struct host *find_host(struct world *world, bool with_replica)
 {
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         if (!host->offline && host != leader_of(world) && has_replica(host) == with_replica)
             return host;
@@ -219,7 +220,7 @@ static struct host *find_host(struct world *world, bool with_replica)
 static uint32_t count_replicas(struct world *world)
 {
     uint32_t count = 0;
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         count += !host->offline && has_replica(host);
     }
@@ -245,7 +246,7 @@ static bool has_shape(struct world *world, uint32_t voters, uint32_t learners)
     if (leader == NULL || replicas != voters + learners ||
         raft_membership_get(leader->group->leader->raft, NULL)->learner_count != learners)
         return false;
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         if (!host->offline && (!meta_group_ready(host->group) || !reports_voters(host, voters) ||
                                meta_group_leading_host(host->group) != leader->id))
@@ -278,7 +279,7 @@ static enum err create_bucket(struct io *io, struct host *host, uint32_t number)
 /* Every online host reads and writes, and no earlier write is lost. */
 static void check_service(struct io *io, struct world *world)
 {
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         if (host->offline)
             continue;
@@ -296,7 +297,7 @@ static void story_fiber(struct io *io, void *argument)
     struct world *world = argument;
     (void)io_set_deadline(io, UINT64_MAX);
     world->story(io, world);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         stop(io, host);
     }
@@ -318,7 +319,7 @@ static void run_story(void (*story)(struct io *io, struct world *world), uint32_
                                 .story = story,
                                 .seed = seed};
         fiber_group_init(&world->starting);
-        EACH_HOST(host, world)
+        EACH_HOST(world)
         {
             *host = (struct host){.world = world, .id = (uint64_t)(host - world->hosts)};
             snprintf(host->drive, sizeof host->drive, "/h%u", (unsigned)host->id);
@@ -355,13 +356,13 @@ STORY(two_hosts_can_be_lost_and_then_two_more, 9)
         await_shape(io, world, 5, 0);
     }
     CHECK(world, world->replicas_peak == 5);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         host->offline = false;
     }
     await_shape(io, world, 5, 0);
     check_service(io, world);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         CHECK(world, has_files(io, host) == has_replica(host));
     }
@@ -373,7 +374,7 @@ STORY(a_short_absence_or_a_restart_of_all_hosts_moves_nothing, 7)
     found(io, world, FEATURE_LEVEL_9);
     await_shape(io, world, 5, 0);
     check_service(io, world);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         had[host->id] = has_replica(host);
     }
@@ -391,7 +392,7 @@ STORY(a_short_absence_or_a_restart_of_all_hosts_moves_nothing, 7)
     await_shape(io, world, 5, 0);
     check_service(io, world);
     CHECK(world, world->replicas_peak == 5);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         CHECK(world, has_replica(host) == had[host->id]);
     }
@@ -417,7 +418,7 @@ STORY(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive, 12)
     found(io, world, FEATURE_LEVEL_9);
     await_shape(io, world, 5, 0);
     uint32_t spares = 0;
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         host->zone = (uint8_t)(has_replica(host) ? 1 : 1 + spares++ % 3);
     }
@@ -427,7 +428,7 @@ STORY(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive, 12)
     struct meta_group_drive drive = drive_of(full);
     CHECK(world, meta_group_set_drives(io, full->group, &drive, 1) == OK);
     await_shape(io, world, 5, 0);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         in_zone[host->zone] += has_replica(host);
     }
@@ -445,12 +446,12 @@ STORY(all_voters_can_leave_at_once, 10)
     found(io, world, FEATURE_LEVEL_9);
     await_shape(io, world, 5, 0);
     check_service(io, world);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         if (has_replica(host))
             leaving[count++] = host->id;
     }
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         meta_group_set_leaving(host->group, leaving, count, world->count);
     }
@@ -468,7 +469,7 @@ STORY(only_hosts_that_may_keep_a_replica_count, 8)
     found(io, world, FEATURE_LEVEL_9);
     await_shape(io, world, 3, 1);
     check_service(io, world);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         CHECK(world, meta_group_settle(io, host->group, io_now_ns(io) + IO_NS_PER_S) == OK);
         CHECK(world, has_files(io, host) == !host->replicaless);
@@ -493,12 +494,12 @@ STORY(a_host_without_a_replica_talks_only_to_the_leader, HOSTS_MAX)
     leader_of(world)->offline = true;
     CHECK(world, create_bucket(io, gateway, world->buckets++) == OK);
     await_shape(io, world, 5, 0);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         host->heartbeats_sent = host->heartbeats_taken = 0;
     }
     CHECK(world, io_sleep_ms(io, SECONDS * 1000) == OK);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         if (host->offline)
             continue;
@@ -525,7 +526,7 @@ STORY(a_host_without_a_replica_knows_that_the_quorum_is_lost, 7)
     CHECK(world, !meta_group_ready(spare->group) && !has_files(io, spare));
     CHECK(world, meta_group_obstacle(spare->group) == META_OBSTACLE_NO_LEADER);
     CHECK(world, create_bucket(io, spare, 0) == ERR_NOT_LEADER);
-    EACH_HOST(host, world)
+    EACH_HOST(world)
     {
         host->offline = false;
     }

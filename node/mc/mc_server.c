@@ -53,6 +53,8 @@ static json_t *list_drives(struct overview *overview, const json_t *host, bool i
         const json_t *drive = json_array_get(drives, i);
         if (!is_own && strcmp(mc_text(drive, "host"), mc_text(host, "address")) != 0)
             continue;
+        if (json_is_true(json_object_get(drive, "metadata_only")))
+            continue; /* mc adds up all drives as capacity */
         json_t *described = describe_drive(drive, is_online(host), overview->drive_count++);
         overview->online_count += strcmp(mc_text(described, "state"), "ok") == 0;
         (void)json_array_append_new(list, described);

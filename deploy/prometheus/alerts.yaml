@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not responding"
           description: The other hosts keep serving as far as the redundancy allows, and rebuild its data after ten minutes.
+      - alert: ShaleNoGateway
+        expr: sum by (job) (shale_role{role="gateway"}) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: No process serves S3
+          description: Only meta and storage hosts are responding. Start a gateway, or add the gateways to the scrape job.
       - alert: ShaleDataUnreadable
         # The second operand is for hosts of releases without shale_redundancy_state.
         expr: >

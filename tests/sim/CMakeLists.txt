@@ -19,14 +19,16 @@ target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv 
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_gateways PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_dependencies(seeded sim_gateways)
+add_executable(sim_scale sim_scale.c sim_story.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_scale PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_dependencies(seeded sim_gateways sim_scale)
 add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
 # `./dev test` runs these under the sanitizers, except those labelled `full`, and those labelled
 # `quick` in the release build, which the target `quick` builds. `./dev full` runs the rest. They
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
-add_dependencies(quick sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
+add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
     set_tests_properties(sim.${name} PROPERTIES TIMEOUT 3600 COST 300 LABELS "sim;seeds;${labels}")
@@ -75,3 +77,5 @@ shale_sim_test(backup full sim_backup 1 4)
 shale_sim_test(load_0 quick sim_load 1 1 four_hosts)
 shale_sim_test(load_1 "quick;full" sim_load 2 4)
 shale_sim_test(slow_drive "quick;full" sim_slow)
+shale_sim_test(scale_16 "quick;full" sim_scale 1 3 sixteen)
+shale_sim_test(scale_50 "quick;full" sim_scale 1 1 fifty)

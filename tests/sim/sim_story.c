@@ -315,7 +315,7 @@ static void init_host(struct world *world, struct host *host, char letter, uint3
                           .stores = kv_memory_world_new(),
                           .metrics = metrics_new(),
                           .is_gateway = letter == 'g'};
-    snprintf(host->name, sizeof host->name, "%c%c", letter, (char)('1' + number));
+    snprintf(host->name, sizeof host->name, "%c%u", letter, (uint8_t)(number + 1));
     sim_machine_set_names(host->machine, host->name);
 }
 
@@ -335,6 +335,8 @@ static void deinit_hosts(struct host *hosts, uint32_t count)
     }
 }
 
+enum { MACHINES_MIN = 7 }; /* a story can add hosts up to this number */
+
 static void live(const struct story *story, uint64_t seed)
 {
     struct world world = {.sim = sim_new(&(struct sim_options){.seed = seed}),
@@ -343,7 +345,8 @@ static void live(const struct story *story, uint64_t seed)
                           .host_count = story->hosts,
                           .drive_count = story->drives};
     log_set_sink(log_line, &world);
-    for (uint32_t i = 0; i < HOSTS_MAX; i++) /* a story can add hosts */
+    uint32_t machine_count = story->hosts > MACHINES_MIN ? story->hosts : MACHINES_MIN;
+    for (uint32_t i = 0; i < machine_count; i++)
         init_host(&world, &world.hosts[i], 'h', i);
     for (uint32_t i = 0; i < GATEWAYS_MAX; i++)
         init_host(&world, &world.gateways[i], 'g', i);
@@ -359,7 +362,7 @@ static void live(const struct story *story, uint64_t seed)
     stop_hosts(&world, world.gateways, GATEWAYS_MAX);
     stop_hosts(&world, world.hosts, world.host_count);
     sim_free(world.sim);
-    deinit_hosts(world.hosts, HOSTS_MAX);
+    deinit_hosts(world.hosts, machine_count);
     deinit_hosts(world.gateways, GATEWAYS_MAX);
     log_set_sink(NULL, NULL);
 }

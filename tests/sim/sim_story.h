@@ -4,7 +4,7 @@
 #include "sim_request.h"
 
 #define SECOND_NS IO_NS_PER_S
-enum { HOSTS_MAX = 7, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
+enum { HOSTS_MAX = 50, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
 
 static const char *const drives[] = {"/d1", "/d2"};
 static const char *const replicas[] = {"/d1/meta", "/d2/meta"};

@@ -7,7 +7,7 @@
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
 
-enum { MODEL_DRIVES_MAX = 64, MODEL_RUNNING_MAX = 1024, MODEL_BLOCK_BYTES = 1 << 20 };
+enum { MODEL_DRIVES_MAX = 128, MODEL_RUNNING_MAX = 1024, MODEL_BLOCK_BYTES = 1 << 20 };
 
 struct model {
     struct layout layout; /* host ids are 1, 2 and so on; `drives` is derived */

@@ -215,6 +215,24 @@ static void no_host_of_twelve_performs_a_quarter_of_a_rebuild(void **state)
     }
 }
 
+static void the_largest_cluster_rebuilds_on_hosts_of_every_number(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, META_HOSTS_MAX, 1, TIB, 0);
+    model_write(model, 600, 16 * MIB, false);
+    model->cluster.is_stable = false;
+    model_set_host(model, 1, DRIVE_LOST, false);
+    model_set_host(model, META_HOSTS_MAX, DRIVE_LOST, false);
+    uint64_t lost = model_host_bytes(model, 1) + model_host_bytes(model, META_HOSTS_MAX);
+    model_run(model);
+    assert_int_equal(model_written(model), lost);
+    uint64_t upper_half = 0;
+    for (uint64_t host = META_HOSTS_MAX / 2; host < META_HOSTS_MAX; host++)
+        upper_half += model->written_by_host[host];
+    assert_in_range(upper_half, lost / 4, lost * 3 / 4);
+}
+
 static void a_rebuild_takes_precedence_and_begins_with_the_least_redundancy(void **state)
 {
     (void)state;
@@ -767,6 +785,7 @@ int main(void)
         cmocka_unit_test(narrow_blocks_and_imbalance_wait_for_a_stable_layout),
         cmocka_unit_test(small_changes_do_not_restart_balancing),
         cmocka_unit_test(no_host_of_twelve_performs_a_quarter_of_a_rebuild),
+        cmocka_unit_test(the_largest_cluster_rebuilds_on_hosts_of_every_number),
         cmocka_unit_test(a_rebuild_takes_precedence_and_begins_with_the_least_redundancy),
         cmocka_unit_test(a_lost_slot_goes_to_the_safest_drive_there_is),
         cmocka_unit_test(an_outage_alone_neither_narrows_nor_balances),

@@ -298,7 +298,9 @@ def test_every_access_page_is_accessible_and_fits(page, admin):
     assert tour.findings == {}
 
 
-def test_a_killed_host_is_shown_offline_and_recovers(page, cluster, s3, bucket, noise):
+def test_a_killed_host_is_shown_offline_and_recovers(page, cluster, s3, noise):
+    bucket = "0-listed-first"  # a page of affected objects also ends after two seconds
+    s3.create_bucket(Bucket=bucket)
     s3.put_object(Bucket=bucket, Key="k", Body=noise)
     tour, victim = Tour(page), cluster.hosts[2]
     address = victim.flags[victim.flags.index("--cluster-address") + 1]
@@ -311,14 +313,16 @@ def test_a_killed_host_is_shown_offline_and_recovers(page, cluster, s3, bucket, 
     assert eventually(lambda: s3.list_buckets() and page.run(rate), 60), "requests to another host are charted"
 
     victim.kill9()
-    page.until("document.querySelector('.host.offline h3')?.innerText === arguments[0]", address)
-    page.until(f"{tolerated} === 'None'")
-    tour.check("cluster-degraded", "Degraded", "2 of 3", "4 of 6 drives online")
-    page.until("[...document.querySelectorAll('.notice code')].some(one => one.innerText === 'shale admin drives')")
-    page.click("Affected objects")
-    tour.check("affected", f"{bucket}/k")
-    page.click("Close")
-    victim.start()
+    try:
+        page.until("document.querySelector('.host.offline h3')?.innerText === arguments[0]", address)
+        page.until(f"{tolerated} === 'None'")
+        tour.check("cluster-degraded", "Degraded", "2 of 3", "4 of 6 drives online")
+        page.until("[...document.querySelectorAll('.notice code')].some(one => one.innerText === 'shale admin drives')")
+        page.click("Affected objects")
+        tour.check("affected", f"{bucket}/k")
+        page.click("Close")
+    finally:
+        victim.start()
     page.shows("Healthy", "3 of 3", "6 of 6 drives online")
     page.until(f"{tolerated}.includes('1 zone')")
 

@@ -118,7 +118,7 @@ def volumes(tmp_path):
 def test_every_shell_block_of_the_page(volumes):
     volumes("store", "")
     blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
-    assert len(blocks) == 7
+    assert len(blocks) == 8
     programs = [f'{name}() {{ command "{program}" "$@"; }}\nexport -f {name}' for name, program in
                 (("helm", HELM), ("kubectl", KUBECTL))]  # fmt: skip
     script = "set -euxo pipefail\n" + "\n".join(programs + blocks).replace("sh -c", "bash -c")
@@ -153,6 +153,83 @@ def test_a_life_under_clients(volumes):
     for client in clients:
         client.end()
         client.check(service)
+
+
+def has_gateways(count):
+    """So many run the current template, and none is starting or stopping."""
+    call(KUBECTL, "rollout", "status", "deployment/shale-gateway", "--timeout=200s", seconds=240)
+    return len(gateway_pods()) == count
+
+
+def gateway_pods():
+    return call(KUBECTL, "get", "pods", "-l", "app.kubernetes.io/name=shale-gateway", "-o", "name").split()
+
+
+def serving_pods():
+    path = "jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].targetRef.name}"
+    names = call(KUBECTL, "get", "endpointslices", "-l", "kubernetes.io/service-name=shale", "-o", path)
+    return {f"pod/{name}" for name in names.split()}
+
+
+def start_clients(bucket):
+    address = call(KUBECTL, "get", "service", "shale", "-o", "jsonpath={.spec.clusterIP}")
+    service = Service(f"http://{address}:9000")
+    service.client().create_bucket(Bucket=bucket)
+    return service, [Client(type("Cluster", (), {"hosts": [service]})(), bucket, number) for number in range(2)]
+
+
+def test_gateways_are_added_scaled_killed_and_rolled_under_clients(volumes):
+    volumes("shale", "shale-test")
+    deploy(3)
+    assert eventually(lambda: is_whole(3), 300)
+    service, clients = start_clients("gateways")
+    servers = ("get", "pods", "-l", "app.kubernetes.io/name=shale", "-o", "jsonpath={.items[*].metadata.uid}")
+    before = call(KUBECTL, *servers)
+
+    gateways = {"gateways.enabled": "true", "gateways.replicas": 1}
+    deploy(3, **gateways, **{"gateways.takeTraffic": "false"})
+    assert eventually(lambda: has_gateways(1), 300)
+    assert not serving_pods() & set(gateway_pods())
+
+    # An autoscaler enforces its minimum even without a metrics server.
+    deploy(3, **gateways, **{"gateways.autoscaling.enabled": "true", "gateways.autoscaling.minReplicas": 3})
+    assert eventually(lambda: has_gateways(3) and serving_pods() == set(gateway_pods()), 300)
+    call(KUBECTL, "delete", gateway_pods()[0], "--force", "--grace-period=0")
+    assert eventually(lambda: has_gateways(3), 300)
+    call(KUBECTL, "rollout", "restart", "deployment/shale-gateway")
+    assert eventually(lambda: has_gateways(3), 300)
+
+    deploy(3)
+    assert eventually(lambda: not gateway_pods(), 300)
+    assert call(KUBECTL, *servers) == before
+    for client in clients:
+        client.end()
+        client.check(service)
+
+
+def test_roles_apart_serve_through_the_loss_of_a_pod_of_each(volumes):
+    volumes("shale", "shale-test")
+    apart = {"gateways.enabled": "true", "meta.enabled": "true"}
+
+    def is_up():
+        call(KUBECTL, "rollout", "status", "statefulset/shale-meta", "--timeout=200s", seconds=240)
+        call(KUBECTL, "rollout", "status", "statefulset/shale", "--timeout=200s", seconds=240)
+        command = [KUBECTL, "exec", "shale-meta-0", "--", "shale", "admin", "status"]
+        return has_gateways(2) and subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+    deploy(3, **apart)
+    assert eventually(is_up, 300)
+    service, clients = start_clients("apart")
+    for pod in ("pod/shale-meta-1", "pod/shale-2", gateway_pods()[0]):
+        call(KUBECTL, "delete", pod, "--force", "--grace-period=0")
+        assert eventually(is_up, 300)
+    for client in clients:
+        client.end()
+        client.check(service)
+
+    assert "cannot change meta.enabled" in refusal(3, **{"gateways.enabled": "true"})
+    assert "cannot reduce replicas from 3 to 2" in refusal(2, **apart)
+    assert "cannot reduce meta.replicas from 3 to 2" in refusal(3, **apart, **{"meta.replicas": 2})
 
 
 def refusal(replicas, **more):

@@ -1,4 +1,4 @@
-# 1 to 14; three or four pods tolerate one failure, five or more two. Before you reduce it, remove
+# 1 to 128; three or four pods tolerate one failure, five or more two. Before you reduce it, remove
 # the last pods with `shale admin hosts remove`.
 replicas: 4
 
@@ -17,6 +17,38 @@ drives:
   size: 100Gi
   storageClass: "" # default: the cluster's default class
 
+# Stateless pods that serve S3 in place of the pods above. Unless they are set here, resources,
+# podAnnotations, nodeSelector and tolerations are those at the end of this file.
+gateways:
+  enabled: false
+  replicas: 2 # without autoscaling; at most 200
+  # Route the S3 and website services to the gateways. When you add gateways to a release that is
+  # in use, set it to false until they are ready.
+  takeTraffic: true
+  autoscaling:
+    enabled: false # requires the metrics server
+    minReplicas: 2
+    maxReplicas: 10
+    targetCPUUtilization: 70 # percent of the requested processor time
+  settings: {} # added to `settings`
+  resources: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+
+# Pods of their own for the metadata; the `replicas` pods then store only shards. It requires
+# gateways, and cannot be changed once the release is installed. Defaults are as for gateways.
+meta:
+  enabled: false
+  replicas: 3 # three tolerate one failure, five two
+  size: 20Gi # of each pod's volume, which holds all metadata and the objects stored in it
+  storageClass: "" # default: drives.storageClass
+  settings: {}
+  resources: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+
 # `helm install` generates the secrets that are not set here, once. `helm template` and Argo CD
 # cannot see what was generated before, so they need existingSecret or all three values.
 root:
@@ -27,13 +59,13 @@ clusterSecret: "" # 32 to 256 characters; it cannot be changed while pods run
 # A Secret with the keys root-user, root-password and cluster-secret, instead of the values above.
 existingSecret: ""
 
-# Buckets, users, keys and policies that every pod applies before it becomes ready.
+# Buckets, users, keys and policies that every pod that serves S3 applies before it becomes ready.
 provision:
   content: {} # a provisioning file, such as {buckets: [uploads]}; see docs/provisioning.md
   # A Secret whose keys the content can name as {file: /secrets/KEY}.
   secretName: ""
 
-# Additional `shale server` options as environment variables, such as SHALE_REDUNDANCY: 4+2
+# Additional options for all pods as environment variables, such as SHALE_REDUNDANCY: 4+2
 settings: {}
 
 # Addresses or CIDR ranges of the proxies or ingress controllers whose forwarding headers identify

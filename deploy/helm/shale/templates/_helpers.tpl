@@ -7,8 +7,83 @@
 {{- end -}}
 {{- end -}}
 
+{{/*
+A release has up to three components: "", whose pods store the data, "meta" and "gateway". The
+templates below describe the one in `.component`. Each has an application name of its own, because
+the selector of the first is immutable and must not match the pods of the others.
+*/}}
+{{- define "shale.components" -}}
+{{- $gateways := .Values.gateways | default dict }}
+{{- $meta := .Values.meta | default dict }}
+{{- if and $meta.enabled (not $gateways.enabled) }}
+{{- fail "cannot use meta.enabled without gateways.enabled: no pod would serve S3" }}
+{{- end }}
+{{- if and $meta.enabled (not (dig "takeTraffic" true $gateways)) }}
+{{- fail "cannot use meta.enabled with gateways.takeTraffic=false: only the gateways serve S3" }}
+{{- end }}
+{{- if and (dig "autoscaling" "enabled" false $gateways) (not $gateways.enabled) }}
+{{- fail "cannot use gateways.autoscaling without gateways.enabled" }}
+{{- end }}
+- ""
+{{- if $meta.enabled }}
+- meta
+{{- end }}
+{{- if $gateways.enabled }}
+- gateway
+{{- end }}
+{{- end -}}
+
+{{- define "shale.componentValues" -}}
+{{- get .Values (get (dict "meta" "meta" "gateway" "gateways") (.component | default "")) | default dict | toYaml -}}
+{{- end -}}
+
+{{- define "shale.command" -}}
+{{- .component | default (and (.Values.meta | default dict).enabled "storaged") | default "server" -}}
+{{- end -}}
+
+{{/* The name of the StatefulSet or Deployment. */}}
+{{- define "shale.workload" -}}
+{{ include "shale.name" . }}{{ with .component }}-{{ . }}{{ end }}
+{{- end -}}
+
+{{- define "shale.replicas" -}}
+{{- if .component -}}
+{{- (include "shale.componentValues" . | fromYaml).replicas | default (eq .component "meta" | ternary 3 2) -}}
+{{- else -}}
+{{- .Values.replicas -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "shale.headless" -}}
+{{ include "shale.name" . }}-{{ .component | default "hosts" }}
+{{- end -}}
+
+{{/* The --cluster list. Gateways are not members, and use it to find the cluster. */}}
+{{- define "shale.members" -}}
+{{- $ranges := list }}
+{{- $count := 0 }}
+{{- range $component := without (include "shale.components" . | fromYamlArray) "gateway" | reverse }}
+{{- with set (omit $ "component") "component" $component }}
+{{- $replicas := include "shale.replicas" . | int }}
+{{- $count = add $count $replicas }}
+{{- $ranges = append $ranges (printf "%s-{0...%d}.%s:9100" (include "shale.workload" .) (sub $replicas 1) (include "shale.domain" .)) }}
+{{- end }}
+{{- end }}
+{{- if gt $count 128 }}
+{{- fail (printf "cannot run %d hosts: replicas and meta.replicas together must not exceed 128" $count) }}
+{{- end }}
+{{- join "," $ranges }}
+{{- end -}}
+
+{{/* The pods that get the requests of clients. */}}
+{{- define "shale.clientSelector" -}}
+{{- $gateways := .Values.gateways | default dict }}
+{{- $component := and $gateways.enabled (dig "takeTraffic" true $gateways) "gateway" | default "" }}
+{{- include "shale.selector" (set (omit . "component") "component" $component) }}
+{{- end -}}
+
 {{- define "shale.selector" -}}
-app.kubernetes.io/name: {{ .Chart.Name }}
+app.kubernetes.io/name: {{ .Chart.Name }}{{ with .component }}-{{ . }}{{ end }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 
@@ -25,7 +100,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 
 {{/* The names of the pods' own addresses end in this. */}}
 {{- define "shale.domain" -}}
-{{ include "shale.name" . }}-hosts.{{ .Release.Namespace }}.svc
+{{ include "shale.headless" . }}.{{ .Release.Namespace }}.svc
 {{- end -}}
 
 {{/*

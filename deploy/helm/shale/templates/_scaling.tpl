@@ -1,16 +1,21 @@
 {{/*
-Refuses a change of `replicas` that would harm the cluster, and returns the UIDs of the volume
+Refuses a change of a StatefulSet that would harm the cluster, and returns the UIDs of the volume
 claims that belong to removed hosts, separated by commas. It needs access to the Kubernetes cluster:
 `helm template` sees no running release, and so checks nothing.
 */}}
 {{- define "shale.checkScaling" -}}
-{{- $name := include "shale.name" . }}
+{{- $name := include "shale.workload" . }}
 {{- $namespace := .Release.Namespace }}
-{{- $wanted := int .Values.replicas }}
+{{- $wanted := include "shale.replicas" . | int }}
+{{- $value := .component | default "" | eq "meta" | ternary "meta.replicas" "replicas" }}
 {{- $running := lookup "apps/v1" "StatefulSet" $namespace $name }}
 {{- if $running }}
+{{- $args := (index $running.spec.template.spec.containers 0).args }}
+{{- if ne (first $args) (include "shale.command" .) }}
+{{- fail (printf "cannot change meta.enabled of a running release: the pods of %s run `shale %s`, and the metadata would not move; install a new release and copy the data with `shale import`" $name (first $args)) }}
+{{- end }}
 {{- /* The host list counts, not spec.replicas, which `kubectl scale` may have changed. */}}
-{{- $list := (index $running.spec.template.spec.containers 0).args | join " " | regexFind "--cluster=[^ ]*\\.\\.\\.[0-9]+" }}
+{{- $list := join " " $args | regexFind (printf "[=,]%s-[{]0[.]{3}[0-9]+" (regexQuoteMeta $name)) }}
 {{- $hosts := regexFind "[0-9]+$" $list | atoi | add1 | int }}
 {{- $removed := get ($running.metadata.annotations | default dict) "shale/removed-claims" | splitList "," | compact }}
 
@@ -28,7 +33,7 @@ claims that belong to removed hosts, separated by commas. It needs access to the
 {{- /* The generation changes with the upgrade, so --reuse-values cannot repeat a confirmation. */}}
 {{- $generation := int $running.metadata.generation }}
 {{- if and $members (ne (int .Values.confirmScaleDown) $generation) }}
-{{- fail (printf "cannot reduce replicas from %d to %d: the pods would take data with them; first run\n\n  kubectl -n %s exec %s-0 -- shale admin hosts remove %s --wait\n\nIf that has succeeded for a pod that cannot start, or the pod never joined, add --set confirmScaleDown=%d" $hosts $wanted $namespace $name (join " " $members) $generation) }}
+{{- fail (printf "cannot reduce %s from %d to %d: the pods would take data with them; first run\n\n  kubectl -n %s exec %s-0 -- shale admin hosts remove %s --wait\n\nIf that has succeeded for a pod that cannot start, or the pod never joined, add --set confirmScaleDown=%d" $value $hosts $wanted $namespace $name (join " " $members) $generation) }}
 {{- end }}
 
 {{- $leftover := list }}
@@ -43,10 +48,10 @@ claims that belong to removed hosts, separated by commas. It needs access to the
 {{- end }}
 {{- end }}
 {{- if $leftover }}
-{{- fail (printf "cannot raise replicas from %d to %d: the new pods would get the volumes of removed hosts, which hold no current data; first run\n\n  kubectl -n %s delete pvc %s\n" $hosts $wanted $namespace (join " " $leftover)) }}
+{{- fail (printf "cannot raise %s from %d to %d: the new pods would get the volumes of removed hosts, which hold no current data; first run\n\n  kubectl -n %s delete pvc %s\n" $value $hosts $wanted $namespace (join " " $leftover)) }}
 {{- end }}
-{{- /* Keep the annotation bounded: at most 13 pods of 24 drives are absent at a time. */}}
+{{- /* Keep the annotation bounded: at most 127 pods of 24 drives are absent at a time. */}}
 {{- $removed = uniq $removed }}
-{{- slice $removed (max 0 (sub (len $removed) 1000)) | join "," }}
+{{- slice $removed (max 0 (sub (len $removed) 3072)) | join "," }}
 {{- end }}
 {{- end -}}

@@ -1,26 +1,34 @@
 {{- $name := include "shale.name" . }}
 {{- $admin := .Values.admin | default dict }}
+{{- $components := include "shale.components" . | fromYamlArray }}
+{{- range $component := $components }}
+{{- with set (omit $ "component") "component" $component }}
+{{- $isMember := ne $component "gateway" }}
+{{- if or (not $isMember) (gt (include "shale.replicas" . | int) 2) }}
+{{- if $isMember }}
 # Nodes are drained one at a time. One or two pods cannot stay available, and must not block a drain.
-{{- if gt (int .Values.replicas) 2 }}
+{{- end }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ $name }}
+  name: {{ include "shale.workload" . }}
   labels:
     {{- include "shale.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: {{ ternary 1 "25%" $isMember }}
   selector:
     matchLabels:
       {{- include "shale.selector" . | nindent 6 }}
 ---
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
+{{- if $isMember }}
 # Only Shale pods can reach the cluster port.
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ $name }}
+  name: {{ include "shale.workload" . }}
   labels:
     {{- include "shale.labels" . | nindent 4 }}
 spec:
@@ -29,19 +37,28 @@ spec:
       {{- include "shale.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
+    {{- $servesClients := has (include "shale.command" .) (list "server" "gateway") }}
     - ports:
+        {{- if $servesClients }}
         - {port: s3}
+        {{- end }}
         - {port: admin}
-        {{- if (.Values.websites | default dict).enabled }}
+        {{- if and $servesClients (.Values.websites | default dict).enabled }}
         - {port: websites}
         {{- end }}
+    {{- if $isMember }}
     - from:
+        {{- range $components }}
         - podSelector:
             matchLabels:
-              {{- include "shale.selector" . | nindent 14 }}
+              {{- include "shale.selector" (set (omit $ "component") "component" .) | nindent 14 }}
+        {{- end }}
       ports:
         - {port: hosts}
+    {{- end }}
 ---
+{{- end }}
+{{- end }}
 {{- end }}
 {{- if .Values.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1

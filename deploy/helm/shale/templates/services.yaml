@@ -12,19 +12,26 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   selector:
-    {{- include "shale.selector" . | nindent 4 }}
+    {{- include "shale.clientSelector" . | nindent 4 }}
   ports:
     - name: s3
       port: {{ .Values.service.port }}
       targetPort: s3
+{{- range $component := include "shale.components" . | fromYamlArray }}
+{{- with set (omit $ "component") "component" $component }}
 ---
+{{- if eq $component "gateway" }}
+# The headless service through which Prometheus finds the gateways.
+{{- else }}
 # The headless service, through which pods find each other before they are ready.
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "shale.name" . }}-hosts
+  name: {{ include "shale.headless" . }}
   labels:
-    {{- include "shale.labels" . | nindent 4 }}
+    {{- /* The ServiceMonitor selects the headless services of all components by these. */}}
+    {{- include "shale.labels" $ | nindent 4 }}
     app.kubernetes.io/component: hosts
 spec:
   clusterIP: None
@@ -32,12 +39,18 @@ spec:
   selector:
     {{- include "shale.selector" . | nindent 4 }}
   ports:
+    {{- if has (include "shale.command" .) (list "server" "gateway") }}
     - name: s3
       port: 9000
       targetPort: s3
+    {{- end }}
     - name: admin
       port: 9001
       targetPort: admin
+    {{- if ne $component "gateway" }}
     - name: hosts
       port: 9100
       targetPort: hosts
+    {{- end }}
+{{- end }}
+{{- end }}

@@ -20,7 +20,7 @@ metadata:
 spec:
   type: {{ $service.type | default "ClusterIP" }}
   selector:
-    {{- include "shale.selector" . | nindent 4 }}
+    {{- include "shale.clientSelector" . | nindent 4 }}
   ports:
     - name: http
       port: {{ $service.port | default 80 }}

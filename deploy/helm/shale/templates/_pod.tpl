@@ -1,0 +1,304 @@
+{{/* The pod template of a component (see _helpers.tpl). Each role gets only the settings it uses. */}}
+{{- define "shale.pod" -}}
+{{- $name := include "shale.name" . }}
+{{- $domain := include "shale.domain" . }}
+{{- $service := include "shale.headless" . }}
+{{- $command := include "shale.command" . }}
+{{- $servesClients := has $command (list "server" "gateway") }}
+{{- $isMember := ne $command "gateway" }}
+{{- $own := include "shale.componentValues" . | fromYaml }}
+{{- $settings := deepCopy (.Values.settings | default dict) }}
+{{- range $setting, $value := $own.settings }}
+{{- $_ := set $settings $setting $value }}
+{{- end }}
+{{- $drives := eq $command "meta" | ternary 1 (int .Values.drives.count) }}
+{{- /* `helm upgrade --reuse-values` lacks the defaults that are newer than the release. */}}
+{{- $admin := .Values.admin | default dict }}
+{{- $encryption := .Values.encryption | default dict }}
+{{- $vault := $encryption.vault | default dict }}
+{{- if and (or $vault.secretName $vault.roleId $vault.caConfigMap) (not $vault.address) }}
+{{- fail "cannot use encryption.vault without encryption.vault.address" }}
+{{- end }}
+{{- if and $vault.address (not $vault.secretName) }}
+{{- fail "cannot use encryption.vault without encryption.vault.secretName" }}
+{{- end }}
+{{- $websites := and $servesClients .Values.websites | default dict }}
+{{- $provision := and $servesClients .Values.provision | default dict }}
+{{- $tls := and $servesClients .Values.tls.secretName }}
+{{- $identity := and $servesClients .Values.webIdentity.configMap }}
+{{- $hasVolumes := or $provision.content $encryption.keySecretName $vault.address $tls $admin.tlsSecretName $identity }}
+{{- $annotations := $own.podAnnotations | default .Values.podAnnotations -}}
+metadata:
+  labels:
+    {{- include "shale.labels" . | nindent 4 }}
+  {{- if or $annotations $provision.content }}
+  annotations:
+    {{- with $annotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+    {{- with $provision.content }}
+    # Pods apply the file when they start, so a change must restart them.
+    shale/provision-checksum: {{ toJson . | sha256sum | quote }}
+    {{- end }}
+  {{- end }}
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+  {{- with .Values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ . }}
+    {{- end }}
+  {{- end }}
+  {{- with $own.nodeSelector | default .Values.nodeSelector }}
+  nodeSelector:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with $own.tolerations | default .Values.tolerations }}
+  tolerations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  affinity:
+    podAntiAffinity:
+      {{- /* A hard rule would keep gateways from scaling and surging beyond the nodes. */}}
+      {{- if and $isMember (eq .Values.antiAffinity "hard") }}
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels:
+              {{- include "shale.selector" . | nindent 14 }}
+      {{- else }}
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm:
+            topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels:
+                {{- include "shale.selector" . | nindent 16 }}
+      {{- end }}
+  topologySpreadConstraints:
+    - maxSkew: 1
+      topologyKey: {{ .Values.topologyKey }}
+      whenUnsatisfiable: ScheduleAnyway
+      labelSelector:
+        matchLabels:
+          {{- include "shale.selector" . | nindent 10 }}
+  containers:
+    - name: shale
+      image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      args:
+        - {{ $command }}
+        - --cluster={{ include "shale.members" . }}
+        {{- if $isMember }}
+        - --cluster-address=$(POD_NAME).{{ $domain }}:9100
+        {{- end }}
+        {{- if $tls }}
+        - --tls-cert=/tls/tls.crt
+        - --tls-key=/tls/tls.key
+        {{- end }}
+        {{- if $admin.requireCredentials }}
+        - --admin-require-credentials
+        {{- end }}
+        {{- if $isMember }}
+        - /data/{0...{{ sub $drives 1 }}}/drive
+        {{- end }}
+      env:
+        {{- if $isMember }}
+        - name: POD_NAME
+          valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        {{- if not (hasKey $settings "SHALE_ZONE") }}
+        - name: SHALE_ZONE
+          valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+        {{- end }}
+        {{- if .Values.nodeAsRack }}
+        {{- if hasKey $settings "SHALE_RACK" }}
+        {{- fail "cannot use both nodeAsRack and settings.SHALE_RACK; remove one of them" }}
+        {{- end }}
+        - name: SHALE_RACK
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- end }}
+        {{- end }}
+        {{- if $servesClients }}
+        - name: SHALE_ADDRESS
+          value: ":9000"
+        {{- end }}
+        - name: SHALE_ADMIN_ADDRESS
+          value: ":9001"
+        - name: SHALE_ADMIN_HOST
+          value: {{ $service }},{{ $service }}.{{ .Release.Namespace }},{{ $domain }}
+        - name: SHALE_ROOT_USER
+          valueFrom: {secretKeyRef: {name: {{ include "shale.secret" . }}, key: root-user}}
+        - name: SHALE_ROOT_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ include "shale.secret" . }}, key: root-password}}
+        - name: SHALE_CLUSTER_SECRET
+          valueFrom: {secretKeyRef: {name: {{ include "shale.secret" . }}, key: cluster-secret}}
+        {{- if $admin.tlsSecretName }}
+        # Variables rather than flags, so that `shale admin` in the pod trusts the certificate.
+        - name: SHALE_ADMIN_TLS_CERT
+          value: /admin-tls/tls.crt
+        - name: SHALE_ADMIN_TLS_KEY
+          value: /admin-tls/tls.key
+        {{- end }}
+        {{- if $identity }}
+        - name: SHALE_WEB_IDENTITY_KEYS
+          value: /identity/keys.json
+        {{- end }}
+        {{- if $encryption.keySecretName }}
+        - name: SHALE_KMS_KEY_FILE
+          value: /kms/master.key
+        {{- end }}
+        {{- if $vault.address }}
+        - name: SHALE_KMS_VAULT_ADDRESS
+          value: {{ $vault.address | quote }}
+        {{- if $vault.roleId }}
+        - name: SHALE_KMS_VAULT_ROLE_ID
+          value: {{ $vault.roleId | quote }}
+        - name: SHALE_KMS_VAULT_SECRET_ID_FILE
+          value: /vault/secret-id
+        {{- else }}
+        - name: SHALE_KMS_VAULT_TOKEN_PATH
+          value: /vault/token
+        {{- end }}
+        {{- if $vault.caConfigMap }}
+        - name: SHALE_KMS_VAULT_CA
+          value: /vault-ca/ca.crt
+        {{- end }}
+        {{- end }}
+        {{- if $provision.content }}
+        - name: SHALE_PROVISION
+          value: /provision/provision.json
+        {{- end }}
+        {{- with and $servesClients .Values.trustedProxies }}
+        - name: SHALE_TRUSTED_PROXY
+          value: {{ join "," . | quote }}
+        {{- end }}
+        {{- with and $servesClients .Values.defaultOwnership }}
+        - name: SHALE_DEFAULT_OWNERSHIP
+          value: {{ . }}
+        {{- end }}
+        {{- with and $servesClients .Values.corsOrigins }}
+        - name: SHALE_CORS_ORIGIN
+          value: {{ join "," . | quote }}
+        {{- end }}
+        {{- if $websites.enabled }}
+        - name: SHALE_WEBSITE_ADDRESS
+          value: ":9002"
+        {{- end }}
+        {{- with $websites.domain }}
+        - name: SHALE_WEBSITE_DOMAIN
+          value: {{ . | quote }}
+        {{- end }}
+        {{- range $setting, $value := $settings }}
+        - name: {{ $setting }}
+          value: {{ $value | quote }}
+        {{- end }}
+      ports:
+        {{- if $servesClients }}
+        - {name: s3, containerPort: 9000}
+        {{- end }}
+        - {name: admin, containerPort: 9001}
+        {{- if $websites.enabled }}
+        - {name: websites, containerPort: 9002}
+        {{- end }}
+        {{- if $isMember }}
+        - {name: hosts, containerPort: 9100}
+        {{- end }}
+      # A pod that is waiting for other pods counts as live: a restart would not help.
+      livenessProbe:
+        httpGet: {path: /health/live, port: admin{{ if $admin.tlsSecretName }}, scheme: HTTPS{{ end }}}
+        periodSeconds: 10
+        timeoutSeconds: 5
+        failureThreshold: 6
+      readinessProbe:
+        httpGet: {path: /health/ready, port: admin{{ if $admin.tlsSecretName }}, scheme: HTTPS{{ end }}}
+        periodSeconds: 1
+        timeoutSeconds: 3
+        failureThreshold: 3
+      {{- if semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version }}
+      # Let the pod be removed from the service endpoints before it shuts down.
+      lifecycle:
+        preStop:
+          sleep: {seconds: 3}
+      {{- end }}
+      resources:
+        {{- $own.resources | default .Values.resources | toYaml | nindent 8 }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      {{- if or $isMember $hasVolumes }}
+      volumeMounts:
+      {{- end }}
+        {{- range $drive := until (ternary $drives 0 $isMember) }}
+        - {name: drive-{{ $drive }}, mountPath: /data/{{ $drive }}}
+        {{- end }}
+        {{- if $tls }}
+        - {name: tls, mountPath: /tls, readOnly: true}
+        {{- end }}
+        {{- if $encryption.keySecretName }}
+        - {name: kms, mountPath: /kms, readOnly: true}
+        {{- end }}
+        {{- if $vault.secretName }}
+        - {name: vault, mountPath: /vault, readOnly: true}
+        {{- end }}
+        {{- if $vault.caConfigMap }}
+        - {name: vault-ca, mountPath: /vault-ca, readOnly: true}
+        {{- end }}
+        {{- if $admin.tlsSecretName }}
+        - {name: admin-tls, mountPath: /admin-tls, readOnly: true}
+        {{- end }}
+        {{- if $identity }}
+        - {name: identity, mountPath: /identity, readOnly: true}
+        {{- end }}
+        {{- if $provision.content }}
+        - {name: provision, mountPath: /provision, readOnly: true}
+        {{- end }}
+        {{- if $provision.secretName }}
+        - {name: provision-secrets, mountPath: /secrets, readOnly: true}
+        {{- end }}
+  {{- if $hasVolumes }}
+  volumes:
+    {{- if $provision.content }}
+    - name: provision
+      secret: {secretName: {{ $name }}-provision, defaultMode: 0440}
+    {{- end }}
+    {{- with $provision.secretName }}
+    - name: provision-secrets
+      secret: {secretName: {{ . }}, defaultMode: 0440}
+    {{- end }}
+    {{- if $tls }}
+    - name: tls
+      secret: {secretName: {{ $tls }}, defaultMode: 0440}
+    {{- end }}
+    {{- with $encryption.keySecretName }}
+    - name: kms
+      secret: {secretName: {{ . }}, defaultMode: 0440}
+    {{- end }}
+    {{- with $vault.secretName }}
+    - name: vault
+      secret: {secretName: {{ . }}, defaultMode: 0440}
+    {{- end }}
+    {{- with $vault.caConfigMap }}
+    - name: vault-ca
+      configMap: {name: {{ . }}}
+    {{- end }}
+    {{- with $admin.tlsSecretName }}
+    - name: admin-tls
+      secret: {secretName: {{ . }}, defaultMode: 0440}
+    {{- end }}
+    {{- if $identity }}
+    - name: identity
+      configMap: {name: {{ $identity }}}
+    {{- end }}
+  {{- end }}
+{{- end -}}

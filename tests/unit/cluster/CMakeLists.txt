@@ -1,7 +1,5 @@
 shale_unit_test(clock_agreement USES cluster base)
 shale_unit_test(cluster SEEDED USES cluster base)
-add_test(NAME unit.cluster_slow COMMAND test_cluster --slow)
-set_tests_properties(unit.cluster_slow PROPERTIES TIMEOUT 1800 COST 300 LABELS "full")
 shale_unit_test(connections SEEDED USES cluster base)
 shale_unit_test(founding SEEDED USES cluster base)
 shale_unit_test(hello USES cluster base PRIVATE cluster)

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { HOSTS_MAX = CLUSTER_HOSTS_MAX + 1, LARGE = 18 };
+enum { LARGE = 18, HOSTS_MAX = LARGE + 1 };
 #define SECRET "a secret of at least thirty-two characters"
 
 struct drives {
@@ -396,22 +396,6 @@ static void a_new_member_becomes_known_to_hosts_that_it_cannot_reach(void **stat
     world_free(world);
 }
 
-static void the_last_seat_can_be_taken_and_no_more(void **state)
-{
-    (void)state;
-    struct world *world = large_world_new(1, CLUSTER_HOSTS_MAX);
-    world_add(world);
-    struct host *last = &world->hosts[CLUSTER_HOSTS_MAX];
-    start(last);
-    run_for(world, 15 * IO_NS_PER_S);
-    assert_false(last->running);
-    assert_int_equal(last->result, ERR_LIMIT);
-    world->count--;
-    assert_true(is_whole(world));
-    expect_only_monitors_connected(world);
-    world_free(world);
-}
-
 static void strangers_are_refused(void **state)
 {
     (void)state;
@@ -465,11 +449,8 @@ static void keys_go_under_the_secret(void **state)
     world_free(world);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    const struct CMUnitTest slow[] = {cmocka_unit_test(the_last_seat_can_be_taken_and_no_more)};
-    if (argc > 1 && strcmp(argv[1], "--slow") == 0)
-        return cmocka_run_group_tests(slow, NULL, NULL);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_started_in_any_order_are_one_cluster),
         cmocka_unit_test(more_hosts_join_by_the_same_list),

@@ -1,4 +1,5 @@
 /* The table of hosts: what is newest about each counts, in whatever order it is heard. */
+#include "cluster/cluster.h"
 #include "cluster/members.h"
 #include "cluster/tombstones.h"
 #include <setjmp.h>
@@ -104,6 +105,23 @@ static void a_full_table_takes_no_other_host(void **state)
     members_seat(&members, &again, 0);
     assert_true(put(&members, &again));
     assert_null(members_find(&members, 3));
+}
+
+static void the_largest_table_fits_a_request_and_the_host_file(void **state)
+{
+    (void)state;
+    enum { HOST_FILE_OVERHEAD_BYTES = 64 };
+    struct members members = {.count = CLUSTER_HOSTS_MAX};
+    for (uint32_t i = 0; i < members.count; i++) {
+        members.of[i] = (struct member){
+            .node_id = i + 1, .number = UINT64_MAX, .starts = UINT64_MAX, .changes = UINT64_MAX};
+        memset(members.of[i].address, 'a', HOST_ADDRESS_BYTES_MAX - 1);
+    }
+    AUTO_VALUE(bytes) text = {.max = RPC_HEAD_BYTES_MAX};
+    struct codec codec = codec_writer(&text);
+    members_walk(&codec, &members);
+    assert_int_equal(codec_finish(&codec, "members"), OK);
+    assert_true(text.bytes + HOST_FILE_OVERHEAD_BYTES <= CLUSTER_KEPT_BYTES_MAX);
 }
 
 /* --- any order --- */
@@ -243,6 +261,7 @@ int main(void)
         cmocka_unit_test(hosts_may_change_their_addresses_among_them),
         cmocka_unit_test(a_host_that_comes_back_empty_takes_its_seat),
         cmocka_unit_test(a_full_table_takes_no_other_host),
+        cmocka_unit_test(the_largest_table_fits_a_request_and_the_host_file),
         cmocka_unit_test(tables_are_equal_in_whatever_order_they_hear),
         cmocka_unit_test(a_table_is_read_as_it_was_written),
     };

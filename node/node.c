@@ -125,7 +125,8 @@ bool node_reads_only(const struct node *node)
 
 bool node_must_restart(const struct node *node)
 {
-    return atomic_load(&node->fence.superseded) || gateway_lease_is_lost(node->lease);
+    return atomic_load(&node->fence.superseded) || gateway_lease_is_lost(node->lease) ||
+           atomic_load(&node->root_sync.key_is_outdated);
 }
 
 bool node_was_removed(const struct node *node)

@@ -7,6 +7,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <stdatomic.h>
 
 enum {
     WATCH_INTERVAL_MS = 1000,
@@ -137,8 +138,11 @@ static enum err record_fingerprint(struct io *io, const struct root_sync *sync)
 static bool refresh_root(struct io *io, struct root_sync *sync)
 {
     struct identity *current = OPENSSL_secure_zalloc(sizeof *current);
-    bool changed = current != NULL && meta_identity_root(io, sync->meta, current) == OK &&
-                   !credentials_equal(sync->root, current->access_key, current->secret_key);
+    enum err err = current != NULL ? meta_identity_root(io, sync->meta, current) : ERR_BUSY;
+    bool changed =
+        err == OK && !credentials_equal(sync->root, current->access_key, current->secret_key);
+    if (err == ERR_MISMATCH && sync->only_follows && !atomic_exchange(&sync->key_is_outdated, true))
+        log_warn("credentials: the cluster has a new seal key; restarting to fetch it");
     if (changed) {
         memcpy(sync->root, current, sizeof *current);
         log_info("credentials: another host has replaced the root credentials access_key=%s",

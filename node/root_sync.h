@@ -27,6 +27,7 @@ struct root_sync {
     bool replaces; /* applying them revokes other credentials */
 
     bool only_follows;
+    _Atomic bool key_is_outdated; /* a gateway's seal key no longer decrypts the root identity */
     uint8_t fingerprint[ROOT_SYNC_FINGERPRINT_BYTES];
     struct fiber_group watching;
     struct fiber *watcher;

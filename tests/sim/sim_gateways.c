@@ -266,6 +266,28 @@ static void a_gateway_follows_a_recovery(struct world *world)
     CHECK(world, has(start_gateway(world, 1), "/bucket/small", 10, SMALL));
 }
 
+static enum err lose_seal_key(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    TRY(io_remove_tree(io, "/d1/seal-key"));
+    return io_sync_directory(io, "/d1");
+}
+
+/* The hosts then create another key, and store the root credentials of their variables again. */
+static void a_gateway_follows_a_new_seal_key(struct world *world)
+{
+    struct host *gateway = start_gateway(world, 0);
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        cut_power(&world->hosts[i]);
+        CHECK(world, on(&world->hosts[i], lose_seal_key, NULL) == OK);
+    }
+    start(&world->hosts[0]);
+    wait_until(world, is_ready, &world->hosts[0]);
+    start(&world->hosts[1]);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, has(gateway, "/bucket/large", 2, LARGE) && gateway->restarts == 1);
+}
+
 static enum err read_clock(struct io *io, struct host *host, void *out_ms)
 {
     (void)host;
@@ -340,6 +362,7 @@ static const struct story stories[] = {
     STORY(an_outage_of_the_cluster_expires_no_gateway, 3, 1),
     STORY(a_repair_waits_for_the_uploads_of_a_gateway, 3, 1),
     STORY(a_gateway_follows_a_recovery, 3, 1),
+    STORY(a_gateway_follows_a_new_seal_key, 2, 1),
     STORY(the_clock_of_a_gateway_has_no_vote, 2, 1),
     STORY(renewal_and_expiry_exclude_each_other, 3, 1),
     STORY(a_gateway_waits_for_a_free_slot, 3, 1),

@@ -83,7 +83,7 @@ bool node_ready(const struct node *node);
 /* The node started without a metadata quorum, and refuses every write. */
 bool node_reads_only(const struct node *node);
 /* The node has learned that its metadata was recovered elsewhere, or it is a gateway whose
- * registration has expired. It refuses every request. Stop it and start it again: it then rejoins.
+ * registration or seal key is no longer valid. Stop it and start it again: it then rejoins.
  * From any reactor. */
 bool node_must_restart(const struct node *node);
 /* This host was removed from the cluster. Finish its requests and stop it; node_start fails with

@@ -55,8 +55,9 @@ export interface Host {
 }
 
 export interface Cluster {
-  /** The first is the one that responded. */
+  /** The first is the one that responded, unless a gateway did. */
   hosts: Host[];
+  gateways?: { id: string; name: string; self: boolean }[] | null;
   data: {
     degraded_blocks: number;
     unreadable_blocks: number;

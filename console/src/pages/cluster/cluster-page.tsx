@@ -26,7 +26,7 @@ export function ClusterPage() {
             <h2>Hosts and drives</h2>
           </div>
           <Topology hosts={cluster.hosts} reload={reload} />
-          <TrafficCharts hosts={cluster.hosts} />
+          <TrafficCharts cluster={cluster} />
           <div class="section-head">
             <h2>Maintenance</h2>
           </div>
@@ -34,7 +34,9 @@ export function ClusterPage() {
             <RebalanceCard />
             <ProfilesCard />
             <RepairCard cluster={cluster} />
-            <ScrubCard host={cluster.hosts[0]?.address ?? "this host"} />
+            {!cluster.gateways?.some((gateway) => gateway.self) && (
+              <ScrubCard host={cluster.hosts[0]?.address ?? "this host"} />
+            )}
             <BackupCard />
           </div>
         </div>

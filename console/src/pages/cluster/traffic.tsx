@@ -1,6 +1,6 @@
 // Live charts of S3 requests, from the time at which the page was opened.
 import { useMemo, useState } from "preact/hooks";
-import { getTraffic, type Host, hostName, type Traffic } from "../../api/cluster";
+import { type Cluster, getTraffic, hostName, type Traffic } from "../../api/cluster";
 import { formatBytes } from "../../lib/format";
 import { useLoad } from "../../lib/use-load";
 import { SelectField } from "../../ui/fields";
@@ -45,7 +45,7 @@ const CHARTS: ChartSpec[] = [
   },
 ];
 
-export function TrafficCharts({ hosts }: { hosts: Host[] }) {
+export function TrafficCharts({ cluster }: { cluster: Cluster }) {
   const [samples, setSamples] = useState<Traffic[][]>([]);
   const [host, setHost] = useState("");
   const poll = async (signal: AbortSignal) => {
@@ -54,12 +54,15 @@ export function TrafficCharts({ hosts }: { hosts: Host[] }) {
   };
   const { error } = useLoad(poll, [], POLL_MS);
   const points = useMemo(() => pointsOf(samples, host || undefined), [samples, host]);
-  const options = hosts.map((one) => [one.id, hostName(one)] as const);
+  const options = [
+    ...cluster.hosts.map((one) => [one.id, hostName(one)] as const),
+    ...(cluster.gateways ?? []).map((one) => [one.id, one.name] as const),
+  ];
   return (
     <>
       <div class="section-head">
         <h2>S3 traffic</h2>
-        {hosts.length > 1 && (
+        {options.length > 1 && (
           <SelectField label="Host" options={[["", "All hosts"], ...options]} value={host} onChange={setHost} />
         )}
       </div>

@@ -1,7 +1,10 @@
 /* See gateway_start.h. */
 #include "gateway_start.h"
 
-enum { RETRY_MS = 200, BLOCKED_MS = 1000 };
+#include "base/mem.h"
+
+enum { RETRY_MS = 200, BLOCKED_MS = 1000, MEMBERS_POLL_MS = 50 };
+#define MEMBERS_NS (2 * IO_NS_PER_S)
 
 enum err gateway_start_register(struct io *io, struct readiness *readiness,
                                 struct gateway_lease *lease)
@@ -41,4 +44,23 @@ enum err gateway_start_borrow_secrets(struct io *io, struct readiness *readiness
         }
         TRY(io_sleep_ms(io, RETRY_MS));
     }
+}
+
+static bool knows_every_member(const struct node_cluster *cluster)
+{
+    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    uint32_t count = connections_show(cluster_connections(cluster->cluster), hosts);
+    bool knows = true;
+    for (uint32_t i = 0; i < count; i++)
+        knows = knows && (hosts[i].here || hosts[i].trouble[0] != '\0');
+    mem_free(hosts);
+    return knows;
+}
+
+enum err gateway_start_await_members(struct io *io, const struct node_cluster *cluster)
+{
+    uint64_t until_ns = io_now_ns(io) + MEMBERS_NS;
+    while (!knows_every_member(cluster) && io_now_ns(io) < until_ns)
+        TRY(io_sleep_ms(io, MEMBERS_POLL_MS));
+    return OK;
 }

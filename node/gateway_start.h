@@ -1,5 +1,5 @@
-/* The steps of a gateway's start that differ from a member's. Each waits as long as it takes, and
- * names what it waits for in the readiness report. ERR_CANCELED. On the home reactor. */
+/* The steps of a gateway's start that differ from a member's. Those with a readiness report wait as
+ * long as it takes, and name there what they wait for. ERR_CANCELED. On the home reactor. */
 #pragma once
 #include "gateway_registry.h"
 #include "node_cluster.h"
@@ -15,3 +15,7 @@ enum err gateway_start_borrow_secrets(struct io *io, struct readiness *readiness
                                       struct node_cluster *cluster, struct meta_client *meta,
                                       uint8_t out_key[META_SEAL_KEY_BYTES],
                                       struct identity *out_root);
+
+/* Wait, for two seconds at most, until every member has responded or is known to be unreachable.
+ * Status would otherwise report as offline the hosts that have merely not been heard yet. */
+enum err gateway_start_await_members(struct io *io, const struct node_cluster *cluster);

@@ -414,6 +414,7 @@ static enum err join_as_gateway(struct io *io, const struct node_options *option
     node->has_seal_key = true;
     prepare_root_sync(node);
     TRY(root_sync_follow(io, &node->root_sync, options->root_user, options->root_password));
+    TRY(gateway_start_await_members(io, &node->cluster));
     return cluster_clock_settle(io, node->cluster.clock);
 }
 

@@ -6,6 +6,7 @@
 #include "cluster/cluster.h"
 #include "meta/gateways.h"
 #include "meta/settings.h"
+#include "node/traffic.h"
 #include "rpc/gateway_id.h"
 #include "sim_story.h"
 #include "storaged/client.h"
@@ -130,6 +131,31 @@ static void a_gateway_leaves_no_trace(struct world *world)
     CHECK(world, has(&world->hosts[1], "/bucket/new", 3, LARGE));
     sim_describe_disk(gateway->machine, &after);
     CHECK(world, slice_equal(bytes_slice(&before), bytes_slice(&after)) && gateway->restarts == 0);
+}
+
+static enum err sum_requests(struct io *io, struct host *host, void *argument)
+{
+    uint64_t *sum = argument;
+    struct host_traffic *reports = mem_alloc_array(NODE_TRAFFIC_HOSTS_MAX, sizeof *reports);
+    uint32_t count = node_traffic_collect(io, host->node, reports);
+    *sum = 0;
+    for (uint32_t i = 0; i < count; i++)
+        *sum += reports[i].traffic.requests;
+    mem_free(reports);
+    return count == host->world->host_count + GATEWAYS_MAX ? OK : ERR_NOT_FOUND;
+}
+
+static void every_process_sees_the_traffic_of_the_gateways(struct world *world)
+{
+    struct host *askers[] = {start_gateway(world, 0), start_gateway(world, 1), &world->hosts[0],
+                             &world->hosts[1], &world->hosts[2]};
+    uint64_t before = 0;
+    uint64_t after = 0;
+    CHECK(world, on(askers[0], sum_requests, &before) == OK);
+    for (unsigned i = 0; i < GATEWAYS_MAX; i++)
+        CHECK(world, call_s3_once(askers[i], "GET", "/bucket/small", 1, SMALL) == 200);
+    for (unsigned i = 0; i < sizeof askers / sizeof askers[0]; i++)
+        CHECK(world, on(askers[i], sum_requests, &after) == OK && after == before + GATEWAYS_MAX);
 }
 
 static enum err read_slowly(struct io *io, struct host *host, void *argument)
@@ -356,6 +382,7 @@ static void a_gateway_waits_for_a_free_slot(struct world *world)
 
 static const struct story stories[] = {
     STORY(a_gateway_leaves_no_trace, 3, 1),
+    STORY(every_process_sees_the_traffic_of_the_gateways, 3, 1),
     STORY(a_download_keeps_its_blocks, 3, 1),
     STORY(a_vanished_gateway_holds_nothing_up, 3, 1),
     STORY(a_gateway_that_is_cut_off_stops_before_it_expires, 3, 1),

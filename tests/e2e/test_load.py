@@ -2,19 +2,21 @@
 
 import contextlib
 import itertools
+import json
 import signal
+import subprocess
 import threading
 import time
 
 import pytest
-from elastic import ElasticCluster
 from ledger import content
+from server import BINARY
 from wire import eventually
 
 pytestmark = pytest.mark.full
 
 BLOCK_BYTES = 20_000
-WIDTH = 6  # 4+2, which three of the four hosts can hold
+WIDTH = 6  # 4+2, which three of the four storage hosts can hold
 COUNTED = 150
 
 
@@ -38,26 +40,28 @@ def starved(host):
         thread.join()
 
 
-@pytest.fixture
-def cluster(tmp_path):
-    made = ElasticCluster(tmp_path, 4, drives=2)
-    try:
-        made.grow(4)
-        yield made
-    finally:
-        made.kill9()
+def admin(host, *words):
+    command = [BINARY, "admin", "--address", f"{host.address}:{host.admin_port}", *words]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout
 
 
-def test_a_starved_host_loses_its_share_of_new_blocks_and_regains_it(cluster):
-    slow = next(host for host in cluster.hosts if not host.metrics()["shale_meta_leader"])
+def records(hosts):
+    return sum(drive["records"] for host in hosts for drive in json.loads(host.admin("/drives")[1])["drives"])
+
+
+def test_a_starved_host_loses_its_share_of_new_blocks_and_regains_it(new_role_cluster):
+    """With roles apart, the writer, the coordinator and the slow host are three different processes."""
+    cluster = new_role_cluster("mssssg", drives=2).start()
+    (gateway,), storage = cluster.having("gateway"), cluster.having("storaged")
+    slow = storage[0]
     others = [host for host in cluster.hosts if host is not slow]
-    clients = [host.client() for host in others]
-    clients[0].create_bucket(Bucket="load")
+    client = gateway.client()
+    client.create_bucket(Bucket="load")
     numbers = itertools.count()
 
     def write():
         number = next(numbers)
-        clients[number % len(clients)].put_object(Bucket="load", Key=str(number), Body=content(number, BLOCK_BYTES))
+        client.put_object(Bucket="load", Key=str(number), Body=content(number, BLOCK_BYTES))
         time.sleep(0.05)
 
     def write_until_saturated(count, seconds):
@@ -68,30 +72,27 @@ def test_a_starved_host_loses_its_share_of_new_blocks_and_regains_it(cluster):
 
         assert eventually(is_reported, seconds, step=0)
 
-    def records(hosts):
-        return sum(drive["records"] for host in hosts for drive in cluster.get(host, "/drives")["drives"])
-
     def share():
         """The slow host's part of the next blocks' shards, in relation to an equal part."""
         time.sleep(2)  # the drives index their last records
-        before, total = records([slow]), records(cluster.hosts)
+        before, total = records([slow]), records(storage)
         for _ in range(COUNTED):
             write()
-        assert eventually(lambda: records(cluster.hosts) == total + COUNTED * WIDTH, 60)
-        return (records([slow]) - before) * len(cluster.hosts) / (COUNTED * WIDTH)
+        assert eventually(lambda: records(storage) == total + COUNTED * WIDTH, 60)
+        return (records([slow]) - before) * len(storage) / (COUNTED * WIDTH)
 
     assert eventually(cluster.is_whole, 60)
-    cluster.admin("rebalance", "pause")  # moved shards would be counted as new ones
+    admin(gateway, "rebalance", "pause")  # moved shards would be counted as new ones
     with starved(slow):
         write_until_saturated(1, 120)
         assert share() < 1 / 3
-        status = cluster.admin("status", through=others[0])
-        assert f"load    {cluster.addresses[slow]} is saturated" in status
-        assert cluster.admin("drives", through=others[0]).count("ok, saturated") == 2
+        status = admin(gateway, "status")
+        assert f"load    {slow.flags[-1]} is saturated" in status
+        assert admin(gateway, "drives").count("ok, saturated") == 2
         assert slow.metrics()["shale_host_saturation"] > 0
 
     write_until_saturated(0, 600)
     assert share() > 0.7
-    assert "saturated" not in cluster.admin("status", through=others[0])
+    assert "saturated" not in admin(gateway, "status")
     for number in range(0, next(numbers), 10):
-        assert clients[0].get_object(Bucket="load", Key=str(number))["Body"].read() == content(number, BLOCK_BYTES)
+        assert client.get_object(Bucket="load", Key=str(number))["Body"].read() == content(number, BLOCK_BYTES)

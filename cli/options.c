@@ -177,6 +177,15 @@ static enum err set_io(void *settings, const struct flag_value *value)
     return OK;
 }
 
+static enum err set_pack_mode(void *settings, const struct flag_value *value)
+{
+    struct server_options *options = settings;
+    options->pack.mode = strcmp(value->text, "always") == 0  ? PACK_MODE_ALWAYS
+                         : strcmp(value->text, "never") == 0 ? PACK_MODE_NEVER
+                                                             : PACK_MODE_AUTO;
+    return OK;
+}
+
 static enum err set_log_level(void *settings, const struct flag_value *value)
 {
     struct server_options *options = settings;
@@ -603,6 +612,23 @@ const struct flag server_flags[] = {
      .default_value = "600",
      .help = "How long drives and hosts must be unchanged before data is moved only to balance it "
              "or to change its profile. Data that lacks redundancy never waits."},
+    {.name = "pack",
+     .scope = META,
+     .value = "MODE",
+     .set = set_pack_mode,
+     .choices = "auto always never",
+     .default_value = "auto",
+     .help = "When objects of 1 to 16 KiB move from the metadata into shared blocks: `always`, "
+             "`never`, or `auto`, which requires that blocks take less space, tolerate as many "
+             "failures, and that no metadata backups are scheduled."},
+    {.name = "pack-delay",
+     .scope = META,
+     .value = "SECONDS",
+     FIELD(pack.delay_s),
+     .min = 1,
+     .max = 30 * 86400,
+     .default_value = "600",
+     .help = "Age from which a small object is packed."},
     {.name = "source-connections",
      .scope = GATEWAY,
      .value = "N",

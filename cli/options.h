@@ -8,6 +8,7 @@
 #include "gateway/forwarded.h"
 #include "gateway/gateway.h"
 #include "node/credentials.h"
+#include "node/pack_options.h"
 #include "runtime/runtime.h"
 #include "storaged/server.h"
 #include <stdbool.h>
@@ -59,6 +60,7 @@ struct server_options {
     uint64_t body_budget_mib;
     uint64_t cache_mib; /* 0: by the number of drives */
     uint32_t rebalance_delay_s;
+    struct pack_options pack;
     uint64_t raft_segment_mib;       /* 0: the default */
     uint64_t lifecycle_day_s;        /* 0: a day */
     uint32_t source_connections_max; /* per reactor; 0 = the default */

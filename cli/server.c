@@ -319,6 +319,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .day_ms = options->lifecycle_day_s * 1000,
         .web_identity = options->web_identity,
         .kms = options->kms,
+        .pack = options->pack,
         .checks_mounts = true,
         .rebalance_delay_s = options->rebalance_delay_s > 0 ? options->rebalance_delay_s
                                                             : STORAGE_REBALANCE_DELAY_NONE,

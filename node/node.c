@@ -16,6 +16,7 @@
 #include "node_kms.h"
 #include "node_metadata.h"
 #include "node_recovery.h"
+#include "packer.h"
 #include "readiness.h"
 #include "removal_files.h"
 #include "root_sync.h"
@@ -40,6 +41,7 @@ struct node {
     struct node_fence fence;
     struct node_recovery *recovery;
     struct backup_runner *backup;
+    struct packer *packer;
     struct meta_client *meta_client;
     struct storage_client *storage_client;
     struct kms *kms;
@@ -380,6 +382,25 @@ static void audit(struct io *io, void *argument)
     node->auditor = NULL;
 }
 
+/* While a recovery awaits consent, the operator may still choose another history. */
+static bool runs_packer(void *context)
+{
+    const struct node *node = context;
+    return is_steward(context) && readiness_admits_requests(node->readiness) &&
+           !node_has_recovery_hold(node);
+}
+
+static enum err start_packer(struct io *io, const struct node_options *options, struct node *node)
+{
+    struct packer_options packer = {.pack = options->pack,
+                                    .node = node,
+                                    .storage = node->storage_client,
+                                    .metrics = node->metrics,
+                                    .is_coordinator = runs_packer,
+                                    .context = node};
+    return node->reads_only ? OK : packer_start(io, &packer, &node->packer);
+}
+
 static enum err start_backups(struct io *io, struct node *node)
 {
     struct backup_runner_options options = {.group = node->metadata.group,
@@ -492,6 +513,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (!node->reads_only)
         TRY(start_backups(io, node));
     TRY(start_events(io, options, node));
+    TRY(start_packer(io, options, node));
     TRY(fiber_group_spawn(io, &node->auditing, audit, node));
     node->serves_since_ns = io_now_ns(io);
     return OK;
@@ -652,6 +674,7 @@ void node_stop(struct io *io, struct node *node)
         io_cancel(io, node->auditor);
     fiber_group_wait(io, &node->auditing);
     backup_runner_stop(io, TAKE(node->backup));
+    packer_stop(io, node->packer);
     kms_stop(io, node->kms);
     readiness_stop(io, node->readiness);
     root_sync_stop(io, &node->root_sync);
@@ -680,6 +703,7 @@ void node_stop(struct io *io, struct node *node)
     node_cluster_stop(io, &node->cluster);
     /* Until now, abandoned reads and writes held its buffers, and other hosts read its traffic. */
     gateway_free(node->gateway);
+    packer_free(node->packer);
     kms_free(node->kms);
     upgrade_free(node->upgrade);
     readiness_free(node->readiness);

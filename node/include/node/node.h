@@ -6,6 +6,7 @@
 #include "gateway/gateway.h"
 #include "kv/kv.h"
 #include "meta/group.h"
+#include "node/pack_options.h"
 #include "node/readiness_report.h"
 #include "runtime/metrics.h"
 #include "storaged/server.h"
@@ -36,6 +37,7 @@ struct node_options {
     const struct initial_credentials *initial_root; /* in place of random ones; may be NULL */
     struct s3_config s3;
     uint64_t day_ms; /* of lifecycle rules; 0: a day */
+    struct pack_options pack;
     struct web_identity_options web_identity;
     struct kms_config kms;
     size_t body_budget_bytes;       /* 0 = the gateway's default */

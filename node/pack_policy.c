@@ -1,0 +1,68 @@
+/* See pack_policy.h. */
+#include "pack_policy.h"
+
+static bool is_at_least(struct tolerance a, struct tolerance b)
+{
+    return a.drives >= b.drives && a.hosts >= b.hosts && a.zones >= b.zones;
+}
+
+/* The target counts too, or an outage of a replica would lower the requirement. */
+static bool matches_metadata(struct tolerance tolerance, const struct assessment *metadata)
+{
+    return metadata->known && is_at_least(tolerance, metadata->target) &&
+           is_at_least(tolerance, metadata->tolerates);
+}
+
+enum packing_state pack_policy_state(const struct pack_facts *facts)
+{
+    uint32_t data_shards = facts->profile.data_shards;
+    if (facts->mode == PACK_MODE_NEVER)
+        return PACKING_INACTIVE;
+    if (facts->paused)
+        return PACKING_PAUSED;
+    if (facts->mode == PACK_MODE_ALWAYS)
+        return PACKING_ACTIVE;
+    if (data_shards + facts->profile.parity_shards >= data_shards * facts->voters)
+        return PACKING_NO_SAVING;
+    if (!matches_metadata(facts->data_target, &facts->metadata))
+        return PACKING_LESS_TOLERANT;
+    return facts->has_backups ? PACKING_BACKED_UP : PACKING_ACTIVE;
+}
+
+bool pack_policy_repacks(enum packing_state state)
+{
+    return state != PACKING_INACTIVE && state != PACKING_PAUSED;
+}
+
+bool pack_policy_accepts(const struct pack_facts *facts, const struct assessment *block,
+                         bool has_inline)
+{
+    enum packing_state state = pack_policy_state(facts);
+    if (assessment_state(block) != REDUNDANCY_OK)
+        return false;
+    if (!has_inline)
+        return pack_policy_repacks(state);
+    return state == PACKING_ACTIVE && (facts->mode == PACK_MODE_ALWAYS ||
+                                       matches_metadata(block->tolerates, &facts->metadata));
+}
+
+const char *packing_state_text(enum packing_state state)
+{
+    switch (state) {
+    case PACKING_INACTIVE:
+        break;
+    case PACKING_ACTIVE:
+        return "small objects are packed into blocks";
+    case PACKING_PAUSED:
+        return "packing is paused; use `shale admin rebalance resume` to continue";
+    case PACKING_NO_SAVING:
+        return "small objects stay in the metadata, because blocks would not take less space";
+    case PACKING_LESS_TOLERANT:
+        return "small objects stay in the metadata, because blocks tolerate fewer failures; raise "
+               "the redundancy, or use --pack always";
+    case PACKING_BACKED_UP:
+        return "small objects stay in the metadata, so that its backups contain them; use --pack "
+               "always to pack them regardless";
+    }
+    return "this host does not pack small objects";
+}

@@ -1,0 +1,39 @@
+/* Whether small objects may leave the metadata, which holds their only other copy (I86). Pure. */
+#pragma once
+#include "node/pack_options.h"
+#include "storaged/server.h"
+#include "storaged/tolerance.h"
+
+/* The numbers are the values of the metric shale_packing_state. */
+enum packing_state {
+    PACKING_INACTIVE = 0, /* on this host */
+    PACKING_ACTIVE = 1,
+    PACKING_PAUSED = 2,
+    PACKING_NO_SAVING = 3,
+    PACKING_LESS_TOLERANT = 4,
+    PACKING_BACKED_UP = 5,
+};
+
+struct pack_facts {
+    enum pack_mode mode;
+    bool paused; /* by `shale admin rebalance pause` */
+    bool has_backups;
+    struct redundancy profile; /* of new blocks */
+    struct tolerance data_target;
+    uint32_t voters;
+    struct assessment metadata;
+};
+
+/* Inline objects are packed only in PACKING_ACTIVE. */
+enum packing_state pack_policy_state(const struct pack_facts *facts);
+
+/* Rewriting a sparse pack takes nothing out of the metadata, so fewer states prevent it. */
+bool pack_policy_repacks(enum packing_state state);
+
+/* Whether a block that has been written may become the only copy of its members. `has_inline`: some
+ * of them are inline now. */
+bool pack_policy_accepts(const struct pack_facts *facts, const struct assessment *block,
+                         bool has_inline);
+
+/* A line for the log, with the cause and the remedy. */
+const char *packing_state_text(enum packing_state state);

@@ -1,0 +1,407 @@
+/* See packer.h. */
+#include "packer.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/chunks.h"
+#include "meta/features.h"
+#include "meta/settings.h"
+#include "meta/voters.h"
+#include "node/health.h"
+#include "pack_draft.h"
+#include "pack_policy.h"
+#include "runtime/sync.h"
+#include "storaged/audit.h"
+#include "storaged/rebalance.h"
+#include "storaged/topology.h"
+
+#include <inttypes.h>
+
+enum {
+    PASS_INTERVAL_MS_MAX = 3600 * 1000,
+    PAUSE_MS = 5, /* between two pages or steps: clients come first */
+    BUCKETS_PAGE = 1000,
+    LOADERS = 8, /* fibers that read candidates, so that their reads share round trips */
+    POOL_BYTES = 32 << 20,
+};
+
+struct packer {
+    struct packer_options options;
+    struct meta_client *meta;
+    struct buf_pool *pool;
+    struct fiber_group running;
+    struct fiber *fiber;
+    struct pack_facts facts; /* as of the last call of decide */
+    enum packing_state state;
+    bool queue_is_built;
+    struct gauge *state_gauge;
+    struct counter *packs, *objects, *failures;
+};
+
+/* --- the policy --- */
+
+static void set_state(struct packer *packer, enum packing_state state)
+{
+    if (state != packer->state && state != PACKING_INACTIVE)
+        log_info("pack: %s", packing_state_text(state));
+    packer->state = state;
+    gauge_set(packer->state_gauge, state);
+}
+
+static enum err read_facts(struct io *io, struct packer *packer)
+{
+    struct node *node = packer->options.node;
+    AUTO_VALUE(bytes) backup = {.max = META_SETTING_BYTES_MAX};
+    AUTO(audit) audit = NULL;
+    struct rebalance_settings rebalance = {0};
+    struct meta_voters voters;
+    enum err found = meta_setting_find(io, packer->meta, SETTING_BACKUP_CONFIG, 0, &backup);
+    if (found != ERR_NOT_FOUND)
+        TRY(found);
+    TRY(rebalance_settings_read(io, packer->meta, &rebalance));
+    TRY(audit_open(io, node_storage(node), &audit));
+    meta_group_voters(node_meta(node), &voters);
+    packer->facts = (struct pack_facts){.mode = packer->options.pack.mode,
+                                        .paused = rebalance.paused,
+                                        .has_backups = found == OK,
+                                        .profile = storage_policy(node_storage(node)).profile,
+                                        .data_target = audit_target(audit),
+                                        .voters = voters.wanted,
+                                        .metadata = node_metadata_health(io, node)};
+    return OK;
+}
+
+/* A pass can take hours, so this is repeated for every pack. */
+static enum err decide(struct io *io, struct packer *packer)
+{
+    if (!packer->options.is_coordinator(packer->options.context)) {
+        set_state(packer, PACKING_INACTIVE);
+        return ERR_NOT_LEADER;
+    }
+    TRY(read_facts(io, packer));
+    set_state(packer, pack_policy_state(&packer->facts));
+    return OK;
+}
+
+/* --- storing a pack --- */
+
+/* The policy knows only targets. This judges the drives that the block is really on (I86). */
+static enum err check_safety(struct io *io, struct packer *packer, const struct pack_draft *draft)
+{
+    AUTO(audit) audit = NULL;
+    struct block_audit block;
+    TRY(decide(io, packer));
+    TRY(audit_open(io, node_storage(packer->options.node), &audit));
+    TRY(audit_block(io, audit, draft->block.id, &block));
+    if (!pack_policy_accepts(&packer->facts, &block.assessment, draft->has_inline))
+        return FAIL(ERR_FENCED, "the pack would be less safe than its members are");
+    return OK;
+}
+
+/* A second at a time, so that a new limit takes effect. */
+static enum err await_rate_limit(struct io *io, const struct packer *packer, uint64_t bytes)
+{
+    struct redundancy profile = packer->facts.profile;
+    if (profile.data_shards > 0)
+        bytes += bytes * profile.parity_shards / profile.data_shards;
+    while (bytes > 0) {
+        struct rebalance_settings settings = {0};
+        TRY(rebalance_settings_read(io, packer->meta, &settings));
+        uint64_t limit = settings.limit_bytes_per_s;
+        if (limit == 0)
+            return OK;
+        uint64_t step = bytes < limit ? bytes : limit;
+        TRY(io_sleep_ms(io, step * 1000 / limit));
+        bytes -= step;
+    }
+    return OK;
+}
+
+static enum err store(struct io *io, struct packer *packer, struct pack_draft *draft)
+{
+    uint32_t bytes = draft->bytes;
+    TRY(pack_draft_write(io, draft));
+    TRY(check_safety(io, packer, draft));
+    TRY(pack_draft_commit(io, draft));
+    counter_add(packer->packs, 1);
+    counter_add(packer->objects, draft->count);
+    pack_draft_reset(io, draft);
+    return await_rate_limit(io, packer, bytes);
+}
+
+/* --- loading the candidates of a page --- */
+
+struct load {
+    const struct pack_draft *draft;
+    const struct pack_queue_page *page;
+    struct bytes stored[PACK_QUEUE_PAGE_MAX]; /* empty: the candidate is skipped */
+    uint32_t next;
+    uint32_t unreadable;
+    enum err err;
+};
+
+static void load_free(struct load *load)
+{
+    for (uint32_t i = 0; load != NULL && i < PACK_QUEUE_PAGE_MAX; i++)
+        bytes_deinit(&load->stored[i]);
+    mem_free(load);
+}
+DEFINE_AUTO(load, load_free)
+
+static enum err read_packed(struct io *io, const struct pack_draft *draft,
+                            const struct object *object, struct bytes *out_stored)
+{
+    AUTO(buf) buf = NULL;
+    size_t at = 0;
+    uint32_t bytes = extent_of_small(object).ref.bytes;
+    TRY(block_read(io, draft->storage, &object->blocks[0], object->pack.offset, bytes, draft->pool,
+                   &buf, &at));
+    TRY(packed_bytes_check(&object->pack, buf_slice(buf, at, bytes)));
+    bytes_append(out_stored, buf_slice(buf, at, bytes));
+    return OK;
+}
+
+static enum err load_candidate(struct io *io, struct load *load, uint32_t index)
+{
+    const struct pack_candidate *candidate = &load->page->candidates[index];
+    const struct pack_draft *draft = load->draft;
+    struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = candidate->stamp};
+    struct bytes *stored = &load->stored[index];
+    AUTO(object) object = NULL;
+    enum err err =
+        meta_version_find(io, draft->meta, draft->bucket->id, candidate->key, &ref, true, &object);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    stored->max = META_INLINE_ENCRYPTED_BYTES_MAX;
+    if (candidate->inline_bytes > 0) {
+        bytes_append(stored, object->inline_bytes); /* none if another packer was faster */
+        return OK;
+    }
+    err = object->layout == LAYOUT_PACKED ? read_packed(io, draft, object, stored) : ERR_CORRUPT;
+    if (err != ERR_CORRUPT && err != ERR_FENCED && err != ERR_NOT_FOUND)
+        return err;
+    load->unreadable++; /* it stays where it is, and does not hold up the others */
+    return OK;
+}
+
+static void load_fiber(struct io *io, void *argument)
+{
+    struct load *load = argument;
+    while (load->err == OK && load->next < load->page->count) {
+        struct read_guard guard;
+        uint32_t index = load->next++;
+        read_guard_begin(io, load->draft->storage, &guard);
+        enum err err = load_candidate(io, load, index);
+        read_guard_end(io, load->draft->storage, &guard);
+        if (err != OK)
+            load->err = err;
+    }
+}
+
+static enum err add_page(struct io *io, struct packer *packer, struct pack_draft *draft,
+                         const struct pack_queue_page *page)
+{
+    AUTO(load) load = mem_new(struct load);
+    struct fiber_group loaders;
+    load->draft = draft;
+    load->page = page;
+    fiber_group_init(&loaders);
+    for (unsigned i = 1; i < LOADERS && i < page->count; i++)
+        (void)fiber_group_spawn(io, &loaders, load_fiber, load); /* fewer do the same work */
+    load_fiber(io, load);
+    fiber_group_wait(io, &loaders);
+    TRY(load->err);
+    if (load->unreadable > 0)
+        log_warn("pack: cannot read some objects of sparse packs; see `shale admin status` "
+                 "bucket=%s count=%u",
+                 draft->bucket->name, load->unreadable);
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct slice stored = bytes_slice(&load->stored[i]);
+        if (stored.bytes == 0)
+            continue;
+        if (!pack_draft_has_room(draft, stored.bytes))
+            TRY(store(io, packer, draft));
+        pack_draft_add(draft, &page->candidates[i], stored);
+    }
+    return OK;
+}
+
+/* --- passes --- */
+
+/* Remove the candidates that are too young. Returns the inline bytes of the others. */
+static uint64_t keep_due(struct pack_queue_page *page, uint64_t now_ms, uint64_t delay_ms)
+{
+    uint64_t bytes = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct pack_candidate candidate = page->candidates[i];
+        if (candidate.queued_ms > now_ms || now_ms - candidate.queued_ms < delay_ms)
+            continue;
+        bytes += candidate.inline_bytes;
+        page->candidates[count++] = candidate;
+    }
+    page->count = count;
+    return bytes;
+}
+
+/* Each shard costs a header and padding, so few bytes take less space inline. A sparse pack is
+ * rewritten however little of it is left. */
+static bool is_worth_storing(const struct packer *packer, const struct pack_draft *draft,
+                             uint64_t more_bytes)
+{
+    return draft->has_packed || draft->bytes + more_bytes >= packer->options.pack.bytes_min;
+}
+
+static enum err scan_queue(struct io *io, struct packer *packer, struct pack_draft *draft,
+                           bool repack)
+{
+    AUTO_VALUE(bytes) key = {.max = META_KEY_BYTES_MAX};
+    struct pack_queue_position after = {.repack = repack, .bucket_id = draft->bucket->id};
+    for (;;) {
+        AUTO(pack_queue_page) page = NULL;
+        TRY(meta_pack_queue_list(io, packer->meta, &after, &page));
+        if (page->count == 0)
+            return OK;
+        bytes_clear(&key);
+        bytes_append(&key, page->candidates[page->count - 1].key);
+        after.key = bytes_slice(&key);
+        after.stamp = page->candidates[page->count - 1].stamp;
+        uint64_t bytes =
+            keep_due(page, io_wall_ms(io), packer->options.pack.delay_s * UINT64_C(1000));
+        if (repack || page->truncated || is_worth_storing(packer, draft, bytes))
+            TRY(add_page(io, packer, draft, page));
+        if (!page->truncated)
+            return OK;
+        TRY(io_sleep_ms(io, PAUSE_MS));
+    }
+}
+
+static enum err pack_bucket(struct io *io, struct packer *packer, struct pack_draft *draft)
+{
+    TRY(scan_queue(io, packer, draft, true));
+    if (packer->state == PACKING_ACTIVE)
+        TRY(scan_queue(io, packer, draft, false));
+    return is_worth_storing(packer, draft, 0) ? store(io, packer, draft) : OK;
+}
+
+/* Damage and refusals concern one bucket. Any other error would recur in the next. */
+static enum err visit_bucket(struct io *io, struct packer *packer, const struct bucket *bucket)
+{
+    struct pack_draft draft = {.meta = packer->meta,
+                               .storage = packer->options.storage,
+                               .pool = packer->pool,
+                               .bucket = bucket};
+    enum err err = pack_bucket(io, packer, &draft);
+    pack_draft_reset(io, &draft);
+    if (err != ERR_CORRUPT && err != ERR_INVALID)
+        return err;
+    counter_add(packer->failures, 1);
+    log_warn(
+        "pack: cannot pack the objects of a bucket; they stay where they are bucket=%s cause=%s",
+        bucket->name, err_text(err));
+    return OK;
+}
+
+static enum err build_queue(struct io *io, struct packer *packer)
+{
+    while (!packer->queue_is_built) {
+        enum err err = meta_pack_queue_build(io, packer->meta);
+        if (err != ERR_EXISTS)
+            TRY(err);
+        packer->queue_is_built = err == ERR_EXISTS;
+        TRY(io_sleep_ms(io, PAUSE_MS));
+    }
+    return OK;
+}
+
+static enum err run_pass(struct io *io, struct packer *packer)
+{
+    AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, packer->meta, &level));
+    if (level < FEATURE_LEVEL_9)
+        return OK;
+    TRY(decide(io, packer));
+    if (packer->state == PACKING_ACTIVE)
+        TRY(build_queue(io, packer));
+    for (bool more = pack_policy_repacks(packer->state); more;) {
+        AUTO(bucket_page) page = NULL;
+        TRY(meta_bucket_list(io, packer->meta, slice_of(NULL, 0), bytes_slice(&after), BUCKETS_PAGE,
+                             &page));
+        for (uint32_t i = 0; i < page->count; i++)
+            TRY(visit_bucket(io, packer, &page->buckets[i]));
+        more = page->truncated && page->count > 0;
+        bytes_clear(&after);
+        if (more)
+            bytes_append_text(&after, page->buckets[page->count - 1].name);
+    }
+    return OK;
+}
+
+static void packer_fiber(struct io *io, void *argument)
+{
+    struct packer *packer = argument;
+    uint64_t interval_ms = packer->options.pack.delay_s * UINT64_C(1000) / 2;
+    if (interval_ms > PASS_INTERVAL_MS_MAX)
+        interval_ms = PASS_INTERVAL_MS_MAX;
+    packer->fiber = io_self(io);
+    while (io_sleep_ms(io, interval_ms) == OK) {
+        if (!packer->options.is_coordinator(packer->options.context)) {
+            set_state(packer, PACKING_INACTIVE);
+            continue;
+        }
+        enum err err = run_pass(io, packer);
+        if (err == OK || err == ERR_CANCELED || err == ERR_NOT_LEADER)
+            continue;
+        counter_add(packer->failures, 1);
+        log_info("pack: pass ended early; the next one continues cause=%s", err_text(err));
+    }
+    packer->fiber = NULL;
+}
+
+enum err packer_start(struct io *io, const struct packer_options *options,
+                      struct packer **out_packer)
+{
+    struct metrics *metrics = options->metrics;
+    struct packer *packer = mem_new(struct packer);
+    *packer = (struct packer){
+        .options = *options,
+        .meta = node_meta_client(options->node),
+        .pool = buf_pool_new(POOL_BYTES),
+        .state_gauge = metrics_gauge(
+            metrics, "shale_packing_state", NULL,
+            "Packing of small objects: 0 not on this host, 1 active, 2 paused, 3 would save no "
+            "space, 4 would tolerate fewer failures, 5 would remove objects from backups."),
+        .packs = metrics_counter(metrics, "shale_packs_written_total", NULL,
+                                 "Number of blocks that were filled with small objects."),
+        .objects = metrics_counter(metrics, "shale_packed_objects_total", NULL,
+                                   "Number of object versions that were written into packs."),
+        .failures = metrics_counter(metrics, "shale_packing_failures_total", NULL,
+                                    "Number of attempts at packing that were abandoned."),
+    };
+    struct pack_options *pack = &packer->options.pack;
+    pack->delay_s = pack->delay_s != 0 ? pack->delay_s : PACK_DELAY_S_DEFAULT;
+    pack->bytes_min = pack->bytes_min != 0 ? pack->bytes_min : PACK_BYTES_MIN_DEFAULT;
+    set_state(packer, PACKING_INACTIVE);
+    fiber_group_init(&packer->running);
+    *out_packer = packer;
+    if (pack->mode == PACK_MODE_NEVER)
+        return OK;
+    return fiber_group_spawn(io, &packer->running, packer_fiber, packer);
+}
+
+void packer_stop(struct io *io, struct packer *packer)
+{
+    if (packer == NULL)
+        return;
+    if (packer->fiber != NULL)
+        io_cancel(io, packer->fiber);
+    fiber_group_wait(io, &packer->running);
+}
+
+void packer_free(struct packer *packer)
+{
+    if (packer != NULL)
+        buf_pool_free(packer->pool);
+    mem_free(packer);
+}

@@ -567,7 +567,76 @@ static void a_destination_that_hangs_fails_the_backup(struct world *world)
     back_up(first);
 }
 
+/* --- packed objects --- */
+
+enum { PACKABLE = 4096 };
+
+static uint64_t count_packed(const struct world *world)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world->host_count; i++)
+        count += counter_value(
+            metrics_counter(world->hosts[i].metrics, "shale_packed_objects_total", NULL, ""));
+    return count;
+}
+
+static void restart_with_packing(struct world *world, enum pack_mode mode)
+{
+    world->pack = (struct pack_options){.mode = mode, .delay_s = 1, .bytes_min = 1};
+    for (uint32_t i = 0; i < world->host_count; i++)
+        cut_power(&world->hosts[i]);
+    start_all(world);
+    wait_until(world, is_united, world);
+}
+
+static void wait_until_packed(struct world *world, uint64_t count)
+{
+    for (unsigned i = 0; count_packed(world) < count; i++) {
+        CHECK(world, i < PATIENCE_S);
+        pass_time(world, SECOND_NS);
+    }
+}
+
+/* The backup names a pack that is then rewritten, and holds objects that are then packed. */
+static void packed_objects_are_restored(struct world *world)
+{
+    struct host *client = &world->hosts[1];
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(world, put(client, key_of(i), 100 + i, PACKABLE));
+    pass_time(world, 2 * SECOND_NS);
+    restart_with_packing(world, PACK_MODE_AUTO);
+    wait_until_packed(world, OBJECTS);
+    enable_backups(world, 0);
+    for (unsigned i = OBJECTS; i < 2 * OBJECTS; i++)
+        CHECK(world, put(client, key_of(i), 100 + i, PACKABLE));
+    back_up(client);
+
+    for (unsigned i = 1; i < OBJECTS; i++)
+        CHECK(world, call_s3(client, "DELETE", key_of(i), 0, 0) == 204);
+    wait_until_packed(world, OBJECTS + 1);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, count_packed(world) == OBJECTS + 1); /* I86 */
+    restart_with_packing(world, PACK_MODE_ALWAYS);
+    wait_until_packed(world, 2 * OBJECTS + 1);
+    (void)count_reclaimed(world); /* only to let the collectors run */
+
+    destroy_all_replicas(world);
+    restore_cluster(world);
+    for (unsigned i = 0; i < 2 * OBJECTS; i++)
+        CHECK(world, has(client, key_of(i), 100 + i, PACKABLE));
+    uint64_t packed = count_packed(world);
+    accept_restore(&world->hosts[0]);
+    wait_until_packed(world, packed + OBJECTS);
+    CHECK(world, count_reclaimed(world) > 0); /* the packs that the backup does not know */
+    cut_power(&world->hosts[0]);
+    for (unsigned i = 0; i < 2 * OBJECTS; i++)
+        CHECK(world, has(client, key_of(i), 100 + i, PACKABLE));
+    start(&world->hosts[0]);
+    wait_until(world, is_united, world);
+}
+
 static const struct story stories[] = {
+    STORY(packed_objects_are_restored, 3, 1),
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
     STORY(scheduled_backups_survive_power_cuts, 3, 1),

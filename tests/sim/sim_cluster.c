@@ -5,6 +5,7 @@
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
+ *             [--pack]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -13,6 +14,7 @@
  * --roles gives the random faults three meta hosts, three storage hosts, and in some seeds a host
  * with all roles. Clients use the internal gateway of any of them.
  * --gateways adds two gateways to the random faults. The slow reader then uses one of them.
+ * --pack packs small objects after a second (sim_packing.h). --promise writes none.
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once. */
@@ -23,6 +25,7 @@
 #include "meta/query_mode.h"
 #include "sim_events.h"
 #include "sim_growth.h"
+#include "sim_packing.h"
 #include "sim_scenarios.h"
 #include "sim_versions.h"
 
@@ -134,6 +137,8 @@ static void host_fiber(struct io *io, void *argument)
     options.day_ms = world->versions ? SIM_DAY_MS : world->day_ms;
     if (is_gateway)
         sim_make_gateway(&options, &list, host->name);
+    if (world->packs)
+        options.pack = packing_options(world);
     if (world->configure != NULL)
         world->configure(world->context, host, &options);
     enum err err = OK;
@@ -424,6 +429,9 @@ static void clients_fiber(struct io *io, void *argument)
         if (io_spawn(io, lock_client_fiber, world) != OK)
             die(world, "no fiber", "");
     }
+    world->clients_running += world->packs;
+    if (world->packs && io_spawn(io, packing_client_fiber, world) != OK)
+        die(world, "no fiber", "");
     for (unsigned i = 0; i < CLIENTS; i++) {
         struct client client = {world, &world->keys[i * KEYS_PER_CLIENT]};
         if (io_spawn(io, client_fiber, &client) != OK)
@@ -691,7 +699,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool encrypts, verbose, versions, growth, events, roles, gateways;
+    bool encrypts, packs, verbose, versions, growth, events, roles, gateways;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -701,6 +709,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
         bool *flag = strcmp(argv[i], "--verbose") == 0    ? &given.verbose
                      : strcmp(argv[i], "--encrypt") == 0  ? &given.encrypts
+                     : strcmp(argv[i], "--pack") == 0     ? &given.packs
                      : strcmp(argv[i], "--versions") == 0 ? &given.versions
                      : strcmp(argv[i], "--events") == 0   ? &given.events
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
@@ -725,7 +734,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
                  "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
-                 "[--gateways]");
+                 "[--gateways] [--pack]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -762,6 +771,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .next_seed = seed << 20,
                             .versions = given->versions,
                             .encrypts = given->encrypts,
+                            .packs = given->packs,
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
     make_world(world);
@@ -776,6 +786,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     else
         live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false,
              given->gateways);
+    totals->packed += packing_count(world);
     free_world(world);
     events_free(events);
     totals->acknowledged += world->acknowledged;
@@ -804,6 +815,8 @@ int main(int argc, char **argv)
     printf("sim_cluster: %" PRIu64 " seeds, %" PRIu64 " writes acknowledged, %" PRIu64
            " unknown, %" PRIu64 " refused, %" PRIu64 " reads verified,",
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
+    if (given.packs)
+        printf(" %" PRIu64 " versions packed,", totals->packed);
     if (given.events)
         printf(" %" PRIu64 " events delivered, %" PRIu64 " repeated, %" PRIu64 " dropped, %" PRIu64
                " writes with 503,",

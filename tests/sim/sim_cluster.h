@@ -74,13 +74,14 @@ struct world {
     uint64_t log_segment_bytes; /* 0: as sim_node_options has it */
     bool is_timed;              /* the oracle bounds the duration of requests */
     uint64_t day_ms;            /* of lifecycle rules; 0: a day */
-    uint64_t acknowledged, unknown, refused, verified;
+    uint64_t acknowledged, unknown, refused, verified, packed;
     uint64_t faults[FAULT_COUNT];
     uint64_t scenarios[SCENARIOS_MAX], claims_checked; /* sim_scenarios.h */
     const char *scenario;                              /* that runs; NULL: none */
     unsigned clients_running;
     bool versions; /* buckets keep them, see sim_versions.h */
     bool encrypts; /* sim_encryption.h */
+    bool packs;    /* sim_packing.h */
     bool bucket_made, read_slowly, clients_end, verbose;
     /* Changes the options of a host at each start. May be NULL. */
     void (*configure)(void *context, const struct host *host, struct node_options *options);

@@ -78,6 +78,18 @@ static void add_referrer(struct committed *state, struct slice key, struct slice
     APPEND(state->blocks, state->block_count, block);
 }
 
+/* After the referrers. */
+static void add_pack(struct committed *state, struct slice key, struct slice value)
+{
+    struct block_id id = id_of_key(key, TABLE_PACK);
+    uint32_t at = 0;
+    (void)value;
+    while (at < state->block_count && !block_id_equal(state->blocks[at].id, id))
+        at++;
+    assert(at < state->block_count); /* a pack with members is live */
+    state->blocks[at].is_pack = true;
+}
+
 static void add_lease(struct committed *state, struct slice key, struct slice value)
 {
     struct lease_row row;
@@ -109,8 +121,8 @@ static const struct table {
     enum row_table tag;
     void (*add)(struct committed *state, struct slice key, struct slice value);
 } TABLES[] = {
-    {TABLE_VOLUME, add_volume}, {TABLE_REFERRER, add_referrer}, {TABLE_LEASE, add_lease},
-    {TABLE_REPAIR, add_gap},    {TABLE_DRIVE, add_drive},
+    {TABLE_VOLUME, add_volume}, {TABLE_REFERRER, add_referrer}, {TABLE_PACK, add_pack},
+    {TABLE_LEASE, add_lease},   {TABLE_REPAIR, add_gap},        {TABLE_DRIVE, add_drive},
 };
 enum { TABLE_COUNT = sizeof TABLES / sizeof TABLES[0] };
 

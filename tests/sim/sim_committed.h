@@ -13,6 +13,7 @@ enum { COMMITTED_KEY_BYTES = 48 };
 struct live_block {
     struct block_id id; /* as objects name it */
     uint32_t bytes;
+    bool is_pack;
     char key[COMMITTED_KEY_BYTES]; /* the start of one referrer's object key */
 };
 

@@ -46,7 +46,8 @@ static uint32_t all_slots(const struct volume *volume)
 
 static unsigned class_of(const struct live_block *block)
 {
-    return strncmp(block->key, COLD_PREFIX, strlen(COLD_PREFIX)) == 0 ? CLASS_COLD : CLASS_STANDARD;
+    bool is_cold = strncmp(block->key, COLD_PREFIX, strlen(COLD_PREFIX)) == 0;
+    return is_cold && !block->is_pack ? CLASS_COLD : CLASS_STANDARD;
 }
 
 static struct drive_view *drive_of(struct layout_oracle *oracle, const struct drive_id *id)

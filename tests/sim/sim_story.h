@@ -27,6 +27,7 @@ struct world {
     uint64_t seed;
     const char *story;
     uint32_t host_count, drive_count;
+    struct pack_options pack; /* of each later start */
     struct host hosts[HOSTS_MAX];
     struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */
 };

@@ -6,6 +6,7 @@
 #include "s3/date.h"
 #include "sim_encryption.h"
 #include "sim_layouts.h"
+#include "sim_packing.h"
 
 #include <assert.h>
 #include <openssl/evp.h>
@@ -47,6 +48,8 @@ static struct host *some_ready_host(const struct workload *workload)
 static struct content new_content(struct world *world)
 {
     uint64_t bytes = draw(world, 12) == 0 ? draw(world, 1000) : 17000 + draw(world, 12000);
+    if (world->packs && draw(world, 2) == 0)
+        bytes = packing_draw_bytes(world);
     return (struct content){.seed = ++world->next_seed, .bytes = (uint32_t)bytes};
 }
 

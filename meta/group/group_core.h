@@ -86,6 +86,8 @@ struct group_forward {
     bool round_begins, batch_begins, opening_begins; /* one is about to take what waits */
     uint32_t point_reads, scans;                     /* likewise: requests with queries */
     bool point_read_begins, scan_begins;
+    bool replica_is_new;   /* it has yet to catch up with the leader for the first time */
+    uint64_t leader_index; /* meanwhile, the last read index */
     bool stopped;
     bool leader_responds; /* to the last request for a read index or point reads */
     struct fiber_group fibers;

@@ -122,6 +122,8 @@ static uint64_t begin_round(struct meta_group *group)
 static void end_round(struct meta_group *group, uint64_t round, uint64_t index)
 {
     struct meta_server *server = group_reader(group);
+    if (index != 0)
+        group_query_note_index(group, index);
     LIST_EACH(struct call, call, &group->forward.asking, node)
     {
         struct read_call *read = read_of(call);
@@ -131,7 +133,7 @@ static void end_round(struct meta_group *group, uint64_t round, uint64_t index)
         list_remove(&group->forward.asking, &call->node);
         read->index = index;
         read->server = server;
-        if (index == 0 || (server == NULL && read->remote != NULL))
+        if (index == 0 || group_query_is_remote(group, call))
             list_push_back(&group->inbox, &call->node);
         else if (server == NULL)
             group_answer(group, call, FAIL(ERR_NOT_LEADER, "no local replica yet"));

@@ -347,6 +347,8 @@ void group_heartbeat_fiber(struct io *io, void *argument)
     hosts->pacer = io_self(io);
     (void)io_set_deadline(io, 0);
     while (!hosts->stopping) {
+        /* The reconciler cannot note the leader while it copies or deletes a replica. */
+        group_hosts_complain(io, group);
         enum audience audience = choose_audience(group);
         call_audience(io, group, audience);
         bool has_replica = group_reader(group) != NULL;

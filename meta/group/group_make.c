@@ -181,6 +181,8 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
     note_try(io, drive);
     if (source != NULL)
         group_retain(r->group, source->applied);
+    if (group_reader(r->group) == NULL)
+        r->group->forward.replica_is_new = group_reads_remotely(r->group);
     r->copying = true;
     group_hosts_tell(r->group);
     enum err err = make_copy(io, r, drive, source, &copy);

@@ -2,6 +2,8 @@
 #include "group_query.h"
 
 #include "base/mem.h"
+#include "group_reconcile.h"
+#include "server_core.h"
 
 #include <assert.h>
 
@@ -32,9 +34,24 @@ void remote_query_results_walk(struct codec *codec, struct remote_query_results 
 
 /* --- batches --- */
 
+static bool is_catching_up(const struct meta_group *group, const struct meta_server *reader)
+{
+    return group->forward.replica_is_new &&
+           reader->applied + GROUP_LAG_MAX < group->forward.leader_index;
+}
+
+void group_query_note_index(struct meta_group *group, uint64_t index)
+{
+    const struct meta_server *reader = group_reader(group);
+    group->forward.leader_index = index;
+    if (reader != NULL)
+        group->forward.replica_is_new = is_catching_up(group, reader);
+}
+
 static bool sends_queries(const struct meta_group *group)
 {
-    return atomic_load(&group->encodes_queries) || group_reader(group) == NULL;
+    const struct meta_server *reader = group_reader(group);
+    return atomic_load(&group->encodes_queries) || reader == NULL || is_catching_up(group, reader);
 }
 
 bool group_query_is_remote(const struct meta_group *group, struct call *call)

@@ -46,6 +46,9 @@ struct remote_query {
     uint64_t host, paged_id;
 };
 
+/* The leader has returned this read index. A new replica lacks what was written during its copy, so
+ * queries are sent to the leader until it has applied nearly that much. */
+void group_query_note_index(struct meta_group *group, uint64_t index);
 /* Whether this call is a read that another host must answer. */
 bool group_query_is_remote(const struct meta_group *group, struct call *call);
 /* Whether such a scan, or such a point read, is in the inbox. */

@@ -2,6 +2,7 @@
  * numbered from 1, and an offline host is one whose messages are lost. */
 #include "base/mem.h"
 #include "group_heartbeat.h"
+#include "group_reconcile.h"
 #include "group_remote.h"
 #include "kv/memory.h"
 #include "meta/availability.h"
@@ -28,6 +29,8 @@ struct host {
     char drive[16], directory[24];
     bool replicaless, is_gateway, offline, full;
     bool is_format_8; /* it knows only REMOTE_WORD */
+    bool is_deaf;     /* Raft messages to it are lost */
+    uint32_t copy_ms; /* that it takes to receive a batch of the state */
     uint8_t zone;
     struct metrics *metrics;
     struct meta_group *attached, *group; /* during the start too; once it serves */
@@ -86,7 +89,7 @@ static bool reaches(const struct host *from, const struct host *to)
 static void send_message(void *context, uint64_t to_host, struct slice message)
 {
     struct host *own = context;
-    if (reaches(own, &own->world->hosts[to_host]))
+    if (reaches(own, &own->world->hosts[to_host]) && !own->world->hosts[to_host].is_deaf)
         meta_group_receive(own->world->hosts[to_host].attached, message);
 }
 
@@ -99,6 +102,8 @@ static enum err call(struct io *io, void *context, uint64_t to_host, struct slic
     bool is_heartbeat = request.data[1] == REMOTE_HEARTBEAT;
     own->heartbeats_sent += is_heartbeat;
     TRY(io_sleep_ms(io, 1 + sim_draw(own->world->sim, 3)));
+    if (request.data[1] == REMOTE_LEND_NEXT && own->copy_ms > 0)
+        TRY(io_sleep_ms(io, own->copy_ms));
     if (!reaches(own, to))
         return ERR_CLOSED;
     to->heartbeats_taken += is_heartbeat;
@@ -534,6 +539,28 @@ STORY(a_host_without_a_replica_knows_that_the_quorum_is_lost, 7)
     check_service(io, world);
 }
 
+STORY(a_host_serves_while_it_copies_the_state_and_catches_up, 6)
+{
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    struct host *spare = find_host(world, false);
+    spare->copy_ms = 10000;
+    spare->is_deaf = true;
+    find_host(world, true)->offline = true;
+    for (uint32_t left = 30; left > 0; left -= has_replica(spare)) {
+        CHECK(world, world->buckets < PATIENCE_S * 10);
+        CHECK(world, create_bucket(io, spare, world->buckets++) == OK);
+        (void)io_set_deadline(io, io_now_ns(io) + IO_NS_PER_S);
+        CHECK(world, meta_group_probe(io, spare->group) == OK);
+        (void)io_set_deadline(io, UINT64_MAX);
+        CHECK(world, io_sleep_ms(io, 100) == OK);
+    }
+    spare->is_deaf = false;
+    await_shape(io, world, 5, 0);
+    check_service(io, world);
+    CHECK(world, !spare->group->forward.replica_is_new);
+}
+
 /* A heartbeat that the leader sent in an earlier term arrives late. */
 STORY(the_order_of_an_earlier_term_deletes_nothing, 5)
 {
@@ -570,6 +597,7 @@ int main(void)
         cmocka_unit_test(only_hosts_that_may_keep_a_replica_count),
         cmocka_unit_test(a_host_without_a_replica_talks_only_to_the_leader),
         cmocka_unit_test(a_host_without_a_replica_knows_that_the_quorum_is_lost),
+        cmocka_unit_test(a_host_serves_while_it_copies_the_state_and_catches_up),
         cmocka_unit_test(the_order_of_an_earlier_term_deletes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,6 +23,7 @@ struct plan_replica {
     bool leaving;  /* its host is being removed or is replicaless, so it must not vote */
     bool overdue;  /* silent for so long that another host may take its place */
     bool retiring; /* its host has been told to delete a replica that is no member */
+    bool ahead;    /* its host is online and reports a later term than the leader's */
     /* The zone and the rack of its host, the one that matters more first. 0: unknown. */
     uint8_t domains[2];
 };

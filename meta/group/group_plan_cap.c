@@ -57,6 +57,10 @@ bool plan_needs(const struct plan_view *view, const struct plan_replica *replica
     struct holders members;
     if (!view->capped)
         return true;
+    /* Its host ignores this leader, so it would neither serve nor delete the replica. As a learner
+     * it rejects the leader's entries, which starts an election for a later term. */
+    if (replica->ahead)
+        return true;
     if (replica->leaving)
         return false;
     if (plan_hosts_remaining(view) <= PLAN_REPLICA_HOSTS_MAX || has_voter_beside(view, replica))

@@ -24,6 +24,7 @@ static void add_replica(const struct meta_group *group, struct group_host *host,
                               .overdue = view->capped && silent && silent_ns >= replace_ns,
                               .ready = group_keeps_up(group->leader, id),
                               .full = full,
+                              .ahead = !silent && host->word.term > group->leader->term,
                               .retiring = view->capped && group_host_orders(group, host)->retired};
 }
 

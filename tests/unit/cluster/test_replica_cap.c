@@ -30,6 +30,7 @@ struct host {
     bool replicaless, is_gateway, offline, full;
     bool is_format_8; /* it knows only REMOTE_WORD */
     bool is_deaf;     /* Raft messages to it are lost */
+    bool is_mute;     /* those from it are */
     uint32_t copy_ms; /* that it takes to receive a batch of the state */
     uint8_t zone;
     struct metrics *metrics;
@@ -89,8 +90,9 @@ static bool reaches(const struct host *from, const struct host *to)
 static void send_message(void *context, uint64_t to_host, struct slice message)
 {
     struct host *own = context;
-    if (reaches(own, &own->world->hosts[to_host]) && !own->world->hosts[to_host].is_deaf)
-        meta_group_receive(own->world->hosts[to_host].attached, message);
+    const struct host *to = &own->world->hosts[to_host];
+    if (reaches(own, to) && !own->is_mute && !to->is_deaf)
+        meta_group_receive(to->attached, message);
 }
 
 /* A request begins with a version and its kind, a response with a version and a verdict. */
@@ -561,6 +563,28 @@ STORY(a_host_serves_while_it_copies_the_state_and_catches_up, 6)
     CHECK(world, !spare->group->forward.replica_is_new);
 }
 
+/* It is cut off just as it is handed the leadership, so no other replica learns of its term. */
+STORY(a_replaced_voter_returns_with_a_later_term, 6)
+{
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    struct host *voter = find_host(world, true);
+    const struct meta_server *replica = voter->group->replicas[0];
+    struct meta_server *leader = leader_of(world)->group->leader;
+    voter->is_mute = true;
+    CHECK(world, raft_transfer_leader(leader->raft, replica->options.replica_id) == OK);
+    server_wake(leader);
+    for (unsigned i = 0; replica->term == leader->term; i++)
+        CHECK(world, i < 1000 && io_sleep_ms(io, 1) == OK);
+    voter->offline = true;
+    await_shape(io, world, 5, 0);
+    CHECK(world, replica->term > leader_of(world)->group->leader->term);
+    voter->offline = voter->is_mute = false;
+    await_shape(io, world, 5, 0);
+    CHECK(world, !has_files(io, voter));
+    check_service(io, world);
+}
+
 /* A heartbeat that the leader sent in an earlier term arrives late. */
 STORY(the_order_of_an_earlier_term_deletes_nothing, 5)
 {
@@ -598,6 +622,7 @@ int main(void)
         cmocka_unit_test(a_host_without_a_replica_talks_only_to_the_leader),
         cmocka_unit_test(a_host_without_a_replica_knows_that_the_quorum_is_lost),
         cmocka_unit_test(a_host_serves_while_it_copies_the_state_and_catches_up),
+        cmocka_unit_test(a_replaced_voter_returns_with_a_later_term),
         cmocka_unit_test(the_order_of_an_earlier_term_deletes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

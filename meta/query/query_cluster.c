@@ -217,6 +217,7 @@ static void catalog_release(void *argument)
 
 const struct query_type catalog_query = {
     .bytes = sizeof(struct catalog_query),
+    .is_scan = true,
     .run = catalog_run,
     .arguments = catalog_arguments,
     .results = catalog_results,

@@ -185,6 +185,7 @@ static void context_deinit(struct context *context)
     s3_failure_deinit(&context->failure);
     cors_grant_deinit(&context->cors);
     bytes_deinit(&context->cors_rules);
+    bucket_lookup_deinit(&context->lookup);
 }
 
 static void drop_intents(struct io *io, struct context *context)

@@ -4,7 +4,7 @@ shale_headers(meta_headers
             meta/incarnation.h meta/key_options.h meta/offline.h meta/quota.h meta/recovery.h
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
-            meta/voters.h meta/pack.h meta/query_mode.h
+            meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.

@@ -228,6 +228,21 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
     return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
 }
 
+enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,
+                            uint32_t kinds, struct bucket_lookup *lookup)
+{
+    struct bucket_lookup_query query = {.kinds = kinds, .find = {.name = name}};
+    TRY(client_query(io, client, &bucket_lookup_query, &query));
+    if (query.find.row.state != BUCKET_LIVE) {
+        bucket_lookup_query.release(&query);
+        return meta_bucket_find(io, client, name, &lookup->bucket);
+    }
+    lookup->bucket = query.find.row.bucket;
+    lookup->kinds = kinds;
+    memcpy(lookup->values, query.values, sizeof lookup->values);
+    return OK;
+}
+
 enum err meta_bucket_list(struct io *io, struct meta_client *client, struct slice prefix,
                           struct slice after, uint32_t max, struct bucket_page **out_page)
 {

@@ -417,8 +417,7 @@ enum s3_error access_bucket_policy(struct io *io, struct context *context,
                                    const struct bucket *bucket, struct s3_policy **out_policy)
 {
     AUTO_VALUE(bytes) text = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    enum err err = meta_bucket_config_find(io, context->gateway->options.meta, bucket->id,
-                                           BUCKET_CONFIG_POLICY, &text);
+    enum err err = context_bucket_config(io, context, bucket->id, BUCKET_CONFIG_POLICY, &text);
     if (err == ERR_NOT_FOUND)
         return S3_OK;
     TRY(s3_error_from(err, "bucket policy"));

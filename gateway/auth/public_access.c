@@ -16,8 +16,8 @@ enum s3_error public_access_blocks(struct io *io, struct context *context, uint6
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     *out_bits = 0;
-    enum err err = meta_bucket_config_find(io, context->gateway->options.meta, bucket_id,
-                                           BUCKET_CONFIG_PUBLIC_ACCESS, &value);
+    enum err err =
+        context_bucket_config(io, context, bucket_id, BUCKET_CONFIG_PUBLIC_ACCESS, &value);
     if (err == ERR_NOT_FOUND)
         return S3_OK;
     TRY(s3_error_from(err, "public access block"));

@@ -10,14 +10,13 @@ struct slice cross_origin_of(const struct context *context)
 static enum err find_bucket_rules(struct io *io, struct context *context, bool *out_exists,
                                   struct bytes *out_rules)
 {
-    struct meta_client *meta = context->gateway->options.meta;
     struct bucket bucket;
     *out_exists = false;
     if (s3_request_bucket(context->request).bytes == 0)
         return FAIL(ERR_NOT_FOUND, "cors: the request names no bucket");
-    TRY(meta_bucket_find(io, meta, s3_request_bucket(context->request), &bucket));
+    TRY(context_look_up_bucket(io, context, BUCKET_CONFIG_BIT(BUCKET_CONFIG_CORS), &bucket));
     *out_exists = true;
-    return meta_bucket_config_find(io, meta, bucket.id, BUCKET_CONFIG_CORS, out_rules);
+    return context_bucket_config(io, context, bucket.id, BUCKET_CONFIG_CORS, out_rules);
 }
 
 enum err cross_origin_rules(struct io *io, struct context *context, bool *out_exists,

@@ -72,10 +72,38 @@ struct slice context_client_address(const struct context *context)
     return slice_first(peer, slice_find(peer, ':'));
 }
 
-enum s3_error context_find_bucket(struct io *io, struct context *context, struct slice name,
-                                  struct bucket *out_bucket)
+enum err context_look_up_bucket(struct io *io, struct context *context, uint32_t kinds,
+                                struct bucket *out_bucket)
 {
-    enum err err = meta_bucket_find(io, context->gateway->options.meta, name, out_bucket);
+    struct meta_client *meta = context->gateway->options.meta;
+    struct slice name = s3_request_bucket(context->request);
+    enum s3_operation operation = s3_request_operation(context->request);
+    if (operation != S3_OP_GET_OBJECT && operation != S3_OP_HEAD_OBJECT)
+        return meta_bucket_find(io, meta, name, out_bucket);
+    kinds |= BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY);
+    if (context->access_key[0] == '\0')
+        kinds |= BUCKET_CONFIG_BIT(BUCKET_CONFIG_PUBLIC_ACCESS);
+    if (context->lookup.bucket.id == 0)
+        TRY(meta_bucket_lookup(io, meta, name, kinds, &context->lookup));
+    *out_bucket = context->lookup.bucket;
+    return OK;
+}
+
+enum err context_bucket_config(struct io *io, struct context *context, uint64_t bucket_id,
+                               enum bucket_config_kind kind, struct bytes *out_value)
+{
+    const struct bucket_lookup *lookup = &context->lookup;
+    if (lookup->bucket.id != bucket_id || (lookup->kinds & BUCKET_CONFIG_BIT(kind)) == 0)
+        return meta_bucket_config_find(io, context->gateway->options.meta, bucket_id, kind,
+                                       out_value);
+    if (lookup->values[kind].bytes == 0)
+        return ERR_NOT_FOUND;
+    bytes_append(out_value, bytes_slice(&lookup->values[kind]));
+    return OK;
+}
+
+static enum s3_error bucket_error(struct context *context, struct slice name, enum err err)
+{
     if (err == ERR_NOT_FOUND) {
         s3_failure_add(&context->failure, "BucketName", name);
         return S3_FAIL(S3_NO_SUCH_BUCKET, "bucket=%.*s", SLICE_PRINT(name));
@@ -83,11 +111,19 @@ enum s3_error context_find_bucket(struct io *io, struct context *context, struct
     return s3_error_from(err, "bucket lookup");
 }
 
+enum s3_error context_find_bucket(struct io *io, struct context *context, struct slice name,
+                                  struct bucket *out_bucket)
+{
+    return bucket_error(context, name,
+                        meta_bucket_find(io, context->gateway->options.meta, name, out_bucket));
+}
+
 enum s3_error context_bucket(struct io *io, struct context *context)
 {
     if (context->bucket.id != 0)
         return S3_OK;
-    TRY(context_find_bucket(io, context, s3_request_bucket(context->request), &context->bucket));
+    TRY(bucket_error(context, s3_request_bucket(context->request),
+                     context_look_up_bucket(io, context, 0, &context->bucket)));
     struct slice owner = s3_request_header(context->request, "x-amz-expected-bucket-owner");
     if (owner.data != NULL && !slice_equal_text(owner, context->bucket.owner))
         return S3_FAIL(S3_ACCESS_DENIED, "bucket owner does not match the expected owner");

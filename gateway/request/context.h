@@ -5,6 +5,7 @@
  * closes, the answer stays short. */
 #pragma once
 #include "gateway/gateway.h"
+#include "meta/bucket_lookup.h"
 #include "runtime/sync.h"
 #include "s3/checksum.h"
 #include "s3/condition.h"
@@ -77,6 +78,7 @@ struct context {
     struct bucket bucket;    /* filled by context_bucket */
     struct class_names *class_names;  /* see context_class.h; NULL until they are needed */
     struct meta_client *event_client; /* see context_events.h; likewise */
+    struct bucket_lookup lookup;      /* see context_look_up_bucket */
     /* For the error's head: the version that was found is a delete marker. */
     bool found_marker, marker_has_id;
     uint64_t marker_stamp, marker_modified_ms;
@@ -99,6 +101,14 @@ typedef enum s3_error operation_fn(struct io *io, struct context *context);
  * x-amz-expected-bucket-owner.
  * S3_NO_SUCH_BUCKET, S3_ACCESS_DENIED (another owner). */
 enum s3_error context_bucket(struct io *io, struct context *context);
+/* The bucket of the request. GetObject and HeadObject look it up once, together with the values
+ * that authorize them and those of `kinds` (BUCKET_CONFIG_BIT). Other requests keep nothing,
+ * because they can be authorized long after they began. ERR_NOT_FOUND. */
+enum err context_look_up_bucket(struct io *io, struct context *context, uint32_t kinds,
+                                struct bucket *out_bucket);
+/* meta_bucket_config_find, from that lookup if it included the value. */
+enum err context_bucket_config(struct io *io, struct context *context, uint64_t bucket_id,
+                               enum bucket_config_kind kind, struct bytes *out_value);
 /* Any bucket, e.g. of a copy source. S3_NO_SUCH_BUCKET. */
 enum s3_error context_find_bucket(struct io *io, struct context *context, struct slice name,
                                   struct bucket *out_bucket);

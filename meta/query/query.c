@@ -27,7 +27,7 @@ static const struct query_type *const types[] = {
 
     [10] = &bucket_find_query,    [11] = &bucket_list_query,       [12] = &bucket_config_query,
     [13] = &bucket_usage_query,   [14] = &bucket_usage_list_query, [15] = &usage_counted_query,
-    [16] = &quota_check_query,
+    [16] = &quota_check_query,    [17] = &bucket_lookup_query,
 
     [20] = &object_find_query,    [21] = &object_extents_query,    [22] = &object_parts_query,
     [23] = &key_list_query,       [24] = &upload_find_query,       [25] = &part_list_query,

@@ -93,6 +93,65 @@ const struct query_type bucket_find_query = {
     .results = bucket_find_results,
 };
 
+static void bucket_lookup_release(void *argument)
+{
+    struct bucket_lookup_query *query = argument;
+    for (unsigned kind = 0; query->kinds >> kind != 0; kind++)
+        bytes_deinit(&query->values[kind]);
+}
+
+static enum err bucket_lookup_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_lookup_query *query = argument;
+    const struct bucket *bucket = &query->find.row.bucket;
+    TRY(bucket_find_run(lane, state, &query->find));
+    uint32_t kinds =
+        query->kinds & ~(bucket->has_policy ? 0 : BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY));
+    for (unsigned kind = 0; kinds >> kind != 0; kind++) {
+        if ((kinds & BUCKET_CONFIG_BIT(kind)) == 0 || !state_any_bucket_has(state, kind))
+            continue;
+        query->values[kind].max = META_BUCKET_CONFIG_BYTES_MAX;
+        enum err err =
+            state_bucket_config_find(lane, state, bucket->id, kind, &query->values[kind]);
+        if (err != OK && err != ERR_NOT_FOUND) {
+            bucket_lookup_release(query);
+            return err;
+        }
+    }
+    return OK;
+}
+
+static void bucket_lookup_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_lookup_query *query = argument;
+    CODEC_NUMBER(codec, query->kinds, BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - 1);
+    bucket_find_arguments(codec, &query->find);
+}
+
+static void bucket_lookup_results(struct codec *codec, void *argument)
+{
+    struct bucket_lookup_query *query = argument;
+    bucket_find_results(codec, &query->find);
+    for (unsigned kind = 0; query->kinds >> kind != 0; kind++) {
+        if ((query->kinds & BUCKET_CONFIG_BIT(kind)) == 0)
+            continue;
+        struct slice value = bytes_slice(&query->values[kind]);
+        codec_slice(codec, &value, META_BUCKET_CONFIG_BYTES_MAX);
+        if (codec_reading(codec) && value.bytes > 0) {
+            query->values[kind].max = META_BUCKET_CONFIG_BYTES_MAX;
+            bytes_append(&query->values[kind], value);
+        }
+    }
+}
+
+const struct query_type bucket_lookup_query = {
+    .bytes = sizeof(struct bucket_lookup_query),
+    .run = bucket_lookup_run,
+    .arguments = bucket_lookup_arguments,
+    .results = bucket_lookup_results,
+    .release = bucket_lookup_release,
+};
+
 static enum err bucket_list_run(struct lane *lane, struct state *state, void *argument)
 {
     struct bucket_list_query *query = argument;

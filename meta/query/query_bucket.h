@@ -1,5 +1,6 @@
 /* Queries about buckets, their usage and their quotas. Contracts: meta/client.h, meta/quota.h. */
 #pragma once
+#include "meta/bucket_lookup.h"
 #include "meta/quota.h"
 #include "query.h"
 #include "rows.h"
@@ -16,6 +17,15 @@ struct bucket_find_query {
     struct bucket_row row;
 };
 extern const struct query_type bucket_find_query;
+
+/* meta_bucket_lookup */
+struct bucket_lookup_query {
+    uint32_t kinds;
+    struct bucket_find_query find;
+
+    struct bytes values[BUCKET_CONFIG_KIND_MAX + 1];
+};
+extern const struct query_type bucket_lookup_query;
 
 /* meta_bucket_list */
 struct bucket_list_query {

@@ -22,9 +22,9 @@ def queries_of(host, action):
     return min(counts)
 
 
-def queries_of_a_get(host):
+def queries_of_a_get(host, **options):
     def get():
-        assert wire.request(host, "GET", "remote", "small").body == BODY
+        assert wire.request(host, "GET", "remote", "small", **options).body == BODY
 
     return queries_of(host, get) - queries_of(host, lambda: None)  # rendering the metrics reads too
 
@@ -43,9 +43,25 @@ def test_a_host_without_a_replica_reads_through_the_leader(new_cluster):
         assert listener.next() == ("s3:ObjectCreated:Put", "remote", "small")
 
     assert queries_of_a_get(host) == 2
-    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteBucket", "Resource": "arn:aws:s3:::remote"}
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::remote/*"}
     s3.put_bucket_policy(Bucket="remote", Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
-    assert queries_of_a_get(host) == 3
+    rule = {"AllowedOrigins": ["https://example.com"], "AllowedMethods": ["GET"]}
+    s3.put_bucket_cors(Bucket="remote", CORSConfiguration={"CORSRules": [rule]})
+    origin = {"Origin": "https://example.com"}
+    assert queries_of_a_get(host) == 2
+    assert queries_of_a_get(host, headers=origin) == 2
+
+    # What the lookup carries is current at every request.
+    def anonymous_get():
+        with wire.Connection(host) as connection:
+            connection.send(b"GET /remote/small HTTP/1.1\r\nHost: shale\r\nOrigin: https://example.com\r\n\r\n")
+            answer = connection.read_answer()
+        return answer.status, answer.headers["Access-Control-Allow-Origin"]
+
+    assert anonymous_get() == (200, "https://example.com")
+    s3.put_public_access_block(Bucket="remote", PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
+    s3.delete_bucket_cors(Bucket="remote")
+    assert anonymous_get() == (403, None)
 
     # This listing is larger than one response between hosts.
     keys = [f"long/{number:04}".ljust(1024, "x") for number in range(1000)]

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kms/kms.h"
+#include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
 #include "meta/events.h"
 #include "meta/features.h"
@@ -237,6 +238,14 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
         return OK;
     }
     return ERR_NOT_FOUND;
+}
+
+enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,
+                            uint32_t kinds, struct bucket_lookup *lookup)
+{
+    TRY(meta_bucket_find(io, client, name, &lookup->bucket));
+    lookup->kinds = kinds; /* nothing is set */
+    return OK;
 }
 
 enum err meta_identity_find(struct io *io, struct meta_client *client, struct slice access_key,

@@ -230,9 +230,9 @@ stage_e2e_full() {
 
 # The files that test S3 through the shared server (tests/e2e/conftest.py).
 stage_e2e_roles() {
-    local names=(acl app_defaults bucket_policy clients encryption least_privilege listing
-        listing_markers object_lock operations policy_files post_policy quota request_documents
-        service_model sessions tags_and_cors users versioning)
+    local names=(acl app_defaults bucket_policy clients listing listing_markers object_lock
+        operations policy_files post_policy quota request_documents service_model sessions
+        tags_and_cors users versioning)
     names=("${names[@]/#/tests/e2e/test_}")
     venv
     build

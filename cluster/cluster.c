@@ -456,7 +456,8 @@ enum err cluster_meet(struct io *io, struct cluster *cluster)
         if (signal_wait(io, &cluster->changed, until_ns) == ERR_CANCELED)
             cluster->stopping = true;
         complain(io, cluster, "waiting for the other hosts to start");
-        if (!founding_lacks_founder(&cluster->founding))
+        /* A gateway lists only some of the members, so the founder may be another one. */
+        if (cluster->is_gateway || !founding_lacks_founder(&cluster->founding))
             hopeful_ns = io_now_ns(io);
         gives_up = io_now_ns(io) - hopeful_ns >= NO_FOUNDER_NS;
         cluster->stopping |= gives_up;

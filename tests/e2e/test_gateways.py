@@ -161,6 +161,20 @@ def test_a_new_master_key_waits_for_the_gateways(new_role_cluster, tmp_path):
 
 
 @pytest.mark.full
+def test_a_gateway_that_lists_only_storage_hosts_waits_for_the_cluster(new_role_cluster):
+    cluster = new_role_cluster("smg")
+    storaged, meta, gateway = cluster.hosts
+    gateway.flags[gateway.flags.index("--cluster") + 1] = storaged.flags[storaged.flags.index("--cluster-address") + 1]
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        started = [pool.submit(host.start) for host in (storaged, gateway)]
+        concurrent.futures.wait(started, 5)  # a member whose list has no meta host gives up after 2 s
+        meta.start()
+        for one in started:
+            one.result()
+    gateway.client().create_bucket(Bucket=BUCKET)
+
+
+@pytest.mark.full
 def test_a_gateway_with_another_secret_is_not_admitted(new_role_cluster):
     cluster = new_role_cluster("*g")
     member, gateway = cluster.hosts

@@ -138,7 +138,7 @@ static void update_penalties(struct io *io, struct storage *storage, bool polls)
     struct host_load *load = storage->load;
     if (storage_is_steward(storage)) {
         add_samples(io, load, &load->report);
-        saturation_update(&load->saturation, hosts_count(storage).known, now_s(io),
+        saturation_update(&load->saturation, hosts_count_storage(storage).known, now_s(io),
                           &load->penalties);
         load->heard_s = now_s(io);
         return;

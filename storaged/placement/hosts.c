@@ -33,14 +33,21 @@ static bool has(const struct host_ids *hosts, uint64_t id)
     return false;
 }
 
-/* Those that were heard, or only those that answer. */
-static struct host_ids list_hosts(const struct storage *storage, bool here)
+enum host_filter { ANY_HOST = 0, ONLINE = 1, STORES_SHARDS = 2 }; /* a set */
+
+static bool matches(const struct target *target, unsigned filter)
+{
+    return ((filter & ONLINE) == 0 || target_is_ok(target)) &&
+           ((filter & STORES_SHARDS) == 0 || !atomic_load(&target->metadata_only));
+}
+
+static struct host_ids list_hosts(const struct storage *storage, unsigned filter)
 {
     struct host_ids hosts = {0};
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         const struct target *target = storage->targets[i];
         if (target->host != 0 && !target->lost && hosts.count < META_HOSTS_MAX &&
-            !has(&hosts, target->host) && (!here || target_is_ok(target)))
+            !has(&hosts, target->host) && matches(target, filter))
             hosts.of[hosts.count++] = target->host;
     }
     return hosts;
@@ -48,8 +55,15 @@ static struct host_ids list_hosts(const struct storage *storage, bool here)
 
 struct hosts_count hosts_count(const struct storage *storage)
 {
-    return (struct hosts_count){.known = 1 + list_hosts(storage, false).count,
-                                .here = 1 + list_hosts(storage, true).count};
+    return (struct hosts_count){.known = 1 + list_hosts(storage, ANY_HOST).count,
+                                .here = 1 + list_hosts(storage, ONLINE).count};
+}
+
+struct hosts_count hosts_count_storage(const struct storage *storage)
+{
+    uint32_t own = host_roles_include(storage->options.roles, HOST_ROLE_STORAGE);
+    return (struct hosts_count){.known = own + list_hosts(storage, STORES_SHARDS).count,
+                                .here = own + list_hosts(storage, STORES_SHARDS | ONLINE).count};
 }
 
 bool hosts_await_restart(struct io *io, const struct storage *storage, uint64_t since_ns)
@@ -222,7 +236,7 @@ static void look_fiber(struct io *io, void *argument)
  * coordinator plans from exact figures, and its response has the health of the cluster. */
 static void look_at_all(struct io *io, struct storage *storage, struct host_ids *skipped)
 {
-    struct host_ids hosts = list_hosts(storage, false);
+    struct host_ids hosts = list_hosts(storage, ANY_HOST);
     struct host_ids before = *skipped;
     uint64_t coordinator = storage->peers.steward(storage->peers.context);
     struct fiber_group group;
@@ -328,7 +342,7 @@ bool hosts_is_cut_off(struct io *io, const struct storage *storage, uint64_t hos
 
 uint32_t hosts_list_others(const struct storage *storage, uint64_t out_hosts[META_HOSTS_MAX])
 {
-    struct host_ids hosts = list_hosts(storage, false);
+    struct host_ids hosts = list_hosts(storage, ANY_HOST);
     memcpy(out_hosts, hosts.of, sizeof hosts.of);
     return hosts.count;
 }
@@ -357,7 +371,7 @@ enum err hosts_ask_pins(struct io *io, const struct storage *storage, uint64_t h
 
 enum err hosts_drain_volume(struct io *io, struct storage *storage, uint64_t volume)
 {
-    struct host_ids hosts = list_hosts(storage, true);
+    struct host_ids hosts = list_hosts(storage, ONLINE);
     for (uint32_t i = 0; i < hosts.count; i++) {
         AUTO_VALUE(bytes) head = {.max = sizeof volume};
         AUTO_VALUE(rpc_answer) answer = {0};

@@ -24,6 +24,8 @@ struct hosts_count {
     uint32_t known, here;
 };
 struct hosts_count hosts_count(const struct storage *storage);
+/* The same for the hosts with the storage role (I78). */
+struct hosts_count hosts_count_storage(const struct storage *storage);
 
 /* The ids of the other hosts that have drives; returns their number. */
 uint32_t hosts_list_others(const struct storage *storage, uint64_t out_hosts[META_HOSTS_MAX]);

@@ -213,7 +213,7 @@ static enum err create_missing(struct io *io, struct pass *pass)
 
 static bool needs_spares(const struct pass *pass)
 {
-    return pass->room.choice.rung.data_shards > 0 && hosts_count(pass->storage).here >= 3;
+    return pass->room.choice.rung.data_shards > 0 && hosts_count_storage(pass->storage).here >= 3;
 }
 
 static bool is_first_of_host(const struct room *room, uint32_t drive)

@@ -242,7 +242,8 @@ static const char *explain_writes(const struct storage *storage, enum storage_wr
     if (lacks_storage_hosts(&storage->topology->layout))
         return "cannot store new objects (503): no host stores shards; add hosts with `shale "
                "storaged`";
-    if (storage->topology->layout.host_count == 2 && hosts_count(storage).here == 1)
+    struct hosts_count hosts = hosts_count_storage(storage);
+    if (storage->topology->layout.host_count == 2 && hosts.known == 2 && hosts.here == 1)
         return "cannot store new objects (503): they need drives on both hosts; bring the other "
                "host back or start an empty one at its address. If it is gone for good, restart "
                "this host without --cluster and once with --accept-loss (docs/recovery.md)";

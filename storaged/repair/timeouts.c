@@ -87,13 +87,17 @@ static enum err let_go(struct io *io, struct storage *storage, const struct driv
     return own ? drives_forget(io, storage, id) : OK;
 }
 
+static bool are_few_offline(struct hosts_count hosts)
+{
+    uint32_t offline = hosts.known - hosts.here;
+    return offline <= 1 || offline <= hosts.known / 4;
+}
+
 /* Whoever does not reach the others may be the one that is cut off: more than one host, or a
- * quarter of them, is never given up by itself. */
+ * quarter of them, is never given up by itself. Meta hosts must not dilute that quarter. */
 static bool may_give_up_hosts(const struct storage *storage)
 {
-    struct hosts_count hosts = hosts_count(storage);
-    uint32_t away = hosts.known - hosts.here;
-    return away <= 1 || away <= hosts.known / 4;
+    return are_few_offline(hosts_count(storage)) && are_few_offline(hosts_count_storage(storage));
 }
 
 /* Lost in the metadata once away for long; out of the tables of the node when nothing names it. */

@@ -59,7 +59,8 @@ static enum err renew(struct io *io, struct gateway_lease *lease)
     uint64_t begun_ns = io_now_ns(io);
     uint64_t former_ns = io_set_deadline(io, begun_ns + ATTEMPT_NS);
     enum err err = meta_gateway_renew(io, lease->meta, &lease->record);
-    if (err == OK)
+    /* The record was read and is live, and a full log refuses its expiry too. Reads must go on. */
+    if (err == OK || err == ERR_NO_SPACE)
         err = check_level(io, lease->meta);
     (void)io_set_deadline(io, former_ns);
     TRY(err);
@@ -174,6 +175,8 @@ static bool is_overdue(struct gateway_expiry *expiry, const struct gateway_recor
 static enum err expire(struct io *io, struct gateway_expiry *expiry, struct gateway_record *record)
 {
     enum err err = meta_gateway_expire(io, expiry->options.meta, record);
+    if (err == ERR_NO_SPACE) /* no gateway can renew either, so that time does not count */
+        memset(expiry->sightings, 0, sizeof expiry->sightings);
     if (err != OK)
         return err == ERR_PRECONDITION ? OK : err; /* it was renewed after all */
     record->expired = true;

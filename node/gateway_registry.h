@@ -3,7 +3,10 @@
  *
  * A gateway counts its lease from before it proposed a renewal. The coordinator counts a longer
  * time from when it first read that renewal, so the gateway stops admitting requests first (I81).
- * Both use monotonic clocks. Functions are called on the home reactor unless they say otherwise. */
+ * Both use monotonic clocks. While the metadata log is full, reading the record counts as a
+ * renewal; in the moment when space returns, such a gateway can expire before its lease ends.
+ *
+ * Functions are called on the home reactor unless they say otherwise. */
 #pragma once
 #include "meta/gateways.h"
 #include "runtime/metrics.h"

@@ -6,6 +6,7 @@
 #include "cluster/clock_agreement.h"
 #include "meta/availability.h"
 #include "runtime/sync.h"
+#include "storaged/topology.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -85,12 +86,34 @@ static void append_unreachable(const struct peers *peers, struct bytes *out)
     }
 }
 
-/* Objects are readable without one host, or two of five or more. If more are unreachable from here
- * while the leader reaches all, the fault is on this host's side and the others can do better. */
+/* 0: this process. */
+static bool stores_shards(const struct readiness *readiness, uint64_t host)
+{
+    return host_roles_include(storage_host_roles(readiness->storage, host), HOST_ROLE_STORAGE);
+}
+
+/* Objects are readable without one storage host of several, or two of five or more. */
+static bool lacks_storage_hosts(const struct readiness *readiness, const struct peers *peers)
+{
+    if (peers->unreachable == 0)
+        return false;
+    uint32_t hosts = stores_shards(readiness, 0);
+    uint32_t unreachable = 0;
+    for (uint32_t i = 0; i < peers->count; i++) {
+        bool stores = stores_shards(readiness, peers->hosts[i].node_id);
+        hosts += stores;
+        unreachable += stores && !peers->hosts[i].here;
+    }
+    uint32_t tolerated = hosts >= 5 ? 2 : hosts >= 2 ? 1 : 0;
+    return unreachable > tolerated;
+}
+
+/* If too many hosts are unreachable from here while the leader reaches all, the fault is on this
+ * host's side and the others can do better. */
 static bool is_cut_off(struct readiness *readiness, const struct peers *peers, uint64_t now_ns)
 {
-    uint32_t tolerated = peers->count + 1 >= 5 ? 2 : 1;
-    if (peers->unreachable <= tolerated || !meta_group_leader_sees_all_hosts(readiness->group))
+    if (!lacks_storage_hosts(readiness, peers) ||
+        !meta_group_leader_sees_all_hosts(readiness->group))
         readiness->cut_off_ns = 0;
     else if (readiness->cut_off_ns == 0)
         readiness->cut_off_ns = now_ns;

@@ -240,6 +240,59 @@ static void a_gateway_that_is_cut_off_stops_before_it_expires(struct world *worl
     CHECK(world, gateway->restarts == 1 && id_of(gateway) != id);
 }
 
+static void cut_links(struct host *gateway, struct host *host)
+{
+    struct sim_link link = {.cut_until_ns = UINT64_MAX};
+    sim_set_link(gateway->machine, host->machine, &link);
+    sim_set_link(host->machine, gateway->machine, &link);
+}
+
+/* Four hosts tolerate the loss of one. The gateway is not a fifth. */
+static void a_gateway_that_misses_two_of_four_hosts_is_not_ready(struct world *world)
+{
+    struct host *gateway = start_gateway(world, 0);
+    uint32_t leader = (uint32_t)(leader_of(world) - world->hosts);
+    cut_links(gateway, &world->hosts[(leader + 1) % 4]);
+    pass_time(world, 15 * SECOND_NS);
+    CHECK(world, is_ready(gateway));
+    cut_links(gateway, &world->hosts[(leader + 2) % 4]);
+    pass_time(world, 15 * SECOND_NS);
+    CHECK(world, !is_ready(gateway));
+}
+
+/* Settings may use the space that is reserved for deletions, as renewals do. */
+static enum err fill_log(struct io *io, struct host *host, void *argument)
+{
+    static const uint8_t filler[META_SETTING_BYTES_MAX];
+    (void)argument;
+    for (size_t bytes = sizeof filler; bytes > 0;) {
+        (void)io_set_deadline(io, io_now_ns(io) + 5 * SECOND_NS);
+        enum err err = meta_setting_put(io, node_meta_client(host->node), SETTING_ROOT_VARIABLES, 2,
+                                        NULL, slice_of(filler, bytes));
+        if (err == ERR_NO_SPACE)
+            bytes /= 2;
+        else
+            TRY(err);
+    }
+    return OK;
+}
+
+static void a_gateway_serves_reads_while_the_log_is_full(struct world *world)
+{
+    struct host *gateway = start_gateway(world, 0);
+    struct host *host = leader_of(world);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        sim_set_fault(world->hosts[i].machine, &(struct sim_fault){.prefix = "", .full = true});
+    CHECK(world, on(host, fill_log, NULL) == OK);
+    pass_time(world, 40 * SECOND_NS);
+    CHECK(world, call_s3_once(gateway, "DELETE", "/bucket/small", 0, 0) == 507);
+    CHECK(world, has(host, "/bucket/large", 2, LARGE) && has(gateway, "/bucket/large", 2, LARGE));
+    for (uint32_t i = 0; i < world->host_count; i++)
+        sim_clear_faults(world->hosts[i].machine);
+    pass_time(world, 30 * SECOND_NS);
+    CHECK(world, put(gateway, "/bucket/new", 3, LARGE) && gateway->restarts == 0);
+}
+
 static void an_outage_of_the_cluster_expires_no_gateway(struct world *world)
 {
     struct host *gateway = start_gateway(world, 0);
@@ -386,6 +439,8 @@ static const struct story stories[] = {
     STORY(a_download_keeps_its_blocks, 3, 1),
     STORY(a_vanished_gateway_holds_nothing_up, 3, 1),
     STORY(a_gateway_that_is_cut_off_stops_before_it_expires, 3, 1),
+    STORY(a_gateway_that_misses_two_of_four_hosts_is_not_ready, 4, 1),
+    STORY(a_gateway_serves_reads_while_the_log_is_full, 3, 1),
     STORY(an_outage_of_the_cluster_expires_no_gateway, 3, 1),
     STORY(a_repair_waits_for_the_uploads_of_a_gateway, 3, 1),
     STORY(a_gateway_follows_a_recovery, 3, 1),

@@ -246,18 +246,27 @@ struct target *targets_add_drive(struct storage *storage, struct drive *drive)
     return add(storage, target);
 }
 
+void target_resolve_name(struct target *target)
+{
+    const struct storage_peers *peers = &target->storage->peers;
+    char address[STORAGE_HOST_NAME_BYTES] = "";
+    if (target->name == target->id_name && peers->name != NULL)
+        peers->name(peers->context, target->host, address);
+    if (address[0] != '\0')
+        target->name = mem_format("%s", address);
+}
+
 enum err targets_add_remote(struct storage *storage, const struct drive_id *id, uint64_t host)
 {
     if (atomic_load(&storage->target_count) == STORAGE_TARGETS_MAX)
         return FAIL(ERR_LIMIT, "too many drives opened since startup");
     struct target *target = mem_new(struct target);
-    char name[STORAGE_HOST_NAME_BYTES] = "";
-    if (storage->peers.name != NULL)
-        storage->peers.name(storage->peers.context, host, name);
     target->storage = storage;
     target->id = *id;
     target->host = host;
-    target->name = name[0] != '\0' ? mem_format("%s", name) : mem_format("%016" PRIx64, host);
+    target->id_name = mem_format("%016" PRIx64, host);
+    target->name = target->id_name;
+    target_resolve_name(target);
     target->health = &target->told;
     target->block_bytes_max = BLOCK_BYTES_MAX;
     target->registered = true;
@@ -269,7 +278,9 @@ enum err targets_add_remote(struct storage *storage, const struct drive_id *id, 
 void targets_deinit(struct storage *storage)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
-        mem_free(storage->targets[i]->name);
+        if (storage->targets[i]->name != storage->targets[i]->id_name)
+            mem_free(storage->targets[i]->name);
+        mem_free(storage->targets[i]->id_name);
         mem_free(storage->targets[i]);
     }
 }

@@ -14,7 +14,8 @@ struct target {
     struct storage *storage;
     struct drive_id id;
     uint64_t host;       /* 0: this one */
-    char *name;          /* for the log: its directory, and of another host the end of it */
+    char *_Atomic name;  /* its directory, or the address of its host; valid until the stop */
+    char *id_name;       /* stands in for `name` until the member table has that address */
     struct drive *drive; /* NULL: of another host */
     struct drive_health *health;
     struct drive_health told; /* by the other host */
@@ -110,4 +111,7 @@ struct target *targets_find(const struct storage *storage, const struct drive_id
 struct target *targets_add_drive(struct storage *storage, struct drive *drive);
 /* One of another host, that serves once its host says so. On the home reactor. ERR_LIMIT. */
 enum err targets_add_remote(struct storage *storage, const struct drive_id *id, uint64_t host);
+/* Name a target after its host, if it was added before that host joined the member table. On the
+ * home reactor. */
+void target_resolve_name(struct target *target);
 void targets_deinit(struct storage *storage);

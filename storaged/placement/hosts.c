@@ -96,6 +96,7 @@ static enum err ask(struct io *io, const struct storage *storage, uint64_t host,
 static void take_drive(struct io *io, struct target *target, const struct wire_drive *drive)
 {
     struct drive_health *health = &target->told;
+    target_resolve_name(target);
     atomic_store(&health->full, drive->full);
     atomic_store(&health->total_bytes, drive->total_bytes);
     atomic_store(&health->free_bytes, drive->free_bytes);

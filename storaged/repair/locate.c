@@ -14,24 +14,16 @@ static enum drive_state state_of(const struct target *target)
     return atomic_load(&target->health->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }
 
-/* A target that was added before its host joined the member table is named by the host's id. */
-static void name_host(const struct storage *storage, const struct target *target,
-                      char out[STORAGE_HOST_NAME_BYTES])
-{
-    (void)snprintf(out, STORAGE_HOST_NAME_BYTES, "%s", target->name); /* it fits */
-    if (strchr(out, ':') == NULL && storage->peers.name != NULL)
-        storage->peers.name(storage->peers.context, target->host, out);
-}
-
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
                               uint32_t max)
 {
     assert(io == storage->home);
     uint32_t count = 0;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count) && count < max; i++) {
-        const struct target *target = storage->targets[i];
+        struct target *target = storage->targets[i];
         if (target->host == 0 || target->lost)
             continue;
+        target_resolve_name(target); /* its host may never have responded */
         out[count] = (struct other_drive){
             .id = target->id,
             .directory = target->directory,
@@ -43,7 +35,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             .free_bytes = atomic_load(&target->health->free_bytes),
             .reserve_bytes = atomic_load(&target->health->reserve_bytes),
         };
-        name_host(storage, target, out[count++].host);
+        (void)snprintf(out[count++].host, STORAGE_HOST_NAME_BYTES, "%s", target->name); /* fits */
     }
     return count;
 }

@@ -1,6 +1,29 @@
 /* See pack_policy.h. */
 #include "pack_policy.h"
 
+enum { PACK_FLAGS_VERSION = 1 };
+
+void pack_flags_walk(struct codec *codec, struct pack_flags *flags)
+{
+    codec_version(codec, PACK_FLAGS_VERSION);
+    CODEC_NUMBER(codec, flags->mode, PACK_MODE_NEVER);
+    CODEC_NUMBER(codec, flags->delay_s, UINT32_MAX);
+    if (flags->delay_s == 0)
+        codec_fail(codec);
+}
+
+struct pack_flags pack_flags_merge(struct pack_flags a, struct pack_flags b)
+{
+    bool follows_b = b.mode == PACK_MODE_NEVER || a.mode == PACK_MODE_ALWAYS;
+    return (struct pack_flags){.mode = follows_b ? b.mode : a.mode,
+                               .delay_s = a.delay_s > b.delay_s ? a.delay_s : b.delay_s};
+}
+
+const char *pack_mode_text(enum pack_mode mode)
+{
+    return mode == PACK_MODE_ALWAYS ? "always" : mode == PACK_MODE_NEVER ? "never" : "auto";
+}
+
 static bool is_at_least(struct tolerance a, struct tolerance b)
 {
     return a.drives >= b.drives && a.hosts >= b.hosts && a.zones >= b.zones;

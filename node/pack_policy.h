@@ -1,12 +1,25 @@
 /* Whether small objects may leave the metadata, which holds their only other copy (I86). Pure. */
 #pragma once
+#include "base/codec.h"
 #include "node/pack_options.h"
 #include "storaged/server.h"
 #include "storaged/tolerance.h"
 
+/* What a host publishes (SETTING_PACK_FLAGS). */
+struct pack_flags {
+    enum pack_mode mode;
+    uint32_t delay_s; /* never 0 */
+};
+/* Encode or decode; decoding is safe on any bytes. */
+void pack_flags_walk(struct codec *codec, struct pack_flags *flags);
+/* The more cautious mode (never, then auto, then always) and the longer delay. */
+struct pack_flags pack_flags_merge(struct pack_flags a, struct pack_flags b);
+/* The value of --pack. */
+const char *pack_mode_text(enum pack_mode mode);
+
 /* The numbers are the values of the metric shale_packing_state. */
 enum packing_state {
-    PACKING_INACTIVE = 0, /* on this host */
+    PACKING_INACTIVE = 0, /* on this host, or --pack never */
     PACKING_ACTIVE = 1,
     PACKING_PAUSED = 2,
     PACKING_NO_SAVING = 3,

@@ -1,6 +1,7 @@
 /* See packer.h. */
 #include "packer.h"
 
+#include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/chunks.h"
@@ -8,6 +9,7 @@
 #include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/health.h"
+#include "pack_agreement.h"
 #include "pack_draft.h"
 #include "pack_policy.h"
 #include "runtime/sync.h"
@@ -19,6 +21,8 @@
 
 enum {
     PASS_INTERVAL_MS_MAX = 3600 * 1000,
+    REFRESH_MS_MAX = 60 * 1000, /* between two looks at the flags of the other hosts */
+    RETRY_MS_MAX = 5000,
     PAUSE_MS = 5, /* between two pages or steps: clients come first */
     BUCKETS_PAGE = 1000,
     LOADERS = 8, /* fibers that read candidates, so that their reads share round trips */
@@ -31,6 +35,7 @@ struct packer {
     struct buf_pool *pool;
     struct fiber_group running;
     struct fiber *fiber;
+    struct pack_agreement agreement;
     struct pack_facts facts; /* as of the last call of decide */
     enum packing_state state;
     bool queue_is_built;
@@ -58,10 +63,11 @@ static enum err read_facts(struct io *io, struct packer *packer)
     enum err found = meta_setting_find(io, packer->meta, SETTING_BACKUP_CONFIG, 0, &backup);
     if (found != ERR_NOT_FOUND)
         TRY(found);
+    TRY(pack_agreement_refresh(io, &packer->agreement));
     TRY(rebalance_settings_read(io, packer->meta, &rebalance));
     TRY(audit_open(io, node_storage(node), &audit));
     meta_group_voters(node_meta(node), &voters);
-    packer->facts = (struct pack_facts){.mode = packer->options.pack.mode,
+    packer->facts = (struct pack_facts){.mode = packer->agreement.agreed.mode,
                                         .paused = rebalance.paused,
                                         .has_backups = found == OK,
                                         .profile = storage_policy(node_storage(node)).profile,
@@ -267,7 +273,7 @@ static enum err scan_queue(struct io *io, struct packer *packer, struct pack_dra
         after.key = bytes_slice(&key);
         after.stamp = page->candidates[page->count - 1].stamp;
         uint64_t bytes =
-            keep_due(page, io_wall_ms(io), packer->options.pack.delay_s * UINT64_C(1000));
+            keep_due(page, io_wall_ms(io), packer->agreement.agreed.delay_s * UINT64_C(1000));
         if (repack || page->truncated || is_worth_storing(packer, draft, bytes))
             TRY(add_page(io, packer, draft, page));
         if (!page->truncated)
@@ -338,24 +344,41 @@ static enum err run_pass(struct io *io, struct packer *packer)
     return OK;
 }
 
+static void try_pass(struct io *io, struct packer *packer)
+{
+    enum err err = run_pass(io, packer);
+    if (err == OK || err == ERR_CANCELED || err == ERR_NOT_LEADER)
+        return;
+    counter_add(packer->failures, 1);
+    log_info("pack: pass ended early; the next one continues cause=%s", err_text(err));
+}
+
+static uint64_t half_delay_ms(struct pack_flags flags, uint64_t ms_max)
+{
+    uint64_t ms = flags.delay_s * UINT64_C(1000) / 2;
+    return ms < ms_max ? ms : ms_max;
+}
+
 static void packer_fiber(struct io *io, void *argument)
 {
     struct packer *packer = argument;
-    uint64_t interval_ms = packer->options.pack.delay_s * UINT64_C(1000) / 2;
-    if (interval_ms > PASS_INTERVAL_MS_MAX)
-        interval_ms = PASS_INTERVAL_MS_MAX;
+    struct pack_agreement *agreement = &packer->agreement;
+    uint64_t since_ns = io_now_ns(io);
+    enum err err = OK;
     packer->fiber = io_self(io);
-    while (io_sleep_ms(io, interval_ms) == OK) {
+    do {
+        err = pack_agreement_refresh(io, agreement);
+        uint64_t interval_ms = half_delay_ms(agreement->agreed, PASS_INTERVAL_MS_MAX);
+        if (err == ERR_UNSUPPORTED) /* the others get an interval in which to publish their flags */
+            since_ns = io_now_ns(io);
         if (!packer->options.is_coordinator(packer->options.context)) {
             set_state(packer, PACKING_INACTIVE);
-            continue;
+        } else if (err == OK && io_now_ns(io) - since_ns >= interval_ms * IO_NS_PER_MS) {
+            try_pass(io, packer);
+            since_ns = io_now_ns(io);
         }
-        enum err err = run_pass(io, packer);
-        if (err == OK || err == ERR_CANCELED || err == ERR_NOT_LEADER)
-            continue;
-        counter_add(packer->failures, 1);
-        log_info("pack: pass ended early; the next one continues cause=%s", err_text(err));
-    }
+    } while (io_sleep_ms(io, half_delay_ms(agreement->own,
+                                           err == OK ? REFRESH_MS_MAX : RETRY_MS_MAX)) == OK);
     packer->fiber = NULL;
 }
 
@@ -382,10 +405,12 @@ enum err packer_start(struct io *io, const struct packer_options *options,
     struct pack_options *pack = &packer->options.pack;
     pack->delay_s = pack->delay_s != 0 ? pack->delay_s : PACK_DELAY_S_DEFAULT;
     pack->bytes_min = pack->bytes_min != 0 ? pack->bytes_min : PACK_BYTES_MIN_DEFAULT;
+    struct pack_flags own = {.mode = pack->mode, .delay_s = pack->delay_s};
+    packer->agreement = (struct pack_agreement){.node = options->node, .own = own, .agreed = own};
     set_state(packer, PACKING_INACTIVE);
     fiber_group_init(&packer->running);
     *out_packer = packer;
-    if (pack->mode == PACK_MODE_NEVER)
+    if (!host_roles_include(storage_host_roles(node_storage(options->node), 0), HOST_ROLE_META))
         return OK;
     return fiber_group_spawn(io, &packer->running, packer_fiber, packer);
 }

@@ -145,6 +145,31 @@ def test_packed_objects_survive_a_lost_host_and_are_listed_as_affected(new_clust
 
 
 @pytest.mark.full
+def test_the_most_cautious_host_decides_whichever_coordinates(new_cluster):
+    cluster = new_cluster(3, drives=1, flags=SOON)
+    first, second, third = cluster.hosts
+    third.flags += ["--pack", "never"]
+    cluster.start()
+    objects = fill(first, 20, 16 << 10)
+    third.restart()  # another host coordinates now
+    cluster.wait_until_whole()
+    resume(first)
+    resumed = time.monotonic()
+    for host in (first, second):
+        assert eventually(lambda host=host: "follows --pack never --pack-delay 1 instead" in host.log(), 60)
+    time.sleep(max(0, resumed + 3 - time.monotonic()))  # several passes
+    assert "instead of this host's flags" not in third.log()
+    assert total(cluster.hosts, "shale_packed_objects_total") == 0
+    assert where(first, "00000")["stored_in"] == "metadata"
+
+    del third.flags[-2:]
+    third.restart()
+    wait_until_packed(cluster.hosts, 20)
+    assert eventually(lambda: "--pack-delay are in effect" in first.log(), 60)
+    assert_readable(second, objects)
+
+
+@pytest.mark.full
 def test_fsck_names_the_objects_of_a_lost_pack(new_server, tmp_path):
     server = six_drives(new_server, tmp_path, SOON)
     objects = fill(server, 20, 16 << 10)

@@ -56,7 +56,7 @@ shale_fuzz_target(mc node_mc)
 shale_fuzz_target(frame PRIVATE rpc)
 shale_fuzz_target(entry PRIVATE meta)
 shale_fuzz_target(query PRIVATE meta)
-shale_fuzz_target(hosts erasure runtime_sim PRIVATE cluster meta storaged)
+shale_fuzz_target(hosts erasure runtime_sim PRIVATE cluster meta node storaged)
 shale_fuzz_target(raft_log raft PRIVATE meta)
 shale_fuzz_target(segment PRIVATE storaged)
 

@@ -9,6 +9,7 @@
 #include "job_wire.h"
 #include "meta/gateways.h"
 #include "monitor_wire.h"
+#include "pack_policy.h"
 #include "policy.h"
 #include "saturation.h"
 #include "wire.h"
@@ -61,6 +62,7 @@ DEFINE_TRY(monitor_heartbeat, monitor_heartbeat)
 DEFINE_TRY(monitor_view, monitor_view)
 DEFINE_TRY(clock_summary, clock_summary)
 DEFINE_TRY(gateway_record, gateway_record)
+DEFINE_TRY(pack_flags, pack_flags)
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
@@ -73,7 +75,7 @@ static try_fn *const kinds[] = {
     try_heartbeat,      try_host_flags,       try_monitor_heartbeat,
     try_monitor_view,   try_clock_summary,    try_load_report,
     try_load_penalties, try_remote_queries,   try_remote_query_results,
-    try_gateway_record,
+    try_gateway_record, try_pack_flags,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

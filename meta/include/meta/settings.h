@@ -26,7 +26,8 @@ enum setting_kind {
     SETTING_KMS_MASTER = 42,
     SETTING_KMS_HOST = 43,
     SETTING_KMS_REWRAP = 44,
-    SETTING_GATEWAY = 56, /* id: slot; meta/gateways.h */
+    SETTING_GATEWAY = 56,    /* id: slot; meta/gateways.h */
+    SETTING_PACK_FLAGS = 60, /* id: node id; node/pack_agreement.h */
 };
 
 enum {

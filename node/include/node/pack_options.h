@@ -2,6 +2,7 @@
 #pragma once
 #include <stdint.h>
 
+/* The numbers are stored. */
 enum pack_mode {
     PACK_MODE_AUTO,   /* if it saves space and makes no object less safe (I86) */
     PACK_MODE_ALWAYS, /* whenever a pack meets the redundancy target of other blocks */

@@ -88,6 +88,20 @@ static void no_mode_accepts_a_degraded_block_or_ignores_a_pause(void **unused)
     }
 }
 
+static void the_most_cautious_flags_win_in_any_order(void **unused)
+{
+    (void)unused;
+    static const enum pack_mode by_caution[] = {PACK_MODE_ALWAYS, PACK_MODE_AUTO, PACK_MODE_NEVER};
+    for (uint32_t a = 0; a < 3; a++) {
+        for (uint32_t b = 0; b < 3; b++) {
+            struct pack_flags merged = pack_flags_merge((struct pack_flags){by_caution[a], 9 - a},
+                                                        (struct pack_flags){by_caution[b], 9 - b});
+            assert_int_equal(merged.mode, by_caution[a > b ? a : b]);
+            assert_int_equal(merged.delay_s, 9 - (a < b ? a : b));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,6 +109,7 @@ int main(void)
         cmocka_unit_test(objects_stay_in_scheduled_backups),
         cmocka_unit_test(packing_must_save_space),
         cmocka_unit_test(no_mode_accepts_a_degraded_block_or_ignores_a_pause),
+        cmocka_unit_test(the_most_cautious_flags_win_in_any_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,6 +22,9 @@ if [ ! -f "$root/ready" ]; then
     touch "$root/ready"
 fi
 cp /etc/resolv.conf "$root/etc/resolv.conf"
+# npm must trust the same authorities as on this machine, which may reach its registry through a proxy.
+cp "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$root/etc/host-authorities.crt"
+export NODE_EXTRA_CA_CERTS=/etc/host-authorities.crt
 mkdir -p "$root/source"
 find "$root/source" -mindepth 1 -maxdepth 1 ! -name build -exec rm -rf {} +
 git ls-files -z | tar c --null -T - | tar xm -C "$root/source"

@@ -11,6 +11,14 @@ enum { AUDIT_TIMEOUT_S = 4, PUBLISH_MS = 2000 };
 
 /* --- metadata --- */
 
+/* Unlike audit_zone_of, this also tells zones apart if only the metadata is spread over them. */
+static uint64_t zone_of(const struct storage *storage, uint64_t host)
+{
+    uint8_t domains[2];
+    storage_host_domains(storage, host, domains);
+    return storage_metadata_domain(storage) != DOMAIN_NONE ? domains[0] : 0;
+}
+
 /* Those that may keep a replica. */
 static void list_hosts(struct io *io, struct node *node, struct tolerance_layout *out)
 {
@@ -24,7 +32,7 @@ static void list_hosts(struct io *io, struct node *node, struct tolerance_layout
     for (uint32_t i = 0; i < count; i++) {
         if (host_roles_include(storage_host_roles(storage, ids[i]), HOST_ROLE_META))
             out->hosts[out->host_count++] = (struct tolerance_host){
-                .id = ids[i], .zone = audit_zone_of(storage, ids[i]), .drives = 1};
+                .id = ids[i], .zone = zone_of(storage, ids[i]), .drives = 1};
     }
 }
 
@@ -36,7 +44,7 @@ static struct assessment assess_voters(struct node *node, const struct meta_vote
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct meta_voter *voter = &voters->of[i];
         fragments[i] = (struct fragment){.host = voter->host,
-                                         .zone = audit_zone_of(node_storage(node), voter->host),
+                                         .zone = zone_of(node_storage(node), voter->host),
                                          .state = voter->runs ? FRAGMENT_GOOD : FRAGMENT_OFFLINE};
     }
     return assessment_of(fragments, voters->count, voters->count / 2 + 1, layout, target);

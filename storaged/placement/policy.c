@@ -56,12 +56,12 @@ bool layout_stores_shards(const struct layout *layout, uint64_t id)
     return host == NULL || host_roles_include(host->flags.roles, HOST_ROLE_STORAGE);
 }
 
-static bool remains_with(const struct layout_host *host, enum host_role role)
+static bool remains_with(const struct layout_host *host, uint32_t role)
 {
     return !host->leaving && host_roles_include(host->flags.roles, role);
 }
 
-struct layout layout_remaining(const struct layout *layout, enum host_role role)
+struct layout layout_remaining(const struct layout *layout, uint32_t role)
 {
     struct layout remaining = *layout;
     remaining.host_count = 0;
@@ -274,6 +274,15 @@ uint8_t policy_parity_after_removal(struct layout layout, const struct drive_rec
 
 /* --- the metadata --- */
 
+enum failure_domain policy_metadata_domain(const struct layout *layout,
+                                           struct storage_policy policy)
+{
+    if (policy.domain != DOMAIN_NONE)
+        return policy.domain;
+    struct layout remaining = layout_remaining(layout, HOST_ROLE_META);
+    return protected_domain(&remaining);
+}
+
 struct tolerance policy_metadata_tolerance(const struct layout *layout)
 {
     struct layout remaining = layout_remaining(layout, HOST_ROLE_META);
@@ -355,17 +364,29 @@ static void explain_redundancy(const struct layout *layout, struct storage_polic
     }
 }
 
+/* Surviving a zone or rack takes both the data and the metadata, so each role is checked. */
 static void explain_domain(const struct layout *layout, enum failure_domain domain, char *out_text)
 {
-    struct census census = take_census(layout, domain);
-    const char *obstacle = domain_obstacle(layout, domain);
+    struct layout hosts = layout_remaining(layout, HOST_ROLES_ALL);
+    struct census census = take_census(&hosts, domain);
     /* A cluster that is entirely in one zone does not expect to survive it. */
-    if (obstacle == NULL || census.labeled_hosts == 0 || census.domains == 1)
+    if (census.labeled_hosts == 0 || census.domains == 1)
+        return;
+    uint32_t members = hosts.host_count;
+    hosts = layout_remaining(layout, HOST_ROLE_STORAGE);
+    const char *obstacle = domain_obstacle(&hosts, domain);
+    const char *role = hosts.host_count < members ? " of storage hosts" : "";
+    if (obstacle == NULL && census.meta_hosts >= 3) { /* explain_meta_hosts reports fewer */
+        hosts = layout_remaining(layout, HOST_ROLE_META);
+        obstacle = domain_obstacle(&hosts, domain);
+        role = " of metadata hosts";
+    }
+    if (obstacle == NULL)
         return;
     size_t used = strlen(out_text);
     (void)snprintf(out_text + used, STORAGE_POLICY_WARNING_BYTES - used, /* it fits */
-                   "%scannot tolerate the loss of a %s: %s", used > 0 ? ". Also, " : "",
-                   domain == DOMAIN_ZONE ? "zone" : "rack", obstacle);
+                   "%scannot tolerate the loss of a %s%s: %s", used > 0 ? ". Also, " : "",
+                   domain == DOMAIN_ZONE ? "zone" : "rack", role, obstacle);
 }
 
 /* Among hosts with all roles this is no surprise, because the data then has as few hosts. */
@@ -392,8 +413,8 @@ void policy_explain(const struct layout *layout, struct storage_policy policy,
     struct layout remaining = layout_remaining(layout, HOST_ROLE_STORAGE);
     out_text[0] = '\0';
     explain_redundancy(&remaining, policy, out_text);
-    explain_domain(&remaining, DOMAIN_ZONE, out_text);
+    explain_domain(layout, DOMAIN_ZONE, out_text);
     if (policy.domain != DOMAIN_ZONE)
-        explain_domain(&remaining, DOMAIN_RACK, out_text);
+        explain_domain(layout, DOMAIN_RACK, out_text);
     explain_meta_hosts(layout, out_text);
 }

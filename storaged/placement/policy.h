@@ -38,9 +38,9 @@ const struct layout_host *layout_find(const struct layout *layout, uint64_t id);
 /* False only for a member that is known to lack the storage role. */
 bool layout_stores_shards(const struct layout *layout, uint64_t id);
 
-/* The hosts that have `role` and are not leaving. Zones and racks are numbered differently in the
- * result. */
-struct layout layout_remaining(const struct layout *layout, enum host_role role);
+/* The hosts that have `role` (any role for HOST_ROLES_ALL) and are not leaving. Zones and racks
+ * are numbered differently in the result. */
+struct layout layout_remaining(const struct layout *layout, uint32_t role);
 
 /* The site of a host; its zone and rack are 0 if it is not a member. Hosts without a label share
  * one zone or rack. */
@@ -57,6 +57,11 @@ struct storage_policy policy_derive_class(const struct layout *layout, uint8_t s
  * because the operator has accepted only the loss of the leaving ones (I57). */
 uint8_t policy_parity_after_removal(struct layout layout, const struct drive_record *drives,
                                     uint32_t count);
+
+/* The level over which the voters are spread and assessed: that of `policy`, or if the data is
+ * protected at none, the one that the hosts with the meta role allow. */
+enum failure_domain policy_metadata_domain(const struct layout *layout,
+                                           struct storage_policy policy);
 
 /* What the metadata tolerates once its voters are spread over the hosts with the meta role that
  * remain. A host without drives counts as failed. Of two hosts either may hold the voters, so the

@@ -343,6 +343,7 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++)
         class_policies[i] =
             layout.profiles[i].data_shards > 0 ? policy_derive_class(&layout, (uint8_t)i) : policy;
+    enum failure_domain metadata_domain = policy_metadata_domain(&layout, policy);
     char warning[STORAGE_POLICY_WARNING_BYTES] = "";
     explain(storage, &layout, policy, warning);
     if (!is_incomplete(storage, &layout))
@@ -351,6 +352,7 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     pthread_mutex_lock(storage->mutex);
     topology->layout = layout;
     topology->policy = policy;
+    topology->metadata_domain = metadata_domain;
     memcpy(topology->class_policies, class_policies, sizeof class_policies);
     memcpy(topology->warning, warning, sizeof warning);
     pthread_mutex_unlock(storage->mutex);
@@ -439,10 +441,18 @@ static struct spread_site site_of(const struct storage *storage, uint64_t host)
     return site;
 }
 
+enum failure_domain storage_metadata_domain(const struct storage *storage)
+{
+    pthread_mutex_lock(storage->mutex);
+    enum failure_domain domain = storage->topology->metadata_domain;
+    pthread_mutex_unlock(storage->mutex);
+    return domain;
+}
+
 void storage_host_domains(const struct storage *storage, uint64_t node_id, uint8_t out_domains[2])
 {
     struct spread_site site = site_of(storage, node_id);
-    bool racks_first = storage_policy(storage).domain == DOMAIN_RACK;
+    bool racks_first = storage_metadata_domain(storage) == DOMAIN_RACK;
     out_domains[0] = racks_first ? site.rack : site.zone;
     out_domains[1] = racks_first ? site.zone : site.rack;
 }

@@ -8,6 +8,7 @@ struct topology {
     struct layout layout; /* no hosts: a single host, or not loaded yet */
     struct storage_policy policy;
     struct storage_policy class_policies[STORAGE_CLASS_COUNT]; /* [0] equals `policy` */
+    enum failure_domain metadata_domain;
     char warning[STORAGE_POLICY_WARNING_BYTES];
     _Atomic bool is_shared; /* feature level 5: all hosts derive the policy from the same rows */
     bool published;         /* this host's flags, since it started */

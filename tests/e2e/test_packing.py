@@ -208,3 +208,16 @@ def test_objects_of_4_kib_take_less_than_2_1_times_their_size(new_server, tmp_pa
 
     assert any(is_small_after_a_flush() for _ in range(3))  # a replica may have lagged
     assert_readable(server, dict(list(objects.items())[::61]))
+
+
+@pytest.mark.full
+def test_objects_stay_in_metadata_that_alone_survives_a_zone(new_role_cluster):
+    cluster = new_role_cluster("mmmsssg")
+    for host, zone in zip(cluster.hosts[:6], "abcaaa", strict=True):
+        host.flags += ["--zone", zone, *(SOON if host.role == "meta" else [])]
+    gateway = cluster.start().hosts[-1]
+    assert eventually(lambda: "zone of storage hosts" in gateway.admin("/cluster")[1], 60)
+    fill(gateway, 20, 16 << 10)
+    resume(gateway)
+    assert eventually(lambda: total(cluster.having("meta"), "shale_packing_state") == LESS_TOLERANT, 60)
+    assert where(gateway, "00007")["stored_in"] == "metadata"

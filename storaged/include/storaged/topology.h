@@ -35,7 +35,10 @@ struct host_location storage_host_location(const struct storage *storage, uint64
 /* The roles of a host (enum host_role), never 0; node id 0 is this host. An unknown one has all. */
 uint32_t storage_host_roles(const struct storage *storage, uint64_t node_id);
 
-/* Numbers that are equal for hosts in the same zone or rack. The level that the policy protects
+/* The level at which the metadata is protected. It is that of the policy, if the policy has one. */
+enum failure_domain storage_metadata_domain(const struct storage *storage);
+
+/* Numbers that are equal for hosts in the same zone or rack. The level of storage_metadata_domain
  * comes first. Both are 0 for an unknown host. */
 void storage_host_domains(const struct storage *storage, uint64_t node_id, uint8_t out_domains[2]);
 

@@ -356,6 +356,36 @@ static void only_hosts_with_the_meta_role_protect_the_metadata(void **state)
     }
 }
 
+static void a_role_that_does_not_survive_a_zone_is_reported(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *zones;
+        enum failure_domain metadata_domain;
+        const char *warning;
+    } cases[] = {
+        {"abcabc", DOMAIN_ZONE, NULL},
+        {"aaaaaa", DOMAIN_NONE, NULL},
+        {"------", DOMAIN_NONE, NULL},
+        {"aaaabc", DOMAIN_ZONE, "zone of metadata hosts: there are fewer than three"},
+        {"aababc", DOMAIN_ZONE, "zone of metadata hosts: there are fewer than three"},
+        {"---abc", DOMAIN_ZONE, "zone of metadata hosts: some hosts have no label"},
+        {"abcaaa", DOMAIN_ZONE, "zone of storage hosts: there are fewer than three"},
+        {"abc---", DOMAIN_ZONE, "zone of storage hosts: some hosts have no label"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct layout layout = with_roles(layout_of("111111", cases[i].zones, NULL), "mmmsss");
+        struct storage_policy policy = policy_derive(&layout);
+        char warning[STORAGE_POLICY_WARNING_BYTES];
+        policy_explain(&layout, policy, warning);
+        assert_int_equal(policy_metadata_domain(&layout, policy), cases[i].metadata_domain);
+        if (cases[i].warning == NULL)
+            assert_string_equal(warning, "");
+        else
+            assert_non_null(strstr(warning, cases[i].warning));
+    }
+}
+
 /* `version`: the first byte of the encoding. */
 static void check_encoding(struct host_flags flags, uint8_t version)
 {
@@ -574,6 +604,7 @@ int main(void)
         cmocka_unit_test(the_metadata_tolerates_a_minority_of_its_voters),
         cmocka_unit_test(meta_hosts_do_not_change_the_policy),
         cmocka_unit_test(only_hosts_with_the_meta_role_protect_the_metadata),
+        cmocka_unit_test(a_role_that_does_not_survive_a_zone_is_reported),
         cmocka_unit_test(host_flags_survive_encoding_and_truncation_is_detected),
         cmocka_unit_test(writes_continue_and_survive_every_promised_failure),
         cmocka_unit_test(shards_are_spread_further_than_the_rule_demands),

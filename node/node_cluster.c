@@ -7,6 +7,7 @@
 #include "node_roles.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
+#include "seal_key.h"
 #include "storaged/drive_file.h"
 
 #include <openssl/crypto.h>
@@ -14,6 +15,7 @@
 
 enum { KIND_SEAL_KEY = 0x010, ASK_MS = 200 };
 #define ASK_NS (2 * IO_NS_PER_S)
+#define UNREACHABLE_LENDER_NS (10 * IO_NS_PER_S)
 #define FILE_NAME "host"
 #define ENDPOINTS_FILE_NAME "endpoints"
 
@@ -110,7 +112,7 @@ static void say_key(struct io *io, void *argument)
     struct key_question *question = argument;
     const struct node_cluster *cluster = question->cluster;
     if (cluster->seal_key == NULL) {
-        question->result = ERR_NOT_FOUND;
+        question->result = cluster->had_seal_key ? ERR_BUSY : ERR_NOT_FOUND;
         return;
     }
     cluster_seal(io, cluster->cluster, question->request, cluster->seal_key,
@@ -148,13 +150,17 @@ enum err node_cluster_borrow_key(struct io *io, struct node_cluster *cluster, bo
 {
     struct connections *connections = cluster_connections(cluster->cluster);
     uint64_t ids[CLUSTER_HOSTS_MAX];
+    uint64_t patience_ns = io_now_ns(io) + UNREACHABLE_LENDER_NS;
     while (!cluster_founds(cluster->cluster)) {
         uint32_t count = connections_list(io, connections, ids);
+        bool may_come = !cluster->had_metadata;
         for (uint32_t i = 0; i < count; i++) {
-            if (node_cluster_ask_key(io, cluster, ids[i], out_key) == OK)
+            enum err err = node_cluster_ask_key(io, cluster, ids[i], out_key);
+            if (err == OK)
                 return OK;
+            may_come |= err == ERR_BUSY || (err != ERR_NOT_FOUND && io_now_ns(io) < patience_ns);
         }
-        if (has_one || cluster->had_metadata)
+        if (has_one || !may_come)
             return ERR_NOT_FOUND;
         TRY(io_sleep_ms(io, ASK_MS));
     }
@@ -266,6 +272,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
     meta_incarnation_encode(&cluster->fence->own, &incarnation);
     find_kept(io, options, &kept);
     cluster->had_metadata = has_marker(io, options);
+    cluster->had_seal_key = seal_key_is_there(io, options->directories, options->directory_count);
     struct tombstones *tombstones = mem_new(struct tombstones);
     removal_tombstones_load(io, options, tombstones);
     struct cluster_options with = {

@@ -179,6 +179,18 @@ static enum err find_catalog(struct io *io, struct host *host, void *position)
     return OK;
 }
 
+/* Only the restored host has the key at first, and the others may finish starting before it. */
+static void check_one_seal_key(struct world *world)
+{
+    uint8_t first[32];
+    uint8_t other[32];
+    node_derive_key(world->hosts[0].node, "test", first);
+    for (uint32_t i = 1; i < world->host_count; i++) {
+        node_derive_key(world->hosts[i].node, "test", other);
+        CHECK(world, memcmp(first, other, sizeof first) == 0);
+    }
+}
+
 /* As the manual says: on the host with the newest catalog. */
 static void restore_cluster(struct world *world)
 {
@@ -199,6 +211,7 @@ static void restore_cluster(struct world *world)
     CHECK(world, on(chosen, restore, NULL) == OK);
     start_all(world);
     wait_until(world, is_united, world);
+    check_one_seal_key(world);
 }
 
 static void accept_restore(struct host *host)

@@ -22,7 +22,7 @@ if [ ! -f "$root/ready" ]; then
     touch "$root/ready"
 fi
 cp /etc/resolv.conf "$root/etc/resolv.conf"
-# npm must trust the same authorities as on this machine, which may reach its registry through a proxy.
+# This machine may reach the npm registry through a proxy with its own certificate authority.
 cp "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$root/etc/host-authorities.crt"
 export NODE_EXTRA_CA_CERTS=/etc/host-authorities.crt
 mkdir -p "$root/source"

@@ -9,8 +9,6 @@
 #include <inttypes.h>
 
 enum { COMPLAIN_S = 10 };
-/* An election takes one to two seconds. */
-#define LEADERLESS_NS (5 * IO_NS_PER_S)
 
 /* --- who is where --- */
 

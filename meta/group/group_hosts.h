@@ -8,6 +8,8 @@
 #define HOST_SILENT_NS (2 * IO_NS_PER_S)
 /* Its replicas count as lost, even if no other host can take their place. */
 #define HOST_OUT_NS (600 * IO_NS_PER_S)
+/* Calls stop waiting for a leader. An election takes one to two seconds. */
+#define LEADERLESS_NS (5 * IO_NS_PER_S)
 
 /* What the leader here wants of a host. */
 struct host_orders {

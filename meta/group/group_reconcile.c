@@ -12,8 +12,6 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#define STOP_LEADERLESS_NS (5 * IO_NS_PER_S)
-
 void group_reconcile_wake(struct meta_group *group)
 {
     if (group->reconciler == NULL)
@@ -479,7 +477,7 @@ static bool abandons_calls(struct io *io, const struct reconciler *r, uint64_t l
         return false;
     if (r->group->hosts != NULL)
         return !group_hosts_hope(r->group);
-    return io_now_ns(io) - led_ns >= STOP_LEADERLESS_NS;
+    return io_now_ns(io) - led_ns >= LEADERLESS_NS;
 }
 
 static void reconcile_until_end(struct io *io, struct reconciler *r)

@@ -292,6 +292,28 @@ static void reencoded_and_deleted_objects_are_restored(struct world *world)
     wait_until(world, is_united, world);
 }
 
+/* I63: the records of 1+0 are superseded within seconds, but only the old catalog is durable. */
+static void superseded_records_stay_while_the_catalog_cannot_be_written(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(world, put(first, key_of(i), 100 + i, LARGE));
+    enable_backups(world, 0);
+    cut_power(first);
+    sim_set_fault(first->machine,
+                  &(struct sim_fault){.prefix = "/d1/catalog", .write_fails = true});
+    world->host_count = 3;
+    start_all(world);
+    wait_until(world, is_united, world);
+    for (unsigned i = 0; i < 20; i++) {
+        pass_time(world, SECOND_NS);
+        (void)on(first, collect, NULL); /* it fails to write the catalog */
+    }
+    CHECK(world, count_punched(world) == 0);
+    sim_clear_faults(first->machine);
+    CHECK(world, count_reclaimed(world) > 0);
+}
+
 static enum err remove_catalog(struct io *io, struct host *host, void *argument)
 {
     (void)host, (void)argument;
@@ -651,6 +673,7 @@ static void packed_objects_are_restored(struct world *world)
 static const struct story stories[] = {
     STORY(packed_objects_are_restored, 3, 1),
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
+    STORY(superseded_records_stay_while_the_catalog_cannot_be_written, 1, 1),
     STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
     STORY(scheduled_backups_survive_power_cuts, 3, 1),
     STORY(an_old_replica_is_fenced_after_a_restore, 3, 1),

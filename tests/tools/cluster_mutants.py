@@ -64,7 +64,7 @@ MUTANTS = (
     Mutant("backup-holds-nothing", "meta/state/state_backup.c", "    if (!holds.enabled)\n", "    if (true)\n",
            ("sim_backup", "1", "2", "reencoded")),
     Mutant("collected-before-the-catalog", "storaged/repair/collector.c",
-           "err = catalog_secure(io, storage, drive); /* I63 */", "err = OK;", ("sim_backup", "1", "4", "reencoded")),
+           "err = catalog_secure(io, storage, drive); /* I63 */", "err = OK;", ("sim_backup", "1", "2", "superseded")),
     Mutant("restore-ignores-the-catalog", "node/restore.c", "        *out_catalog = catalog;",
            "        (void)out_catalog;", ("sim_backup", "1", "2", "reencoded")),
     Mutant("repair-reopens-a-sealed-volume", "meta/state/state_cluster.c",

@@ -111,7 +111,8 @@ def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
         assert metrics_of(first, "old") == {"usage_ready": 0}
     if version < 7:
         check_classes_wait_for_the_upgrade(first, second)
-    check_encryption_waits_for_the_upgrade(first)
+    if version < 8:
+        check_encryption_waits_for_the_upgrade(first)
     switch(second, [])
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
 

@@ -11,6 +11,7 @@ import urllib.error
 import urllib.request
 
 START_SECONDS_MAX = 60
+DRIVER_STARTS_MAX = 5
 FILE_ELEMENT = "element-6066-11e4-a52e-4f735466cecf"  # the protocol's name for a reference to an element
 
 
@@ -24,17 +25,24 @@ class BrowserError(Exception):
     pass
 
 
+def start_driver(log):
+    """The process and its port. It picks a port that is free for IPv6, and exits if that is in use for IPv4."""
+    for _ in range(DRIVER_STARTS_MAX):
+        driver = subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE, stderr=log)
+        for line in driver.stdout:
+            if found := re.search(rb"successfully on port (\d+)", line):
+                return driver, int(found[1])
+        driver.communicate()
+    raise BrowserError(f"chromedriver ended; see {log.name}")
+
+
 class Browser:
     def __init__(self, folder, flags=()):
         self.log = open(folder / "chromedriver.log", "wb")
-        self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE, stderr=self.log)
+        self.driver, port = start_driver(self.log)
         self.session = None
         try:
-            line = b""
-            while not (found := re.search(rb"successfully on port (\d+)", line)):
-                line = self.driver.stdout.readline()
-                assert line, "chromedriver ended"
-            self.url = f"http://127.0.0.1:{int(found[1])}"
+            self.url = f"http://127.0.0.1:{port}"
             threading.Thread(target=self.driver.stdout.read, daemon=True).start()
             options = {
                 "args": [

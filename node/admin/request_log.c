@@ -27,7 +27,7 @@ struct request_log {
     pthread_cond_t changed;
     struct bytes waiting; /* this and the next: under the mutex */
     bool ends;
-    _Atomic bool complained; /* about what is lost now */
+    _Atomic time_t next_warning_s; /* on the monotonic clock */
 };
 
 /* --- the file --- */
@@ -54,9 +54,15 @@ static void follow_path(struct request_log *log)
     log->fd = fd;
 }
 
+/* Limited by time, because a nearly full disk accepts some writes between those that fail. */
 static void complain(struct request_log *log, const char *why)
 {
-    if (!atomic_exchange(&log->complained, true))
+    enum { WARNING_INTERVAL_S = 600 };
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now); /* cannot fail */
+    time_t next_s = atomic_load(&log->next_warning_s);
+    if (now.tv_sec >= next_s && atomic_compare_exchange_strong(&log->next_warning_s, &next_s,
+                                                               now.tv_sec + WARNING_INTERVAL_S))
         log_warn("requests: dropping request log entries: %s", why);
 }
 
@@ -73,7 +79,6 @@ static void write_all(struct request_log *log, struct slice text)
         }
         text = slice_skip(text, (size_t)put);
     }
-    atomic_store(&log->complained, false);
 }
 
 /* --- the thread --- */

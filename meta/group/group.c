@@ -304,6 +304,7 @@ enum err meta_group_start(struct io *io, const struct meta_group_options *option
     group->command_bytes_max = LOG_ENTRY_BYTES_MAX; /* until a log here says otherwise */
     r->group = group;
     r->options = *options;
+    group->lease = options->lease;
     signal_init(&r->wake);
     fiber_group_init(&r->fibers);
     register_metrics(r);

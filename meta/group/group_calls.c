@@ -210,6 +210,11 @@ static void port_leave(struct io *io, struct group_port *port)
     fiber_group_leave(io, &port->running);
 }
 
+enum err group_await_lease(struct io *io, const struct meta_group *group)
+{
+    return group->lease.await == NULL ? OK : group->lease.await(io, group->lease.context);
+}
+
 enum err meta_group_propose(struct io *io, struct meta_group *group, struct slice command,
                             struct bytes *out_result)
 {
@@ -223,6 +228,8 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
     struct proposal proposal = {
         .call = {.kind = CALL_PROPOSAL}, .command = command, .result = out_result};
     enum err err = submit(io, port, &proposal.call);
+    if (err == OK && group_await_lease(io, group) != OK)
+        err = ERR_OUTCOME_UNKNOWN;
     port_leave(io, port);
     return err;
 }
@@ -275,7 +282,9 @@ enum err group_read_begin(struct io *io, struct meta_group *group, struct meta_s
 {
     struct group_port *port = NULL;
     TRY(port_enter(io, group, &port));
-    enum err err = linearizable_point(io, port, NULL, out_server);
+    enum err err = group_await_lease(io, group);
+    if (err == OK)
+        err = linearizable_point(io, port, NULL, out_server);
     if (err != OK)
         port_leave(io, port);
     return err;
@@ -330,7 +339,9 @@ enum err meta_group_query(struct io *io, struct meta_group *group, const struct 
 {
     struct group_port *port = NULL;
     TRY(port_enter(io, group, &port));
-    enum err err = query_anywhere(io, port, type, query);
+    enum err err = group_await_lease(io, group);
+    if (err == OK)
+        err = query_anywhere(io, port, type, query);
     port_leave(io, port);
     return err;
 }

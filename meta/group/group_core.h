@@ -107,6 +107,7 @@ struct meta_group {
     struct group_hosts *hosts; /* those; NULL: none */
     enum err (*confirm)(struct io *io, void *context);
     void *context;
+    struct meta_lease_hook lease;
     struct group_port *ports;
     unsigned port_count;
     struct fiber_group fibers;
@@ -163,6 +164,8 @@ void group_init(struct io *io, struct meta_group *group, struct metrics *metrics
 void group_deinit(struct meta_group *group);
 /* Refuse new calls and wait for those that run, at most a while. */
 void group_end_calls(struct io *io, struct meta_group *group);
+/* Wait for the host's lease: before a read, and between a commit and its acknowledgement (I87). */
+enum err group_await_lease(struct io *io, const struct meta_group *group);
 /* Answer a call that is in no list any more. Sent by group_send_answers. */
 void group_answer(struct meta_group *group, struct call *call, enum err err);
 void group_send_answers(struct meta_group *group);

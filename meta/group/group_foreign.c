@@ -130,6 +130,8 @@ enum err group_serve_proposals(struct io *io, struct meta_group *group, struct s
         err = ERR_NOT_LEADER;
     if (err == OK)
         carry_out(io, group, proposals, out_fields);
+    if (err == OK && group_await_lease(io, group) != OK)
+        err = ERR_OUTCOME_UNKNOWN;
     mem_free(proposals);
     return err;
 }

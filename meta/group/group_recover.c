@@ -245,7 +245,7 @@ static void report_limits(const struct recovery *recovery)
     if (recovery->survey.complete)
         report(recovery, "warning: do not recover the missing drives or hosts separately: two "
                          "recovered sides refuse to work together");
-    else
+    else if (!recovery->options->has_register)
         report(recovery,
                "warning: the missing drives or hosts are fenced only when they meet this one. "
                "Started without it, cut off from it, or running format version 4, they can go on "

@@ -58,6 +58,15 @@ struct meta_peers {
     void *context;
 };
 
+/* The lease without which the groups of a host neither acknowledge nor read (I87). All groups of a
+ * process share one. Zeros: none is needed. */
+struct meta_lease_hook {
+    /* Wait until the lease is held, at most until the fiber's deadline. Called on any reactor.
+     * ERR_TIMEOUT, ERR_CANCELED, ERR_FENCED. */
+    enum err (*await)(struct io *io, void *context);
+    void *context;
+};
+
 struct meta_group_options {
     uint8_t cluster_id[16];
     uint64_t group_id;
@@ -94,6 +103,7 @@ struct meta_group_options {
     /* A voter whose host is silent for this long is replaced, if another host can take its place.
      * 0 = META_REPLACE_AFTER_S. */
     uint32_t replace_after_s;
+    struct meta_lease_hook lease;
 };
 
 /* `io` is the home reactor. Opens every replica that is found; with `create` and none found, makes
@@ -178,7 +188,8 @@ struct meta_recover_options {
     uint32_t count;
     struct kv_provider *kv;
     bool accept_loss;
-    bool dry_run; /* only report */
+    bool dry_run;      /* only report */
+    bool has_register; /* it will fence the missing replicas, so the report does not warn of them */
     /* One line of the report; may be NULL. */
     void (*report)(void *context, const char *line);
     /* A store moved with its directory; NULL: nothing to do. Stores of the simulator are no

@@ -56,8 +56,10 @@ struct range_report {
     struct key_range range;
     uint64_t leader_host;
     struct meta_voters voters;
-    bool is_settled;     /* the wanted voters exist and keep up, and no change is in progress */
-    bool is_splitting;   /* it has a split to end, or foreign rows to drop */
+    bool is_settled;   /* the wanted voters exist and keep up, and no change is in progress */
+    bool is_splitting; /* it has a split to end, or foreign rows to drop */
+    /* Every voter of the committed membership has responded to this leader. */
+    bool have_voters_started;
     uint64_t bytes;      /* of its object rows; an estimate */
     uint64_t operations; /* reads and writes of keys per second, over about the last ten seconds */
 };

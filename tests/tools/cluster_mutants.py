@@ -218,7 +218,7 @@ MUTANTS = (
            "if (false && !hash128_equal(&hash, &ref->hash))", ("test_reencode",)),
     Mutant("reencode-completes-a-stale-job", "meta/state/state_reencode.c",
            "(err == OK && out_row->volume.state != VOLUME_FILLING)", "false", ("test_reencode_model",)),
-    Mutant("collector-takes-a-filling-volume", "meta/state/state_list.c", "if (record.state == VOLUME_FILLING)",
+    Mutant("collector-takes-a-filling-volume", "meta/state/state_collect.c", "if (record.state == VOLUME_FILLING)",
            "if (false)", ("test_reencode_model",)),
     Mutant("pins-ignore-reencoding", "storaged/repair/readers.c", "asked->origin == logical.volume",
            "asked->id.volume == logical.volume", ("test_reencode",)),

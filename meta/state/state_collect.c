@@ -1,0 +1,121 @@
+/* Reads for the collector: the free list, and the status of blocks. */
+#include "read.h"
+#include "state_range.h"
+#include "state_recovery.h"
+
+enum err state_free_list(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
+                         struct free_page **out_page)
+{
+    AUTO(free_page) page = mem_new(struct free_page);
+    uint32_t capacity = 0;
+    struct row_key prefix = row_key_table(TABLE_FREE);
+    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, snapshot, &prefix);
+    struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
+    struct row_key from = row_key_1(TABLE_FREE, after == UINT64_MAX ? after : after + 1);
+    kv_iterator_seek(iterator, row_key_slice(&from));
+    for (; kv_iterator_valid(iterator) && page->count < max; kv_iterator_next(iterator)) {
+        struct free_entry entry;
+        TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_FREE, 1, &entry.position));
+        TRY(block_id_row_decode(kv_iterator_value(iterator), &entry.block));
+        TRY(range_locate(&view, entry.block, &entry.block));
+        READ_GROW(page->entries, page->count, capacity);
+        page->entries[page->count++] = entry;
+    }
+    TRY(kv_iterator_error(iterator));
+    *out_page = TAKE(page);
+    return OK;
+}
+
+enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jobs)
+{
+    struct row_key prefix = row_key_table(TABLE_JOB);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    *out_has_jobs = kv_iterator_valid(iterator);
+    return kv_iterator_error(iterator);
+}
+
+static enum err is_closed(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
+                          struct block_id id, bool *out_closed)
+{
+    struct row_key prefix = row_key_1(TABLE_CLOSED, id.volume);
+    struct row_key behind = row_key_2(TABLE_CLOSED, id.volume, id.sequence);
+    behind.data[behind.bytes++] = 0;
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, snapshot, &prefix);
+    kv_iterator_seek_before(iterator, row_key_slice(&behind));
+    uint64_t to = 0;
+    if (kv_iterator_valid(iterator))
+        TRY(number_row_decode(kv_iterator_value(iterator), &to));
+    *out_closed = id.sequence < to;
+    return kv_iterator_error(iterator);
+}
+
+static enum err has_referrer(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
+                             struct block_id id, bool *out_has)
+{
+    struct row_key prefix = row_key_2(TABLE_REFERRER, id.volume, id.sequence);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, snapshot, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    *out_has = kv_iterator_valid(iterator);
+    return kv_iterator_error(iterator);
+}
+
+/* The highest volume id that has been issued. */
+static enum err last_volume_id(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
+                               uint64_t *out_id)
+{
+    struct row_key key = row_key_table(TABLE_APPLIED);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, snapshot, &key);
+    struct applied_row applied = {.volume_id = 0};
+    kv_iterator_seek(iterator, row_key_slice(&key));
+    if (kv_iterator_valid(iterator))
+        TRY(applied_row_decode(kv_iterator_value(iterator), &applied));
+    *out_id = applied.volume_id;
+    return kv_iterator_error(iterator);
+}
+
+struct status_view {
+    struct state *state;
+    struct range_view ranges;
+    struct meta_recovery recovery;
+    uint64_t last_volume;
+};
+
+/* Of the records with this physical id (I54). */
+static enum err status_of(struct status_view *view, struct block_id id,
+                          enum block_status *out_status)
+{
+    struct lane *lane = view->ranges.lane;
+    struct range_record record;
+    bool live = false;
+    bool closed = false;
+    TRY(range_identify(&view->ranges, id, &record));
+    TRY(has_referrer(lane, view->state, view->ranges.snapshot, record.logical, &live));
+    TRY(is_closed(lane, view->state, view->ranges.snapshot, record.logical, &closed));
+    if (record.state == VOLUME_FILLING)
+        *out_status = BLOCK_UNKNOWN;
+    else if (live && !record.superseded)
+        *out_status = BLOCK_LIVE;
+    else if (record.superseded || record.state == VOLUME_RETIRED || record.state == 0)
+        *out_status =
+            recovery_vacated_status(&view->recovery, id, closed || id.volume <= view->last_volume);
+    else
+        *out_status = recovery_block_status(&view->recovery, record.logical, closed);
+    return OK;
+}
+
+/* All tables at one point in time: else a block could become live and its lease be closed in
+ * between. */
+enum err state_block_status(struct lane *lane, struct state *state, const struct block_id *ids,
+                            uint32_t count, enum block_status *out_status)
+{
+    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    struct status_view view = {
+        .state = state, .ranges = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot}};
+    TRY(state_recovery_find(lane, state, snapshot, &view.recovery));
+    TRY(last_volume_id(lane, state, snapshot, &view.last_volume));
+    for (uint32_t i = 0; i < count; i++)
+        TRY(status_of(&view, ids[i], &out_status[i]));
+    return OK;
+}

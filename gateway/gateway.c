@@ -191,7 +191,8 @@ static void context_deinit(struct context *context)
 static void drop_intents(struct io *io, struct context *context)
 {
     for (uint32_t i = 0; i < context->abandoned_intent_count; i++)
-        (void)meta_intent_drop(io, context->gateway->options.meta,
+        (void)meta_intent_drop(io, context->gateway->options.meta, context->bucket.id,
+                               s3_request_key(context->request),
                                context->abandoned_intents[i]); /* else it expires */
 }
 

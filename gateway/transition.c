@@ -45,7 +45,9 @@ static enum err renew_intent(struct io *io, struct transition *transition)
     if (transition->command.intent == 0 || io_now_ns(io) - transition->renewed_ns < INTENT_RENEW_NS)
         return OK;
     transition->renewed_ns = io_now_ns(io);
-    return meta_intent_renew(io, transition->meta, transition->command.intent);
+    const struct expire_request *reason = &transition->command.reason;
+    return meta_intent_renew(io, transition->meta, reason->bucket_id, reason->key,
+                             transition->command.intent);
 }
 
 /* Wait while data movement is paused, and until the rate limit allows another block. */
@@ -121,8 +123,8 @@ static enum err write_copy(struct io *io, struct transition *transition,
     /* A client's write may go on without some shards; this one can wait for the next pass. */
     if (copy.missing != 0)
         return FAIL(ERR_FENCED, "the copy of a block lacks shards");
-    TRY(meta_block_stage(io, transition->meta, command->reason.bucket_id, &lease, &copy,
-                         &command->intent));
+    TRY(meta_block_stage(io, transition->meta, command->reason.bucket_id, command->reason.key,
+                         &lease, &copy, &command->intent));
     transition->renewed_ns = io_now_ns(io);
     command->blocks[command->block_count++] = copy.id;
     return OK;
@@ -211,6 +213,8 @@ enum err transition_run(struct io *io, struct transitioner *transitioner,
     transition.command.blocks = transition.copies;
     enum err err = move_version(io, &transition);
     if (err != OK && transition.command.intent != 0)
-        (void)meta_intent_drop(io, transition.meta, transition.command.intent); /* or it expires */
+        (void)meta_intent_drop(io, transition.meta, transition.command.reason.bucket_id,
+                               transition.command.reason.key,
+                               transition.command.intent); /* or it expires */
     return err;
 }

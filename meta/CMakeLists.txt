@@ -18,7 +18,8 @@ add_subdirectory(group)
 
 # The client of the metadata service.
 shale_library(meta
-    SOURCES client.c client_access.c client_backup.c client_block.c client_class_names.c
+    SOURCES client.c client_access.c client_backup.c client_block.c
+            client_calls.c client_class_names.c
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c

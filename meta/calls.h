@@ -1,18 +1,59 @@
 /* What the files of the client share. */
 #pragma once
 #include "entry.h"
+#include "meta/ranges.h"
 #include "server_calls.h"
 #include "state.h"
 
+/* --- calls that find their group --- (rules 7 and 8 of tests/models/split.h)
+ *
+ * A command or query with a position goes to the owner of that position, and follows splits. Any
+ * other goes to the root. */
+
 /* Propose the command and decode its result. The error is the server's, or the verdict, with
- * *out_result filled. */
+ * *out_result filled. ERR_MOVED: the command also needs rows that its group does not own. */
 enum err client_propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct result *out_result);
 /* The same for commands that answer nothing but a verdict. */
 enum err client_command(struct io *io, struct meta_client *client, const struct command *command);
-/* Answer a query (query.h) at a linearizable point. `query` is the struct of `type`. */
+/* Answer a query (query.h) at a linearizable point. `query` is the struct of `type`. ERR_MOVED: it
+ * is swept, and the root has split. */
 enum err client_query(struct io *io, struct meta_client *client, const struct query_type *type,
                       void *query);
+
+/* --- calls to one group --- */
+
+enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
+                           const struct command *command, struct result *out_result);
+/* A query that is not swept, whatever the bounds of the group are. */
+enum err client_query_at(struct io *io, struct meta_client *client, uint64_t group,
+                         const struct query_type *type, void *query);
+/* A swept query. ERR_MOVED: the group no longer ends where `range` does. */
+enum err client_query_in(struct io *io, struct meta_client *client, const struct key_range *range,
+                         const struct query_type *type, void *query);
+/* Whether a call to the group is likely to be answered soon. Does not wait. */
+bool client_group_is_ready(struct meta_client *client, uint64_t group);
+
+/* --- calls to several groups --- (rule 9) */
+
+/* `range` may end later than the group does. Make all calls through `client`, which is valid during
+ * the visit only. After ERR_MOVED the group is visited again with its new bounds, so keep nothing
+ * from a visit that fails. */
+typedef enum err client_visit_fn(struct io *io, struct meta_client *client,
+                                 const struct key_range *range, void *context);
+/* Visit the owners of [from, to) in key order, and stop at the first error.
+ *
+ * If the last call of a visit was not client_query_in, the sweep then asks the group where it ends,
+ * and continues there. Every position is therefore covered by a group that owned it after the
+ * visit. A child that is visited may have inherited the effect of the visit to its parent. */
+enum err client_sweep(struct io *io, struct meta_client *client, struct key_position from,
+                      struct key_position to, client_visit_fn *visit, void *context);
+/* The ranges for best-effort work on each group. They can lack a recent split. */
+enum err client_ranges(struct io *io, struct meta_client *client,
+                       struct range_directory **out_directory);
+
+/* --- the rest --- */
+
 /* ERR_UNSUPPORTED: the cluster's feature level is lower. */
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
 /* A feature level that the cluster is known to have reached; 0 at first. */

@@ -72,8 +72,10 @@ enum err meta_lease_close_volume(struct io *io, struct meta_client *client, uint
 /* --- staged blocks --- */
 
 enum err meta_block_stage(struct io *io, struct meta_client *client, uint64_t bucket_id,
-                          const struct lease *lease, const struct block_ref *ref, uint64_t *intent)
+                          struct slice key, const struct lease *lease, const struct block_ref *ref,
+                          uint64_t *intent)
 {
+    (void)key; /* the root owns every key */
     if (lease->volume != ref->id.volume || ref->bytes == 0 || ref->bytes > META_BLOCK_BYTES_MAX)
         return FAIL(ERR_INVALID, "invalid staged block bytes=%u", ref->bytes);
     struct command command = {
@@ -88,14 +90,18 @@ enum err meta_block_stage(struct io *io, struct meta_client *client, uint64_t bu
     return OK;
 }
 
-enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t intent)
+enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                          struct slice key, uint64_t intent)
 {
+    (void)bucket_id, (void)key;
     struct command command = {.type = COMMAND_INTENT_DROP, .intent = intent};
     return client_command(io, client, &command);
 }
 
-enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t intent)
+enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                           struct slice key, uint64_t intent)
 {
+    (void)bucket_id, (void)key;
     struct command command = {.type = COMMAND_INTENT_RENEW, .intent = intent};
     return client_command(io, client, &command);
 }

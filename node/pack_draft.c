@@ -58,8 +58,8 @@ static enum err write_block(struct io *io, struct pack_draft *draft)
     TRY(block_writer_finish(io, writer, &draft->block, &lease));
     if (draft->block.missing != 0)
         return FAIL(ERR_FENCED, "the pack lacks shards");
-    return meta_block_stage(io, draft->meta, draft->bucket->id, &lease, &draft->block,
-                            &draft->intent);
+    return meta_block_stage(io, draft->meta, draft->bucket->id, draft->members[0].key, &lease,
+                            &draft->block, &draft->intent);
 }
 
 /* The metadata compares these checksums with the bytes that it is about to release. Taking them
@@ -110,7 +110,8 @@ enum err pack_draft_commit(struct io *io, const struct pack_draft *draft)
 void pack_draft_reset(struct io *io, struct pack_draft *draft)
 {
     if (draft->intent != 0)
-        (void)meta_intent_drop(io, draft->meta, draft->intent); /* or it expires */
+        (void)meta_intent_drop(io, draft->meta, draft->bucket->id, draft->members[0].key,
+                               draft->intent); /* or it expires */
     for (uint32_t i = 0; i < draft->count; i++)
         mem_free(draft->keys[i]);
     mem_free((void *)draft->keys);

@@ -105,8 +105,8 @@ static enum s3_error block_stage(struct io *io, struct object_writer *writer)
     while (writer->staged_count < writer->block_count) {
         uint32_t i = writer->staged_count;
         TRY(s3_error_from(meta_block_stage(io, writer->context->gateway->options.meta,
-                                           writer->context->bucket.id, &writer->leases[i],
-                                           &writer->blocks[i], &writer->intent),
+                                           writer->context->bucket.id, writer->key,
+                                           &writer->leases[i], &writer->blocks[i], &writer->intent),
                           "block stage"));
         writer->staged_count++;
         writer->renewed_ns = io_now_ns(io);
@@ -120,7 +120,8 @@ static enum s3_error intent_renew(struct io *io, struct object_writer *writer)
 {
     if (writer->intent == 0 || io_now_ns(io) - writer->renewed_ns < INTENT_RENEW_NS)
         return S3_OK;
-    enum err err = meta_intent_renew(io, writer->context->gateway->options.meta, writer->intent);
+    enum err err = meta_intent_renew(io, writer->context->gateway->options.meta,
+                                     writer->context->bucket.id, writer->key, writer->intent);
     if (err == ERR_STALE_EPOCH)
         return s3_error_from(err, "intent renewal");
     if (err == OK)

@@ -19,7 +19,7 @@ static enum err run_probe(struct lane *lane, struct state *state, void *query)
     return OK;
 }
 
-const struct query_type probe_query = {.run = run_probe};
+const struct query_type probe_query = {.is_group_local = true, .run = run_probe};
 
 /* The numbers travel between hosts: never reuse one. */
 static const struct query_type *const types[] = {
@@ -93,6 +93,12 @@ enum err query_decode_result(const struct query_type *type, void *query, struct 
 
 /* --- answering --- */
 
+enum err query_run(struct lane *lane, struct state *state, const struct query_type *type,
+                   void *query)
+{
+    return type->run(lane, state, query);
+}
+
 void decoded_query_deinit(struct decoded_query *decoded)
 {
     if (decoded->query != NULL && decoded->type->release != NULL)
@@ -119,7 +125,7 @@ enum err query_decode(struct slice request, struct decoded_query *decoded)
 enum err query_answer(struct lane *lane, struct state *state, void *query)
 {
     struct decoded_query *decoded = query;
-    TRY(decoded->type->run(lane, state, decoded->query));
+    TRY(query_run(lane, state, decoded->type, decoded->query));
     struct codec codec = codec_writer(&decoded->result);
     if (decoded->type->results != NULL)
         decoded->type->results(&codec, decoded->query);

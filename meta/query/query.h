@@ -12,6 +12,7 @@
 #pragma once
 #include "codec.h"
 #include "meta/backup.h"
+#include "meta/key_range.h"
 #include "state.h"
 
 enum { QUERY_REQUEST_BYTES_MAX = 2 << 20 };
@@ -24,6 +25,14 @@ struct query_type {
     size_t bytes; /* of the struct */
     /* It always needs a lane. It also travels alone, so that it delays no point read. */
     bool is_scan;
+    /* Which groups answer it. At most one of these three is set; with none, only the root does. */
+    /* The owner of this position. Any other group returns ERR_MOVED. */
+    struct key_position (*position)(const void *query);
+    /* It covers many keys or blocks: each group answers for its range, if that ends where the
+     * caller expects (client_query_in). The bounds do not change while `run` succeeds. */
+    bool is_swept;
+    /* Each group answers about state of its own, such as its free list (client_query_at). */
+    bool is_group_local;
     /* Must be safe on all arguments that `arguments` accepts. */
     meta_read_fn *run;
     /* Each walks in both directions (base/codec.h), and is NULL if there are no such fields.
@@ -46,6 +55,10 @@ enum err query_decode_result(const struct query_type *type, void *query, struct 
 
 /* --- answering --- */
 
+/* Run a query, if this group is the one to answer it. ERR_MOVED. */
+enum err query_run(struct lane *lane, struct state *state, const struct query_type *type,
+                   void *query);
+
 /* The type with this number, or NULL. */
 const struct query_type *query_type_of(uint8_t kind);
 
@@ -62,7 +75,7 @@ enum err query_decode(struct slice request, struct decoded_query *decoded);
 /* Run a struct decoded_query and encode its result. */
 meta_read_fn query_answer;
 
-/* Equivalent to `type->run`, but through all four encoding steps. */
+/* Equivalent to query_run, but through all four encoding steps. */
 enum err query_run_encoded(struct lane *lane, struct state *state, const struct query_type *type,
                            void *query);
 

@@ -375,15 +375,19 @@ enum err meta_lease_close_volume(struct io *io, struct meta_client *client, uint
 enum err meta_lease_close_stale(struct io *io, struct meta_client *client, uint64_t holder,
                                 uint64_t boot);
 
-/* Keep a finished block of an object still being written. `*intent` 0 makes a new intent.
+/* Keep a finished block of an object still being written. `*intent` 0 makes a new intent, which
+ * belongs to the key range of the object: all calls for it must name the same bucket and key.
  * Dropped 15 minutes of Tick time after its last stage or renewal. ERR_STALE_EPOCH: lease closed
  * or intent gone. */
 enum err meta_block_stage(struct io *io, struct meta_client *client, uint64_t bucket_id,
-                          const struct lease *lease, const struct block_ref *ref, uint64_t *intent);
+                          struct slice key, const struct lease *lease, const struct block_ref *ref,
+                          uint64_t *intent);
 /* The object is still being written. ERR_STALE_EPOCH: the intent is gone. */
-enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t intent);
+enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                           struct slice key, uint64_t intent);
 /* Give staged blocks up now. OK when the intent is gone already. */
-enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t intent);
+enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                          struct slice key, uint64_t intent);
 
 struct free_entry {
     uint64_t position;

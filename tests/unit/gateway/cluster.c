@@ -469,24 +469,32 @@ enum err meta_version_delete(struct io *io, struct meta_client *client, uint64_t
 }
 
 enum err meta_block_stage(struct io *io, struct meta_client *client, uint64_t bucket_id,
-                          const struct lease *lease, const struct block_ref *ref, uint64_t *intent)
+                          struct slice key, const struct lease *lease, const struct block_ref *ref,
+                          uint64_t *intent)
 {
     (void)bucket_id;
+    assert_true(key.bytes > 0);
     assert_int_equal(lease->volume, ref->id.volume);
     if (*intent == 0)
         *intent = ++client->cluster->intents;
     return io_yield(io);
 }
 
-enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t intent)
+enum err meta_intent_renew(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                           struct slice key, uint64_t intent)
 {
+    (void)bucket_id;
+    assert_true(key.bytes > 0);
     assert_true(intent > 0 && intent <= client->cluster->intents);
     return io_yield(io);
 }
 
-enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t intent)
+enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                          struct slice key, uint64_t intent)
 {
     (void)io;
+    (void)bucket_id;
+    assert_true(key.bytes > 0);
     assert_true(intent > 0 && intent <= client->cluster->intents);
     client->cluster->intents_dropped++;
     return OK;

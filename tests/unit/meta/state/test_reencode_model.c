@@ -288,13 +288,16 @@ static void commit_block(struct model *model, struct block *block)
                              .intent = block->intent};
     struct object_written written;
     if (block->intent == 0 && draw(model, 3) == 0) {
-        block->referrers += meta_block_stage(NULL, world->client, world->bucket_id, &block->lease,
-                                             &block->ref, &block->intent) == OK;
+        block->referrers +=
+            meta_block_stage(NULL, world->client, world->bucket_id, SLICE_LITERAL("key"),
+                             &block->lease, &block->ref, &block->intent) == OK;
         block->uncommitted = block->intent != 0;
         return;
     }
     if (block->intent != 0 && draw(model, 4) == 0)
-        assert_int_equal(meta_intent_drop(NULL, world->client, block->intent), OK);
+        assert_int_equal(meta_intent_drop(NULL, world->client, world->bucket_id,
+                                          SLICE_LITERAL("key"), block->intent),
+                         OK);
     else if (meta_object_put(NULL, world->client, &put, &written) == OK)
         set_object(model, key, block);
     block->referrers -= block->intent != 0;

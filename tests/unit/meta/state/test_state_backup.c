@@ -24,11 +24,12 @@ static struct block_id free_blocks(struct world *world, unsigned count)
     uint64_t intent = 0;
     for (unsigned i = 0; i < count; i++) {
         ref = block_next(world, 100);
-        assert_int_equal(
-            meta_block_stage(NULL, world->client, world->bucket_id, &world->lease, &ref, &intent),
-            OK);
+        assert_int_equal(meta_block_stage(NULL, world->client, world->bucket_id,
+                                          SLICE_LITERAL("key"), &world->lease, &ref, &intent),
+                         OK);
     }
-    assert_int_equal(meta_intent_drop(NULL, world->client, intent), OK);
+    assert_int_equal(
+        meta_intent_drop(NULL, world->client, world->bucket_id, SLICE_LITERAL("key"), intent), OK);
     return ref.id;
 }
 

@@ -411,7 +411,8 @@ static void do_stage(struct model *model, uint32_t bucket)
         return;
     uint32_t index = block_new(model);
     assert_int_equal(meta_block_stage(NULL, model->world.client, model->buckets[intent->bucket],
-                                      &model->lease, &model->blocks[index].ref, &intent->id),
+                                      model->keys[0], &model->lease, &model->blocks[index].ref,
+                                      &intent->id),
                      OK);
     model->blocks[index].used = true;
     intent->blocks.indexes[intent->blocks.count++] = index;
@@ -420,7 +421,9 @@ static void do_stage(struct model *model, uint32_t bucket)
 static void do_drop(struct model *model)
 {
     struct model_intent *intent = &model->intents[pick(model, INTENTS)];
-    assert_int_equal(meta_intent_drop(NULL, model->world.client, intent->id), OK);
+    assert_int_equal(meta_intent_drop(NULL, model->world.client, model->buckets[intent->bucket],
+                                      model->keys[0], intent->id),
+                     OK);
     intent->id = 0;
 }
 
@@ -475,7 +478,9 @@ static void do_bucket(struct model *model, uint32_t bucket)
     for (uint32_t i = 0; i < INTENTS; i++) {
         if (model->intents[i].bucket != bucket)
             continue;
-        assert_int_equal(meta_intent_drop(NULL, model->world.client, model->intents[i].id), OK);
+        assert_int_equal(meta_intent_drop(NULL, model->world.client, model->buckets[bucket],
+                                          model->keys[0], model->intents[i].id),
+                         OK);
         model->intents[i].id = 0;
     }
 }

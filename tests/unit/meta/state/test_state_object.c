@@ -171,8 +171,9 @@ static void blocks_are_accepted_under_their_open_lease_only(void **unused)
     uint64_t intent = 0;
     struct block_ref staged = block_next(&world, 10);
     assert_int_equal(put_blocks(&world, "live", &live, &closed, 1, 0), OK);
-    assert_int_equal(
-        meta_block_stage(NULL, world.client, world.bucket_id, &closed, &staged, &intent), OK);
+    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                      &closed, &staged, &intent),
+                     OK);
     assert_int_equal(put_blocks(&world, "again", &live, &closed, 1, 0), ERR_STALE_EPOCH);
     assert_int_equal(status_of(&world, late.id), BLOCK_UNKNOWN);
 
@@ -182,7 +183,8 @@ static void blocks_are_accepted_under_their_open_lease_only(void **unused)
     assert_int_equal(status_of(&world, late.id), BLOCK_NEVER);
     assert_int_equal(put_blocks(&world, "late", &late, &closed, 1, 0), ERR_STALE_EPOCH);
     uint64_t other = 0;
-    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, &closed, &late, &other),
+    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                      &closed, &late, &other),
                      ERR_STALE_EPOCH);
 
     struct block_ref last = {.id = {closed.volume, closed.to - 1}, .bytes = 1};
@@ -304,13 +306,15 @@ static void an_intent_that_is_not_renewed_is_dropped(void **unused)
     uint64_t intent = 0;
     struct block_ref refs[2] = {block_next(&world, 5), block_next(&world, 5)};
     struct lease leases[2] = {world.lease, world.lease};
-    assert_int_equal(
-        meta_block_stage(NULL, world.client, world.bucket_id, &leases[0], &refs[0], &intent), OK);
+    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                      &leases[0], &refs[0], &intent),
+                     OK);
     for (unsigned i = 0; i < 80; i++) /* 800 s */
         server_tick(world.server, 10000);
     server_open_session(world.server);
-    assert_int_equal(
-        meta_block_stage(NULL, world.client, world.bucket_id, &leases[1], &refs[1], &intent), OK);
+    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                      &leases[1], &refs[1], &intent),
+                     OK);
     for (unsigned i = 0; i < 80; i++)
         server_tick(world.server, 10000);
     assert_int_equal(status_of(&world, refs[0].id), BLOCK_LIVE);
@@ -321,10 +325,11 @@ static void an_intent_that_is_not_renewed_is_dropped(void **unused)
     assert_int_equal(free_count(&world), 2);
     /* Its blocks are free now: they must not come back, although their lease is open. */
     assert_int_equal(put_blocks(&world, "late", refs, leases, 2, intent), ERR_STALE_EPOCH);
+    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                      &leases[1], &refs[1], &intent),
+                     ERR_STALE_EPOCH);
     assert_int_equal(
-        meta_block_stage(NULL, world.client, world.bucket_id, &leases[1], &refs[1], &intent),
-        ERR_STALE_EPOCH);
-    assert_int_equal(meta_intent_drop(NULL, world.client, intent), OK);
+        meta_intent_drop(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"), intent), OK);
     world_deinit(&world);
 }
 
@@ -335,18 +340,23 @@ static void a_renewed_intent_lasts(void **unused)
     world_init(&world);
     uint64_t intent = 0;
     struct block_ref ref = block_next(&world, 5);
-    assert_int_equal(
-        meta_block_stage(NULL, world.client, world.bucket_id, &world.lease, &ref, &intent), OK);
+    assert_int_equal(meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                      &world.lease, &ref, &intent),
+                     OK);
     for (unsigned i = 0; i < 300; i++) {
         server_tick(world.server, 10000);
         if (i % 60 == 59) { /* 600 s */
             server_open_session(world.server);
-            assert_int_equal(meta_intent_renew(NULL, world.client, intent), OK);
+            assert_int_equal(meta_intent_renew(NULL, world.client, world.bucket_id,
+                                               SLICE_LITERAL("key"), intent),
+                             OK);
         }
     }
     assert_int_equal(put_blocks(&world, "slow", &ref, &world.lease, 1, intent), OK);
     assert_int_equal(free_count(&world), 0);
-    assert_int_equal(meta_intent_renew(NULL, world.client, intent), ERR_STALE_EPOCH);
+    assert_int_equal(
+        meta_intent_renew(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"), intent),
+        ERR_STALE_EPOCH);
     world_deinit(&world);
 }
 
@@ -361,8 +371,8 @@ static void an_intent_holds_as_many_blocks_as_an_object(void **unused)
     for (uint32_t i = 0; i <= META_OBJECT_BLOCKS_MAX; i++) {
         refs[i] = block_next(&world, META_BLOCK_BYTES_MAX);
         leases[i] = world.lease;
-        enum err err =
-            meta_block_stage(NULL, world.client, world.bucket_id, &leases[i], &refs[i], &intent);
+        enum err err = meta_block_stage(NULL, world.client, world.bucket_id, SLICE_LITERAL("key"),
+                                        &leases[i], &refs[i], &intent);
         assert_int_equal(err, i < META_OBJECT_BLOCKS_MAX ? OK : ERR_LIMIT);
     }
     assert_int_equal(put_blocks(&world, "big", refs, leases, META_OBJECT_BLOCKS_MAX, intent), OK);

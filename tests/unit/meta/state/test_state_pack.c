@@ -164,14 +164,15 @@ static bool prepare(struct world *world, bool repack, uint32_t missing, struct d
     struct block_ref block = block_next(world, bytes);
     block.missing = missing;
     commit->block = block.id;
-    EXPECT_OK(meta_block_stage(NULL, world->client, world->bucket_id, &world->lease, &block,
-                               &commit->intent));
+    EXPECT_OK(meta_block_stage(NULL, world->client, world->bucket_id, SLICE_LITERAL("key"),
+                               &world->lease, &block, &commit->intent));
     return true;
 }
 
 static void drop_intent(struct world *world, const struct draft *draft)
 {
-    EXPECT_OK(meta_intent_drop(NULL, world->client, draft->commit.intent));
+    EXPECT_OK(meta_intent_drop(NULL, world->client, world->bucket_id, SLICE_LITERAL("key"),
+                               draft->commit.intent));
 }
 
 static void pack_all(struct world *world, bool repack)

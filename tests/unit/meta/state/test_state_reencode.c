@@ -49,8 +49,9 @@ static uint64_t prepare(struct world *world)
     world_init(world);
     struct block_ref ref = block_next(world, 100);
     uint64_t intent = 0;
-    assert_int_equal(
-        meta_block_stage(NULL, world->client, world->bucket_id, &world->lease, &ref, &intent), OK);
+    assert_int_equal(meta_block_stage(NULL, world->client, world->bucket_id, SLICE_LITERAL("key"),
+                                      &world->lease, &ref, &intent),
+                     OK);
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_7), OK);
     assert_int_equal(meta_volume_seal(NULL, world->client, world->volume.id, &world->volume), OK);
     assert_int_equal(meta_lease_close(NULL, world->client, &world->lease), OK);

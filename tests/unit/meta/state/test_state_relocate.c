@@ -133,7 +133,7 @@ static void prepare(struct world *world, const struct object *object, uint8_t da
         struct block_ref ref = block_next(world, extents->extents[i].ref.bytes);
         ref.hash = extents->extents[i].ref.hash;
         ref.hash.bytes[5] += damage;
-        EXPECT_OK(meta_block_stage(NULL, world->client, world->bucket_id, &world->lease, &ref,
+        EXPECT_OK(meta_block_stage(NULL, world->client, world->bucket_id, KEY, &world->lease, &ref,
                                    &command->intent));
         move->ids[command->block_count++] = ref.id;
         if (object->layout == LAYOUT_PARTS && i % 2 == 1) {
@@ -162,7 +162,7 @@ static void expect_move_beside_a_copy(struct world *world, uint32_t block_count)
     prepare(world, before, 0, &move);
     EXPECT_OK(meta_relocate(NULL, world->client, &move.command));
     assert_int_equal(meta_relocate(NULL, world->client, &move.command), ERR_PRECONDITION);
-    EXPECT_OK(meta_intent_drop(NULL, world->client, move.command.intent));
+    EXPECT_OK(meta_intent_drop(NULL, world->client, world->bucket_id, KEY, move.command.intent));
     assert_int_equal(live_block_count(world), 2 * block_count);
     assert_int_equal(copy(world, before->stamp, STORAGE_CLASS_STANDARD), ERR_STALE);
 
@@ -237,7 +237,7 @@ static enum err run_race(struct world *world, enum race race, uint64_t intent)
     case RACE_COUNT:
         break;
     }
-    EXPECT_OK(meta_intent_drop(NULL, world->client, intent));
+    EXPECT_OK(meta_intent_drop(NULL, world->client, world->bucket_id, KEY, intent));
     return ERR_STALE_EPOCH;
 }
 
@@ -256,7 +256,8 @@ static void a_move_that_loses_a_race_leaves_nothing(void **state)
         prepare(world, before, 0, &move);
         enum err expected = run_race(world, race, move.command.intent);
         assert_int_equal(meta_relocate(NULL, world->client, &move.command), expected);
-        EXPECT_OK(meta_intent_drop(NULL, world->client, move.command.intent));
+        EXPECT_OK(
+            meta_intent_drop(NULL, world->client, world->bucket_id, KEY, move.command.intent));
         assert_int_equal(live_block_count(world), race == DELETE ? 0 : 2);
         AUTO(object) after = race == DELETE ? NULL : find(world, KEY);
         assert_true(after == NULL || after->storage_class == STORAGE_CLASS_STANDARD);

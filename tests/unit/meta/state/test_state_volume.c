@@ -264,8 +264,9 @@ static void a_block_counts_once_from_its_staging_to_its_last_referrer(void **sta
     struct block_ref kept = block_next(world, 100);
     struct block_ref dropped = block_next(world, 30);
     uint64_t intent = 0;
-    MUST(meta_block_stage, world->bucket_id, &world->lease, &kept, &intent);
-    MUST(meta_block_stage, world->bucket_id, &world->lease, &dropped, &intent);
+    MUST(meta_block_stage, world->bucket_id, SLICE_LITERAL("key"), &world->lease, &kept, &intent);
+    MUST(meta_block_stage, world->bucket_id, SLICE_LITERAL("key"), &world->lease, &dropped,
+         &intent);
     assert_int_equal(size_of(world, all).bytes, 130);
     struct object_put object = {.bucket_id = world->bucket_id,
                                 .key = SLICE_LITERAL("key"),

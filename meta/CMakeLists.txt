@@ -23,5 +23,6 @@ shale_library(meta
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c
+            client_directory.c client_split.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

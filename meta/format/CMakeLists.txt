@@ -1,5 +1,5 @@
 # Encodings of log entries and state rows.
 shale_module(meta_format
     SOURCES backup_rows.c chunks.c codec.c entry.c event_rows.c incarnation.c rows.c storage_class.c
-            types.c usage_rows.c
+            command_scope.c split_rows.c types.c usage_rows.c
     EXPORTS meta_headers)

@@ -611,9 +611,27 @@ static void walk_fields(struct codec *codec, struct command *command)
         walk_config(codec, &command->config);
         return;
     case COMMAND_BLOCK_STAGE:
+    case COMMAND_BLOCK_STAGE_KEYED:
         codec_number(codec, &command->stage.bucket_id, UINT64_MAX);
         codec_number(codec, &command->stage.intent, UINT64_MAX);
         walk_use(codec, &command->stage.use);
+        if (command->type == COMMAND_BLOCK_STAGE_KEYED)
+            walk_key(codec, &command->stage.key);
+        return;
+    case COMMAND_INTENT_DROP_KEYED:
+    case COMMAND_INTENT_RENEW_KEYED:
+        codec_number(codec, &command->keyed_intent.bucket_id, UINT64_MAX);
+        walk_key(codec, &command->keyed_intent.key);
+        codec_number(codec, &command->keyed_intent.intent, UINT64_MAX);
+        return;
+    case COMMAND_SPLIT_BEGIN:
+    case COMMAND_SPLIT_COMMIT:
+    case COMMAND_SPLIT:
+    case COMMAND_SPLIT_END:
+        codec_command_split(codec, &command->split);
+        return;
+    case COMMAND_RANGE_HINT:
+        codec_command_hint(codec, &command->hint);
         return;
     case COMMAND_INTENT_DROP:
     case COMMAND_INTENT_RENEW:
@@ -650,6 +668,7 @@ static void walk_fields(struct codec *codec, struct command *command)
         walk_pack(codec, command);
         return;
     case COMMAND_PACK_QUEUE_BUILD:
+    case COMMAND_CLEANUP:
     case COMMAND_EXPAND:
     case COMMAND_USAGE_COUNT:
         return;
@@ -671,7 +690,7 @@ static void walk_type(struct codec *codec, struct command *command)
     codec_event_origin(codec, &command->origin);
 }
 
-/* Every type is below 128, and therefore takes one byte. */
+/* The first byte of a varint below 256 is the number itself. */
 unsigned command_peek_type(struct slice bytes)
 {
     size_t at = bytes.bytes > 1 && bytes.data[1] == COMMAND_WITH_ORIGIN ? 2 : 1;

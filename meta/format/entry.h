@@ -18,6 +18,7 @@
 #include "meta/relocate.h"
 #include "meta/rewrap.h"
 #include "rows.h"
+#include "split_rows.h"
 
 enum {
     ENTRY_VERSION = 1,
@@ -74,8 +75,11 @@ enum command_type {
     COMMAND_VOLUME_RETIRE = 36,
     COMMAND_VOLUME_REMOVE = 37,
     COMMAND_VOLUME_CREATE_IN_CLASS = 38,
-    COMMAND_HOST_STOP = 43,    /* feature level 7 */
-    COMMAND_HOST_REMOVE = 44,  /* feature level 7 */
+    COMMAND_HOST_STOP = 43,   /* feature level 7 */
+    COMMAND_HOST_REMOVE = 44, /* feature level 7 */
+    COMMAND_SPLIT_BEGIN = 45, /* 45 to 47 change the directory; feature level 10 */
+    COMMAND_SPLIT_COMMIT = 46,
+    COMMAND_RANGE_HINT = 47,
     COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
     COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
     COMMAND_OBJECT_PUT = 66,
@@ -127,6 +131,13 @@ enum command_type {
     COMMAND_EVENT_ACCESS = 116,
     COMMAND_PACK_QUEUE_BUILD = 117, /* a bounded step; feature level 9 */
     COMMAND_PACK_COMMIT = 118,      /* feature level 9 */
+    /* 73, 74 and 78 with the key that the intent belongs to; 119 to 124: feature level 10 */
+    COMMAND_BLOCK_STAGE_KEYED = 119,
+    COMMAND_INTENT_DROP_KEYED = 120,
+    COMMAND_INTENT_RENEW_KEYED = 121,
+    COMMAND_SPLIT = 122,
+    COMMAND_SPLIT_END = 123,
+    COMMAND_CLEANUP = 124, /* a bounded step */
 };
 
 /* Feature level 8: any command with the origin of its event. It is decoded as that command:
@@ -279,6 +290,12 @@ struct command_complete {
 struct command_stage {
     uint64_t bucket_id, intent;
     struct block_use use;
+    struct slice key; /* COMMAND_BLOCK_STAGE_KEYED */
+};
+struct command_intent {
+    uint64_t bucket_id;
+    struct slice key;
+    uint64_t intent;
 };
 enum holds_action { HOLDS_RELEASE = 0, HOLDS_ENABLE = 1, HOLDS_DISABLE = 2 };
 struct command_holds {
@@ -339,6 +356,9 @@ struct command {
         struct command_complete complete;
         struct command_stage stage;
         uint64_t intent;
+        struct command_intent keyed_intent;
+        struct command_split split;
+        struct command_hint hint;
         struct command_free_done free_done;
         struct command_holds holds;
         struct command_rewrap rewrap;

@@ -382,11 +382,16 @@ static void walk_intent_row(struct codec *codec, struct intent_row *row)
     codec_number(codec, &row->bucket_id, UINT64_MAX);
     codec_number(codec, &row->renewed_ms, UINT64_MAX);
     CODEC_NUMBER(codec, row->block_count, META_OBJECT_BLOCKS_MAX);
+    if (!continues(codec, row->key[0] != '\0'))
+        return;
+    codec_text(codec, row->key, sizeof row->key);
+    if (row->key[0] == '\0')
+        codec_fail(codec);
 }
 
 static void walk_job_row(struct codec *codec, struct job_row *row)
 {
-    CODEC_NUMBER(codec, row->kind, JOB_UPLOADS);
+    CODEC_NUMBER(codec, row->kind, JOB_FOREIGN_PARTS);
     codec_number(codec, &row->id, UINT64_MAX);
     CODEC_NUMBER(codec, row->cursor, META_PARTS_MAX);
     codec_slice(codec, &row->kept, META_PARTS_MAX / 8 + 1);

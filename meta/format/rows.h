@@ -21,6 +21,8 @@ enum row_table {
     TABLE_MEMBERSHIP = 0x02,
     TABLE_SESSION = 0x03,
     TABLE_RESULT = 0x04,
+    TABLE_BOUNDS = 0x05, /* split_rows.h, as is the next */
+    TABLE_CLEANUP = 0x06,
     /* cluster */
     TABLE_BUCKET_NAME = 0x10,
     TABLE_IDENTITY = 0x11,
@@ -33,6 +35,8 @@ enum row_table {
     TABLE_SETTING = 0x18,
     TABLE_VOLUME_REMOVED = 0x1a, /* state_volume.c */
     TABLE_RANGE = 0x1b,          /* which volume stores a re-encoded block (state_range.h) */
+    TABLE_DIRECTORY = 0x20,      /* split_rows.h, as is the next */
+    TABLE_DIRECTORY_HEAD = 0x21,
     /* objects */
     TABLE_BUCKET = 0x40,
     TABLE_BUCKET_CONFIG = 0x41,
@@ -62,6 +66,8 @@ enum row_table {
     TABLE_PACK_QUEUE = 0x59,
     TABLE_PACK = 0x5a,
     TABLE_REPACK_QUEUE = 0x5b,
+    TABLE_SHARED_BLOCK = 0x5c, /* sharing.h, as is the next */
+    TABLE_SHARED_MANIFEST = 0x5d,
 };
 
 enum {
@@ -256,11 +262,13 @@ struct intent_row {
     uint64_t bucket_id;
     uint64_t renewed_ms; /* Tick time of the last stage */
     uint32_t block_count;
+    char key[META_KEY_BYTES_MAX + 1]; /* its owner owns the intent; empty below feature level 10 */
 };
 enum job_kind {
-    JOB_PARTS = 1,    /* free all parts and the manifest of upload `id` */
-    JOB_LEFTOVER = 2, /* free the parts of upload `id` that are not in `kept` */
-    JOB_UPLOADS = 3,  /* abort all uploads of bucket `id` */
+    JOB_PARTS = 1,         /* free all parts and the manifest of upload `id` */
+    JOB_LEFTOVER = 2,      /* free the parts of upload `id` that are not in `kept` */
+    JOB_UPLOADS = 3,       /* abort all uploads of bucket `id` */
+    JOB_FOREIGN_PARTS = 4, /* JOB_PARTS, but the blocks belong to another group and are not freed */
 };
 struct job_row {
     enum job_kind kind;

@@ -8,6 +8,7 @@
 #include "query_event.h"
 #include "query_object.h"
 #include "query_pack.h"
+#include "query_split.h"
 #include "query_usage.h"
 #include "query_volume.h"
 
@@ -50,6 +51,8 @@ static const struct query_type *const types[] = {
     [73] = &event_queue_query,    [74] = &event_feed_query,
 
     [90] = &pack_queue_query,
+
+    [100] = &bounds_query,        [101] = &directory_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

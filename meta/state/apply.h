@@ -145,6 +145,11 @@ enum err apply_intent_renew(struct change *change, uint64_t intent);
 enum err apply_lease_refuse(struct change *change, const struct command_lease *command);
 enum err apply_blocks_repaired(struct change *change, const struct command_repaired *command);
 enum err apply_free_done(struct change *change, const struct command_free_done *command);
+bool intent_is_owned(const struct change *change, const struct intent_row *row);
+/* ERR_STALE_EPOCH: the intent is gone, or is foreign. */
+enum err intent_read(struct change *change, uint64_t intent, struct intent_row *out_row);
+/* The intent ends, and with it its claim on the blocks that are still its own. */
+enum err intent_end(struct change *change, uint64_t intent);
 /* Drop a bounded number of intents that were not renewed for INTENT_IDLE_MS. */
 enum err intents_expire(struct change *change);
 
@@ -170,6 +175,10 @@ void blocks_encode(struct bytes *out, const struct command_put *command);
 /* --- state_job.c --- */
 enum err apply_expand(struct change *change);
 enum err job_add(struct change *change, const struct job_row *job);
+/* One step of the first job. ERR_NOT_FOUND: there is none at a position up to `through`. */
+enum err job_run_first(struct change *change, uint64_t through);
+/* The last referrer of the parts under `id` has been dropped. */
+enum err job_release_parts(struct change *change, uint64_t id);
 
 static inline uint64_t change_stamp(struct change *change)
 {

@@ -11,6 +11,7 @@
 #include "rows.h"
 #include "usage_rows.h"
 
+struct bounds;
 struct hasher;
 
 /* Buckets that the store has as open, in memory for the next entries; 0: none. Affects no verdict:
@@ -51,11 +52,20 @@ struct change_usage {
     struct usage_row row;
 };
 
+/* Whose referrers the entry is dropping at the moment (sharing.h). */
+enum drop_mode {
+    DROP_OWN,
+    DROP_SHARED,  /* its own, of blocks that another group may refer to */
+    DROP_FOREIGN, /* copies that a split has left behind */
+};
+
 struct change {
     struct lane *lane;
     struct kv *kv;
     struct open_buckets *open_buckets;
     struct unwritten_run *unwritten; /* UNWRITTEN_RUNS_MAX */
+    const struct bounds *bounds;     /* before the entry; split_rows.h */
+    enum drop_mode drop_mode;
     enum err broken;
     bool keep; /* the writes stand although the verdict is an error */
     /* sorted by key; each row is one allocation */

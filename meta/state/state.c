@@ -14,11 +14,18 @@
 #include "state_reencode.h"
 #include "state_removal.h"
 #include "state_rewrap.h"
+#include "state_split.h"
 #include "state_usage.h"
 #include "state_volume.h"
 #include "volume_feed.h"
 #include <assert.h>
 #include <inttypes.h>
+
+/* Readers take no lock, so former bounds stay allocated. There are three for each split. */
+struct bounds_version {
+    struct bounds bounds;
+    struct bounds_version *former;
+};
 
 struct state {
     struct kv *kv;
@@ -32,6 +39,7 @@ struct state {
     struct event_feed event_feed;
     struct bytes membership;
     _Atomic uint64_t catalog_index;
+    _Atomic(struct bounds_version *) bounds; /* NULL: bounds_whole */
     enum err stopped; /* after a trouble of the store: its contents are not known any more */
 };
 
@@ -62,6 +70,19 @@ static enum err load_membership(struct lane *lane, struct state *state)
     return OK;
 }
 
+static enum err load_bounds(struct lane *lane, struct state *state)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_table(TABLE_BOUNDS);
+    enum err err = kv_get(lane, state->kv, row_key_slice(&key), &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    struct bounds_version version = {.former = atomic_load(&state->bounds)};
+    TRY(bounds_decode(bytes_slice(&value), &version.bounds));
+    atomic_store(&state->bounds, mem_copy(&version, sizeof version));
+    return OK;
+}
+
 static enum err load_config_kinds(struct lane *lane, struct state *state)
 {
     struct row_key configs = row_key_table(TABLE_BUCKET_CONFIG);
@@ -85,6 +106,7 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
     volume_feed_init(&state->volume_feed, state->applied.index);
     event_feed_init(&state->event_feed, state->applied.index);
     TRY(load_membership(lane, state));
+    TRY(load_bounds(lane, state));
     TRY(load_config_kinds(lane, state));
     bool any_quota = false;
     TRY(state_usage_find_any_quota(lane, state, &any_quota));
@@ -102,6 +124,11 @@ void state_free(struct state *state)
     sessions_deinit(&state->sessions);
     event_feed_deinit(&state->event_feed);
     bytes_deinit(&state->membership);
+    for (struct bounds_version *version = atomic_load(&state->bounds); version != NULL;) {
+        struct bounds_version *former = version->former;
+        mem_free(version);
+        version = former;
+    }
     mem_free(state);
 }
 
@@ -123,6 +150,12 @@ bool state_any_quota(struct state *state)
 uint64_t state_catalog_index(struct state *state)
 {
     return atomic_load(&state->catalog_index);
+}
+
+const struct bounds *state_bounds(struct state *state)
+{
+    const struct bounds_version *version = atomic_load(&state->bounds);
+    return version == NULL ? &bounds_whole : &version->bounds;
 }
 
 struct bucket_cache *state_bucket_cache(struct state *state)
@@ -166,6 +199,7 @@ static struct change change_begin(struct lane *lane, struct state *state, uint64
                             .kv = state->kv,
                             .open_buckets = &state->open_buckets,
                             .unwritten = state->unwritten,
+                            .bounds = state_bounds(state),
                             .index = index,
                             .applied = state->applied};
     change.applied.index = index;
@@ -198,6 +232,8 @@ static enum err change_commit(struct state *state, struct change *change)
     TRY(kv_write(change->lane, state->kv, state->batch)); /* failed: the cache stays shut */
     if (has_buckets)
         bucket_cache_write_end(&state->buckets);
+    if (change_has_table(change, TABLE_BOUNDS))
+        TRY(load_bounds(change->lane, state));
     volume_feed_note(&state->volume_feed, change);
     if (change->event.type != EVENT_NONE)
         event_feed_note(&state->event_feed, &change->event);
@@ -208,6 +244,7 @@ static enum err change_commit(struct state *state, struct change *change)
 static enum err apply_verdict(struct change *change, const struct command *command,
                               struct result *result)
 {
+    TRY(bounds_check_command(change, command));
     TRY(removal_check_command(change, command));
     switch (command->type) {
     case COMMAND_OPEN_SESSION:
@@ -299,11 +336,28 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     case COMMAND_UPLOAD_ABORT:
         return apply_upload_abort(change, &command->upload);
     case COMMAND_BLOCK_STAGE:
+    case COMMAND_BLOCK_STAGE_KEYED:
         return apply_block_stage(change, &command->stage, result);
     case COMMAND_INTENT_DROP:
         return apply_intent_drop(change, command->intent);
     case COMMAND_INTENT_RENEW:
         return apply_intent_renew(change, command->intent);
+    case COMMAND_INTENT_DROP_KEYED:
+        return apply_intent_drop(change, command->keyed_intent.intent);
+    case COMMAND_INTENT_RENEW_KEYED:
+        return apply_intent_renew(change, command->keyed_intent.intent);
+    case COMMAND_SPLIT_BEGIN:
+        return apply_split_begin(change, &command->split, result);
+    case COMMAND_SPLIT_COMMIT:
+        return apply_split_commit(change, &command->split);
+    case COMMAND_RANGE_HINT:
+        return apply_range_hint(change, &command->hint);
+    case COMMAND_SPLIT:
+        return apply_split(change, &command->split);
+    case COMMAND_SPLIT_END:
+        return apply_split_end(change, &command->split);
+    case COMMAND_CLEANUP:
+        return apply_cleanup(change);
     case COMMAND_LEASE_REFUSE:
         return apply_lease_refuse(change, &command->lease);
     case COMMAND_FREE_DONE:
@@ -518,4 +572,49 @@ enum err state_apply_other(struct lane *lane, struct state *state, uint64_t inde
     state->stopped = change_commit(state, &change);
     change_deinit(&change);
     return state->stopped;
+}
+
+/* --- the child of a split --- */
+
+/* False unless the entry is a Split that its session executes. The command owns no memory. */
+static bool decode_split(const struct state *state, struct slice entry, struct command *out_command)
+{
+    struct entry_header header;
+    struct slice encoded;
+    return entry_decode(entry, &header, &encoded) == OK &&
+           command_peek_type(encoded) == COMMAND_SPLIT &&
+           sessions_judge(&state->sessions, &header) == SESSION_NEW &&
+           command_decode(encoded, out_command) == OK;
+}
+
+enum err state_split_peek(struct lane *lane, struct state *state, uint64_t index, uint64_t term,
+                          struct slice entry, uint64_t *out_child)
+{
+    TRY(state->stopped);
+    *out_child = 0;
+    struct command command;
+    if (!decode_split(state, entry, &command))
+        return OK;
+    AUTO_VALUE(change) change = change_begin(lane, state, index, term);
+    struct result result = {.outcome = RESULT_APPLIED};
+    TRY(judge(&change, &command, &result));
+    if (change_has_table(&change, TABLE_BOUNDS))
+        *out_child = command.split.child;
+    return OK;
+}
+
+enum err state_split_child(struct lane *lane, struct kv *checkpoint, uint64_t index, uint64_t term,
+                           struct slice entry)
+{
+    AUTO(state) state = NULL;
+    TRY(state_open(lane, checkpoint, &state));
+    uint64_t child = 0;
+    struct command command;
+    if (state->applied.index + 1 == index && state->applied.term <= term)
+        TRY(state_split_peek(lane, state, index, term, entry, &child));
+    if (child == 0 || !decode_split(state, entry, &command))
+        return FAIL(ERR_CORRUPT, "the checkpoint does not precede the split index=%" PRIu64, index);
+    AUTO_VALUE(change) change = change_begin(lane, state, index, term);
+    TRY(split_child_rows(&change, &command.split));
+    return change_commit(state, &change);
 }

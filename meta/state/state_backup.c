@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "read.h"
+#include "state_split.h"
 
 #include <assert.h>
 
@@ -46,6 +47,37 @@ enum err backup_hold_block(struct change *change, const struct block_ref *ref,
     return OK;
 }
 
+enum err backup_disown_held(struct change *change)
+{
+    struct meta_holds holds;
+    TRY(holds_read(change, &holds));
+    if (holds.blocks == 0)
+        return OK;
+    holds.blocks = 0;
+    holds.bytes = 0;
+    holds_write(change, &holds);
+    return OK;
+}
+
+/* The rows before this key were inherited from the parent. */
+static struct row_key first_own_held(const struct bounds *bounds)
+{
+    return row_key_1(TABLE_HELD, bounds->first_index + 1);
+}
+
+enum err backup_drop_held(struct change *change, const struct change_scan *scan)
+{
+    uint64_t numbers[3];
+    struct block_ref ref;
+    TRY(change_check(change, row_key_read_numbers(scan->key, TABLE_HELD, 3, numbers)));
+    TRY(change_check(change, block_row_decode(scan->value, &ref)));
+    change_delete_at(change, scan->key);
+    uint8_t stored[BLOCK_REF_BYTES];
+    block_ref_store(stored, &ref);
+    return blocks_unlink(change, slice_of(stored, sizeof stored),
+                         (struct referrer){.kind = REFERRER_BACKUP, .id = numbers[0]});
+}
+
 /* ERR_NOT_FOUND: the block at the scan's position is still held. */
 static enum err release_block(struct change *change, const struct change_scan *scan,
                               struct meta_holds *holds)
@@ -60,18 +92,16 @@ static enum err release_block(struct change *change, const struct change_scan *s
     assert(holds->bytes >= ref.bytes);
     holds->blocks--;
     holds->bytes -= ref.bytes;
-    change_delete_at(change, scan->key);
-    uint8_t stored[BLOCK_REF_BYTES];
-    block_ref_store(stored, &ref);
-    return blocks_unlink(change, slice_of(stored, sizeof stored),
-                         (struct referrer){.kind = REFERRER_BACKUP, .id = numbers[0]});
+    return backup_drop_held(change, scan);
 }
 
 static enum err release_some(struct change *change, struct meta_holds *holds)
 {
     struct row_key prefix = row_key_table(TABLE_HELD);
     struct change_scan scan;
+    struct row_key first = first_own_held(change->bounds);
     change_scan_init(&scan, change, &prefix);
+    change_scan_after(&scan, &first);
     for (unsigned i = 0; i < HOLDS_RELEASED_PER_ENTRY && change_scan_next(&scan); i++) {
         if (release_block(change, &scan, holds) != OK)
             break;
@@ -130,7 +160,8 @@ enum err state_holds_find(struct lane *lane, struct state *state, struct meta_ho
         return ERR_WOULD_BLOCK;
     struct row_key prefix = row_key_table(TABLE_HELD);
     AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
-    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    struct row_key first = first_own_held(state_bounds(state));
+    kv_iterator_seek(iterator, row_key_slice(&first));
     if (kv_iterator_valid(iterator)) {
         uint64_t numbers[3];
         TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_HELD, 3, numbers));

@@ -10,6 +10,11 @@ enum { HOLDS_RELEASED_PER_ENTRY = 512 };
  * kind REFERRER_BACKUP instead and set *out_held (I62). */
 enum err backup_hold_block(struct change *change, const struct block_ref *ref,
                            struct referrer owner, bool *out_held);
+/* In a new child: the blocks that are held so far belong to the parent, and do not count here. */
+enum err backup_disown_held(struct change *change);
+/* Delete the row of TABLE_HELD at the scan's position, with its referrer. Counters do not
+ * change. */
+enum err backup_drop_held(struct change *change, const struct change_scan *scan);
 /* COMMAND_HOLDS. The result is the entry's index. */
 enum err apply_holds(struct change *change, const struct command_holds *command,
                      struct result *result);

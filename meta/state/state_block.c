@@ -9,9 +9,11 @@
 #include "apply.h"
 #include "base/hash.h"
 #include "meta/chunks.h"
+#include "sharing.h"
 #include "state_backup.h"
 #include "state_pack.h"
 #include "state_recovery.h"
+#include "state_split.h"
 #include "state_volume.h"
 #include <inttypes.h>
 
@@ -166,34 +168,53 @@ static void repair_add(struct change *change, const struct block_ref *ref)
     CHANGE_WRITE(change, &key, number_row, ref->missing);
 }
 
+static enum err block_free(struct change *change, struct block_id id)
+{
+    bool held = false; /* then the search for orphans finds it once the hold is lifted */
+    TRY(recovery_holds_block(change, id, &held));
+    if (held)
+        return OK;
+    struct row_key free = row_key_1(TABLE_FREE, ++change->applied.free_position);
+    CHANGE_WRITE(change, &free, block_id_row, id);
+    return OK;
+}
+
+/* The group has dropped its last referrer. A block that another group may refer to is left to that
+ * group, or to the search for orphans (I92). */
+static enum err block_release(struct change *change, const struct block_ref *ref,
+                              struct referrer owner)
+{
+    struct row_key mark = sharing_block_key(ref->id);
+    uint64_t marks = 0;
+    TRY(sharing_read(change, &mark, &marks));
+    bool backed_up = false;
+    if (change->drop_mode != DROP_FOREIGN || (marks & MARK_RELEASED) != 0)
+        TRY(backup_hold_block(change, ref, owner, &backed_up));
+    if (backed_up)
+        return sharing_note_drop(change, &mark);
+    if (marks != 0)
+        change_delete(change, &mark);
+    volume_size_remove(change, ref);
+    if (ref->missing != 0) {
+        struct row_key repair = row_key_2(TABLE_REPAIR, ref->id.volume, ref->id.sequence);
+        change_delete(change, &repair);
+    }
+    bool is_exclusive = change->drop_mode == DROP_OWN && (marks & MARK_SHARED) == 0;
+    return is_exclusive ? block_free(change, ref->id) : OK;
+}
+
 static enum err reference_drop(struct change *change, const struct block_ref *ref,
                                struct referrer owner)
 {
-    struct block_id id = ref->id;
-    struct row_key own = row_key_referrer(id, owner);
+    struct row_key own = row_key_referrer(ref->id, owner);
     change_delete(change, &own);
-    struct row_key all = row_key_2(TABLE_REFERRER, id.volume, id.sequence);
+    struct row_key all = row_key_2(TABLE_REFERRER, ref->id.volume, ref->id.sequence);
     bool last = change_empty(change, &all);
     TRY(change->broken);
-    bool backed_up = false;
     if (last)
-        TRY(backup_hold_block(change, ref, owner, &backed_up));
-    if (backed_up)
-        return OK;
-    if (last)
-        volume_size_remove(change, ref);
-    bool held = false; /* then the search for orphans finds it once the hold is lifted */
-    if (last)
-        TRY(recovery_holds_block(change, id, &held));
-    if (last && !held) {
-        struct row_key free = row_key_1(TABLE_FREE, ++change->applied.free_position);
-        CHANGE_WRITE(change, &free, block_id_row, id);
-    }
-    if (last && ref->missing != 0) {
-        struct row_key repair = row_key_2(TABLE_REPAIR, id.volume, id.sequence);
-        change_delete(change, &repair);
-    }
-    return OK;
+        return block_release(change, ref, owner);
+    struct row_key mark = sharing_block_key(ref->id);
+    return sharing_note_drop(change, &mark);
 }
 
 enum err blocks_share(struct change *change, struct slice blocks, uint64_t bucket_id,
@@ -249,12 +270,17 @@ enum err put_check(const struct command_put *command)
 
 /* --- intents: blocks of objects still being written --- */
 
-static enum err intent_read(struct change *change, uint64_t intent, struct intent_row *out_row)
+bool intent_is_owned(const struct change *change, const struct intent_row *row)
+{
+    return change_owns(change, row->bucket_id, slice_of_text(row->key));
+}
+
+enum err intent_read(struct change *change, uint64_t intent, struct intent_row *out_row)
 {
     struct row_key key = row_key_1(TABLE_INTENT, intent);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     enum err err = CHANGE_READ(change, &key, intent_row, &value, out_row);
-    if (err == ERR_NOT_FOUND)
+    if (err == ERR_NOT_FOUND || (err == OK && !intent_is_owned(change, out_row)))
         return FAIL(ERR_STALE_EPOCH, "intent=%" PRIu64 " no longer exists", intent);
     return err;
 }
@@ -269,6 +295,8 @@ enum err apply_block_stage(struct change *change, const struct command_stage *co
             return FAIL(ERR_BUSY, "too many intents open=%u", INTENTS_MAX);
         change->applied.intent_count++;
         intent = change_stamp(change);
+        if (command->key.bytes > 0)
+            memcpy(row.key, command->key.data, command->key.bytes);
     } else {
         TRY(intent_read(change, intent, &row));
     }
@@ -297,11 +325,10 @@ static enum err intent_release_parts(struct change *change, uint64_t intent)
     struct row_key referrers = row_key_1(TABLE_MANIFEST_REFERRER, intent);
     if (change_empty(change, &parts) || !change_empty(change, &referrers))
         return change->broken;
-    return job_add(change, &(struct job_row){.kind = JOB_PARTS, .id = intent});
+    return job_release_parts(change, intent);
 }
 
-/* The intent ends, and with it its claim on the blocks that are still its own. */
-static enum err intent_end(struct change *change, uint64_t intent)
+enum err intent_end(struct change *change, uint64_t intent)
 {
     struct row_key prefix = row_key_1(TABLE_INTENT_BLOCK, intent);
     struct referrer owner = {.kind = REFERRER_INTENT, .id = intent};
@@ -354,7 +381,8 @@ enum err intents_expire(struct change *change)
         if (change_check(change, row_key_read_numbers(scan.key, TABLE_INTENT, 1, &intent)) != OK ||
             change_check(change, intent_row_decode(scan.value, &row)) != OK)
             break;
-        if (change->applied.clock_ms - row.renewed_ms < INTENT_IDLE_MS)
+        if (change->applied.clock_ms - row.renewed_ms < INTENT_IDLE_MS ||
+            !intent_is_owned(change, &row))
             continue;
         if (intent_end(change, intent) != OK)
             break;

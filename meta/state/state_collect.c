@@ -2,6 +2,7 @@
 #include "read.h"
 #include "state_range.h"
 #include "state_recovery.h"
+#include "state_split.h"
 
 enum err state_free_list(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
                          struct free_page **out_page)
@@ -12,6 +13,8 @@ enum err state_free_list(struct lane *lane, struct state *state, uint64_t after,
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
     AUTO(kv_iterator) iterator = read_prefix(lane, state, snapshot, &prefix);
     struct range_view view = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot};
+    if (after < state_bounds(state)->inherited_position) /* those are the parent's */
+        after = state_bounds(state)->inherited_position;
     struct row_key from = row_key_1(TABLE_FREE, after == UINT64_MAX ? after : after + 1);
     kv_iterator_seek(iterator, row_key_slice(&from));
     for (; kv_iterator_valid(iterator) && page->count < max; kv_iterator_next(iterator)) {

@@ -1,6 +1,8 @@
 /* Jobs: what is too long for one entry is noted in one row and done in bounded steps by later
  * COMMAND_EXPAND entries. Until its step comes, a block stays live. */
 #include "apply.h"
+#include "sharing.h"
+#include "state_split.h"
 
 enum {
     STEP_ROWS_MAX = 1024,  /* rows looked at */
@@ -16,6 +18,21 @@ enum err job_add(struct change *change, const struct job_row *job)
     struct row_key key = row_key_1(TABLE_JOB, ++change->applied.free_position);
     CHANGE_WRITE(change, &key, job_row, job);
     return change->broken;
+}
+
+enum err job_release_parts(struct change *change, uint64_t id)
+{
+    struct job_row job = {.kind = JOB_PARTS, .id = id};
+    if (change->drop_mode == DROP_FOREIGN) {
+        struct row_key mark = sharing_manifest_key(id);
+        uint64_t marks = 0;
+        TRY(sharing_read(change, &mark, &marks));
+        if ((marks & MARK_RELEASED) != 0)
+            TRY(sharing_note_drop(change, &mark));
+        else
+            job.kind = JOB_FOREIGN_PARTS;
+    }
+    return job_add(change, &job);
 }
 
 static bool job_keeps(const struct job_row *job, uint32_t number)
@@ -68,11 +85,31 @@ static enum err manifest_delete(struct change *change, uint64_t manifest)
     return change->broken;
 }
 
+/* Sets the drop_mode, unless that is DROP_FOREIGN already. */
+static enum err manifest_step(struct change *change, struct job_row *job, bool *out_done)
+{
+    struct row_key mark = sharing_manifest_key(job->id);
+    uint64_t marks = 0;
+    TRY(sharing_read(change, &mark, &marks));
+    if (change->drop_mode == DROP_OWN && (marks & MARK_SHARED) != 0)
+        change->drop_mode = DROP_SHARED;
+    TRY(parts_step(change, job, out_done));
+    if (*out_done && marks != 0)
+        change_delete(change, &mark);
+    return *out_done ? manifest_delete(change, job->id) : OK;
+}
+
+/* Both sides of a split keep this job, each for its own keys. */
 static enum err uploads_step(struct change *change, uint64_t bucket_id, bool *out_done)
 {
     struct row_key prefix = row_key_1(TABLE_UPLOAD, bucket_id);
     struct change_scan scan;
     change_scan_init(&scan, change, &prefix);
+    struct key_position start = key_bound_position(&change->bounds->range.start);
+    if (start.bucket_id == bucket_id) {
+        struct row_key first = row_key_name_prefix(TABLE_UPLOAD, bucket_id, start.key);
+        change_scan_after(&scan, &first);
+    }
     uint32_t count = 0;
     *out_done = true;
     while (change_scan_next(&scan)) {
@@ -83,7 +120,8 @@ static enum err uploads_step(struct change *change, uint64_t bucket_id, bool *ou
         struct slice name;
         uint64_t upload_id = 0;
         if (change_check(change, row_key_read_name(scan.key, TABLE_UPLOAD, &name, &upload_id)) !=
-            OK)
+                OK ||
+            !change_owns(change, bucket_id, name))
             break;
         change_delete_at(change, scan.key);
         struct job_row job = {.kind = JOB_PARTS, .id = upload_id};
@@ -98,8 +136,8 @@ static enum err job_step(struct change *change, struct job_row *job, bool *out_d
 {
     switch (job->kind) {
     case JOB_PARTS:
-        TRY(parts_step(change, job, out_done));
-        return *out_done ? manifest_delete(change, job->id) : OK;
+    case JOB_FOREIGN_PARTS:
+        return manifest_step(change, job, out_done);
     case JOB_LEFTOVER:
         return parts_step(change, job, out_done);
     case JOB_UPLOADS:
@@ -127,20 +165,32 @@ static enum err job_first(struct change *change, struct row_key *out_key, struct
     return change_check(change, job_row_decode(bytes_slice(value), out_job));
 }
 
-enum err apply_expand(struct change *change)
+enum err job_run_first(struct change *change, uint64_t through)
 {
     struct row_key key;
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct job_row job;
-    enum err err = job_first(change, &key, &value, &job);
-    if (err == ERR_NOT_FOUND)
-        return OK;
-    TRY(err);
+    uint64_t position = 0;
+    TRY(job_first(change, &key, &value, &job));
+    TRY(change_check(change, row_key_read_numbers(row_key_slice(&key), TABLE_JOB, 1, &position)));
+    if (position > through)
+        return ERR_NOT_FOUND;
+    /* The parent frees what the jobs from before the split refer to. */
+    if (job.kind == JOB_FOREIGN_PARTS || position <= change->bounds->inherited_position)
+        change->drop_mode = DROP_FOREIGN;
     bool done = false;
-    TRY(job_step(change, &job, &done));
+    enum err err = job_step(change, &job, &done);
+    change->drop_mode = DROP_OWN;
+    TRY(err);
     if (done)
         change_delete(change, &key);
     else
         CHANGE_WRITE(change, &key, job_row, &job);
     return OK;
+}
+
+enum err apply_expand(struct change *change)
+{
+    enum err err = job_run_first(change, UINT64_MAX);
+    return err == ERR_NOT_FOUND ? OK : err;
 }

@@ -1,7 +1,9 @@
 /* Versions of objects: put, copy, tag, delete. */
 #include "apply.h"
+#include "sharing.h"
 #include "state_events.h"
 #include "state_pack.h"
+#include "state_split.h"
 #include "state_usage.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -64,8 +66,10 @@ static enum err manifest_unlink(struct change *change, uint64_t manifest, uint64
     change_delete(change, &own);
     struct row_key all = row_key_1(TABLE_MANIFEST_REFERRER, manifest);
     if (change_empty(change, &all))
-        return job_add(change, &(struct job_row){.kind = JOB_PARTS, .id = manifest});
-    return change->broken;
+        return job_release_parts(change, manifest);
+    TRY(change->broken);
+    struct row_key mark = sharing_manifest_key(manifest);
+    return sharing_note_drop(change, &mark);
 }
 
 enum err version_release(struct change *change, uint64_t bucket_id, struct slice key,
@@ -249,6 +253,8 @@ static enum err copy_version(struct change *change, const struct command_copy *c
 enum err apply_object_copy(struct change *change, const struct command_copy *command,
                            struct result *result)
 {
+    if (!change_owns(change, command->source_bucket_id, command->source_key))
+        return ERR_MOVED; /* only a group that owns both keys can share their blocks (I92) */
     TRY(bucket_check_open(change, command->bucket_id));
     AUTO_VALUE(version) source = {.exists = false};
     struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = command->source_stamp};

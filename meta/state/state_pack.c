@@ -4,6 +4,8 @@
 #include "base/crc.h"
 #include "meta/chunks.h"
 #include "read.h"
+#include "sharing.h"
+#include "state_split.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -241,6 +243,8 @@ enum err pack_remove_member(struct change *change, uint64_t bucket_id, struct sl
     /* Other members remain. Searching for one would step over the tombstones of all former ones. */
     struct row_key referrer = row_key_referrer(block.id, referrer_of(row));
     change_delete(change, &referrer);
+    struct row_key mark = sharing_block_key(block.id);
+    TRY(sharing_note_drop(change, &mark));
     return pack_write(change, &block, pack);
 }
 
@@ -311,6 +315,8 @@ enum err apply_pack_commit(struct change *change, const struct pack_commit *comm
     if (err == ERR_NOT_FOUND)
         return FAIL(ERR_STALE_EPOCH, "pack is not staged under intent=%" PRIu64, command->intent);
     TRY(err);
+    struct intent_row intent;
+    TRY(intent_read(change, command->intent, &intent)); /* it may be foreign */
     if (block.missing != 0 || block.bytes > PACK_BYTES_MAX)
         return FAIL(ERR_INVALID, "invalid pack bytes=%u missing=%u", block.bytes, block.missing);
     uint8_t blocks[BLOCK_REF_BYTES];
@@ -319,7 +325,8 @@ enum err apply_pack_commit(struct change *change, const struct pack_commit *comm
         const struct pack_member *member = &command->members[i];
         if ((uint64_t)member->slot.offset + member->bytes > block.bytes)
             return FAIL(ERR_INVALID, "member lies outside its pack index=%u", i);
-        TRY(move_member(change, command->bucket_id, slice_of(blocks, sizeof blocks), member));
+        if (change_owns(change, command->bucket_id, member->key))
+            TRY(move_member(change, command->bucket_id, slice_of(blocks, sizeof blocks), member));
     }
     return OK;
 }

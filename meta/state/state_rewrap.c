@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "read.h"
+#include "state_split.h"
 
 enum { PAGE_ROWS_MAX = 1000 };
 static_assert((int)ROW_KEY_BYTES_MAX <= (int)META_REWRAP_CURSOR_BYTES_MAX);
@@ -42,6 +43,8 @@ enum err apply_rewrap(struct change *change, const struct command_rewrap *comman
         /* Whether an object is encrypted determines its stored size, so that cannot change. */
         if (stored->envelope.bytes == 0 || stored->replacement.bytes == 0)
             return FAIL(ERR_INVALID, "rewrapping with an empty envelope");
+        if (!change_owns(change, stored->bucket_id, stored->key))
+            return ERR_MOVED;
         enum err err =
             stored->is_upload ? rewrap_upload(change, stored) : rewrap_version(change, stored);
         if (err != ERR_NOT_FOUND)

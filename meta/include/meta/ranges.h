@@ -5,9 +5,9 @@
  *     end      the parent may change its membership again, and split again
  *     clean    each side drops the rows of the other, in bounded steps
  *
- * Every step can be repeated by anyone, and a recorded split is never abandoned. tests/models/split.h
- * specifies the protocol. Calls that write need FEATURE_LEVEL_10 (ERR_UNSUPPORTED). Other errors:
- * meta/client.h. */
+ * Every step can be repeated by anyone, and a recorded split is never abandoned.
+ * tests/models/split.h specifies the protocol. Calls that write need FEATURE_LEVEL_10
+ * (ERR_UNSUPPORTED). Other errors: meta/client.h. */
 #pragma once
 #include "meta/client.h"
 #include "meta/key_range.h"
@@ -23,6 +23,7 @@ struct range_hints {
 struct range_entry {
     struct key_range range; /* lags behind the group's own bounds during a split */
     uint64_t pending_child; /* of a recorded split; 0: none */
+    struct key_bound pending_at;
     struct range_hints hints;
 };
 
@@ -31,6 +32,8 @@ struct range_directory {
     struct range_entry *entries; /* in key order, so the root comes first */
     uint32_t count;              /* at least 1 */
 };
+/* That of a root that has never split. */
+struct range_directory *range_directory_whole(void);
 /* Accepts NULL. */
 void range_directory_free(struct range_directory *directory);
 DEFINE_AUTO(range_directory, range_directory_free)

@@ -1,0 +1,58 @@
+/* The rows and commands of key ranges (meta/key_range.h). Byte layouts:
+ * docs/formats.md#key-ranges. */
+#pragma once
+#include "codec.h"
+#include "meta/key_range.h"
+#include "meta/ranges.h"
+
+/* A position that is read borrows from the input. */
+void codec_key_position(struct codec *codec, struct key_position *position);
+void codec_key_bound(struct codec *codec, struct key_bound *bound);
+/* Reading rejects a range without keys, and a link that contradicts `end`. */
+void codec_key_range(struct codec *codec, struct key_range *range);
+
+/* What a group owns. A store without this row is a root that has never split. */
+struct bounds {
+    struct key_range range;
+    uint64_t splitting; /* the last child, until SplitEnd; otherwise 0 */
+    bool is_cleaning;   /* the store may have foreign rows */
+    /* These describe the Split that created the group, and are 0 in the root. Held blocks up to
+     * that index, and free blocks and jobs up to that position, belong to the parent. */
+    uint64_t parent, first_index, inherited_position;
+};
+extern const struct bounds bounds_whole;
+void codec_bounds(struct codec *codec, struct bounds *bounds);
+
+struct cleanup_row {
+    struct slice cursor;   /* the key of the last row that was examined; empty: all were */
+    uint64_t job_position; /* with an empty cursor: the jobs up to this one have to run */
+};
+
+struct directory_row {
+    uint64_t version;
+    uint64_t last_group; /* the highest id that was issued */
+    uint32_t count;      /* of ranges, including the children of recorded splits */
+};
+void codec_range_entry(struct codec *codec, struct range_entry *entry);
+
+/* As in rows.h. */
+#define SPLIT_ROW_TYPES(X) X(bounds) X(cleanup_row) X(directory_row) X(range_entry)
+#define DECLARE_ROW(type)                                                                          \
+    void type##_encode(struct bytes *out, const struct type *row);                                 \
+    enum err type##_decode(struct slice value, struct type *out_row);
+SPLIT_ROW_TYPES(DECLARE_ROW)
+#undef DECLARE_ROW
+
+/* Of every step of a split. COMMAND_SPLIT_BEGIN has no child yet, and only it and COMMAND_SPLIT
+ * have a position. */
+struct command_split {
+    uint64_t parent, child;
+    struct key_position at;
+};
+void codec_command_split(struct codec *codec, struct command_split *split);
+
+struct command_hint {
+    uint64_t group;
+    struct range_hints hints;
+};
+void codec_command_hint(struct codec *codec, struct command_hint *hint);

@@ -1,0 +1,139 @@
+/* The bounds of a group, and the entry that divides them; see state_split.h. */
+#include "state_split.h"
+
+#include "apply.h"
+#include "command_scope.h"
+#include "raft/raft.h"
+#include "state_backup.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum err bounds_check_command(const struct change *change, const struct command *command)
+{
+    const struct key_range *range = &change->bounds->range;
+    if (key_range_is_whole(range))
+        return OK;
+    struct key_position position;
+    if (command_position(command, &position))
+        return key_range_contains(range, position) ? OK : ERR_MOVED; /* I90 */
+    enum command_scope scope = command_scope(command->type);
+    if (scope != SCOPE_GROUP && range->group != META_ROOT_GROUP)
+        return FAIL(ERR_INVALID, "only the root accepts command=%d", command->type);
+    return scope == SCOPE_WHOLE ? ERR_MOVED : OK;
+}
+
+void bounds_write(struct change *change, const struct bounds *bounds)
+{
+    struct row_key key = row_key_table(TABLE_BOUNDS);
+    CHANGE_WRITE(change, &key, bounds, bounds);
+}
+
+/* --- when a group can split --- */
+
+static enum err check_not_joint(struct change *change)
+{
+    struct row_key key = row_key_table(TABLE_MEMBERSHIP);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice encoded = {0};
+    enum err err = CHANGE_READ(change, &key, bytes_row, &value, &encoded);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    struct raft_membership membership;
+    TRY(change_check(change, raft_membership_decode(encoded, &membership)));
+    return membership.old_voter_count == 0 ? OK : FAIL(ERR_BUSY, "the membership is changing");
+}
+
+/* An intent without a key would have no owner. Only a root that has never split accepts one. */
+static enum err check_intents_have_keys(struct change *change)
+{
+    if (!key_range_is_whole(&change->bounds->range))
+        return OK;
+    struct row_key prefix = row_key_table(TABLE_INTENT);
+    struct change_scan scan;
+    struct intent_row row;
+    bool have_keys = true;
+    change_scan_init(&scan, change, &prefix);
+    while (have_keys && change_scan_next(&scan) &&
+           change_check(change, intent_row_decode(scan.value, &row)) == OK)
+        have_keys = row.key[0] != '\0';
+    change_scan_deinit(&scan);
+    TRY(change->broken);
+    return have_keys ? OK : FAIL(ERR_BUSY, "an intent has no key");
+}
+
+/* ERR_BUSY: not yet. Each reason must pass by itself, because a split is never abandoned. */
+static enum err split_check_ready(struct change *change)
+{
+    if (change->bounds->splitting != 0 || change->bounds->is_cleaning)
+        return FAIL(ERR_BUSY, "the last split is not complete");
+    TRY(check_not_joint(change));
+    return check_intents_have_keys(change);
+}
+
+/* --- the two sides --- */
+
+static enum err split_parent_rows(struct change *change, const struct command_split *command)
+{
+    struct bounds bounds = *change->bounds;
+    key_bound_set(&bounds.range.end, command->at);
+    bounds.range.next_group = command->child;
+    bounds.splitting = command->child;
+    bounds.is_cleaning = true;
+    bounds_write(change, &bounds);
+    return OK;
+}
+
+static enum err delete_table(struct change *change, enum row_table table)
+{
+    struct row_key prefix = row_key_table(table);
+    struct change_scan scan;
+    change_scan_init(&scan, change, &prefix);
+    while (change_scan_next(&scan))
+        change_delete_at(change, scan.key);
+    change_scan_deinit(&scan);
+    return change->broken;
+}
+
+/* The other tables that stay with the parent can be of any size, so they are left to the cleanup.
+ * The bounds tell their rows apart until then. */
+enum err split_child_rows(struct change *change, const struct command_split *command)
+{
+    struct bounds bounds = {.range = change->bounds->range,
+                            .is_cleaning = true,
+                            .parent = command->parent,
+                            .first_index = change->index,
+                            .inherited_position = change->applied.free_position};
+    bounds.range.group = command->child;
+    key_bound_set(&bounds.range.start, command->at);
+    TRY(delete_table(change, TABLE_SESSION));
+    TRY(delete_table(change, TABLE_RESULT));
+    bounds_write(change, &bounds);
+    return backup_disown_held(change);
+}
+
+enum err apply_split(struct change *change, const struct command_split *command)
+{
+    const struct key_range *range = &change->bounds->range;
+    if (command->parent != range->group || command->child <= META_ROOT_GROUP ||
+        command->child == range->group ||
+        key_position_compare(command->at, key_bound_position(&range->start)) <= 0)
+        return FAIL(ERR_INVALID, "invalid split of group=%" PRIu64, range->group);
+    int from_end = key_position_compare(command->at, key_bound_position(&range->end));
+    if (from_end == 0 && range->next_group == command->child)
+        return OK;
+    if (from_end >= 0 || range->next_group == command->child)
+        return FAIL(ERR_STALE, "the range of group=%" PRIu64 " has changed", range->group);
+    TRY(split_check_ready(change));
+    return split_parent_rows(change, command);
+}
+
+enum err apply_split_end(struct change *change, const struct command_split *command)
+{
+    if (change->bounds->splitting == 0 || change->bounds->splitting != command->child)
+        return OK;
+    struct bounds bounds = *change->bounds;
+    bounds.splitting = 0;
+    bounds_write(change, &bounds);
+    return OK;
+}

@@ -5,6 +5,7 @@ shale_headers(meta_headers
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h
+            meta/collection.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.
@@ -24,5 +25,7 @@ shale_library(meta
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c
             client_directory.c client_split.c
+            all_ranges.c references_block.c references_list.c
+            references_volume.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

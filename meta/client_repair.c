@@ -1,9 +1,11 @@
 /* Typed calls for the storage daemon: drives, volumes and their repair. */
-#include "calls.h"
+#include "all_ranges.h"
+#include "meta/collection.h"
 #include "meta/usage.h"
 #include "query_block.h"
 #include "query_usage.h"
 #include "query_volume.h"
+#include "references.h"
 
 /* --- drives --- */
 
@@ -108,31 +110,58 @@ enum err meta_repair_cancel(struct io *io, struct meta_client *client, uint64_t 
 
 /* --- blocks --- */
 
+/* With `out_is_complete` NULL, it needs every group. */
 static enum err read_blocks(struct io *io, struct meta_client *client, bool incomplete,
-                            struct block_id from, uint32_t max, struct block_page **out_page)
+                            struct block_id from, uint32_t max, struct block_page **out_page,
+                            bool *out_is_complete)
 {
-    struct block_list_query query = {
-        .incomplete = incomplete, .from = from, .max = max < BLOCK_PAGE_MAX ? max : BLOCK_PAGE_MAX};
-    TRY(client_query(io, client, &block_list_query, &query));
+    max = max < BLOCK_PAGE_MAX ? max : BLOCK_PAGE_MAX;
+    struct block_list_query query = {.incomplete = incomplete, .from = from, .max = max};
+    enum err err = client_query(io, client, &block_list_query, &query);
+    if (err == ERR_MOVED && incomplete)
+        return references_repair_list(io, client, from, max, out_page, out_is_complete);
+    if (err == ERR_MOVED)
+        return references_volume_blocks(io, client, from.volume, from.sequence, max, out_page,
+                                        out_is_complete);
+    TRY(err);
     *out_page = query.page;
+    if (out_is_complete != NULL)
+        *out_is_complete = true;
     return OK;
 }
 
 enum err meta_volume_blocks(struct io *io, struct meta_client *client, uint64_t volume,
                             uint64_t from, uint32_t max, struct block_page **out_page)
 {
-    return read_blocks(io, client, false, (struct block_id){volume, from}, max, out_page);
+    return read_blocks(io, client, false, (struct block_id){volume, from}, max, out_page, NULL);
+}
+
+enum err meta_volume_blocks_available(struct io *io, struct meta_client *client, uint64_t volume,
+                                      uint64_t from, uint32_t max, struct block_page **out_page,
+                                      bool *out_is_complete)
+{
+    return read_blocks(io, client, false, (struct block_id){volume, from}, max, out_page,
+                       out_is_complete);
 }
 
 enum err meta_repair_list(struct io *io, struct meta_client *client, struct block_id from,
                           uint32_t max, struct block_page **out_page)
 {
-    return read_blocks(io, client, true, from, max, out_page);
+    return read_blocks(io, client, true, from, max, out_page, NULL);
+}
+
+enum err meta_repair_list_available(struct io *io, struct meta_client *client, struct block_id from,
+                                    uint32_t max, struct block_page **out_page,
+                                    bool *out_is_complete)
+{
+    return read_blocks(io, client, true, from, max, out_page, out_is_complete);
 }
 
 enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
                               const struct block_ref *blocks, uint32_t count)
 {
+    bool is_split = false;
+    TRY(ranges_are_split(io, client, &is_split));
     struct block_ref *copy = mem_alloc_array(BLOCKS_REPAIRED_MAX, sizeof *copy);
     enum err err = OK;
     for (uint32_t at = 0; at < count && err == OK; at += BLOCKS_REPAIRED_MAX) {
@@ -142,7 +171,8 @@ enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
             .type = COMMAND_BLOCKS_REPAIRED,
             .repaired = {.blocks = copy, .count = some},
         };
-        err = client_command(io, client, &command);
+        err = is_split ? references_repaired(io, client, copy, some)
+                       : client_command(io, client, &command);
     }
     mem_free(copy);
     return err;
@@ -154,14 +184,18 @@ enum err meta_block_find(struct io *io, struct meta_client *client, const struct
     if (count > BLOCK_IDS_MAX)
         return FAIL(ERR_LIMIT, "too many blocks to look up count=%u", count);
     struct block_find_query query = {.ids = {.of = ids, .count = count}, .refs = out_refs};
-    return client_query(io, client, &block_find_query, &query);
+    enum err err = client_query(io, client, &block_find_query, &query);
+    return err == ERR_MOVED ? references_find(io, client, ids, count, out_refs) : err;
 }
 
 enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64_t *ids,
                          uint32_t count, struct usage_page **out_page)
 {
     struct usage_list_query query = {.ids = ids, .count = count};
-    TRY(client_query(io, client, &usage_list_query, &query));
+    enum err err = client_query(io, client, &usage_list_query, &query);
+    if (err == ERR_MOVED)
+        return references_usage(io, client, ids, count, out_page);
+    TRY(err);
     *out_page = query.page;
     return OK;
 }

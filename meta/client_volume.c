@@ -1,10 +1,11 @@
 /* See meta/volumes.h. */
 #include "meta/volumes.h"
 
-#include "calls.h"
+#include "all_ranges.h"
 #include "meta/features.h"
 #include "meta/storage_class.h"
 #include "query_volume.h"
+#include "references.h"
 
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct volume *out_volume)
@@ -47,19 +48,23 @@ enum err meta_volume_retire(struct io *io, struct meta_client *client, uint64_t 
                             struct volume *out_volume)
 {
     struct command command = {.type = COMMAND_VOLUME_RETIRE, .volume_id = volume};
-    return propose(io, client, &command, out_volume);
+    enum err err = propose(io, client, &command, out_volume);
+    return err == ERR_MOVED ? references_retire(io, client, volume, out_volume) : err;
 }
 
 enum err meta_volume_remove(struct io *io, struct meta_client *client, uint64_t volume)
 {
     struct command command = {.type = COMMAND_VOLUME_REMOVE, .volume_id = volume};
-    return propose(io, client, &command, NULL);
+    enum err err = propose(io, client, &command, NULL);
+    return err == ERR_MOVED ? references_remove(io, client, volume) : err;
 }
 
 enum err meta_volume_count(struct io *io, struct meta_client *client, struct volume_range range)
 {
     struct command command = {.type = COMMAND_VOLUME_COUNT, .range = range};
-    return propose(io, client, &command, NULL);
+    bool is_split = false;
+    TRY(ranges_are_split(io, client, &is_split));
+    return is_split ? references_count(io, client, range) : propose(io, client, &command, NULL);
 }
 
 /* --- reads --- */
@@ -108,7 +113,10 @@ enum err meta_volume_sizes(struct io *io, struct meta_client *client,
         struct volume_sizes_query query = {
             .count = count - at < VOLUME_SIZES_MAX ? count - at : VOLUME_SIZES_MAX};
         memcpy(query.ranges, ranges + at, query.count * sizeof *ranges);
-        TRY(client_query(io, client, &volume_sizes_query, &query));
+        enum err err = client_query(io, client, &volume_sizes_query, &query);
+        if (err == ERR_MOVED)
+            return references_sizes(io, client, ranges, count, out_sizes);
+        TRY(err);
         memcpy(out_sizes + at, query.sizes, query.count * sizeof *out_sizes);
     }
     return OK;

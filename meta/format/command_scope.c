@@ -64,6 +64,8 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_TICK:
     case COMMAND_RECOVERED:
     case COMMAND_LEASE_REFUSE:
+    case COMMAND_LEASES_REFUSE:
+    case COMMAND_VOLUME_FORGET:
     case COMMAND_FREE_DONE:
     case COMMAND_EXPAND:
     case COMMAND_BLOCKS_REPAIRED:
@@ -86,7 +88,10 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_VOLUME_CREATE:
     case COMMAND_LEASE_OPEN:
     case COMMAND_LEASE_CLOSING:
-    case COMMAND_LEASE_CLOSED:
+    case COMMAND_LEASES_CLOSED:
+    case COMMAND_VOLUME_RETIRE_SWEPT:
+    case COMMAND_VOLUME_REMOVE_SWEPT:
+    case COMMAND_REENCODE_DONE:
     case COMMAND_DRIVE_STANDING:
     case COMMAND_DRIVE_FORGET:
     case COMMAND_REPAIR_START:
@@ -113,7 +118,7 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_BUCKET_CLOSE:
     case COMMAND_VOLUME_RETIRE:
     case COMMAND_VOLUME_REMOVE:
-    case COMMAND_REENCODE_DONE:
+    case COMMAND_LEASE_CLOSED:
     case COMMAND_USAGE_COUNT:
     case COMMAND_BLOCK_STAGE:
     case COMMAND_INTENT_DROP:

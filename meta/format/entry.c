@@ -238,6 +238,22 @@ static void walk_lease(struct codec *codec, struct command_lease *lease)
     codec_u64(codec, &lease->boot);
 }
 
+void codec_lease_found(struct codec *codec, struct lease_found *lease)
+{
+    codec_number(codec, &lease->volume, UINT64_MAX);
+    codec_number(codec, &lease->from, UINT64_MAX);
+    codec_number(codec, &lease->to, UINT64_MAX);
+}
+
+static void walk_leases(struct codec *codec, struct command *command)
+{
+    struct command_leases *leases = &command->leases;
+    codec_count(codec, &leases->count, LEASE_BATCH_MAX, 3);
+    leases->of = command_array(codec, command, leases->count, sizeof *leases->of, leases->of);
+    for (uint32_t i = 0; i < leases->count; i++)
+        codec_lease_found(codec, &leases->of[i]);
+}
+
 static void walk_free_done(struct codec *codec, struct command *command)
 {
     struct command_free_done *done = &command->free_done;
@@ -500,7 +516,17 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_VOLUME_SEAL:
     case COMMAND_VOLUME_RETIRE:
     case COMMAND_VOLUME_REMOVE:
+    case COMMAND_VOLUME_FORGET:
         codec_number(codec, &command->volume_id, UINT64_MAX);
+        return;
+    case COMMAND_VOLUME_RETIRE_SWEPT:
+    case COMMAND_VOLUME_REMOVE_SWEPT:
+        codec_number(codec, &command->swept_volume.id, UINT64_MAX);
+        codec_number(codec, &command->swept_volume.epoch, UINT64_MAX);
+        return;
+    case COMMAND_LEASES_REFUSE:
+    case COMMAND_LEASES_CLOSED:
+        walk_leases(codec, command);
         return;
     case COMMAND_VOLUME_COUNT:
         codec_number(codec, &command->range.origin, UINT64_MAX);

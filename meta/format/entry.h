@@ -28,6 +28,7 @@ enum {
     TERM_SEQUENCES_BITS = 24, /* see apply_lease_open */
     FREE_DONE_MAX = 4096,     /* positions of one entry */
     BLOCKS_REPAIRED_MAX = 1024,
+    LEASE_BATCH_MAX = 256,
 };
 
 struct entry_header {
@@ -138,6 +139,12 @@ enum command_type {
     COMMAND_SPLIT = 122,
     COMMAND_SPLIT_END = 123,
     COMMAND_CLEANUP = 124, /* a bounded step */
+    /* Feature level 10: 25, 36 and 37 on a split root, after a sweep; 75 for many leases */
+    COMMAND_LEASES_CLOSED = 61,
+    COMMAND_VOLUME_RETIRE_SWEPT = 62,
+    COMMAND_VOLUME_REMOVE_SWEPT = 63,
+    COMMAND_LEASES_REFUSE = 140,
+    COMMAND_VOLUME_FORGET = 141, /* the counters of an origin without live blocks */
 };
 
 /* Feature level 8: any command with the origin of its event. It is decoded as that command:
@@ -189,6 +196,19 @@ struct command_volume {
 };
 struct command_lease {
     uint64_t volume, from, to, holder, boot;
+};
+
+struct lease_found {
+    uint64_t volume, from, to;
+};
+void codec_lease_found(struct codec *codec, struct lease_found *lease);
+struct command_leases {
+    struct lease_found *of; /* ascending; owned after decoding */
+    uint32_t count;
+};
+struct command_swept_volume {
+    uint64_t id;
+    uint64_t epoch; /* before the sweep */
 };
 
 /* A block and the sequences [lease_from, lease_to) of its volume that the lease it was written
@@ -341,6 +361,8 @@ struct command {
         uint64_t volume_id;
         struct volume_range range;
         struct command_lease lease;
+        struct command_leases leases;
+        struct command_swept_volume swept_volume;
         struct command_put put;
         struct command_copy copy;
         struct command_delete delete;

@@ -8,6 +8,7 @@
 #include "query_event.h"
 #include "query_object.h"
 #include "query_pack.h"
+#include "query_references.h"
 #include "query_split.h"
 #include "query_usage.h"
 #include "query_volume.h"
@@ -26,33 +27,74 @@ const struct query_type probe_query = {.is_group_local = true, .run = run_probe}
 static const struct query_type *const types[] = {
     [1] = &probe_query,
 
-    [10] = &bucket_find_query,    [11] = &bucket_list_query,       [12] = &bucket_config_query,
-    [13] = &bucket_usage_query,   [14] = &bucket_usage_list_query, [15] = &usage_counted_query,
-    [16] = &quota_check_query,    [17] = &bucket_lookup_query,
+    [10] = &bucket_find_query,
+    [11] = &bucket_list_query,
+    [12] = &bucket_config_query,
+    [13] = &bucket_usage_query,
+    [14] = &bucket_usage_list_query,
+    [15] = &usage_counted_query,
+    [16] = &quota_check_query,
+    [17] = &bucket_lookup_query,
 
-    [20] = &object_find_query,    [21] = &object_extents_query,    [22] = &object_parts_query,
-    [23] = &key_list_query,       [24] = &upload_find_query,       [25] = &part_list_query,
+    [20] = &object_find_query,
+    [21] = &object_extents_query,
+    [22] = &object_parts_query,
+    [23] = &key_list_query,
+    [24] = &upload_find_query,
+    [25] = &part_list_query,
     [26] = &envelope_scan_query,
 
-    [30] = &identity_find_query,  [31] = &access_find_query,       [32] = &access_list_query,
+    [30] = &identity_find_query,
+    [31] = &access_find_query,
+    [32] = &access_list_query,
 
-    [40] = &lease_list_query,     [41] = &has_jobs_query,          [42] = &free_list_query,
-    [43] = &block_status_query,   [44] = &block_find_query,        [45] = &block_list_query,
-    [46] = &block_locate_query,   [47] = &usage_list_query,
+    [40] = &lease_list_query,
+    [41] = &has_jobs_query,
+    [42] = &free_list_query,
+    [43] = &block_status_query,
+    [44] = &block_find_query,
+    [45] = &block_list_query,
+    [46] = &block_locate_query,
+    [47] = &usage_list_query,
 
-    [50] = &drive_list_query,     [51] = &volume_list_query,       [52] = &volume_find_query,
-    [53] = &volume_removed_query, [54] = &volume_changes_query,    [55] = &volume_sizes_query,
+    [50] = &drive_list_query,
+    [51] = &volume_list_query,
+    [52] = &volume_find_query,
+    [53] = &volume_removed_query,
+    [54] = &volume_changes_query,
+    [55] = &volume_sizes_query,
 
-    [60] = &setting_find_query,   [61] = &setting_list_query,      [62] = &removals_query,
-    [63] = &removal_volume_query, [64] = &recovery_query,          [65] = &holds_query,
+    [60] = &setting_find_query,
+    [61] = &setting_list_query,
+    [62] = &removals_query,
+    [63] = &removal_volume_query,
+    [64] = &recovery_query,
+    [65] = &holds_query,
     [66] = &catalog_query,
 
-    [70] = &target_find_query,    [71] = &target_list_query,       [72] = &target_buckets_query,
-    [73] = &event_queue_query,    [74] = &event_feed_query,
+    [70] = &target_find_query,
+    [71] = &target_list_query,
+    [72] = &target_buckets_query,
+    [73] = &event_queue_query,
+    [74] = &event_feed_query,
 
     [90] = &pack_queue_query,
 
-    [100] = &bounds_query,        [101] = &directory_query,
+    [100] = &bounds_query,
+    [101] = &directory_query,
+
+    [140] = &references_find_query,
+    [141] = &references_list_query,
+    [142] = &references_probe_query,
+    [143] = &span_remains_query,
+    [144] = &collection_query,
+    [145] = &incomplete_classes_query,
+    [146] = &freed_list_query,
+
+    [150] = &blocks_identify_query,
+    [151] = &blocks_locate_query,
+    [152] = &stored_spans_query,
+    [153] = &leases_in_state_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

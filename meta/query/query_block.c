@@ -2,6 +2,7 @@
 #include "query_block.h"
 
 #include "state_range.h"
+#include "state_references.h"
 
 static void walk_block_id(struct codec *codec, struct block_id *id)
 {
@@ -9,7 +10,7 @@ static void walk_block_id(struct codec *codec, struct block_id *id)
     codec_number(codec, &id->sequence, UINT64_MAX);
 }
 
-static void walk_block_ids(struct codec *codec, struct block_ids *ids)
+void query_block_ids(struct codec *codec, struct block_ids *ids)
 {
     QUERY_ARRAY(codec, ids->own, ids->count, BLOCK_IDS_MAX, 2);
     if (codec_reading(codec))
@@ -40,15 +41,17 @@ static void lease_list_arguments(struct codec *codec, void *argument)
     codec_number(codec, &query->boot, UINT64_MAX);
 }
 
+void query_leases(struct codec *codec, struct lease_found *leases, uint32_t *count, uint32_t max)
+{
+    codec_count(codec, count, max, 3);
+    for (uint32_t i = 0; i < *count; i++)
+        codec_lease_found(codec, &leases[i]);
+}
+
 static void lease_list_results(struct codec *codec, void *argument)
 {
     struct lease_list_query *query = argument;
-    codec_count(codec, &query->count, LEASE_PAGE_MAX, 3);
-    for (uint32_t i = 0; i < query->count; i++) {
-        codec_number(codec, &query->leases[i].volume, UINT64_MAX);
-        codec_number(codec, &query->leases[i].from, UINT64_MAX);
-        codec_number(codec, &query->leases[i].to, UINT64_MAX);
-    }
+    query_leases(codec, query->leases, &query->count, LEASE_PAGE_MAX);
 }
 
 const struct query_type lease_list_query = {
@@ -76,6 +79,7 @@ static void has_jobs_results(struct codec *codec, void *argument)
 const struct query_type has_jobs_query = {
     .bytes = sizeof(struct has_jobs_query),
     .is_scan = true,
+    .is_group_local = true,
     .run = has_jobs_run,
     .results = has_jobs_results,
 };
@@ -120,6 +124,22 @@ const struct query_type free_list_query = {
     .release = free_list_release,
 };
 
+static enum err freed_list_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct free_list_query *query = argument;
+    return state_freed_list(lane, state, query->after, query->max, &query->page);
+}
+
+const struct query_type freed_list_query = {
+    .bytes = sizeof(struct free_list_query),
+    .is_scan = true,
+    .is_group_local = true,
+    .run = freed_list_run,
+    .arguments = free_list_arguments,
+    .results = free_list_results,
+    .release = free_list_release,
+};
+
 static enum err block_status_run(struct lane *lane, struct state *state, void *argument)
 {
     struct block_status_query *query = argument;
@@ -129,7 +149,7 @@ static enum err block_status_run(struct lane *lane, struct state *state, void *a
 static void block_status_arguments(struct codec *codec, void *argument)
 {
     struct block_status_query *query = argument;
-    walk_block_ids(codec, &query->ids);
+    query_block_ids(codec, &query->ids);
     if (codec_reading(codec))
         query->status = query->own = mem_alloc_array(query->ids.count, sizeof *query->own);
 }
@@ -151,6 +171,7 @@ static void block_status_release(void *argument)
 const struct query_type block_status_query = {
     .bytes = sizeof(struct block_status_query),
     .is_scan = true,
+    .is_swept = true,
     .run = block_status_run,
     .arguments = block_status_arguments,
     .results = block_status_results,
@@ -159,7 +180,7 @@ const struct query_type block_status_query = {
 
 /* --- live blocks --- */
 
-static void walk_found(struct codec *codec, struct block_id id, struct block_ref *ref)
+void query_block_found(struct codec *codec, struct block_id id, struct block_ref *ref)
 {
     bool is_live = !codec_reading(codec) && ref->bytes > 0;
     CODEC_NUMBER(codec, is_live, 1);
@@ -178,7 +199,7 @@ static enum err block_find_run(struct lane *lane, struct state *state, void *arg
 static void block_find_arguments(struct codec *codec, void *argument)
 {
     struct block_find_query *query = argument;
-    walk_block_ids(codec, &query->ids);
+    query_block_ids(codec, &query->ids);
     if (codec_reading(codec))
         query->refs = query->own = mem_alloc_array(query->ids.count, sizeof *query->own);
 }
@@ -187,7 +208,7 @@ static void block_find_results(struct codec *codec, void *argument)
 {
     struct block_find_query *query = argument;
     for (uint32_t i = 0; i < query->ids.count; i++)
-        walk_found(codec, query->ids.of[i], &query->refs[i]);
+        query_block_found(codec, query->ids.of[i], &query->refs[i]);
 }
 
 static void block_find_release(void *argument)
@@ -200,6 +221,7 @@ static void block_find_release(void *argument)
 const struct query_type block_find_query = {
     .bytes = sizeof(struct block_find_query),
     .is_scan = true,
+    .is_swept = true,
     .run = block_find_run,
     .arguments = block_find_arguments,
     .results = block_find_results,
@@ -223,15 +245,20 @@ static void block_list_arguments(struct codec *codec, void *argument)
     CODEC_NUMBER(codec, query->max, BLOCK_PAGE_MAX);
 }
 
+void query_block_page(struct codec *codec, struct block_page **result, uint32_t max)
+{
+    QUERY_NEW(codec, *result);
+    struct block_page *page = *result;
+    QUERY_ARRAY(codec, page->blocks, page->count, max, BLOCK_REF_BYTES);
+    for (uint32_t i = 0; i < page->count; i++)
+        codec_block_ref(codec, &page->blocks[i]);
+    query_truncated(codec, &page->truncated, page->count, max);
+}
+
 static void block_list_results(struct codec *codec, void *argument)
 {
     struct block_list_query *query = argument;
-    QUERY_NEW(codec, query->page);
-    struct block_page *page = query->page;
-    QUERY_ARRAY(codec, page->blocks, page->count, query->max, BLOCK_REF_BYTES);
-    for (uint32_t i = 0; i < page->count; i++)
-        codec_block_ref(codec, &page->blocks[i]);
-    query_truncated(codec, &page->truncated, page->count, query->max);
+    query_block_page(codec, &query->page, query->max);
 }
 
 static void block_list_release(void *argument)
@@ -243,6 +270,7 @@ static void block_list_release(void *argument)
 const struct query_type block_list_query = {
     .bytes = sizeof(struct block_list_query),
     .is_scan = true,
+    .is_swept = true,
     .run = block_list_run,
     .arguments = block_list_arguments,
     .results = block_list_results,

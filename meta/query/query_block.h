@@ -16,6 +16,12 @@ struct block_ids {
     struct block_id *own; /* `of` of a decoded query */
 };
 
+/* Fields that query_references.c has too. */
+void query_block_ids(struct codec *codec, struct block_ids *ids);
+void query_block_found(struct codec *codec, struct block_id id, struct block_ref *ref);
+void query_block_page(struct codec *codec, struct block_page **result, uint32_t max);
+void query_leases(struct codec *codec, struct lease_found *leases, uint32_t *count, uint32_t max);
+
 /* Some leases of `volume`, or if that is 0, of `holder` from other boots than `boot`. */
 struct lease_list_query {
     uint64_t volume, holder, boot;
@@ -39,6 +45,11 @@ struct free_list_query {
     struct free_page *page;
 };
 extern const struct query_type free_list_query;
+/* The same with logical ids, for a group that has no volume map. */
+extern const struct query_type freed_list_query;
+
+/* The next three are swept, but only the repair list means anything once the root has split: the
+ * others need the volume map. See query_references.h. */
 
 /* meta_block_status */
 struct block_status_query {

@@ -97,6 +97,23 @@ static enum err usage_list_run(struct lane *lane, struct state *state, void *arg
     return OK;
 }
 
+static enum err incomplete_classes_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct usage_list_query *query = argument;
+    struct row_key repairs = row_key_table(TABLE_REPAIR);
+    AUTO(usage_page) page = mem_new(struct usage_page);
+    AUTO(kv_iterator) incomplete = read_prefix(lane, state, NULL, &repairs);
+    struct scan scan = {.page = page, .incomplete = incomplete};
+    uint64_t volume = 0;
+    TRY(next_incomplete(&scan, 0, &volume));
+    while (volume != UINT64_MAX) {
+        TRY(add_volume(&scan, volume));
+        TRY(next_incomplete(&scan, volume, &volume));
+    }
+    query->page = TAKE(page);
+    return OK;
+}
+
 static void usage_list_arguments(struct codec *codec, void *argument)
 {
     struct usage_list_query *query = argument;
@@ -132,8 +149,18 @@ static void usage_list_release(void *argument)
 const struct query_type usage_list_query = {
     .bytes = sizeof(struct usage_list_query),
     .is_scan = true,
+    .is_swept = true,
     .run = usage_list_run,
     .arguments = usage_list_arguments,
+    .results = usage_list_results,
+    .release = usage_list_release,
+};
+
+const struct query_type incomplete_classes_query = {
+    .bytes = sizeof(struct usage_list_query),
+    .is_scan = true,
+    .is_swept = true,
+    .run = incomplete_classes_run,
     .results = usage_list_results,
     .release = usage_list_release,
 };

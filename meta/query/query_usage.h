@@ -12,3 +12,6 @@ struct usage_list_query {
     struct usage_page *page;
 };
 extern const struct query_type usage_list_query;
+/* One group's part of it once the root has split: the volumes on its repair list, live or not. It
+ * has no arguments. */
+extern const struct query_type incomplete_classes_query;

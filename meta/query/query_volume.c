@@ -214,6 +214,7 @@ static void volume_sizes_results(struct codec *codec, void *argument)
 const struct query_type volume_sizes_query = {
     .bytes = sizeof(struct volume_sizes_query),
     .is_scan = true,
+    .is_swept = true,
     .run = volume_sizes_run,
     .arguments = volume_sizes_arguments,
     .results = volume_sizes_results,

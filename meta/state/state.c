@@ -12,6 +12,7 @@
 #include "state_pack.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
+#include "state_references.h"
 #include "state_removal.h"
 #include "state_rewrap.h"
 #include "state_split.h"
@@ -298,6 +299,18 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_volume_retire(change, command->volume_id, result);
     case COMMAND_VOLUME_REMOVE:
         return apply_volume_remove(change, command->volume_id);
+    case COMMAND_VOLUME_RETIRE_SWEPT:
+        TRY(volume_check_swept(change, &command->swept_volume));
+        return apply_volume_retire(change, command->swept_volume.id, result);
+    case COMMAND_VOLUME_REMOVE_SWEPT:
+        TRY(volume_check_swept(change, &command->swept_volume));
+        return apply_volume_remove(change, command->swept_volume.id);
+    case COMMAND_VOLUME_FORGET:
+        return apply_volume_forget(change, command->volume_id);
+    case COMMAND_LEASES_REFUSE:
+        return apply_leases_refuse(change, &command->leases);
+    case COMMAND_LEASES_CLOSED:
+        return apply_leases_closed(change, &command->leases);
     case COMMAND_VOLUME_COUNT:
         return apply_volume_count(change, command->range);
     case COMMAND_LEASE_OPEN:

@@ -108,9 +108,6 @@ enum err state_setting_list(struct lane *lane, struct state *state, enum setting
                             uint64_t from, struct setting_page **out_page);
 enum err state_volume_list(struct lane *lane, struct state *state, struct volume_page **out_page);
 /* Leases of `holder` from other boots than `boot`, at most `max`. */
-struct lease_found {
-    uint64_t volume, from, to;
-};
 enum err state_lease_stale(struct lane *lane, struct state *state, uint64_t holder, uint64_t boot,
                            uint32_t max, struct lease_found *out_leases, uint32_t *out_count);
 enum err state_lease_list(struct lane *lane, struct state *state, uint64_t volume, uint32_t max,

@@ -2,10 +2,11 @@
 #include "read.h"
 #include "state_range.h"
 #include "state_recovery.h"
+#include "state_references.h"
 #include "state_split.h"
 
-enum err state_free_list(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
-                         struct free_page **out_page)
+static enum err list_freed(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
+                           bool is_physical, struct free_page **out_page)
 {
     AUTO(free_page) page = mem_new(struct free_page);
     uint32_t capacity = 0;
@@ -21,13 +22,26 @@ enum err state_free_list(struct lane *lane, struct state *state, uint64_t after,
         struct free_entry entry;
         TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_FREE, 1, &entry.position));
         TRY(block_id_row_decode(kv_iterator_value(iterator), &entry.block));
-        TRY(range_locate(&view, entry.block, &entry.block));
+        if (is_physical)
+            TRY(range_locate(&view, entry.block, &entry.block));
         READ_GROW(page->entries, page->count, capacity);
         page->entries[page->count++] = entry;
     }
     TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);
     return OK;
+}
+
+enum err state_free_list(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
+                         struct free_page **out_page)
+{
+    return list_freed(lane, state, after, max, true, out_page);
+}
+
+enum err state_freed_list(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
+                          struct free_page **out_page)
+{
+    return list_freed(lane, state, after, max, false, out_page);
 }
 
 enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jobs)
@@ -39,8 +53,8 @@ enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jo
     return kv_iterator_error(iterator);
 }
 
-static enum err is_closed(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
-                          struct block_id id, bool *out_closed)
+enum err state_refuses_lease(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
+                             struct block_id id, bool *out_closed)
 {
     struct row_key prefix = row_key_1(TABLE_CLOSED, id.volume);
     struct row_key behind = row_key_2(TABLE_CLOSED, id.volume, id.sequence);
@@ -85,27 +99,25 @@ struct status_view {
     uint64_t last_volume;
 };
 
-/* Of the records with this physical id (I54). */
-static enum err status_of(struct status_view *view, struct block_id id,
-                          enum block_status *out_status)
+static enum err status_view_load(struct status_view *view)
 {
-    struct lane *lane = view->ranges.lane;
-    struct range_record record;
-    bool live = false;
-    bool closed = false;
-    TRY(range_identify(&view->ranges, id, &record));
-    TRY(has_referrer(lane, view->state, view->ranges.snapshot, record.logical, &live));
-    TRY(is_closed(lane, view->state, view->ranges.snapshot, record.logical, &closed));
+    struct range_view *ranges = &view->ranges;
+    TRY(state_recovery_find(ranges->lane, view->state, ranges->snapshot, &view->recovery));
+    return last_volume_id(ranges->lane, view->state, ranges->snapshot, &view->last_volume);
+}
+
+/* Of the records with this physical id (I54). */
+static enum block_status status_of(const struct status_view *view, struct block_id id,
+                                   struct range_record record, bool live, bool closed)
+{
     if (record.state == VOLUME_FILLING)
-        *out_status = BLOCK_UNKNOWN;
-    else if (live && !record.superseded)
-        *out_status = BLOCK_LIVE;
-    else if (record.superseded || record.state == VOLUME_RETIRED || record.state == 0)
-        *out_status =
-            recovery_vacated_status(&view->recovery, id, closed || id.volume <= view->last_volume);
-    else
-        *out_status = recovery_block_status(&view->recovery, record.logical, closed);
-    return OK;
+        return BLOCK_UNKNOWN;
+    if (live && !record.superseded)
+        return BLOCK_LIVE;
+    if (record.superseded || record.state == VOLUME_RETIRED || record.state == 0)
+        return recovery_vacated_status(&view->recovery, id,
+                                       closed || id.volume <= view->last_volume);
+    return recovery_block_status(&view->recovery, record.logical, closed);
 }
 
 /* All tables at one point in time: else a block could become live and its lease be closed in
@@ -116,9 +128,35 @@ enum err state_block_status(struct lane *lane, struct state *state, const struct
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
     struct status_view view = {
         .state = state, .ranges = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot}};
-    TRY(state_recovery_find(lane, state, snapshot, &view.recovery));
-    TRY(last_volume_id(lane, state, snapshot, &view.last_volume));
-    for (uint32_t i = 0; i < count; i++)
-        TRY(status_of(&view, ids[i], &out_status[i]));
+    TRY(status_view_load(&view));
+    for (uint32_t i = 0; i < count; i++) {
+        struct range_record record;
+        bool live = false;
+        bool closed = false;
+        TRY(range_identify(&view.ranges, ids[i], &record));
+        TRY(has_referrer(lane, state, snapshot, record.logical, &live));
+        TRY(state_refuses_lease(lane, state, snapshot, record.logical, &closed));
+        out_status[i] = status_of(&view, ids[i], record, live, closed);
+    }
+    return OK;
+}
+
+enum err state_blocks_identify(struct lane *lane, struct state *state, const struct block_id *ids,
+                               uint32_t count, struct block_identity *out_identities)
+{
+    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    struct status_view view = {
+        .state = state, .ranges = {.lane = lane, .kv = state_kv(state), .snapshot = snapshot}};
+    TRY(status_view_load(&view));
+    for (uint32_t i = 0; i < count; i++) {
+        struct range_record record;
+        TRY(range_identify(&view.ranges, ids[i], &record));
+        out_identities[i] =
+            (struct block_identity){.origin = record.logical.volume,
+                                    .is_superseded = record.superseded,
+                                    .if_live = status_of(&view, ids[i], record, true, false),
+                                    .if_refused = status_of(&view, ids[i], record, false, true),
+                                    .if_open = status_of(&view, ids[i], record, false, false)};
+    }
     return OK;
 }

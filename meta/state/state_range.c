@@ -216,6 +216,23 @@ enum err range_next_live(struct range_view *view, struct kv_iterator *referrers,
     return next_live(view, referrers, &row, from, out_ref);
 }
 
+enum err range_first_live(struct kv_iterator *referrers, struct volume_range span,
+                          struct block_ref *out_ref)
+{
+    TRY(live_from(referrers, (struct block_id){span.origin, span.from}, out_ref));
+    return out_ref->id.volume == span.origin && out_ref->id.sequence < span.to ? OK : ERR_NOT_FOUND;
+}
+
+enum err range_next_stranded(const struct range_view *view, uint64_t origin, uint64_t from,
+                             uint64_t *out_sequence, uint64_t *out_volume)
+{
+    struct range_row row;
+    TRY(range_row_from(view, RANGE_ROW_STRANDED, origin, from, &row));
+    *out_sequence = row.number;
+    *out_volume = row.volume;
+    return OK;
+}
+
 /* --- applying --- */
 
 void volume_range_index(struct change *change, const struct volume *volume)

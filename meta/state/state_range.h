@@ -50,6 +50,16 @@ enum err range_identify(struct range_view *view, struct block_id physical,
 enum err range_next_live(struct range_view *view, struct kv_iterator *referrers, uint64_t volume,
                          uint64_t from, struct block_ref *out_ref);
 
+/* The first block of the span that has a referrer, with its logical id and without `missing`. It
+ * needs no volume map, so any group can answer. ERR_NOT_FOUND. */
+enum err range_first_live(struct kv_iterator *referrers, struct volume_range span,
+                          struct block_ref *out_ref);
+
+/* The first stranded block of the origin, live or not, with a sequence >= `from`, and the volume
+ * that has kept it. ERR_NOT_FOUND. */
+enum err range_next_stranded(const struct range_view *view, uint64_t origin, uint64_t from,
+                             uint64_t *out_sequence, uint64_t *out_volume);
+
 /* --- applying --- */
 
 /* A view of the store without the writes of the change. */

@@ -4,6 +4,7 @@
 #include "apply.h"
 #include "state_range.h"
 #include "state_recovery.h"
+#include "state_split.h"
 
 #include <inttypes.h>
 
@@ -160,6 +161,12 @@ static enum err drives_check(struct change *change, const struct volume *job)
     return OK;
 }
 
+/* Otherwise other groups may refer to a block that has no referrer here. */
+static bool sees_all_referrers(const struct change *change)
+{
+    return key_range_is_whole(&change->bounds->range);
+}
+
 /* Sets *out_any if a block stays in the source. */
 static enum err strand(struct change *change, const struct reencode_outcome *command,
                        struct volume_range range, bool *out_any)
@@ -171,7 +178,8 @@ static enum err strand(struct change *change, const struct reencode_outcome *com
             return FAIL(ERR_INVALID, "stranded sequence=%" PRIu64 " is outside the job", sequence);
         struct row_key key = range_key(RANGE_ROW_STRANDED, range.origin, sequence);
         struct row_key referrers = row_key_2(TABLE_REFERRER, range.origin, sequence);
-        if (change_empty(change, &referrers) || change_has(change, &key) == OK)
+        bool is_deleted = sees_all_referrers(change) && change_empty(change, &referrers);
+        if (is_deleted || change_has(change, &key) == OK)
             continue; /* deleted meanwhile, or left behind by an earlier job */
         CHANGE_WRITE(change, &key, number_row, command->source);
         *out_any = true;
@@ -180,7 +188,7 @@ static enum err strand(struct change *change, const struct reencode_outcome *com
 }
 
 /* The new volume has every shard. Hence the repair list names only blocks that their origin stores,
- * whose logical and physical ids are equal. */
+ * whose logical and physical ids are equal. The other groups are cleared by meta_repair_list. */
 static enum err repair_list_clear(struct change *change, struct volume_range range)
 {
     struct row_key prefix = row_key_1(TABLE_REPAIR, range.origin);
@@ -212,8 +220,8 @@ static enum err source_shrink(struct change *change, struct volume_row *source, 
     /* Held records keep the source's drives in use until the loss is accepted (I51). */
     bool holds = false;
     TRY(recovery_holds_any(change, &holds));
-    bool exhausted = false;
-    if (from == volume->range.to && !has_stranded && !holds)
+    bool exhausted = false; /* after a split, the coordinator retires it later (I104) */
+    if (from == volume->range.to && !has_stranded && !holds && sees_all_referrers(change))
         TRY(volume_range_is_unused(change, volume, &exhausted));
     if (exhausted)
         TRY(retire(change, volume));

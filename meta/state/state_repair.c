@@ -1,6 +1,7 @@
 /* Reads for the repair of volumes: drives, leases of a volume, blocks and what they miss. */
 #include "read.h"
 #include "state_range.h"
+#include "state_references.h"
 
 enum err state_drive_list(struct lane *lane, struct state *state, struct drive_page **out_page)
 {
@@ -106,6 +107,33 @@ enum err state_volume_blocks(struct lane *lane, struct state *state, uint64_t vo
     return OK;
 }
 
+enum err state_references_list(struct lane *lane, struct state *state,
+                               const struct volume_range *spans, uint32_t count, uint64_t end,
+                               uint32_t max, struct block_page **out_page)
+{
+    AUTO(block_page) page = mem_new(struct block_page);
+    uint32_t capacity = 0;
+    struct row_key prefix = row_key_table(TABLE_REFERRER);
+    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    AUTO(kv_iterator) referrers = read_prefix(lane, state, snapshot, &prefix);
+    for (uint32_t i = 0; i < count && !page->truncated; i++) {
+        struct volume_range span = spans[i];
+        span.to = span.to < end ? span.to : end;
+        for (struct block_ref ref; span.from < span.to; span.from = ref.id.sequence + 1) {
+            enum err err = range_first_live(referrers, span, &ref);
+            page->truncated = err == OK && page->count == max;
+            if (err == ERR_NOT_FOUND || page->truncated)
+                break;
+            TRY(err);
+            TRY(missing_now(lane, state, snapshot, ref.id, &ref.missing));
+            READ_GROW(page->blocks, page->count, capacity);
+            page->blocks[page->count++] = ref;
+        }
+    }
+    *out_page = TAKE(page);
+    return OK;
+}
+
 static enum err find_block(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
                            struct block_id id, struct block_ref *out_ref)
 {
@@ -132,6 +160,21 @@ enum err state_block_find(struct lane *lane, struct state *state, const struct b
         TRY(find_block(lane, state, snapshot, record.logical, &out_refs[i]));
         out_refs[i].id = ids[i];
         TRY(missing_now(lane, state, snapshot, ids[i], &out_refs[i].missing));
+    }
+    return OK;
+}
+
+enum err state_references_find(struct lane *lane, struct state *state, const struct block_id *ids,
+                               uint32_t count, struct block_references *out_references)
+{
+    AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    for (uint32_t i = 0; i < count; i++) {
+        struct block_references *found = &out_references[i];
+        found->is_refused = false;
+        TRY(find_block(lane, state, snapshot, ids[i], &found->ref));
+        TRY(found->ref.bytes > 0
+                ? missing_now(lane, state, snapshot, ids[i], &found->ref.missing)
+                : state_refuses_lease(lane, state, snapshot, ids[i], &found->is_refused));
     }
     return OK;
 }

@@ -5,6 +5,7 @@
 #include "read.h"
 #include "state_range.h"
 #include "state_recovery.h"
+#include "state_references.h"
 #include "volume_feed.h"
 #include <inttypes.h>
 
@@ -55,6 +56,11 @@ static bool has_live_block(struct change *change, struct volume_range range)
     return found;
 }
 
+static bool is_in_range(struct block_id id, struct volume_range range)
+{
+    return id.volume == range.origin && id.sequence >= range.from && id.sequence < range.to;
+}
+
 /* A block stays on the free list while a download still reads it. */
 static bool may_have_freed_block(struct change *change, struct volume_range range)
 {
@@ -66,8 +72,7 @@ static bool may_have_freed_block(struct change *change, struct volume_range rang
         struct block_id id;
         if (change_check(change, block_id_row_decode(scan.value, &id)) != OK)
             break;
-        found = rows == FREE_ROWS_EXAMINED_MAX ||
-                (id.volume == range.origin && id.sequence >= range.from && id.sequence < range.to);
+        found = rows == FREE_ROWS_EXAMINED_MAX || is_in_range(id, range);
     }
     change_scan_deinit(&scan);
     return found;
@@ -140,6 +145,13 @@ static enum err write_tombstone(struct change *change, uint64_t id)
     return OK;
 }
 
+enum err apply_volume_forget(struct change *change, uint64_t origin)
+{
+    if (!has_live_block(change, (struct volume_range){origin, 0, UINT64_MAX}))
+        volume_size_forget(change, origin);
+    return change->broken;
+}
+
 /* The closed ranges of the origin stay: they refuse a commit that arrives arbitrarily late. */
 enum err apply_volume_remove(struct change *change, uint64_t id)
 {
@@ -151,14 +163,47 @@ enum err apply_volume_remove(struct change *change, uint64_t id)
         return FAIL(ERR_PRECONDITION, "volume=%" PRIu64 " is not retired", id);
     struct volume_range origin = {volume_range(&row.volume).origin, 0, UINT64_MAX};
     TRY(check_unneeded(change, origin));
-    if (!has_live_block(change, origin))
-        volume_size_forget(change, origin.origin);
+    TRY(apply_volume_forget(change, origin.origin));
     struct row_key key = row_key_1(TABLE_VOLUME, id);
     change_delete(change, &key);
     return write_tombstone(change, id);
 }
 
+enum err volume_check_swept(struct change *change, const struct command_swept_volume *command)
+{
+    struct volume_row row;
+    TRY(read_volume(change, command->id, &row));
+    if (row.volume.epoch != command->epoch)
+        return FAIL(ERR_PRECONDITION, "volume=%" PRIu64 " has changed", command->id);
+    return OK;
+}
+
 /* --- reads --- */
+
+static enum err has_row(struct lane *lane, struct state *state, struct row_key prefix,
+                        bool *out_has)
+{
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    *out_has = kv_iterator_valid(iterator);
+    return kv_iterator_error(iterator);
+}
+
+enum err state_span_remains(struct lane *lane, struct state *state, struct volume_range span,
+                            struct span_remains *out_remains)
+{
+    AUTO(free_page) freed = NULL;
+    bool has_counters = false;
+    bool is_live = false;
+    TRY(state_freed_list(lane, state, 0, FREE_ROWS_EXAMINED_MAX + 1, &freed));
+    TRY(has_row(lane, state, row_key_1(TABLE_VOLUME_SIZE, span.origin), &has_counters));
+    TRY(has_row(lane, state, row_key_1(TABLE_REFERRER, span.origin), &is_live));
+    *out_remains = (struct span_remains){.may_have_freed = freed->count > FREE_ROWS_EXAMINED_MAX,
+                                         .has_counters = has_counters && !is_live};
+    for (uint32_t i = 0; i < freed->count; i++)
+        out_remains->may_have_freed |= is_in_range(freed->entries[i].block, span);
+    return OK;
+}
 
 enum err state_volume_is_removed(struct lane *lane, struct state *state, uint64_t id,
                                  bool *out_removed)

@@ -13,6 +13,11 @@ enum err apply_volume_seal(struct change *change, uint64_t id, struct result *re
 enum err apply_volume_retire(struct change *change, uint64_t id, struct result *result);
 /* COMMAND_VOLUME_REMOVE. */
 enum err apply_volume_remove(struct change *change, uint64_t id);
+/* What the commands for a split root check besides: the volume is as it was before the sweep
+ * (I104). ERR_PRECONDITION. */
+enum err volume_check_swept(struct change *change, const struct command_swept_volume *command);
+/* COMMAND_VOLUME_FORGET. */
+enum err apply_volume_forget(struct change *change, uint64_t origin);
 /* Needs a lane. */
 enum err state_volume_is_removed(struct lane *lane, struct state *state, uint64_t id,
                                  bool *out_removed);

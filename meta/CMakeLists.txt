@@ -25,7 +25,7 @@ shale_library(meta
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c
             client_directory.c client_split.c
-            all_ranges.c references_block.c references_list.c
+            all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

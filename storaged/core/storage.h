@@ -38,6 +38,7 @@ struct held_lease {
     uint64_t next;       /* sequence of the next block; == lease.to: used up */
     uint32_t uses;       /* blocks between their begin and the end of their commit */
     uint64_t used_at_ns; /* when a block was begun last */
+    uint64_t opened_at_ns;
     bool closing;
 };
 struct reactor_volume {

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include <assert.h>
 
-enum { LEASE_IDLE_S = 60, CLOSE_TIMEOUT_S = 10, OPEN_TRIES = 64 };
+enum { LEASE_IDLE_S = 60, LEASE_AGE_S_MAX = 600, CLOSE_TIMEOUT_S = 10, OPEN_TRIES = 64 };
 
 /* Added if necessary. The pointer is valid until the fiber waits. */
 static struct reactor_volume *volume_at(struct reactor_store *reactor, uint64_t id)
@@ -43,8 +43,10 @@ static enum err open_lease(struct io *io, struct storage *storage, uint64_t id)
     if (err == OK) {
         retire(reactor, volume);
         volume->lease = mem_new(struct held_lease);
-        *volume->lease =
-            (struct held_lease){.lease = lease, .next = lease.from, .used_at_ns = io_now_ns(io)};
+        *volume->lease = (struct held_lease){.lease = lease,
+                                             .next = lease.from,
+                                             .opened_at_ns = io_now_ns(io),
+                                             .used_at_ns = io_now_ns(io)};
     }
     signal_wake_all(io, &reactor->lease_opened);
     return err;
@@ -118,11 +120,14 @@ void leases_return(struct held_lease *lease)
 
 /* --- closing --- */
 
-/* Orphans may lie under a lease that blocks were taken from; the next block opens another. */
-static bool is_idle(struct io *io, const struct held_lease *lease)
+/* Orphans may lie under a lease that blocks were taken from, and so may deleted blocks that two key
+ * ranges shared. Neither is reclaimed until it is closed. The next block opens another. */
+static bool is_expired(struct io *io, const struct held_lease *lease)
 {
-    return lease->uses == 0 && lease->next > lease->lease.from &&
-           io_now_ns(io) - lease->used_at_ns > LEASE_IDLE_S * IO_NS_PER_S;
+    uint64_t now_ns = io_now_ns(io);
+    bool is_idle = lease->uses == 0 && now_ns - lease->used_at_ns > LEASE_IDLE_S * IO_NS_PER_S;
+    bool is_old = now_ns - lease->opened_at_ns > LEASE_AGE_S_MAX * IO_NS_PER_S;
+    return lease->next > lease->lease.from && (is_idle || is_old);
 }
 
 /* Its volume was sealed or repaired. Blocks that were begun under it still complete (I50). */
@@ -138,7 +143,7 @@ static void retire_unneeded(struct io *io, struct reactor_store *reactor)
     for (uint32_t i = 0; i < reactor->volume_count; i++) {
         struct reactor_volume *volume = &reactor->volumes[i];
         if (volume->lease != NULL && !volume->opening &&
-            (is_idle(io, volume->lease) || is_outdated(reactor->storage, volume->lease)))
+            (is_expired(io, volume->lease) || is_outdated(reactor->storage, volume->lease)))
             retire(reactor, volume);
         if (volume->lease != NULL || volume->opening)
             reactor->volumes[kept++] = *volume;

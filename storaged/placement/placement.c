@@ -6,6 +6,7 @@
 #include "drives.h"
 #include "fitness.h"
 #include "hosts.h"
+#include "meta/collection.h"
 #include "meta/features.h"
 #include "provision.h"
 #include "room.h"
@@ -382,6 +383,8 @@ static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, b
         TRY(meta_feature_level(io, storage->meta, &level));
     if (level < FEATURE_LEVEL_7)
         return OK;
+    if (level >= FEATURE_LEVEL_10)
+        (void)meta_leases_finish(io, storage->meta); /* the next tick tries again */
     TRY(upkeep_sweep(io, storage, tick));
     return upkeep_measure(io, storage, out_changed);
 }

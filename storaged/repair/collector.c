@@ -6,6 +6,7 @@
 #include "catalog_writer.h"
 #include "former_layouts.h"
 #include "index_rows.h"
+#include "meta/collection.h"
 #include "meta/recovery.h"
 #include "peer.h"
 #include "placement.h"
@@ -325,7 +326,8 @@ static enum err punch_entries(struct io *io, struct storage *storage, struct tar
 /* Nobody reads these blocks any more. Entries whose volume is not known stay on the list. A drive
  * that is absent is cleaned when it is back: then nothing refers to the block any more, and its
  * lease is closed. */
-static enum err free_page(struct io *io, struct storage *storage, const struct free_page *page)
+static enum err free_page(struct io *io, struct storage *storage, uint64_t group,
+                          const struct free_page *page)
 {
     struct volume_entry **volumes = mem_alloc_array(page->count, sizeof(struct volume_entry *));
     uint64_t *positions = mem_alloc_array(page->count, sizeof(uint64_t));
@@ -347,7 +349,7 @@ static enum err free_page(struct io *io, struct storage *storage, const struct f
             err = OK; /* it is absent now */
     }
     if (err == OK && done > 0)
-        err = meta_free_done(io, storage->meta, positions, done);
+        err = meta_free_done_of(io, storage->meta, group, positions, done);
     for (uint32_t i = 0; i < page->count; i++)
         volume_unref(volumes[i]);
     mem_free(positions);
@@ -356,12 +358,13 @@ static enum err free_page(struct io *io, struct storage *storage, const struct f
 }
 
 /* Position of the last entry; 0: the list is empty. */
-static enum err find_last(struct io *io, struct storage *storage, uint64_t *out_last)
+static enum err find_last(struct io *io, struct storage *storage, uint64_t group,
+                          uint64_t *out_last)
 {
     *out_last = 0;
     for (unsigned i = 0; i < PAGES_MAX && !atomic_load(&storage->stopping); i++) {
         AUTO(free_page) page = NULL;
-        TRY(meta_free_list(io, storage->meta, *out_last, FREE_PAGE, &page));
+        TRY(meta_free_list_of(io, storage->meta, group, *out_last, FREE_PAGE, &page));
         if (page->count > 0)
             *out_last = page->entries[page->count - 1].position;
         if (page->count < FREE_PAGE)
@@ -370,29 +373,86 @@ static enum err find_last(struct io *io, struct storage *storage, uint64_t *out_
     return OK;
 }
 
-/* One wait for lookups serves all entries that were listed before it. */
-enum err collector_free(struct io *io, struct storage *storage)
+/* After a split, the other side may still list a freed block as live. Repair would report it as
+ * lost if its shards went first. */
+static enum err drop_listed_entries(struct io *io, struct storage *storage, struct free_page *page)
 {
-    uint64_t after = 0;
-    uint64_t last = 0;
-    TRY(find_last(io, storage, &last));
-    if (last == 0)
-        return OK;
+    struct block_id *ids = mem_alloc_array(page->count, sizeof(struct block_id));
+    enum block_status *status = mem_alloc_array(page->count, sizeof(enum block_status));
+    for (uint32_t i = 0; i < page->count; i++)
+        ids[i] = page->entries[i].block;
+    enum err err = meta_block_status(io, storage->meta, ids, page->count, status);
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (status[i] != BLOCK_LIVE)
+            page->entries[kept++] = page->entries[i];
+    }
+    page->count = kept;
+    mem_free(status);
+    mem_free(ids);
+    return err;
+}
+
+struct free_pass {
+    struct free_lists lists;
+    uint64_t last[META_RANGES_MAX]; /* of each list */
+    struct free_lists later;        /* as of after that was found */
     struct readers readers;
-    TRY(readers_await(io, storage, &readers));
-    while (after < last && !atomic_load(&storage->stopping)) {
+};
+
+static enum err free_list(struct io *io, struct storage *storage, struct free_pass *pass,
+                          uint32_t index)
+{
+    uint64_t group = pass->lists.groups[index];
+    uint64_t last = pass->last[index];
+    for (uint64_t after = 0; after < last && !atomic_load(&storage->stopping);) {
         AUTO(free_page) page = NULL;
-        TRY(meta_free_list(io, storage->meta, after, FREE_PAGE, &page));
+        TRY(meta_free_list_of(io, storage->meta, group, after, FREE_PAGE, &page));
         while (page->count > 0 && page->entries[page->count - 1].position > last)
             page->count--;
         if (page->count == 0)
             return OK;
         after = page->entries[page->count - 1].position;
-        drop_pinned_entries(io, storage, &readers, page);
+        if (pass->later.has_foreign_rows)
+            TRY(drop_listed_entries(io, storage, page));
+        drop_pinned_entries(io, storage, &pass->readers, page);
         if (page->count > 0)
-            TRY(free_page(io, storage, page));
+            TRY(free_page(io, storage, group, page));
     }
     return OK;
+}
+
+/* A range group that fails must not hold up the others; the next pass returns to it. */
+static enum err unless_range_failed(uint64_t group, enum err err)
+{
+    return group != META_ROOT_GROUP && (meta_err_passes(err) || err == ERR_FENCED) ? OK : err;
+}
+
+/* One wait for lookups serves all entries that were listed before it. */
+static enum err free_lists(struct io *io, struct storage *storage, struct free_pass *pass)
+{
+    const uint64_t *groups = pass->lists.groups;
+    bool has_entries = false;
+    TRY(meta_free_lists_find(io, storage->meta, &pass->lists));
+    for (uint32_t i = 0; i < pass->lists.count; i++) {
+        TRY(unless_range_failed(groups[i], find_last(io, storage, groups[i], &pass->last[i])));
+        has_entries |= pass->last[i] != 0;
+    }
+    if (!has_entries)
+        return OK;
+    TRY(meta_free_lists_find(io, storage->meta, &pass->later));
+    TRY(readers_await(io, storage, &pass->readers));
+    for (uint32_t i = 0; i < pass->lists.count; i++)
+        TRY(unless_range_failed(groups[i], free_list(io, storage, pass, i)));
+    return OK;
+}
+
+enum err collector_free(struct io *io, struct storage *storage)
+{
+    struct free_pass *pass = mem_new(struct free_pass);
+    enum err err = free_lists(io, storage, pass);
+    mem_free(pass);
+    return err;
 }
 
 /* --- orphans, and what no volume wants any more --- */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "drive_inventory.h"
 #include "drives.h"
+#include "meta/collection.h"
 #include "placement.h"
 #include <inttypes.h>
 
@@ -19,7 +20,9 @@ enum {
 struct inventory {
     struct storage *storage;
     struct drive *drive;
-    uint64_t missing; /* shards, in this comparison */
+    /* Of this comparison: */
+    uint64_t missing; /* shards */
+    bool has_gaps;    /* a metadata range was unavailable */
 };
 
 static enum err check_shard(struct io *io, struct inventory *inventory, const struct volume *volume,
@@ -55,7 +58,10 @@ static enum err compare_slot(struct io *io, struct inventory *inventory,
         AUTO(block_page) page = NULL;
         if (atomic_load(&storage->stopping))
             return ERR_CANCELED;
-        TRY(meta_volume_blocks(io, storage->meta, volume->id, from, PAGE_BLOCKS, &page));
+        bool is_complete = false;
+        TRY(meta_volume_blocks_available(io, storage->meta, volume->id, from, PAGE_BLOCKS, &page,
+                                         &is_complete));
+        inventory->has_gaps |= !is_complete;
         for (uint32_t i = 0; i < page->count; i++) {
             TRY(check_shard(io, inventory, volume, &page->blocks[i], slot));
             from = page->blocks[i].id.sequence + 1;
@@ -68,6 +74,7 @@ static enum err compare_slot(struct io *io, struct inventory *inventory,
 static enum err compare(struct io *io, struct inventory *inventory)
 {
     inventory->missing = 0;
+    inventory->has_gaps = false;
     TRY(volumes_refresh(io, inventory->storage));
     AUTO(volume_list) list = volumes_list(inventory->storage, VOLUMES_ALL);
     for (uint32_t i = 0; i < list->count; i++) {
@@ -89,15 +96,16 @@ static void inventory_fiber(struct io *io, void *argument)
     while (!atomic_load(&drive->health.fenced)) {
         uint64_t begun_ns = io_now_ns(io);
         enum err err = compare(io, inventory);
-        if (err == OK && inventory->missing == 0) {
+        if (err == OK && inventory->missing == 0 && !inventory->has_gaps) {
             inventory_note_complete(io, drive);
             break;
         }
-        if (err == OK && !logged)
+        bool has_lost = err == OK && inventory->missing > 0;
+        if (has_lost && !logged)
             log_error("repair: a drive has lost shards, rebuilding them from the other drives "
                       "directory=%s shards=%" PRIu64,
                       drive->directory, inventory->missing);
-        logged = logged || err == OK;
+        logged = logged || has_lost;
         uint64_t took_ms = err == OK ? (io_now_ns(io) - begun_ns) / IO_NS_PER_MS : 0;
         uint64_t pause_ms = PAUSE_MS + PAUSE_FACTOR * took_ms;
         if (!storage_sleep(io, inventory->storage,

@@ -3,6 +3,7 @@
 
 #include "job_reporter.h"
 #include "jobs.h"
+#include "meta/collection.h"
 #include "repair.h"
 #include "volumes.h"
 #include <inttypes.h>
@@ -100,9 +101,13 @@ static enum err copy_page(struct io *io, struct page_pass *pass)
 enum err job_run_blocks(struct io *io, struct job_run *run, uint64_t volume, uint64_t from,
                         uint64_t to, job_block_fn *fn, void *context)
 {
+    bool has_gaps = false;
     for (bool more = from < to; more;) {
         AUTO(block_page) page = NULL;
-        TRY(meta_volume_blocks(io, run->storage->meta, volume, from, PAGE_BLOCKS, &page));
+        bool is_complete = false;
+        TRY(meta_volume_blocks_available(io, run->storage->meta, volume, from, PAGE_BLOCKS, &page,
+                                         &is_complete));
+        has_gaps |= !is_complete;
         struct page_pass pass = {.run = run, .fn = fn, .context = context, .page = page};
         while (pass.count < page->count && page->blocks[pass.count].id.sequence < to)
             pass.count++;
@@ -112,7 +117,11 @@ enum err job_run_blocks(struct io *io, struct job_run *run, uint64_t volume, uin
         from = page->blocks[pass.count - 1].id.sequence + 1;
         more = page->truncated && pass.count == page->count;
     }
-    return job_run_is_stopped(run) ? ERR_CANCELED : OK;
+    if (job_run_is_stopped(run))
+        return ERR_CANCELED;
+    if (has_gaps) /* I102 */
+        return FAIL(ERR_NOT_LEADER, "a metadata range is unavailable volume=%" PRIu64, volume);
+    return OK;
 }
 
 enum err job_run_before_commit(struct io *io, struct job_run *run)

@@ -36,7 +36,8 @@ typedef enum err job_block_fn(struct io *io, void *context, const struct block_r
 
 /* Call `fn` for each block of `volume` with from <= sequence < to that is live when its page is
  * read, for several blocks at a time. Observes the pace and the rate limit, and counts the bytes.
- * Returns the first error, or ERR_CANCELED if the run was stopped. */
+ * Returns the first error, or ERR_CANCELED if the run was stopped. If a metadata range is
+ * unavailable, it visits the blocks of the others and then fails. */
 enum err job_run_blocks(struct io *io, struct job_run *run, uint64_t volume, uint64_t from,
                         uint64_t to, job_block_fn *fn, void *context);
 /* Count shards that were written outside job_run_blocks. */

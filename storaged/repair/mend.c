@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "drives.h"
 #include "hosts.h"
+#include "meta/collection.h"
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
@@ -236,10 +237,13 @@ static bool mend_list(struct io *io, struct storage *storage)
     struct list_pass pass = {.repaired = mem_alloc_array(LIST_PAGE, sizeof(struct block_ref))};
     struct block_id from = {0, 0};
     bool goes_on = true;
+    bool has_gaps = false; /* a metadata range was unavailable */
     enum err err = OK;
     for (bool more = true; more && goes_on && err == OK;) {
         AUTO(block_page) page = NULL;
-        err = meta_repair_list(io, storage->meta, from, LIST_PAGE, &page);
+        bool is_complete = false;
+        err = meta_repair_list_available(io, storage->meta, from, LIST_PAGE, &page, &is_complete);
+        has_gaps |= !is_complete;
         if (err != OK || page->count == 0)
             break;
         if (storage->repair->degraded_listed < page->count) { /* repairing them may take long */
@@ -255,7 +259,7 @@ static bool mend_list(struct io *io, struct storage *storage)
         from.sequence++;
         more = page->truncated;
     }
-    if (err == OK && goes_on) {
+    if (err == OK && goes_on && !has_gaps) {
         storage->repair->degraded_listed = pass.left;
         account_for_writes(storage);
     }

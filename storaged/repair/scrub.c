@@ -167,13 +167,17 @@ static enum err scrub_record(struct io *io, const struct scrubbing *scrubbing,
                              const struct index_record *record)
 {
     enum err err = record_check(io, scrubbing->drive, record);
+    bool damaged = err == ERR_CORRUPT || err == ERR_NOT_FOUND ||
+                   (err == ERR_IO && drive_is_ok(scrubbing->drive));
+    if (damaged)
+        err = report_record(io, scrubbing, record);
+    if (damaged && meta_err_passes(err))
+        return err; /* it is read again, until the metadata can say whether it matters */
     scrubbing->state->segment = record->segment;
     scrubbing->state->offset = record->offset;
     scrubbing->state->bytes += record->bytes;
     counter_add(scrubbing->storage->scrub->bytes, record->bytes);
-    bool damaged = err == ERR_CORRUPT || err == ERR_NOT_FOUND ||
-                   (err == ERR_IO && drive_is_ok(scrubbing->drive));
-    return damaged ? report_record(io, scrubbing, record) : err;
+    return err;
 }
 
 /* So that all that lives on the drive is read in one pass of the usual length. */

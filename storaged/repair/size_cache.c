@@ -2,6 +2,7 @@
 #include "size_cache.h"
 
 #include "base/mem.h"
+#include "meta/collection.h"
 #include "meta/reencode.h"
 
 enum { REREAD_COUNT = 1024 };
@@ -41,8 +42,11 @@ static enum err count_stranded(struct io *io, struct storage *storage, uint64_t 
                                struct volume_size *size)
 {
     AUTO(block_page) page = NULL;
-    TRY(meta_volume_blocks(io, storage->meta, volume, 0, META_STRANDED_MAX, &page));
-    *size = (struct volume_size){.blocks = page->count, .exact = !page->truncated};
+    bool is_complete = false;
+    TRY(meta_volume_blocks_available(io, storage->meta, volume, 0, META_STRANDED_MAX, &page,
+                                     &is_complete));
+    *size = (struct volume_size){.blocks = page->count, .exact = is_complete && !page->truncated};
+    size->blocks += !is_complete && page->count == 0; /* an estimate is never empty */
     for (uint32_t i = 0; i < page->count; i++)
         size->bytes += page->blocks[i].bytes;
     return OK;

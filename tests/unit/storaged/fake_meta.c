@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "meta/backup.h"
+#include "meta/collection.h"
 #include "meta/features.h"
 #include "meta/gateways.h"
 #include "meta/recovery.h"
@@ -775,4 +776,50 @@ enum err meta_gateways_list(struct io *io, struct meta_client *client,
 void setting_page_free(struct setting_page *page)
 {
     mem_free(page);
+}
+
+/* --- key ranges: there is one --- */
+
+enum err meta_leases_finish(struct io *io, struct meta_client *client)
+{
+    (void)io, (void)client;
+    return OK;
+}
+
+enum err meta_free_lists_find(struct io *io, struct meta_client *client,
+                              struct free_lists *out_lists)
+{
+    (void)io, (void)client;
+    *out_lists = (struct free_lists){.groups = {META_ROOT_GROUP}, .count = 1};
+    return OK;
+}
+
+enum err meta_free_list_of(struct io *io, struct meta_client *client, uint64_t group,
+                           uint64_t after, uint32_t max, struct free_page **out_page)
+{
+    assert(group == META_ROOT_GROUP);
+    return meta_free_list(io, client, after, max, out_page);
+}
+
+enum err meta_free_done_of(struct io *io, struct meta_client *client, uint64_t group,
+                           const uint64_t *positions, uint32_t count)
+{
+    assert(group == META_ROOT_GROUP);
+    return meta_free_done(io, client, positions, count);
+}
+
+enum err meta_volume_blocks_available(struct io *io, struct meta_client *client, uint64_t volume,
+                                      uint64_t from, uint32_t max, struct block_page **out_page,
+                                      bool *out_is_complete)
+{
+    *out_is_complete = true;
+    return meta_volume_blocks(io, client, volume, from, max, out_page);
+}
+
+enum err meta_repair_list_available(struct io *io, struct meta_client *client, struct block_id from,
+                                    uint32_t max, struct block_page **out_page,
+                                    bool *out_is_complete)
+{
+    *out_is_complete = true;
+    return meta_repair_list(io, client, from, max, out_page);
 }

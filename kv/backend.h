@@ -19,6 +19,7 @@ struct kv_operations {
     void (*wait_for_space)(struct kv *kv, bool waits); /* NULL, with the next: it never waits */
     bool (*is_starved)(struct kv *kv);
     enum err (*checkpoint)(struct kv *kv, const char *path);
+    enum err (*announce_move)(struct kv *kv, const char *path); /* NULL: it is made of files */
     enum err (*verify)(struct kv *kv);
     uint64_t (*disk_bytes)(struct kv *kv);
     enum err (*reclaim)(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,

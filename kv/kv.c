@@ -166,6 +166,12 @@ enum err kv_checkpoint(struct lane *lane, struct kv *kv, const char *path)
     return front_note(kv, kv->operations->checkpoint(kv, path));
 }
 
+enum err kv_announce_move(struct lane *lane, struct kv *kv, const char *path)
+{
+    assert(lane_is_current(lane));
+    return kv->operations->announce_move == NULL ? OK : kv->operations->announce_move(kv, path);
+}
+
 enum err kv_verify(struct lane *lane, struct kv *kv)
 {
     assert(lane_is_current(lane));

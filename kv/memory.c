@@ -436,6 +436,33 @@ static enum err memory_checkpoint(struct kv *kv, const char *path)
     return exists ? FAIL(ERR_EXISTS, "checkpoint already exists path=%s", path) : OK;
 }
 
+static void store_free(struct kv_memory_world *world, struct store *store)
+{
+    assert(!store->open);
+    keep_states(store, 0, 1);
+    drop_marks(store);
+    treap_unref(store->states[0]);
+    list_remove(&world->stores, &store->node);
+    mem_free(store->path);
+    mem_free(store);
+}
+
+static enum err memory_announce_move(struct kv *kv, const char *path)
+{
+    struct memory_kv *memory = memory_of(kv);
+    lock(memory->world);
+    struct store *former = find(memory->world, path);
+    bool is_in_use = former != NULL && former->open;
+    if (!is_in_use) {
+        if (former != NULL)
+            store_free(memory->world, former);
+        mem_free(memory->store->path);
+        memory->store->path = mem_format("%s", path);
+    }
+    unlock(memory->world);
+    return is_in_use ? FAIL(ERR_LOCKED, "store path=%s", path) : OK;
+}
+
 static enum err memory_verify(struct kv *kv)
 {
     (void)kv;
@@ -471,6 +498,7 @@ static const struct kv_operations OPERATIONS = {
     .write = memory_write,
     .flush = memory_flush,
     .checkpoint = memory_checkpoint,
+    .announce_move = memory_announce_move,
     .verify = memory_verify,
     .disk_bytes = memory_disk_bytes,
     .snapshot_new = memory_snapshot_new,
@@ -486,17 +514,6 @@ static const struct kv_operations OPERATIONS = {
     .key = memory_key,
     .value = memory_value,
 };
-
-static void store_free(struct kv_memory_world *world, struct store *store)
-{
-    assert(!store->open);
-    keep_states(store, 0, 1);
-    drop_marks(store);
-    treap_unref(store->states[0]);
-    list_remove(&world->stores, &store->node);
-    mem_free(store->path);
-    mem_free(store);
-}
 
 static enum err open_store(struct kv_memory_world *world, const char *path,
                            const struct kv_options *options, struct store **out_store)

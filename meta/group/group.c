@@ -7,7 +7,10 @@
 #include "group_fence.h"
 #include "group_hosts.h"
 #include "group_level.h"
+#include "group_load.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
+#include "group_start.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -67,6 +70,8 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
         drive->full = drives[i].full || (drive->full && drives[i].tight);
     }
     group_reconcile_wake(group);
+    if (group->ranges != NULL)
+        group_ranges_set_drives(io, group->ranges, drives, count);
     return OK;
 }
 
@@ -211,7 +216,8 @@ static bool is_lone(const struct group_survey *survey)
 
 static enum err open_replicas(struct io *io, struct reconciler *r, struct group_survey *survey)
 {
-    bool among_hosts = r->group->hosts != NULL;
+    /* A range never recovers by itself, and its other replicas may be about to be split off. */
+    bool among_hosts = r->group->hosts != NULL || r->group->range != NULL;
     if (survey->found == 0 && among_hosts && !r->options.create)
         return OK; /* it gets a copy, if it is to have one */
     if (survey->found == 0)
@@ -258,7 +264,7 @@ static enum err wait_for_leader(struct io *io, struct reconciler *r)
     return OK;
 }
 
-static enum err start(struct io *io, struct reconciler *r)
+enum err group_open(struct io *io, struct reconciler *r)
 {
     struct group_survey survey;
     TRY(survey_drives(io, r, &survey));
@@ -266,15 +272,27 @@ static enum err start(struct io *io, struct reconciler *r)
     if (err == OK)
         err = open_replicas(io, r, &survey);
     group_survey_deinit(&survey);
-    TRY(err);
+    return err;
+}
+
+enum err group_run(struct io *io, struct reconciler *r)
+{
     group_hurry(r->group);
     TRY(fiber_group_spawn(io, &r->fibers, group_reconcile_fiber, r));
     if (r->group->hosts == NULL)
-        return wait_for_leader(io, r);
+        return OK;
     TRY(fiber_group_spawn(io, &r->fibers, group_level_fiber, r));
     TRY(fiber_group_spawn(io, &r->group->hosts->fibers, group_heartbeat_fiber, r->group));
-    TRY(fiber_group_spawn(io, &r->fibers, group_compare_fiber, r));
-    return wait_for_hosts(io, r->group);
+    return fiber_group_spawn(io, &r->fibers, group_compare_fiber, r);
+}
+
+/* It does not wait for the ranges: one without a quorum affects only its keys. */
+static enum err start(struct io *io, struct reconciler *r)
+{
+    TRY(group_open(io, r));
+    TRY(group_run(io, r));
+    TRY(group_ranges_start(io, r->group->ranges));
+    return r->group->hosts == NULL ? wait_for_leader(io, r) : wait_for_hosts(io, r->group);
 }
 
 static void register_metrics(struct reconciler *r)
@@ -290,17 +308,13 @@ static void register_metrics(struct reconciler *r)
                       "Metadata voters that the layout requires but that are not running.");
 }
 
-enum err meta_group_start(struct io *io, const struct meta_group_options *options,
-                          const struct meta_group_drive *drives, uint32_t count,
-                          struct meta_group **out_group)
+struct meta_group *group_new(struct io *io, const struct meta_group_options *options)
 {
-    assert(count > 0 || options->replicaless);
-    assert(!options->replicaless || (options->peers != NULL && !options->create));
-    assert(count <= META_DRIVES_MAX);
     struct meta_group *group = mem_new(struct meta_group);
     struct reconciler *r = mem_new(struct reconciler);
     group_init(io, group, options->metrics);
     group->reconciler = r;
+    group->label = "";
     group->command_bytes_max = LOG_ENTRY_BYTES_MAX; /* until a log here says otherwise */
     r->group = group;
     r->options = *options;
@@ -310,13 +324,26 @@ enum err meta_group_start(struct io *io, const struct meta_group_options *option
     register_metrics(r);
     if (options->peers != NULL) {
         group->peers = *options->peers;
+        group->load = load_meter_new(io_reactor_count(io));
         group_hosts_start(io, group);
     }
+    return group;
+}
+
+enum err meta_group_start(struct io *io, const struct meta_group_options *options,
+                          const struct meta_group_drive *drives, uint32_t count,
+                          struct meta_group **out_group)
+{
+    assert(count > 0 || options->replicaless);
+    assert(!options->replicaless || (options->peers != NULL && !options->create));
+    assert(count <= META_DRIVES_MAX);
+    struct meta_group *group = group_new(io, options);
+    group->ranges = group_ranges_new(group);
     if (group->peers.attach != NULL)
         group->peers.attach(io, group->peers.context, group);
     enum err err = meta_group_set_drives(io, group, drives, count);
     if (err == OK)
-        err = start(io, r);
+        err = start(io, group->reconciler);
     if (err != OK) {
         meta_group_stop(io, group);
         return err;
@@ -355,7 +382,7 @@ static void hand_over(struct io *io, struct meta_group *group)
     }
 }
 
-void meta_group_stop(struct io *io, struct meta_group *group)
+void group_shut_down(struct io *io, struct meta_group *group)
 {
     struct reconciler *r = group->reconciler;
     assert(io == group->home);
@@ -372,11 +399,26 @@ void meta_group_stop(struct io *io, struct meta_group *group)
     fiber_group_wait(io, &r->fibers);
     group_hosts_stop(io, group);
     close_all(io, r);
+}
+
+void group_free(struct meta_group *group)
+{
+    struct reconciler *r = group->reconciler;
     for (uint32_t i = 0; i < r->drive_count; i++)
         group_drive_free(r->drives[i]);
     group_deinit(group);
+    load_meter_free(group->load);
     mem_free(r);
     mem_free(group);
+}
+
+/* The ranges go first, since they reach their peers through the root. */
+void meta_group_stop(struct io *io, struct meta_group *group)
+{
+    group_ranges_stop(io, group->ranges);
+    group_shut_down(io, group);
+    group_ranges_free(io, group->ranges);
+    group_free(group);
 }
 
 bool meta_group_ready(const struct meta_group *group)

@@ -5,7 +5,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "group_core.h"
+#include "group_load.h"
 #include "group_query.h"
+#include "group_ranges.h"
 #include "meta/query_mode.h"
 #include "server_core.h"
 #include <assert.h>
@@ -210,6 +212,15 @@ static void port_leave(struct io *io, struct group_port *port)
     fiber_group_leave(io, &port->running);
 }
 
+enum err group_call_at_home(struct io *io, struct meta_group *group, fiber_fn *fn, void *argument)
+{
+    struct group_port *port = NULL;
+    TRY(port_enter(io, group, &port));
+    io_call(io, group->home, fn, argument);
+    port_leave(io, port);
+    return OK;
+}
+
 enum err group_await_lease(struct io *io, const struct meta_group *group)
 {
     return group->lease.await == NULL ? OK : group->lease.await(io, group->lease.context);
@@ -309,6 +320,7 @@ static enum err query_replica(struct io *io, struct meta_group *group, struct me
     const struct query_type *type = remote->type;
     if (group->confirm != NULL && group->confirm(io, group->context) != OK)
         return FAIL(ERR_FENCED, "incarnation is not confirmed");
+    load_meter_note_query(io, group->load, type, remote->query);
     if (atomic_load_explicit(&group->encodes_queries, memory_order_relaxed))
         return group_read_state(io, server, run_encoded, remote, !type->is_scan);
     return group_read_state(io, server, type->run, remote->query, !type->is_scan);
@@ -349,6 +361,8 @@ enum err meta_group_query(struct io *io, struct meta_group *group, const struct 
 void meta_group_encode_queries(struct meta_group *group)
 {
     atomic_store(&group->encodes_queries, true);
+    for (uint32_t i = 0; i < group_range_count(group); i++)
+        meta_group_encode_queries(group->ranges->of[i]->group);
 }
 
 enum err group_read_index(struct io *io, struct meta_group *group, uint64_t *out_index)

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 
@@ -256,6 +257,10 @@ static void compare(struct io *io, struct comparer *comparer)
 
 bool meta_group_is_disputed(const struct meta_group *group)
 {
+    for (uint32_t i = 0; i < group_range_count(group); i++) {
+        if (meta_group_is_disputed(group->ranges->of[i]->group))
+            return true;
+    }
     return group->reconciler->disputed;
 }
 

@@ -233,15 +233,6 @@ static void begin_on_lane(struct lane *lane, void *argument)
     job->copy->seed.state_hash = position.hash;
 }
 
-static void membership_at(const struct meta_server *server, uint64_t index,
-                          struct raft_membership *out)
-{
-    const struct log_group *group = meta_log_group(server->log, server->options.group_id);
-    assert(group->memberships[0].index <= index);
-    for (uint32_t i = 0; i < group->membership_count && group->memberships[i].index <= index; i++)
-        *out = group->memberships[i].membership;
-}
-
 enum err group_copy_begin(struct io *io, struct group_copy *copy, struct lane *apply_lane,
                           struct state *state, struct lane *lane)
 {
@@ -254,7 +245,7 @@ enum err group_copy_begin_from(struct io *io, struct group_copy *copy, struct me
 {
     copy->bytes = kv_disk_bytes(source->kv);
     TRY(group_copy_begin(io, copy, source->apply_lane, source->state, source->read_lane));
-    membership_at(source, copy->seed.index, &copy->seed.membership);
+    copy->seed.membership = server_membership_at(source, copy->seed.index);
     return OK;
 }
 

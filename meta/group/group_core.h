@@ -26,7 +26,10 @@ enum {
 };
 
 struct group_hosts;
+struct group_ranges;
+struct load_meter;
 struct meta_server;
+struct range_group;
 struct reconciler;
 struct remote_query;
 
@@ -151,6 +154,10 @@ struct meta_group {
     struct group_hash hashes[GROUP_HASHES_MAX];
 
     struct reconciler *reconciler; /* NULL: a single replica without drives */
+    struct group_ranges *ranges;   /* of the root: the groups of the key ranges (group_ranges.h) */
+    struct range_group *range;     /* of such a group: its entry there */
+    struct load_meter *load;       /* NULL without other hosts, where nothing splits by load */
+    const char *label;             /* for log lines: " range=<id>", or empty for the root */
 
     struct counter *proposals_total, *refused_total, *hash_mismatches_total;
     struct counter *remote_queries_total, *query_requests_total;
@@ -166,6 +173,8 @@ void group_deinit(struct meta_group *group);
 void group_end_calls(struct io *io, struct meta_group *group);
 /* Wait for the host's lease: before a read, and between a commit and its acknowledgement (I87). */
 enum err group_await_lease(struct io *io, const struct meta_group *group);
+/* Run `fn` on the home reactor as a call, for which a stop waits. ERR_CLOSED: it did not run. */
+enum err group_call_at_home(struct io *io, struct meta_group *group, fiber_fn *fn, void *argument);
 /* Answer a call that is in no list any more. Sent by group_send_answers. */
 void group_answer(struct meta_group *group, struct call *call, enum err err);
 void group_send_answers(struct meta_group *group);

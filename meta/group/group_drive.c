@@ -6,6 +6,7 @@
 #include "group_fence.h"
 #include "group_hosts.h"
 #include "group_lend.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "meta/offline.h"
 #include "offline_log.h"
@@ -17,6 +18,7 @@
 enum {
     NAMES_BYTES_MAX = 1 << 20,
     LOG_RETAIN_SEGMENTS = 16, /* kept at most for members that lag or are away */
+    RANGE_CACHE_BYTES = 4 << 20,
 };
 
 void group_drive_free(struct group_drive *drive)
@@ -53,10 +55,23 @@ struct meta_server_options group_server_options(const struct reconciler *r,
     return options;
 }
 
-uint64_t group_lag_bytes_max(const struct reconciler *r)
+static uint64_t lag_bytes_max(const struct reconciler *r)
 {
     uint64_t segment = r->options.log_segment_bytes;
     return LOG_RETAIN_SEGMENTS * (segment != 0 ? segment : META_LOG_SEGMENT_BYTES);
+}
+
+struct server_seams group_server_seams(struct io *io, const struct reconciler *r,
+                                       const struct group_drive *drive)
+{
+    const struct range_group *range = r->group->range;
+    if (range == NULL)
+        return (struct server_seams){.lag_log_bytes_max = lag_bytes_max(r)};
+    return (struct server_seams){
+        .lag_log_bytes_max = lag_bytes_max(range->ranges->root->reconciler),
+        .label = range->label,
+        .read_lane = group_ranges_read_lane(io, range->ranges, drive->drive),
+        .cache_bytes_max = RANGE_CACHE_BYTES};
 }
 
 enum err group_open_replica(struct io *io, struct reconciler *r, struct group_drive *drive,
@@ -65,8 +80,11 @@ enum err group_open_replica(struct io *io, struct reconciler *r, struct group_dr
     struct meta_replica_identity identity;
     TRY(meta_server_identify(io, drive->directory, &identity));
     struct meta_server_options options = group_server_options(r, drive, identity.replica_id, false);
-    struct server_seams seams = {.lag_log_bytes_max = group_lag_bytes_max(r),
-                                 .reads_only = reads_only};
+    struct server_seams seams = group_server_seams(io, r, drive);
+    seams.reads_only = reads_only;
+    /* A process that was killed after the rename of a split has not synced it. */
+    if (r->group->range != NULL)
+        TRY(io_sync_parent(io, drive->directory));
     return server_start_in(io, &options, &seams, r->group, &drive->server);
 }
 
@@ -82,7 +100,7 @@ enum err group_create_first(struct io *io, struct reconciler *r, struct group_dr
     TRY(io_remove_tree(io, drive->directory));
     struct meta_server_options options =
         group_server_options(r, drive, group_new_replica_id(io), true);
-    struct server_seams seams = {.lag_log_bytes_max = group_lag_bytes_max(r)};
+    struct server_seams seams = group_server_seams(io, r, drive);
     return server_start_in(io, &options, &seams, r->group, &drive->server);
 }
 
@@ -238,7 +256,7 @@ void group_mark_spared(struct io *io, const struct reconciler *r, struct group_d
                        bool is_spared)
 {
     enum spared_mark wanted = is_spared ? MARK_PRESENT : MARK_ABSENT;
-    if (drive->mark == wanted || !drive->listed || !drive->usable)
+    if (r->group->range != NULL || drive->mark == wanted || !drive->listed || !drive->usable)
         return;
     AUTO_STRING path = mem_format("%s" META_SPARED_SUFFIX, drive->directory);
     AUTO(file) file = NULL;
@@ -268,7 +286,8 @@ void group_clear_leftovers(struct io *io, struct group_drive *drive)
                       : mem_format("%.*s", (int)(slash - drive->directory), drive->directory);
     AUTO_STRING prefix = mem_format("%s.gone-", slash == NULL ? drive->directory : slash + 1);
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    if (io_list_directory(io, parent[0] == '\0' ? "/" : parent, &names) != OK)
+    enum err err = io_list_directory(io, parent[0] == '\0' ? "/" : parent, &names);
+    if (err != OK && err != ERR_NOT_FOUND) /* a range has no directory on most drives */
         return;
     for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
         const char *name = (const char *)names.data + at;

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_ranges.h"
 #include "server_core.h"
 
 #include <assert.h>
@@ -22,6 +23,8 @@ void meta_group_fence(struct io *io, struct meta_group *group)
     for (uint32_t i = 0; i < group->replica_count; i++)
         server_fail(group->replicas[i], ERR_FENCED, "superseded incarnation");
     group_update(group);
+    if (group->ranges != NULL)
+        group_ranges_fence(io, group->ranges);
 }
 
 const struct meta_incarnation *meta_group_incarnation(const struct meta_group *group)

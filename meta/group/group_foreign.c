@@ -1,8 +1,10 @@
 /* What the groups of other hosts propose to the leader here. */
 #include "base/mem.h"
 #include "group_core.h"
+#include "group_load.h"
 #include "group_remote.h"
 #include "group_space.h"
+#include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
 
@@ -79,6 +81,8 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
         return group_transfer_to_host_with_space(server)
                    ? ERR_NOT_LEADER /* the sender repeats it */
                    : FAIL(ERR_NO_SPACE, "the leader is out of space bytes=%zu", command.bytes);
+    TRY(group_split_admit(server, command));
+    load_meter_note_command(server->home, server->group->load, command);
     return server_propose_entry(server, header, command, &foreign->index, &foreign->term);
 }
 

@@ -48,13 +48,18 @@ static void voter_set_walk(struct codec *codec, struct meta_voter_set *set)
     }
 }
 
+void voters_walk(struct codec *codec, struct meta_voters *voters)
+{
+    CODEC_NUMBER(codec, voters->wanted, RAFT_VOTERS_MAX);
+    voter_set_walk(codec, &voters->current);
+    voter_set_walk(codec, &voters->former);
+}
+
 void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat)
 {
     host_word_walk(codec, &heartbeat->word);
     CODEC_NUMBER(codec, heartbeat->flags, UINT8_MAX);
-    CODEC_NUMBER(codec, heartbeat->voters.wanted, RAFT_VOTERS_MAX);
-    voter_set_walk(codec, &heartbeat->voters.current);
-    voter_set_walk(codec, &heartbeat->voters.former);
+    voters_walk(codec, &heartbeat->voters);
 }
 
 static void walk(struct codec *codec, enum remote_kind kind, struct heartbeat *heartbeat)
@@ -107,6 +112,13 @@ static void name_own_host(struct meta_voter_set *set, uint64_t own_host)
         set->of[i].host = set->of[i].host == 0 ? own_host : set->of[i].host;
 }
 
+void group_named_voters(const struct meta_group *group, struct meta_voters *out_voters)
+{
+    meta_group_voters(group, out_voters);
+    name_own_host(&out_voters->current, group->peers.own_host);
+    name_own_host(&out_voters->former, group->peers.own_host);
+}
+
 static void add_orders(const struct meta_group *group, struct group_host *receiver,
                        struct heartbeat *heartbeat)
 {
@@ -124,9 +136,7 @@ static void encode(const struct meta_group *group, enum remote_kind kind,
     struct heartbeat heartbeat = {.word = {.host = group->peers.own_host},
                                   .flags = own_flags(group)};
     describe_replicas(group, &heartbeat.word);
-    meta_group_voters(group, &heartbeat.voters);
-    name_own_host(&heartbeat.voters.current, group->peers.own_host);
-    name_own_host(&heartbeat.voters.former, group->peers.own_host);
+    group_named_voters(group, &heartbeat.voters);
     if (serves_as_leader(group)) {
         heartbeat.word.leads = true;
         heartbeat.word.term = group->leader->term;
@@ -340,6 +350,14 @@ static void call_audience(struct io *io, struct meta_group *group, enum audience
     }
 }
 
+/* The ranges of a host keep in step, so that their heartbeats share requests. */
+static uint64_t next_round_ns(const struct meta_group *group, uint64_t wait_ms)
+{
+    uint64_t now_ns = io_now_ns(group->home);
+    uint64_t wait_ns = wait_ms * IO_NS_PER_MS;
+    return now_ns + wait_ns - (group->range != NULL ? now_ns % wait_ns : 0);
+}
+
 void group_heartbeat_fiber(struct io *io, void *argument)
 {
     struct meta_group *group = argument;
@@ -357,7 +375,7 @@ void group_heartbeat_fiber(struct io *io, void *argument)
         bool awaits_election = !has_replica && audience != AUDIENCE_LEADER &&
                                audience != AUDIENCE_ALL && group_hosts_hope(group);
         uint64_t wait_ms = awaits_election ? ELECTION_POLL_MS : HEARTBEAT_MS;
-        if (signal_wait(io, &hosts->tell, io_now_ns(io) + wait_ms * IO_NS_PER_MS) == ERR_CANCELED)
+        if (signal_wait(io, &hosts->tell, next_round_ns(group, wait_ms)) == ERR_CANCELED)
             break;
     }
     hosts->pacer = NULL;

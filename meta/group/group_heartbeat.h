@@ -47,6 +47,11 @@ enum heartbeat_flag {
     HEARTBEAT_RETIRED = 1 << 7,  /* `unwanted` is not in the committed membership: delete it */
 };
 
+/* As meta_group_voters, but this host has its id too. */
+void group_named_voters(const struct meta_group *group, struct meta_voters *out_voters);
+/* Of such voters. */
+void voters_walk(struct codec *codec, struct meta_voters *voters);
+
 struct heartbeat {
     struct host_word word;
     uint8_t flags;

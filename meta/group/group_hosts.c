@@ -186,11 +186,11 @@ static void log_no_leader(const struct meta_group *group)
     for (uint32_t i = 0; i < voters.current.count; i++)
         here += voters.current.of[i].runs;
     if (voters.current.count == 0)
-        log_warn("meta: no leader: no host with a metadata replica responds");
+        log_warn("meta: no leader: no host with a metadata replica responds%s", group->label);
     else
         log_warn("meta: no leader: a majority of the voters must be online here=%" PRIu32
-                 " of=%" PRIu32,
-                 here, voters.current.count);
+                 " of=%" PRIu32 "%s",
+                 here, voters.current.count, group->label);
 }
 
 void group_hosts_complain(struct io *io, struct meta_group *group)

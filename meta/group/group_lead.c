@@ -20,7 +20,9 @@
 #include "group_compare.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_load.h"
 #include "group_space.h"
+#include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -426,8 +428,12 @@ static bool frees_space(struct slice command)
     case COMMAND_SETTING_PUT: /* expiration needs the feature level */
     case COMMAND_UPLOAD_ABORT:
     case COMMAND_INTENT_DROP:
+    case COMMAND_INTENT_DROP_KEYED:
     case COMMAND_FREE_DONE:
     case COMMAND_HOLDS:
+    case COMMAND_SPLIT_END: /* until then no voter can leave a full drive */
+    case COMMAND_SPLIT_COMMIT:
+    case COMMAND_CLEANUP:
     case COMMAND_EVENT_ACK: /* this and the next two: a full queue would refuse deletions */
     case COMMAND_EVENT_DISCARD:
     case COMMAND_TARGET_PUT:
@@ -499,6 +505,8 @@ struct entry_header group_number(struct meta_group *group, struct proposal *prop
 static enum err propose(struct meta_group *group, struct meta_server *server,
                         struct proposal *proposal)
 {
+    TRY(group_split_admit(server, proposal->command));
+    load_meter_note_command(group->home, group->load, proposal->command);
     struct entry_header header = group_number(group, proposal);
     return server_propose_entry(server, &header, proposal->command, &proposal->index,
                                 &proposal->term);

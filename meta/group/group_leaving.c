@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "meta/voters.h"
 #include "server_core.h"
@@ -13,7 +14,7 @@
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
 #define TRANSFER_INTERVAL_NS (3 * IO_NS_PER_S)
 
-static bool is_leaving(const struct meta_group *group, uint64_t host)
+bool group_host_is_leaving(const struct meta_group *group, uint64_t host)
 {
     const struct reconciler *r = group->reconciler;
     for (uint32_t i = 0; i < r->leaving_count; i++) {
@@ -37,13 +38,16 @@ void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uin
     r->options.hosts_min = hosts_min;
     if (changed)
         group_reconcile_wake(group);
+    for (uint32_t i = 0; changed && i < group_range_count(group); i++)
+        meta_group_set_leaving(group->ranges->of[i]->group, hosts, count, hosts_min);
 }
 
 bool group_host_is_excluded(const struct meta_group *group, const struct group_host *host)
 {
     if (host == NULL)
-        return is_leaving(group, group->peers.own_host) || group->reconciler->options.replicaless;
-    return is_leaving(group, host->id) || group_host_is_replicaless(group, host);
+        return group_host_is_leaving(group, group->peers.own_host) ||
+               group->reconciler->options.replicaless;
+    return group_host_is_leaving(group, host->id) || group_host_is_replicaless(group, host);
 }
 
 uint32_t group_count_leaving(const struct meta_group *group)
@@ -81,34 +85,35 @@ bool group_hears_all_hosts(const struct meta_group *group)
     uint32_t hosts = 1;
     for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
         const struct group_host *host = &group->hosts->of[i];
-        if (host->id != 0 && !group_host_is_here(group, host) && !is_leaving(group, host->id))
+        if (host->id != 0 && !group_host_is_here(group, host) &&
+            !group_host_is_leaving(group, host->id))
             return false;
         hosts += host->id != 0;
     }
     return hosts >= group->reconciler->options.hosts_min;
 }
 
-void group_transfer_from_leaving(struct meta_group *group, uint64_t voter)
+void group_transfer_leadership(struct meta_group *group, uint64_t voter, const char *why)
 {
     struct meta_server *leader = group->leader;
     uint64_t now_ns = io_now_ns(group->home);
     if (now_ns < leader->transfer_next_ns || raft_transfer_leader(leader->raft, voter) != OK)
         return;
     leader->transfer_next_ns = now_ns + TRANSFER_INTERVAL_NS;
-    log_info("meta: this host is giving up its replica; transferring leadership to another host");
+    log_info("meta: %s; transferring leadership to another host%s", why, group->label);
     server_wake(leader);
 }
 
 bool meta_group_has_moved_votes(const struct meta_group *group, uint64_t *out_term)
 {
     const struct raft_membership *membership = group_settled_membership(group);
-    if (membership == NULL || is_leaving(group, group->peers.own_host))
+    if (membership == NULL || group_host_is_leaving(group, group->peers.own_host))
         return false;
     for (uint32_t i = 0; i < membership->voter_count; i++) {
         if (group_replica(group, membership->voters[i]) != NULL)
             continue;
         const struct group_host *host = group_host_of_replica(group, membership->voters[i]);
-        if (host == NULL || is_leaving(group, host->id))
+        if (host == NULL || group_host_is_leaving(group, host->id))
             return false;
     }
     *out_term = group->leader->term;

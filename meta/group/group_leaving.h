@@ -9,7 +9,9 @@ uint32_t group_count_leaving(const struct meta_group *group);
 /* Fill in what the view says about leaving hosts. */
 void group_mark_leaving(const struct meta_group *group, struct plan_view *view);
 /* Start handing the leadership to `voter`, unless an attempt was made a moment ago. */
-void group_transfer_from_leaving(struct meta_group *group, uint64_t voter);
+void group_transfer_leadership(struct meta_group *group, uint64_t voter, const char *why);
+/* It is being removed. */
+bool group_host_is_leaving(const struct meta_group *group, uint64_t host);
 /* The host (NULL: this one) must not keep a replica. */
 bool group_host_is_excluded(const struct meta_group *group, const struct group_host *host);
 /* Every host that the cluster is to have is online, except those that are being removed. */

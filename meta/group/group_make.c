@@ -5,6 +5,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_reconcile.h"
+#include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -52,7 +53,8 @@ bool group_offers_room(struct io *io, const struct reconciler *r)
     bool has_room = false;
     for (uint32_t i = 0; i < r->drive_count; i++)
         has_room |= group_drive_takes_replica(io, r, r->drives[i]);
-    return has_room && io_now_ns(io) >= r->declines_until_ns;
+    return has_room && io_now_ns(io) >= r->declines_until_ns &&
+           !group_split_awaits_parent(io, r->group);
 }
 
 /* Twice the largest reserve of a drive (storaged). */
@@ -117,6 +119,8 @@ bool group_drive_is_here(struct io *io, const struct reconciler *r, const struct
 static enum err make_place(struct io *io, const struct reconciler *r, struct group_drive *drive)
 {
     TRY(make_room(io, drive));
+    if (r->group->range != NULL)
+        TRY(group_make_range_directories(io, drive));
     TRY(io_make_directory(io, drive->directory));
     if (group_drive_is_here(io, r, drive))
         return meta_incarnation_store(io, drive->directory, r->options.cluster_id, &r->incarnation);
@@ -143,9 +147,9 @@ static enum err fill_place(struct io *io, struct reconciler *r, struct group_dri
 {
     uint64_t id = group_new_replica_id(io);
     struct meta_server_options options = group_server_options(r, drive, id, true);
-    struct server_seams seams = {.lag_log_bytes_max = group_lag_bytes_max(r),
-                                 .seed = &copy->seed,
-                                 .directory_is_made = true};
+    struct server_seams seams = group_server_seams(io, r, drive);
+    seams.seed = &copy->seed;
+    seams.directory_is_made = true;
     TRY(check_room(io, drive, copy->bytes, r->moves));
     return server_start_in(io, &options, &seams, r->group, &drive->server);
 }

@@ -2,6 +2,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_space.h"
+#include "group_split.h"
 #include "server_core.h"
 
 /* --- state --- */
@@ -176,6 +177,7 @@ static const struct server_owner OWNER = {
     .applied = on_applied,
     .hashed = on_hashed,
     .follower_lags = on_follower_lags,
+    .adopt_child = group_split_adopt,
     .send = on_send,
     .retained = retained_index,
     .slowest = slowest_index,

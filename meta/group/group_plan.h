@@ -5,6 +5,7 @@
  * crash or a change of leader, goes on from what is there. */
 #pragma once
 #include "meta/group.h"
+#include "meta/ranges.h"
 #include "raft/raft.h"
 
 enum {
@@ -43,14 +44,15 @@ struct plan_view {
     struct plan_replica
         replicas[PLAN_REPLICAS_MAX]; /* those that run or are known to have failed */
     uint32_t replica_count;
-    uint32_t hosts;         /* 0: only this one */
-    uint32_t hosts_leaving; /* of those; fewer than all */
-    uint64_t own_host;      /* where the leader is */
-    uint32_t drives;        /* of this host */
-    uint32_t drives_able;   /* that have a replica, or could */
-    bool place;             /* one of them takes a new replica now */
-    bool shrinks;           /* plan_shrinks was true for RECONCILE_SHRINK_NS */
-    bool capped;            /* only PLAN_REPLICA_HOSTS_MAX hosts are to have a replica */
+    uint32_t hosts;           /* 0: only this one */
+    uint32_t hosts_leaving;   /* of those; fewer than all */
+    uint64_t own_host;        /* where the leader is */
+    uint32_t drives;          /* of this host */
+    uint32_t drives_able;     /* that have a replica, or could */
+    bool place;               /* one of them takes a new replica now */
+    bool shrinks;             /* plan_shrinks was true for RECONCILE_SHRINK_NS */
+    bool capped;              /* only PLAN_REPLICA_HOSTS_MAX hosts are to have a replica */
+    struct range_hints hints; /* followed where nothing else speaks against them */
     uint32_t spare_count;
     struct plan_spare spares[META_HOSTS_MAX];
 };
@@ -112,7 +114,8 @@ bool plan_hosts_are_settled(const struct plan_view *view);
 /* How badly these voters are placed; lower is better. NULL stands for one that is gone. */
 uint32_t plan_voter_cost(const struct plan_replica *const *voters, uint32_t count);
 /* By how much the cost falls at best if `candidate` takes the place of a voter other than the
- * leader. Unless that is 0, *out_at (may be NULL) is the voter's place in the membership. */
+ * leader; a move that is hinted and costs nothing gains 1. Unless that is 0,
+ * *out_at (may be NULL) is the voter's place in the membership. */
 uint32_t plan_exchange_gain(const struct plan_view *view, const struct plan_replica *candidate,
                             uint32_t *out_at);
 

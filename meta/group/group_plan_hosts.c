@@ -15,6 +15,11 @@ static struct plan_step change(const struct raft_membership *target, const char 
     return (struct plan_step){.kind = PLAN_CHANGE, .target = *target, .why = why};
 }
 
+static struct plan_step transfer(uint64_t voter, const char *why)
+{
+    return (struct plan_step){.kind = PLAN_TRANSFER, .replica = voter, .why = why};
+}
+
 static uint32_t voters_wanted(uint32_t hosts)
 {
     return hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1;
@@ -176,6 +181,24 @@ uint32_t plan_voter_cost(const struct plan_replica *const *voters, uint32_t coun
     return gone << 24 | pairs[0] << 16 | pairs[1] << 8 | full;
 }
 
+/* The voter on `host`; NULL. */
+static const struct plan_replica *find_voter_on(const struct plan_view *view, uint64_t host)
+{
+    for (uint32_t i = 0; host != 0 && i < view->membership.voter_count; i++) {
+        const struct plan_replica *voter = find(view, view->membership.voters[i]);
+        if (voter != NULL && voter->host == host)
+            return voter;
+    }
+    return NULL;
+}
+
+/* The voter that the hints want to move, until it has moved; NULL. */
+static const struct plan_replica *find_hinted_voter(const struct plan_view *view)
+{
+    bool is_open = view->hints.to_host != 0 && find_voter_on(view, view->hints.to_host) == NULL;
+    return is_open ? find_voter_on(view, view->hints.from_host) : NULL;
+}
+
 uint32_t plan_exchange_gain(const struct plan_view *view, const struct plan_replica *candidate,
                             uint32_t *out_at)
 {
@@ -184,19 +207,24 @@ uint32_t plan_exchange_gain(const struct plan_view *view, const struct plan_repl
     for (uint32_t i = 0; i < m->voter_count; i++)
         voters[i] = find(view, m->voters[i]);
     uint32_t before = plan_voter_cost(voters, m->voter_count);
-    uint32_t best = before;
+    const struct plan_replica *hinted =
+        candidate->host == view->hints.to_host ? find_hinted_voter(view) : NULL;
+    uint32_t best = 0;
     for (uint32_t i = 0; i < m->voter_count; i++) {
         const struct plan_replica *voter = voters[i];
         voters[i] = candidate;
         uint32_t cost = plan_voter_cost(voters, m->voter_count);
         voters[i] = voter;
-        if (m->voters[i] == view->leader || cost >= best)
+        if (m->voters[i] == view->leader || cost > before)
             continue;
-        best = cost;
+        uint32_t gain = 2 * (before - cost) + (hinted != NULL && voter == hinted);
+        if (gain <= best)
+            continue;
+        best = gain;
         if (out_at != NULL)
             *out_at = i;
     }
-    return before - best;
+    return best;
 }
 
 static bool can_vote(const struct plan_view *view, uint64_t learner)
@@ -214,8 +242,8 @@ static bool can_vote(const struct plan_view *view, uint64_t learner)
 }
 
 /* Exchange one voter for a learner that has caught up. No fewer voters are online afterwards, and
- * the cost falls with every exchange, so they end. The leader stays: a domain that has too many
- * voters has another one to give up. */
+ * every exchange lowers the cost or fulfils the hint, so they end. The leader stays: a domain that
+ * has too many voters has another one to give up. */
 static struct plan_step exchange_voter(const struct plan_view *view)
 {
     const struct raft_membership *m = &view->membership;
@@ -342,7 +370,7 @@ static struct plan_step replace_leader(const struct plan_view *view)
     const struct raft_membership *m = &view->membership;
     for (uint32_t i = 0; i < m->voter_count; i++) {
         if (is_current(view, m->voters[i]))
-            return (struct plan_step){.kind = PLAN_TRANSFER, .replica = m->voters[i]};
+            return transfer(m->voters[i], "this host is giving up its replica");
     }
     for (uint32_t i = 0; m->voter_count < RAFT_VOTERS_MAX && i < m->learner_count; i++) {
         if (!is_current(view, m->learners[i]))
@@ -417,6 +445,28 @@ static struct plan_step drop_surplus(const struct plan_view *view)
     return change(&target, "a learner is no longer needed");
 }
 
+/* --- hints --- */
+
+static bool can_lead(const struct plan_view *view, const struct plan_replica *voter)
+{
+    return voter != NULL && is_current(view, voter->id) && !voter->full;
+}
+
+/* A leader is never exchanged, so one whose vote is to move hands over first. */
+static struct plan_step follow_leader_hint(const struct plan_view *view)
+{
+    const struct raft_membership *m = &view->membership;
+    const struct plan_replica *moving = find_hinted_voter(view);
+    const struct plan_replica *wanted = find_voter_on(view, view->hints.leader_host);
+    if (wanted != moving && can_lead(view, wanted) && wanted->id != view->leader)
+        return transfer(wanted->id, "another host is to lead this range");
+    for (uint32_t i = 0; moving != NULL && moving->id == view->leader && i < m->voter_count; i++) {
+        if (m->voters[i] != view->leader && can_lead(view, find(view, m->voters[i])))
+            return transfer(m->voters[i], "this host's vote is to move");
+    }
+    return (struct plan_step){0};
+}
+
 /* --- the whole --- */
 
 struct plan_step plan_hosts_next(const struct plan_view *view)
@@ -437,6 +487,8 @@ struct plan_step plan_hosts_next(const struct plan_view *view)
         step = leave_full_drive(view);
     if (step.kind == PLAN_NOTHING)
         step = drop_surplus(view);
+    if (step.kind == PLAN_NOTHING && !few)
+        step = follow_leader_hint(view);
     return step;
 }
 

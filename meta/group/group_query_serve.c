@@ -2,6 +2,7 @@
 #include "group_query.h"
 
 #include "base/mem.h"
+#include "group_load.h"
 #include "server_core.h"
 
 enum {
@@ -106,6 +107,7 @@ static void answer_all(struct io *io, struct meta_server *server,
         served->err = query_decode(queries->of[i], &served->decoded);
         if (served->err != OK)
             continue;
+        load_meter_note_query(io, server->group->load, served->decoded.type, served->decoded.query);
         served->err = served->decoded.type->is_scan
                           ? ERR_WOULD_BLOCK
                           : query_answer(NULL, server->state, &served->decoded);

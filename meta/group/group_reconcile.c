@@ -6,6 +6,8 @@
 #include "group_hosts.h"
 #include "group_leaving.h"
 #include "group_lend.h"
+#include "group_ranges.h"
+#include "group_split.h"
 #include "group_view.h"
 #include "group_voters.h"
 #include "server_core.h"
@@ -18,6 +20,12 @@ void group_reconcile_wake(struct meta_group *group)
         return;
     group->reconciler->settled = group->reconciler->complete = false;
     signal_wake_all(group->home, &group->reconciler->wake);
+}
+
+uint64_t group_replace_after_ns(const struct reconciler *r)
+{
+    uint32_t replace_s = r->options.replace_after_s;
+    return (replace_s != 0 ? replace_s : META_REPLACE_AFTER_S) * IO_NS_PER_S;
 }
 
 /* --- drives --- */
@@ -108,16 +116,21 @@ static void open_found(struct io *io, struct reconciler *r)
             continue;
         drive->unknown = !group_open_back(io, r, drive);
         drive->returns &= drive->unknown;
-        if (r->group->replica_count == 1)
+        if (r->group->range != NULL && r->group->hosts != NULL)
+            group_hosts_tell(r->group); /* its election may be waiting for this replica */
+        else if (r->group->replica_count == 1)
             group_hurry(r->group); /* nobody else can lead */
     }
 }
 
 /* Calls wait for a replica that will be back; when there is none they are refused. */
-static void note_returning(struct reconciler *r)
+static void note_returning(struct io *io, struct reconciler *r)
 {
+    const struct range_group *range = r->group->range;
     bool before = r->group->returning;
-    r->group->returning = false;
+    /* A range can be called before its parent has handed the first replica over. */
+    r->group->returning = range != NULL && r->group->hosts == NULL && !r->stopping &&
+                          r->group->replica_count == 0 && io_now_ns(io) < range->young_until_ns;
     for (uint32_t i = 0; i < r->drive_count; i++)
         r->group->returning |= r->drives[i]->returns && r->drives[i]->usable;
     if (before && !r->group->returning)
@@ -184,6 +197,8 @@ static void look(struct io *io, const struct reconciler *r,
     if (out->hosts < r->options.hosts_min)
         out->hosts = r->options.hosts_min;
     group_mark_leaving(r->group, out);
+    if (r->group->range != NULL)
+        out->hints = r->group->range->hints;
 }
 
 static void note_joined(struct reconciler *r, const struct raft_membership *membership)
@@ -234,8 +249,9 @@ static void change(struct reconciler *r, const struct plan_step *step)
     if (raft_change_membership(leader->raft, &step->target, &index) != OK)
         return; /* at the next look */
     log_info("meta: changing membership index=%" PRIu64 " voters=%" PRIu32 " learners=%" PRIu32
-             " because %s",
-             index, step->target.voter_count, step->target.learner_count, step->why);
+             "%s because %s",
+             index, step->target.voter_count, step->target.learner_count, r->group->label,
+             step->why);
     group_update(r->group);
     server_wake(leader);
 }
@@ -265,7 +281,7 @@ static void carry_out(struct io *io, struct reconciler *r, const struct plan_ste
         change(r, step);
         return;
     case PLAN_TRANSFER:
-        group_transfer_from_leaving(r->group, step->replica);
+        group_transfer_leadership(r->group, step->replica, step->why);
         return;
     case PLAN_MAKE:
         make(io, r);
@@ -360,6 +376,12 @@ static bool is_invited(const struct reconciler *r, const struct group_host *lead
     return (leader->flags & HEARTBEAT_INVITED) != 0;
 }
 
+static bool postpones_copy(struct io *io, const struct meta_group *group)
+{
+    return group->range != NULL &&
+           (group_split_awaits_parent(io, group) || !group_ranges_may_copy(group->range->ranges));
+}
+
 /* Another host leads and plans; this one makes and gives up replicas as it is told. */
 static bool follow_leader(struct io *io, struct reconciler *r)
 {
@@ -378,7 +400,8 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     obey(io, r, host, running);
     /* The leader replaces a replica on a full drive once there is a second one. */
     bool moves = running == 1 && full == 1;
-    bool makes = (running == 0 || moves) && is_invited(r, host, running == 0);
+    bool makes = (running == 0 || moves) && is_invited(r, host, running == 0) &&
+                 !postpones_copy(io, r->group);
     if (makes && coming == 0)
         make(io, r);
     bool is_spared = meta_group_is_spared(r->group);
@@ -409,7 +432,9 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     if (r->group->hosts != NULL && !group_leads(r->group))
         return follow_leader(io, r);
     if (membership == NULL)
-        return true;
+        return r->group->range == NULL || group_leads(r->group);
+    if (group_split_awaits_members(io, r->group))
+        return false;
     note_joined(r, membership);
     look(io, r, membership, &view);
     time_shrinking(io, r, &view);
@@ -423,13 +448,16 @@ static bool follow_plan(struct io *io, struct reconciler *r)
         signal_wake_all(io, &r->group->changed);
     group_invite_hosts(r->group, &view);
     struct plan_step step = view.hosts > 1 ? plan_hosts_next(&view) : plan_next(&view);
+    bool is_held = group_split_forbids(r->group, &step);
+    if (is_held)
+        step = (struct plan_step){.kind = PLAN_WAIT};
     bool mine = step.replica == 0 || drive_of(r, step.replica) != NULL;
     if (step.kind != PLAN_REMAKE && view.lagging != 0)
         raft_snapshot_failed(r->group->leader->raft, view.lagging); /* announces it again */
     r->group->leader->lagging = 0;
     carry_out(io, r, &step);
     if (step.kind != PLAN_NOTHING)
-        return mine;
+        return mine && !is_held;
     r->complete = is_complete(&view, &count);
     r->settled = r->complete && hears_all;
     if (r->complete && count.dead_count == 0 && !r->moves)
@@ -460,13 +488,16 @@ static bool reconcile(struct io *io, struct reconciler *r)
     if (r->read_only)
         return false; /* nothing may run that could vote */
     open_found(io, r);
-    note_returning(r);
+    note_returning(io, r);
+    group_split_look(io, r);
     return help_lagging(io, r) || changes || follow_plan(io, r);
 }
 
 void meta_group_begin_stop(struct meta_group *group)
 {
     group->reconciler->host_stops = true;
+    for (uint32_t i = 0; i < group_range_count(group); i++)
+        meta_group_begin_stop(group->ranges->of[i]->group);
 }
 
 /* When a whole cluster is shut down, the last hosts have no quorum to complete their calls. Neither
@@ -484,7 +515,9 @@ static void reconcile_until_end(struct io *io, struct reconciler *r)
 {
     uint64_t led_ns = io_now_ns(io);
     while (!r->stopping) {
+        r->is_looking = true;
         bool soon = reconcile(io, r);
+        r->is_looking = false;
         if (group_leads(r->group))
             led_ns = io_now_ns(io);
         group_voters_publish(r);

@@ -54,6 +54,7 @@ struct reconciler {
     bool host_stops; /* meta_group_begin_stop */
     bool stopping;
     bool read_only;
+    bool is_looking;            /* the fiber may be waiting for the files of any drive */
     bool settled;               /* complete, and all hosts are online */
     bool complete;              /* of the leader: the wanted replicas exist and keep up */
     bool copying;               /* a replica is being made */
@@ -67,6 +68,8 @@ struct reconciler {
 };
 
 void group_reconcile_fiber(struct io *io, void *argument);
+/* See `replace_after_s` of the options. */
+uint64_t group_replace_after_ns(const struct reconciler *reconciler);
 /* Has nearly everything that the leader has. */
 bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id);
 /* The leader's, when it is committed and no other one follows; else NULL. */
@@ -98,7 +101,8 @@ bool group_drive_in_use(const struct reconciler *reconciler, const struct group_
 struct meta_server_options group_server_options(const struct reconciler *reconciler,
                                                 const struct group_drive *drive,
                                                 uint64_t replica_id, bool create);
-uint64_t group_lag_bytes_max(const struct reconciler *reconciler);
+struct server_seams group_server_seams(struct io *io, const struct reconciler *reconciler,
+                                       const struct group_drive *drive);
 uint64_t group_new_replica_id(struct io *io);
 
 /* --- group_make.c --- */

@@ -4,17 +4,30 @@
 #include "base/log.h"
 #include "group_compare.h"
 #include "group_core.h"
+#include "group_envelope.h"
 #include "group_hosts.h"
 #include "group_lend.h"
 #include "group_query.h"
+#include "group_report.h"
 #include "server_core.h"
 #include <assert.h>
 
 enum { REMOTE_VERSION = 1, REMOTE_HEADER_BYTES = 2 };
 
+bool remote_request_is(struct slice request, enum remote_kind kind)
+{
+    return request.bytes >= REMOTE_HEADER_BYTES && request.data[0] == REMOTE_VERSION &&
+           request.data[1] == kind;
+}
+
 void meta_group_receive(struct meta_group *group, struct slice message)
 {
+    uint64_t range = 0;
     uint64_t to = 0;
+    if (group->ranges != NULL && group_envelope_open(message, &range, &message)) {
+        group_envelope_receive(group, range, message);
+        return;
+    }
     if (raft_message_receiver(message, &to) != OK)
         return;
     struct meta_server *server = group_replica(group, to);
@@ -71,12 +84,18 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_QUERY] = group_serve_queries,
     [REMOTE_QUERY_PAGE] = group_serve_query_page,
     [REMOTE_HEARTBEAT] = group_serve_heartbeat,
+    [REMOTE_RANGE_HEARTBEATS] = group_serve_range_heartbeats,
+    [REMOTE_REPORT] = group_serve_report,
+    [REMOTE_LOAD] = group_serve_load,
 };
 
 enum err meta_group_serve(struct io *io, struct meta_group *group, struct slice request,
                           struct bytes *out_reply)
 {
+    uint64_t range = 0;
     assert(io == group->home);
+    if (group->ranges != NULL && group_envelope_open(request, &range, &request))
+        return group_envelope_serve(io, group, range, request, out_reply);
     struct decoder decoder = decoder_of(request);
     uint8_t version = decode_u8(&decoder);
     uint8_t kind = decode_u8(&decoder);

@@ -26,7 +26,15 @@ enum remote_kind {
     REMOTE_QUERY_PAGE = 9, /* id, offset -> the next bytes of that result; a short page ends it */
     /* Replaces REMOTE_WORD (group_heartbeat.h). */
     REMOTE_HEARTBEAT = 12, /* struct heartbeat -> struct heartbeat */
+    /* To the root (group_envelope.h). */
+    REMOTE_RANGE_HEARTBEATS = 16, /* struct range_heartbeats -> struct range_heartbeats */
+    /* group_report.h */
+    REMOTE_REPORT = 17, /* the leaving hosts -> struct group_report */
+    REMOTE_LOAD = 18,   /* whether to include samples -> struct host_load */
 };
+
+/* Safe on any bytes. */
+bool remote_request_is(struct slice request, enum remote_kind kind);
 
 /* Entries as the group of another host numbered them: carried out once, however often they come. */
 enum { REMOTE_PROPOSALS_MAX = 256 };

@@ -9,8 +9,7 @@
 static void add_replica(const struct meta_group *group, struct group_host *host, uint64_t id,
                         bool full, struct plan_view *view)
 {
-    uint32_t replace_s = group->reconciler->options.replace_after_s;
-    uint64_t replace_ns = (replace_s != 0 ? replace_s : META_REPLACE_AFTER_S) * IO_NS_PER_S;
+    uint64_t replace_ns = group_replace_after_ns(group->reconciler);
     uint64_t silent_ns =
         io_now_ns(group->home) - (host->heard_ns != 0 ? host->heard_ns : host->since_ns);
     bool silent = !group_host_is_here(group, host);

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server_core.h"
+#include "server_split.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -44,7 +45,20 @@ enum err server_propose_entry(struct meta_server *server, const struct entry_hea
     AUTO_VALUE(bytes) encoded = {.max = LOG_BLOCK_BYTES};
     entry_header_encode(&encoded, header);
     struct slice slices[2] = {bytes_slice(&encoded), command};
-    return raft_propose(server->raft, slices, 2, out_index, out_term);
+    TRY(raft_propose(server->raft, slices, 2, out_index, out_term));
+    if (command_peek_type(command) == COMMAND_SPLIT)
+        server->split_proposed = *out_index;
+    return OK;
+}
+
+struct raft_membership server_membership_at(const struct meta_server *server, uint64_t index)
+{
+    const struct log_group *group = meta_log_group(server->log, server->options.group_id);
+    uint32_t at = 0;
+    assert(group->memberships[0].index <= index);
+    while (at + 1 < group->membership_count && group->memberships[at + 1].index <= index)
+        at++;
+    return group->memberships[at].membership;
 }
 
 static void propose_tick(struct meta_server *server, uint64_t now_ns)
@@ -191,9 +205,12 @@ static void act_role(struct meta_server *server, const struct raft_output *outpu
     if (output->role_changed) {
         server->role = output->role;
         server->term = output->term;
-        log_info("meta: replica=%016" PRIx64 " term=%" PRIu64 " leader=%016" PRIx64 "%s",
+        /* A new leader applies all earlier terms before it changes the membership. */
+        server->split_proposed = 0;
+        log_info("meta: replica=%016" PRIx64 " term=%" PRIu64 " leader=%016" PRIx64 "%s%s",
                  server->options.replica_id, output->term, output->leader,
-                 output->role == RAFT_LEADER ? " (this replica)" : "");
+                 output->role == RAFT_LEADER ? " (this replica)" : "",
+                 server->seams.label != NULL ? server->seams.label : "");
     }
     if (output->role_changed || output->membership_changed)
         server->owner->changed(server);
@@ -300,6 +317,7 @@ static enum err make_raft(struct meta_server *server)
         .memberships = group->memberships + settled,
         .membership_count = group->membership_count - settled,
         .seed = server->boot,
+        .cache_bytes_max = server->seams.cache_bytes_max,
     };
     config.hard_state.commit = committed;
     enum err err = raft_new(&config, &server->raft);
@@ -318,6 +336,7 @@ static enum err start(struct io *io, struct meta_server *server)
     server->applied = server->committed = server->flushed = server->position.index;
     server->applied_term = 0; /* of this life: nothing yet */
     TRY(make_raft(server));
+    TRY(server_split_recover(io, server));
     if (server->seams.reads_only) {
         server->reads_only = true;
         server->committed = meta_log_group(server->log, server->options.group_id)->last_index;
@@ -328,7 +347,8 @@ static enum err start(struct io *io, struct meta_server *server)
     if (server->reads_only)
         return OK;
     TRY(fiber_group_spawn(io, &server->fibers, server_flush_fiber, server));
-    return fiber_group_spawn(io, &server->fibers, server_reclaim_fiber, server);
+    TRY(fiber_group_spawn(io, &server->fibers, server_reclaim_fiber, server));
+    return server_split_hand_over(io, server);
 }
 
 static void init_parts(struct io *io, struct meta_server *server)

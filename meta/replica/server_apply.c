@@ -2,6 +2,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server_core.h"
+#include "server_split.h"
+#include "state_split.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -22,6 +24,9 @@ struct apply_job {
     struct state_position position;
     uint64_t hash_index; /* 0: none of those that are compared */
     uint64_t hash;
+    /* Not 0: the job has stopped before a Split, and `count` says how far it came. If it is set at
+     * the beginning, the first entry is that Split, and is applied. */
+    uint64_t child;
     enum err err;
 };
 
@@ -40,10 +45,25 @@ static enum err apply_one(struct lane *lane, struct apply_job *job, uint32_t i)
     return FAIL(ERR_UNSUPPORTED, "unknown entry type=%d", (int)entry->type);
 }
 
+static enum err peek_split(struct lane *lane, struct apply_job *job, uint32_t i)
+{
+    const struct raft_entry *entry = &job->entries[i].entry;
+    if (entry->type != RAFT_COMMAND)
+        return OK;
+    return state_split_peek(lane, job->state, job->first_index + i, entry->term, entry->payload,
+                            &job->child);
+}
+
 static void apply_on_lane(struct lane *lane, void *argument)
 {
     struct apply_job *job = argument;
+    bool is_prepared = job->child != 0;
     for (uint32_t i = 0; i < job->count && job->err == OK; i++) {
+        job->err = is_prepared ? OK : peek_split(lane, job, i);
+        if (job->err != OK || (job->child != 0 && !is_prepared)) {
+            job->count = i;
+            break;
+        }
         job->err = apply_one(lane, job, i);
         job->entries[i].result_end = job->results.bytes;
         job->entries[i].hash = state_position(job->state).hash;
@@ -88,16 +108,28 @@ static enum err collect(struct io *io, struct meta_server *server, struct apply_
 
 /* --- the apply fiber --- */
 
+/* The first entry of the job is a Split (I94). */
+static enum err apply_split_entry(struct io *io, struct meta_server *server, struct apply_job *job)
+{
+    TRY(server_split_prepare(io, server, job->child, &job->entries[0].entry));
+    job->count = 1;
+    TRY(lane_run(io, server->apply_lane, apply_on_lane, job));
+    return job->err;
+}
+
 static enum err apply_next(struct io *io, struct meta_server *server, struct apply_job *job,
                            struct meta_log_entries *loaded)
 {
     job->state = server->state;
     job->err = OK;
-    job->hash_index = 0;
+    job->hash_index = job->child = 0;
     bytes_clear(&job->results);
     TRY(collect(io, server, job, loaded));
     TRY(lane_run(io, server->apply_lane, apply_on_lane, job));
     TRY(job->err);
+    bool splits = job->count == 0;
+    if (splits)
+        TRY(apply_split_entry(io, server, job));
     for (uint32_t i = 0; i < job->count; i++) {
         server->unflushed_bytes += ENTRY_LOG_BYTES + job->entries[i].entry.payload.bytes;
         hash_history_add(&server->hash_history, job->first_index + i, job->entries[i].hash);
@@ -118,7 +150,8 @@ static enum err apply_next(struct io *io, struct meta_server *server, struct app
         server->owner->hashed(server, job->hash_index, job->hash);
     if (server_is_flush_due(server))
         signal_wake_all(io, &server->to_flush);
-    return OK;
+    server->has_pending_child |= splits;
+    return server_split_hand_over(io, server);
 }
 
 void server_apply_fiber(struct io *io, void *argument)

@@ -101,6 +101,11 @@ struct meta_server {
     bool pressed;        /* the space of deleted objects waits for a flush */
     struct signal stops; /* woken when the replica stops */
 
+    /* server_split.h */
+    uint64_t split_proposed; /* index of the last Split that it proposed in this term */
+    bool has_pending_child;
+    bool is_handing_over;
+
     struct counter *flushes_total, *applied_total;
     struct gauge *applied_index, *log_bytes;
 };
@@ -109,6 +114,14 @@ struct meta_server {
 /* Make or find the directory, the log and the store; `server` is filled as far as it came. */
 enum err server_open(struct io *io, struct meta_server *server);
 void server_close(struct io *io, struct meta_server *server);
+/* Make a replica durably without opening it. `seed->fill` creates the store, and may use only the
+ * options of the replica that it is given. */
+enum err server_create_files(struct io *io, const struct meta_server_options *options,
+                             struct server_seed *seed);
+char *server_store_path(const char *directory, uint64_t replica_id);
+/* ERR_CORRUPT: it is missing. */
+enum err server_open_store(struct lane *lane, struct kv_provider *provider, const char *path,
+                           bool create, struct kv **out_kv);
 
 /* --- server.c --- */
 /* Open a replica and start its fibers. `owner` and `group` must outlive it. */
@@ -122,6 +135,8 @@ void server_fail(struct meta_server *server, enum err err, const char *what);
 void server_stop_replica(struct io *io, struct meta_server *server);
 enum err server_propose_entry(struct meta_server *server, const struct entry_header *header,
                               struct slice command, uint64_t *out_index, uint64_t *out_term);
+/* The membership in force at `index`, which the log must not have been cut beyond. */
+struct raft_membership server_membership_at(const struct meta_server *server, uint64_t index);
 
 /* --- server_apply.c --- */
 void server_apply_fiber(struct io *io, void *argument);

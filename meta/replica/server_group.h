@@ -32,6 +32,9 @@ struct server_seams {
     uint64_t retain_log_bytes;  /* always kept */
     uint64_t lag_log_bytes_max; /* kept at most for members that lag */
     struct server_seed *seed;   /* of a replica that is created; NULL: with the group's beginning */
+    const char *label;          /* names the group in the log; may be NULL */
+    struct lane *read_lane;     /* shared with other replicas; NULL: it has its own */
+    uint64_t cache_bytes_max;   /* of applied entries; 0: RAFT_CACHE_BYTES_MAX */
     bool directory_is_made;     /* by the caller: a replica that is created makes it not again */
     bool reads_only; /* raft does not run; a scratch copy of the store takes in the whole log */
 };

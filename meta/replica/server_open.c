@@ -2,7 +2,8 @@
  *
  *     identity             cluster, replica, group, log id; made last, locked while open
  *     log/                 segments (log_files.h)
- *     state/<replica>/     the store */
+ *     state/<replica>/     the store
+ *     split-.../           the replica of a child group, until it starts (server_split.h) */
 #include "base/crc.h"
 #include "base/encode.h"
 #include "base/log.h"
@@ -35,9 +36,9 @@ static char *path_in(const struct meta_server *server, const char *name)
     return mem_format("%s/%s", server->directory, name);
 }
 
-static char *state_path(const struct meta_server *server)
+char *server_store_path(const char *directory, uint64_t replica_id)
 {
-    return mem_format("%s/state/%016" PRIx64, server->directory, server->options.replica_id);
+    return mem_format("%s/state/%016" PRIx64, directory, replica_id);
 }
 
 /* --- identity --- */
@@ -162,8 +163,8 @@ struct open_job {
     enum err err;
 };
 
-static enum err open_kv(struct lane *lane, struct meta_server *server, const char *path,
-                        bool create)
+enum err server_open_store(struct lane *lane, struct kv_provider *provider, const char *path,
+                           bool create, struct kv **out_kv)
 {
     struct kv_options options = {
         .write_buffer_bytes = STATE_WRITE_BUFFER_BYTES,
@@ -171,13 +172,13 @@ static enum err open_kv(struct lane *lane, struct meta_server *server, const cha
         .create = create,
         .discard = create,
     };
-    enum err err = kv_open(server->options.kv, lane, path, &options, &server->kv);
+    enum err err = kv_open(provider, lane, path, &options, out_kv);
     if (err == ERR_NOT_FOUND) {
         log_error("meta: the state store %s is missing", path);
         return FAIL(ERR_CORRUPT, "missing state store path=%s", path);
     }
     TRY(err);
-    return create ? kv_flush(lane, server->kv) : OK;
+    return create ? kv_flush(lane, *out_kv) : OK;
 }
 
 /* What is read without a quorum must not change what a later start finds: it is done on a copy
@@ -188,13 +189,13 @@ static enum err open_scratch(struct lane *lane, struct meta_server *server)
         mem_format("%s/" SCRATCH_PREFIX "%016" PRIx64, server->directory, server->boot);
     TRY(kv_checkpoint(lane, server->kv, path));
     kv_close(TAKE(server->kv));
-    return open_kv(lane, server, path, false);
+    return server_open_store(lane, server->options.kv, path, false, &server->kv);
 }
 
 static enum err open_store(struct lane *lane, struct meta_server *server, bool create)
 {
-    AUTO_STRING path = state_path(server);
-    TRY(open_kv(lane, server, path, create));
+    AUTO_STRING path = server_store_path(server->directory, server->options.replica_id);
+    TRY(server_open_store(lane, server->options.kv, path, create, &server->kv));
     if (server->seams.reads_only)
         TRY(open_scratch(lane, server));
     return create ? OK : state_open(lane, server->kv, &server->state);
@@ -216,6 +217,9 @@ static enum err open_lanes(struct io *io, struct meta_server *server)
 {
     TRY(lane_new(io, "meta-apply", 1, &server->apply_lane));
     TRY(lane_new(io, "meta-flush", 1, &server->flush_lane));
+    server->read_lane = server->seams.read_lane;
+    if (server->read_lane != NULL)
+        return OK;
     return lane_new(io, "meta-read", SERVER_READ_THREADS, &server->read_lane);
 }
 
@@ -316,6 +320,24 @@ static enum err create(struct io *io, struct meta_server *server)
     return open_identity(io, server, log_id);
 }
 
+enum err server_create_files(struct io *io, const struct meta_server_options *options,
+                             struct server_seed *seed)
+{
+    AUTO_STRING directory = mem_format("%s", options->directory);
+    struct meta_server server = {
+        .options = *options, .seams = {.seed = seed}, .directory = directory};
+    uint8_t log_id[LOG_ID_BYTES];
+    io_random(io, log_id, sizeof log_id);
+    TRY(make_directories(io, &server));
+    TRY(open_log(io, &server, log_id));
+    enum err err = create_group(io, &server);
+    meta_log_close(io, server.log);
+    TRY(err);
+    TRY(seed->fill(io, seed, &server));
+    TRY(write_identity(io, &server, log_id));
+    return io_sync_directory(io, directory);
+}
+
 /* --- open and close --- */
 
 enum err meta_server_probe(struct io *io, const char *directory, bool *out_made)
@@ -359,7 +381,8 @@ void server_close(struct io *io, struct meta_server *server)
     /* Takes as long as the drive does, which is not to hold up the reactor. */
     if (server->kv != NULL)
         (void)lane_run(io, server->apply_lane, close_on_lane, server); /* canceled: below */
-    lane_free(server->read_lane);
+    if (server->seams.read_lane == NULL)
+        lane_free(server->read_lane);
     lane_free(server->flush_lane);
     lane_free(server->apply_lane);
     raft_free(server->raft);

@@ -1,8 +1,8 @@
 /* What a replica reports to its owner, and what it asks of it.
  *
  * A replica drives Raft, its log and its state store. Callers, sessions, the other replicas and the
- * network belong to the owner (meta/group). Every function runs on the home reactor and must not
- * wait. */
+ * network belong to the owner (meta/group). Every function runs on the home reactor, and only
+ * `adopt_child` may wait. */
 #pragma once
 #include "base/bytes.h"
 #include "raft/raft.h"
@@ -57,6 +57,12 @@ struct server_owner {
     void (*hashed)(struct meta_server *server, uint64_t index, uint64_t hash);
     /* `server->lagging` needs entries that the log no longer has. */
     void (*follower_lags)(struct meta_server *server);
+
+    /* The directory `pending` holds a replica of the group `child`, which a Split created
+     * (server_split.h). Move it into place and start it, unless the drive has one already. After an
+     * error the call is repeated. */
+    enum err (*adopt_child)(struct io *io, struct meta_server *server, uint64_t child,
+                            const char *pending);
 
     /* Deliver a Raft message, or drop it. Borrows the message. */
     void (*send)(struct meta_server *server, uint64_t to, struct slice message);

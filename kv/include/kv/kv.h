@@ -99,6 +99,9 @@ bool kv_is_starved(struct kv *kv);
 uint64_t kv_unflushed_bytes(const struct kv *kv);
 /* A complete copy of the store at this point in a new directory (hard links where possible). */
 enum err kv_checkpoint(struct lane *lane, struct kv *kv, const char *path);
+/* The store is about to be closed, and is next opened at `path`, to which the caller renames its
+ * directory. A store that is not made of files moves now, and replaces any store there. */
+enum err kv_announce_move(struct lane *lane, struct kv *kv, const char *path);
 /* Read every block and compare checksums. ERR_CORRUPT says in the log which file. */
 enum err kv_verify(struct lane *lane, struct kv *kv);
 /* Bytes on disk, roughly. */

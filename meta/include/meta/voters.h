@@ -27,6 +27,13 @@ uint32_t meta_group_eligible_hosts(const struct meta_group *group);
 /* This host has no replica, and the leader is known not to expect one of it. */
 bool meta_group_is_spared(const struct meta_group *group);
 
+/* Visit each key range other than the root's, with its voters as meta_group_voters reports them.
+ * Does not wait, and `visit` must not either. From the home reactor. */
+void meta_group_visit_range_voters(const struct meta_group *root,
+                                   void (*visit)(void *context, uint64_t group,
+                                                 const struct meta_voters *voters),
+                                   void *context);
+
 /* Name the hosts that are being removed, possibly this one; their votes then move to other hosts.
  * `hosts_min` replaces the option of that name. Does not wait. From the home reactor. */
 void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uint32_t count,

@@ -1,0 +1,256 @@
+/* See group_envelope.h. */
+#include "group_envelope.h"
+
+#include "base/mem.h"
+#include "group_hosts.h"
+#include "group_ranges.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum { ENVELOPE_BYTES_MAX = 1 + 10, BATCH_DELAY_MS = 1 };
+static_assert(RANGE_HEARTBEATS_MAX * (RANGE_HEARTBEAT_BYTES_MAX + 32) < META_REQUEST_BYTES_MAX);
+
+/* --- encoding --- */
+
+static struct bytes seal(uint64_t group, struct slice content)
+{
+    struct bytes out = {.max = ENVELOPE_BYTES_MAX + content.bytes};
+    encode_u8(&out, ENVELOPE_VERSION);
+    encode_varint(&out, group);
+    encode_raw(&out, content);
+    return out;
+}
+
+bool group_envelope_open(struct slice input, uint64_t *out_group, struct slice *out_content)
+{
+    if (input.bytes == 0 || input.data[0] != ENVELOPE_VERSION)
+        return false;
+    struct decoder decoder = decoder_of(slice_skip(input, 1));
+    uint64_t group = decode_varint(&decoder);
+    if (decoder.failed || group <= META_ROOT_GROUP)
+        return false;
+    *out_group = group;
+    *out_content = decoder.rest;
+    return true;
+}
+
+void range_heartbeats_walk(struct codec *codec, struct range_heartbeats *heartbeats)
+{
+    codec_count(codec, &heartbeats->count, RANGE_HEARTBEATS_MAX, 2);
+    for (uint32_t i = 0; i < heartbeats->count; i++) {
+        codec_number(codec, &heartbeats->of[i].group, UINT64_MAX);
+        codec_slice(codec, &heartbeats->of[i].bytes, RANGE_HEARTBEAT_BYTES_MAX);
+        if (codec_reading(codec) && heartbeats->of[i].group <= META_ROOT_GROUP)
+            codec_fail(codec);
+    }
+}
+
+/* --- sending heartbeats --- */
+
+/* The first caller sends it for all. A caller can give up at any time, so the batch owns copies of
+ * the requests, and the last one to leave frees it. */
+struct heartbeat_batch {
+    struct list_node node; /* in `batches` while it takes more */
+    uint64_t host;
+    uint32_t callers;
+    struct range_heartbeats requests, replies;
+    struct remote_answer answer;
+    bool has_ended;
+    enum err err;
+    struct signal ended;
+};
+
+static struct heartbeat_batch *open_batch(struct group_ranges *ranges, uint64_t host)
+{
+    LIST_EACH(struct heartbeat_batch, batch, &ranges->batches, node)
+    {
+        if (batch->host == host && batch->requests.count < RANGE_HEARTBEATS_MAX)
+            return batch;
+    }
+    struct heartbeat_batch *batch = mem_new(struct heartbeat_batch);
+    batch->host = host;
+    signal_init(&batch->ended);
+    list_push_back(&ranges->batches, &batch->node);
+    return batch;
+}
+
+static void leave_batch(struct heartbeat_batch *batch)
+{
+    if (--batch->callers > 0)
+        return;
+    for (uint32_t i = 0; i < batch->requests.count; i++)
+        mem_free((void *)(uintptr_t)batch->requests.of[i].bytes.data);
+    remote_answer_deinit(&batch->answer);
+    mem_free(batch);
+}
+
+static enum err send_batch(struct io *io, struct group_ranges *ranges,
+                           struct heartbeat_batch *batch)
+{
+    enum err err = io_sleep_ms(io, BATCH_DELAY_MS);
+    list_remove(&ranges->batches, &batch->node);
+    TRY(err);
+    AUTO_VALUE(bytes) fields = {.max = META_REQUEST_BYTES_MAX};
+    struct codec writer = codec_writer(&fields);
+    range_heartbeats_walk(&writer, &batch->requests);
+    TRY(group_ask(io, ranges->root, batch->host, REMOTE_RANGE_HEARTBEATS, bytes_slice(&fields),
+                  &batch->answer));
+    if (batch->answer.verdict != OK)
+        return ERR_CLOSED;
+    struct codec reader = codec_reader(bytes_slice(&batch->answer.fields));
+    range_heartbeats_walk(&reader, &batch->replies);
+    return codec_finish(&reader, "range heartbeats");
+}
+
+static enum err take_reply(const struct heartbeat_batch *batch, uint32_t at,
+                           struct bytes *out_reply)
+{
+    TRY(batch->err);
+    if (at >= batch->replies.count || batch->replies.of[at].group != batch->requests.of[at].group)
+        return FAIL(ERR_CORRUPT, "heartbeat replies do not match host=%016" PRIx64, batch->host);
+    if (batch->replies.of[at].bytes.bytes == 0)
+        return ERR_CLOSED;
+    bytes_append(out_reply, batch->replies.of[at].bytes);
+    return OK;
+}
+
+static enum err call_in_batch(struct io *io, const struct range_group *range, uint64_t host,
+                              struct slice request, struct bytes *out_reply)
+{
+    struct heartbeat_batch *batch = open_batch(range->ranges, host);
+    uint32_t at = batch->requests.count++;
+    batch->callers++;
+    batch->requests.of[at].group = range->id;
+    batch->requests.of[at].bytes = slice_of(mem_copy(request.data, request.bytes), request.bytes);
+    if (at == 0) {
+        batch->err = send_batch(io, range->ranges, batch);
+        batch->has_ended = true;
+        signal_wake_all(io, &batch->ended);
+    }
+    enum err err = OK;
+    while (err == OK && !batch->has_ended)
+        err = signal_wait(io, &batch->ended, 0);
+    if (err == OK)
+        err = take_reply(batch, at, out_reply);
+    leave_batch(batch);
+    return err;
+}
+
+/* --- the peers of a range --- */
+
+static const struct meta_peers *root_peers(const struct range_group *range)
+{
+    return &range->ranges->root->peers;
+}
+
+static uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
+{
+    const struct meta_peers *peers = root_peers(context);
+    return peers->hosts(peers->context, out_hosts);
+}
+
+static void send_message(void *context, uint64_t to_host, struct slice message)
+{
+    const struct range_group *range = context;
+    const struct meta_peers *peers = root_peers(range);
+    AUTO_VALUE(bytes) sealed = seal(range->id, message);
+    peers->send(peers->context, to_host, bytes_slice(&sealed));
+}
+
+static enum err call(struct io *io, void *context, uint64_t to_host, struct slice request,
+                     struct bytes *out_reply)
+{
+    const struct range_group *range = context;
+    const struct meta_peers *peers = root_peers(range);
+    if (remote_request_is(request, REMOTE_HEARTBEAT))
+        return call_in_batch(io, range, to_host, request, out_reply);
+    AUTO_VALUE(bytes) sealed = seal(range->id, request);
+    if (sealed.bytes > META_REQUEST_BYTES_MAX)
+        return FAIL(ERR_LIMIT, "request too large bytes=%zu", sealed.bytes);
+    return peers->call(io, peers->context, to_host, bytes_slice(&sealed), out_reply);
+}
+
+static void attach(struct io *io, void *context, struct meta_group *group)
+{
+    struct range_group *range = context;
+    range->is_attached = group != NULL;
+    if (group == NULL)
+        fiber_group_wait(io, &range->serving);
+}
+
+struct meta_peers group_envelope_peers(struct range_group *range)
+{
+    const struct meta_peers *peers = root_peers(range);
+    if (peers->call == NULL)
+        return (struct meta_peers){0};
+    return (struct meta_peers){.own_host = peers->own_host,
+                               .hosts = list_hosts,
+                               .send = send_message,
+                               .call = call,
+                               .attach = attach,
+                               .context = range};
+}
+
+/* --- receiving --- */
+
+static struct range_group *find_attached(const struct meta_group *root, uint64_t group)
+{
+    if (root->ranges->state == RANGES_FENCED)
+        return NULL;
+    struct range_group *range = group_ranges_find(root->ranges, group);
+    return range != NULL && range->is_attached ? range : NULL;
+}
+
+void group_envelope_receive(struct meta_group *root, uint64_t group, struct slice message)
+{
+    const struct range_group *range = find_attached(root, group);
+    if (range != NULL)
+        meta_group_receive(range->group, message);
+}
+
+enum err group_envelope_serve(struct io *io, struct meta_group *root, uint64_t group,
+                              struct slice request, struct bytes *out_reply)
+{
+    struct range_group *range = find_attached(root, group);
+    if (range == NULL)
+        return FAIL(ERR_CLOSED, "request for a range that is not open group=%" PRIu64, group);
+    fiber_group_enter(&range->serving);
+    enum err err = meta_group_serve(io, range->group, request, out_reply);
+    fiber_group_leave(io, &range->serving);
+    return err;
+}
+
+/* Heartbeats are served without waiting, so no group delays another. */
+static void serve_heartbeat(struct io *io, struct meta_group *root, uint64_t group,
+                            struct slice request, struct bytes *out_reply)
+{
+    struct range_group *range = NULL;
+    if (!remote_request_is(request, REMOTE_HEARTBEAT))
+        return;
+    (void)group_ranges_get(io, root->ranges, group, &range); /* one that stops may still answer */
+    if (group_envelope_serve(io, root, group, request, out_reply) != OK)
+        bytes_clear(out_reply);
+}
+
+enum err group_serve_range_heartbeats(struct io *io, struct meta_group *group, struct slice fields,
+                                      struct bytes *out_fields)
+{
+    struct range_heartbeats heartbeats = {0};
+    struct bytes replies[RANGE_HEARTBEATS_MAX];
+    struct codec reader = codec_reader(fields);
+    range_heartbeats_walk(&reader, &heartbeats);
+    TRY(codec_finish(&reader, "range heartbeats"));
+    if (group->ranges == NULL)
+        return FAIL(ERR_INVALID, "heartbeats of ranges for a group that has none");
+    for (uint32_t i = 0; i < heartbeats.count; i++) {
+        replies[i] = (struct bytes){.max = RANGE_HEARTBEAT_BYTES_MAX};
+        serve_heartbeat(io, group, heartbeats.of[i].group, heartbeats.of[i].bytes, &replies[i]);
+        heartbeats.of[i].bytes = bytes_slice(&replies[i]);
+    }
+    struct codec writer = codec_writer(out_fields);
+    range_heartbeats_walk(&writer, &heartbeats);
+    for (uint32_t i = 0; i < heartbeats.count; i++)
+        bytes_deinit(&replies[i]);
+    return OK;
+}

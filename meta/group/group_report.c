@@ -1,0 +1,221 @@
+/* See group_report.h. */
+#include "group_report.h"
+
+#include "base/mem.h"
+#include "group_hosts.h"
+#include "group_leaving.h"
+#include "group_reconcile.h"
+#include "server_core.h"
+
+enum { RETRY_MS = 20 };
+#define REPORT_NS (3 * IO_NS_PER_S)
+#define LOAD_NS IO_NS_PER_S
+
+/* --- encoding --- */
+
+struct host_list {
+    uint32_t count;
+    uint64_t of[META_HOSTS_MAX];
+};
+
+static void walk_hosts(struct codec *codec, uint64_t *hosts, uint32_t *count, uint32_t max)
+{
+    codec_count(codec, count, max, sizeof(uint64_t));
+    for (uint32_t i = 0; i < *count; i++)
+        codec_u64(codec, &hosts[i]);
+}
+
+void group_report_walk(struct codec *codec, struct group_report *report)
+{
+    codec_u64(codec, &report->leader_host);
+    voters_walk(codec, &report->voters);
+    CODEC_NUMBER(codec, report->is_settled, 1);
+    CODEC_NUMBER(codec, report->have_voters_started, 1);
+    CODEC_NUMBER(codec, report->has_moved_votes, 1);
+    walk_hosts(codec, report->hosts, &report->host_count, REPORT_HOSTS_MAX);
+}
+
+/* --- at the leader --- */
+
+/* An acknowledgement shows that the replica is in its place and has its log on disk. */
+static bool have_voters_started(const struct meta_group *group)
+{
+    const struct raft_membership *membership = group_settled_membership(group);
+    for (uint32_t i = 0; membership != NULL && i < membership->voter_count; i++) {
+        struct raft_progress_status progress;
+        uint64_t voter = membership->voters[i];
+        if (voter != group->leader->options.replica_id &&
+            (raft_progress_get(group->leader->raft, voter, &progress) != OK || progress.match == 0))
+            return false;
+    }
+    return membership != NULL;
+}
+
+static bool has_moved_votes(const struct meta_group *group, const struct host_list *leaving)
+{
+    uint64_t term = 0;
+    for (uint32_t i = 0; i < leaving->count; i++) {
+        if (!group_host_is_leaving(group, leaving->of[i]))
+            return false;
+    }
+    return meta_group_has_moved_votes(group, &term);
+}
+
+static void list_replica_hosts(const struct meta_group *group, struct group_report *report)
+{
+    report->hosts[report->host_count++] = group->peers.own_host;
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
+        const struct group_host *host = &group->hosts->of[i];
+        if (host->word.replica_count > 0 && group_host_is_here(group, host) &&
+            report->host_count < REPORT_HOSTS_MAX)
+            report->hosts[report->host_count++] = host->id;
+    }
+}
+
+static enum err report_as_leader(struct io *io, struct meta_group *group,
+                                 const struct host_list *leaving, struct group_report *out)
+{
+    uint64_t index = 0;
+    TRY(group_read_index(io, group, &index));
+    if (!group_leads(group))
+        return FAIL(ERR_NOT_LEADER, "report requested from a non-leader");
+    *out = (struct group_report){.leader_host = group->peers.own_host,
+                                 .is_settled = group->reconciler->complete &&
+                                               group_settled_membership(group) != NULL,
+                                 .have_voters_started = have_voters_started(group),
+                                 .has_moved_votes = has_moved_votes(group, leaving)};
+    group_named_voters(group, &out->voters);
+    list_replica_hosts(group, out);
+    return OK;
+}
+
+enum err group_serve_report(struct io *io, struct meta_group *group, struct slice fields,
+                            struct bytes *out_fields)
+{
+    struct host_list leaving = {0};
+    struct group_report report;
+    struct codec reader = codec_reader(fields);
+    walk_hosts(&reader, leaving.of, &leaving.count, META_HOSTS_MAX);
+    TRY(codec_finish(&reader, "report request"));
+    if (group->hosts == NULL)
+        return ERR_CLOSED;
+    TRY(report_as_leader(io, group, &leaving, &report));
+    struct codec writer = codec_writer(out_fields);
+    group_report_walk(&writer, &report);
+    return OK;
+}
+
+enum err group_serve_load(struct io *io, struct meta_group *group, struct slice fields,
+                          struct bytes *out_fields)
+{
+    if (fields.bytes != 1 || fields.data[0] > 1)
+        return FAIL(ERR_INVALID, "malformed load request bytes=%zu", fields.bytes);
+    struct host_load *load = mem_new(struct host_load);
+    struct codec writer = codec_writer(out_fields);
+    load_meter_read(io, group->load, fields.data[0] != 0, load);
+    host_load_walk(&writer, load);
+    mem_free(load);
+    return OK;
+}
+
+/* --- asking --- */
+
+struct inquiry {
+    struct meta_group *group;
+    uint64_t deadline_ns;
+    struct group_report *report;
+    bool with_samples;
+    struct host_load *loads;
+    enum err err;
+};
+
+static uint64_t deadline_within(struct io *io, uint64_t wait_ns)
+{
+    uint64_t deadline_ns = io_now_ns(io) + wait_ns;
+    return io_deadline(io) != 0 && io_deadline(io) < deadline_ns ? io_deadline(io) : deadline_ns;
+}
+
+static enum err ask_leader(struct io *io, struct meta_group *group, struct group_report *out)
+{
+    struct host_list leaving = {.count = group->reconciler->leaving_count};
+    memcpy(leaving.of, group->reconciler->leaving, sizeof leaving.of);
+    if (group_leads(group))
+        return report_as_leader(io, group, &leaving, out);
+    const struct group_host *host = group_leading_host(group);
+    if (host == NULL)
+        return FAIL(ERR_NOT_LEADER, "no leader%s", group->label);
+    AUTO_VALUE(bytes) fields = {.max = META_REQUEST_BYTES_MAX};
+    AUTO_VALUE(remote_answer) answer = {0};
+    struct codec writer = codec_writer(&fields);
+    walk_hosts(&writer, leaving.of, &leaving.count, META_HOSTS_MAX);
+    if (group_ask(io, group, host->id, REMOTE_REPORT, bytes_slice(&fields), &answer) != OK)
+        return ERR_NOT_LEADER;
+    TRY(answer.verdict);
+    struct codec reader = codec_reader(bytes_slice(&answer.fields));
+    *out = (struct group_report){0};
+    group_report_walk(&reader, out);
+    return codec_finish(&reader, "group report");
+}
+
+static void report_at_home(struct io *io, void *argument)
+{
+    struct inquiry *inquiry = argument;
+    struct meta_group *group = inquiry->group;
+    uint64_t former_ns = io_set_deadline(io, inquiry->deadline_ns);
+    do
+        inquiry->err = ask_leader(io, group, inquiry->report);
+    while (inquiry->err == ERR_NOT_LEADER && !group->draining &&
+           io_now_ns(io) < inquiry->deadline_ns && io_sleep_ms(io, RETRY_MS) == OK);
+    (void)io_set_deadline(io, former_ns);
+}
+
+enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report)
+{
+    struct inquiry inquiry = {
+        .group = group, .deadline_ns = deadline_within(io, REPORT_NS), .report = out_report};
+    if (group->reconciler == NULL)
+        return FAIL(ERR_UNSUPPORTED, "a replica without drives makes no reports");
+    TRY(group_call_at_home(io, group, report_at_home, &inquiry));
+    return inquiry.err;
+}
+
+static enum err ask_load(struct io *io, const struct inquiry *inquiry, uint64_t host,
+                         struct host_load *out_load)
+{
+    AUTO_VALUE(remote_answer) answer = {0};
+    uint8_t with_samples = inquiry->with_samples;
+    TRY(group_ask(io, inquiry->group, host, REMOTE_LOAD, slice_of(&with_samples, 1), &answer));
+    TRY(answer.verdict);
+    struct codec reader = codec_reader(bytes_slice(&answer.fields));
+    host_load_walk(&reader, out_load);
+    return codec_finish(&reader, "load report");
+}
+
+static void loads_at_home(struct io *io, void *argument)
+{
+    const struct inquiry *inquiry = argument;
+    struct meta_group *group = inquiry->group;
+    uint64_t former_ns = io_set_deadline(io, inquiry->deadline_ns);
+    for (uint32_t i = 0; i < inquiry->report->host_count; i++) {
+        uint64_t host = inquiry->report->hosts[i];
+        if (host == group->peers.own_host)
+            load_meter_read(io, group->load, inquiry->with_samples, &inquiry->loads[i]);
+        else if (ask_load(io, inquiry, host, &inquiry->loads[i]) != OK)
+            load_meter_read(io, NULL, false, &inquiry->loads[i]);
+    }
+    (void)io_set_deadline(io, former_ns);
+}
+
+void group_report_loads(struct io *io, struct meta_group *group, const struct group_report *report,
+                        bool with_samples, struct host_load out_loads[REPORT_HOSTS_MAX])
+{
+    struct group_report hosts = *report;
+    struct inquiry inquiry = {.group = group,
+                              .deadline_ns = deadline_within(io, LOAD_NS),
+                              .report = &hosts,
+                              .with_samples = with_samples,
+                              .loads = out_loads};
+    for (uint32_t i = 0; i < report->host_count; i++)
+        load_meter_read(io, NULL, false, &out_loads[i]);
+    (void)group_call_at_home(io, group, loads_at_home, &inquiry); /* it is stopping: zeros */
+}

@@ -1,0 +1,259 @@
+/* See group_split.h. */
+#include "group_split.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "group_hosts.h"
+#include "group_load.h"
+#include "group_ranges.h"
+#include "group_space.h"
+#include "replica_path.h"
+#include "server_split.h"
+#include "state_split.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
+
+static struct group_ranges *ranges_of(const struct meta_group *group)
+{
+    return group->range != NULL ? group->range->ranges : group->ranges;
+}
+
+/* --- the parent's leader --- */
+
+static bool is_full(const struct meta_group *group, uint64_t replica)
+{
+    const struct meta_server *server = group_replica(group, replica);
+    if (server != NULL)
+        return !server->failed && (server->lacks_space || !group_replica_has_space(server));
+    const struct group_host *host = group_host_of_replica(group, replica);
+    if (host == NULL || !group_host_is_here(group, host))
+        return false;
+    for (uint32_t i = 0; i < host->word.replica_count; i++) {
+        if (host->word.replicas[i].id == replica)
+            return host->word.replicas[i].full;
+    }
+    return false;
+}
+
+/* A replica cannot pass a Split without space for the child, and so could apply no deletions. */
+enum err group_split_admit(const struct meta_server *leader, struct slice command)
+{
+    if (command_peek_type(command) != COMMAND_SPLIT || state_bounds(leader->state)->splitting != 0)
+        return OK; /* the latter: it is repeated for its result */
+    if (ranges_of(leader->group) == NULL)
+        return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot split");
+    const struct raft_membership *membership = raft_membership_get(leader->raft, NULL);
+    for (uint32_t i = 0; i < membership->voter_count; i++) {
+        if (is_full(leader->group, membership->voters[i]))
+            return FAIL(ERR_NO_SPACE, "a voter has no space for a split replica=%016" PRIx64,
+                        membership->voters[i]);
+    }
+    return OK;
+}
+
+static bool has_same_voters(const struct raft_membership *a, const struct raft_membership *b)
+{
+    for (uint32_t i = 0; i < a->voter_count; i++) {
+        if (!raft_membership_is_voter(b, a->voters[i]))
+            return false;
+    }
+    return a->voter_count == b->voter_count;
+}
+
+/* Learners may come and go: the child does not depend on them, and a sole voter commits nothing,
+ * SplitEnd included, until it has let go of one that is missing. */
+bool group_split_forbids(const struct meta_group *group, const struct plan_step *step)
+{
+    const struct meta_server *leader = group->leader;
+    if (!server_is_splitting(leader))
+        return false;
+    const struct raft_membership *membership = raft_membership_get(leader->raft, NULL);
+    switch (step->kind) {
+    case PLAN_NOTHING:
+    case PLAN_WAIT:
+    case PLAN_MAKE:
+    case PLAN_TRANSFER:
+        return false;
+    case PLAN_CHANGE:
+        return !has_same_voters(membership, &step->target);
+    case PLAN_DELETE:
+    case PLAN_REMAKE:
+        return raft_membership_is_voter(membership, step->replica);
+    }
+    assert(false);
+    return true;
+}
+
+/* --- rule 4e --- */
+
+static enum err make_durable_directory(struct io *io, const char *path)
+{
+    enum err err = io_make_directory(io, path);
+    if (err != ERR_EXISTS)
+        TRY(err);
+    return io_sync_parent(io, path);
+}
+
+enum err group_make_range_directories(struct io *io, const struct group_drive *drive)
+{
+    AUTO_STRING range = replica_path_parent(drive->directory);
+    AUTO_STRING ranges = replica_path_parent(range);
+    TRY(make_durable_directory(io, ranges));
+    return make_durable_directory(io, range);
+}
+
+/* *out_moved is set as soon as the directory has moved, also if an error follows. */
+static enum err move_in(struct io *io, const struct group_drive *drive, const char *pending,
+                        bool *out_moved)
+{
+    bool has_replica = drive->server != NULL;
+    if (!has_replica)
+        TRY(meta_server_probe(io, drive->directory, &has_replica));
+    if (has_replica) /* it may have voted, so it is never replaced */
+        return OK;
+    TRY(group_make_range_directories(io, drive));
+    TRY(io_remove_tree(io, drive->directory)); /* of a copy that was interrupted */
+    *out_moved = true;                         /* a rename that times out may still happen */
+    TRY(io_rename(io, pending, drive->directory));
+    TRY(io_sync_parent(io, drive->directory));
+    return io_sync_parent(io, pending);
+}
+
+static struct group_drive *find_usable_drive(const struct reconciler *r, const char *directory)
+{
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        struct group_drive *drive = r->drives[i];
+        if (drive->listed && drive->usable && strcmp(drive->directory, directory) == 0)
+            return drive;
+    }
+    return NULL;
+}
+
+static void welcome(struct io *io, struct range_group *range, struct group_drive *drive,
+                    const struct meta_server *parent)
+{
+    drive->unknown = true;
+    drive->broken = false;
+    range->young_until_ns = io_now_ns(io) + RANGE_YOUNG_NS;
+    load_meter_reset(parent->group->load);
+    range->campaigns |= parent->role == RAFT_LEADER;
+    log_info("meta: a split created a replica%s directory=%s", range->label, drive->directory);
+}
+
+enum err group_split_adopt(struct io *io, struct meta_server *parent, uint64_t child,
+                           const char *pending)
+{
+    struct group_ranges *ranges = ranges_of(parent->group);
+    struct range_group *range = NULL;
+    if (ranges == NULL)
+        return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot start a range");
+    TRY(group_ranges_get(io, ranges, child, &range));
+    struct reconciler *r = range->group->reconciler;
+    AUTO_STRING directory =
+        replica_path_of_child(parent->directory, parent->options.group_id, child);
+    struct group_drive *drive = find_usable_drive(r, directory);
+    /* In the middle of a look, the child's reconciler may be working on the same files. */
+    if (!range->is_open || r->stopping || r->is_looking || drive == NULL ||
+        group_drive_in_use(r, drive))
+        return ERR_BUSY;
+    bool has_moved = false;
+    drive->busy = true;
+    fiber_group_enter(&ranges->adoptions);
+    enum err err = move_in(io, drive, pending, &has_moved);
+    if (has_moved)
+        welcome(io, range, drive, parent);
+    drive->busy = false;
+    group_reconcile_wake(range->group);
+    fiber_group_leave(io, &ranges->adoptions);
+    return err;
+}
+
+/* --- the first moments of a child --- */
+
+static uint32_t count_located(const struct meta_group *group, const uint64_t *ids, uint32_t count)
+{
+    uint32_t located = 0;
+    for (uint32_t i = 0; i < count; i++)
+        located +=
+            group_replica(group, ids[i]) != NULL || group_host_of_replica(group, ids[i]) != NULL;
+    return located;
+}
+
+bool group_split_awaits_members(struct io *io, const struct meta_group *group)
+{
+    if (group->range == NULL || io_now_ns(io) >= group->range->young_until_ns)
+        return false;
+    const struct raft_membership *m = raft_membership_get(group->leader->raft, NULL);
+    return count_located(group, m->voters, m->voter_count) < m->voter_count ||
+           count_located(group, m->learners, m->learner_count) < m->learner_count;
+}
+
+/* The keys of the child are unavailable until it has a leader, so one replica does not wait for an
+ * election timeout. It only waits until its request can reach a majority. */
+static void campaign(struct range_group *range)
+{
+    struct meta_group *group = range->group;
+    const struct meta_server *server = group_reader(group);
+    if (!range->campaigns || server == NULL)
+        return;
+    const struct raft_membership *m = raft_membership_get(server->raft, NULL);
+    if (2 * count_located(group, m->voters, m->voter_count) <= m->voter_count)
+        return;
+    range->campaigns = false;
+    if (raft_leader(server->raft) == 0)
+        group_hurry(group);
+}
+
+static bool runs_in_any_group(const struct group_ranges *ranges, uint64_t replica)
+{
+    for (uint32_t i = 0; i <= ranges->count; i++) {
+        const struct meta_group *group = i < ranges->count ? ranges->of[i]->group : ranges->root;
+        const struct meta_server *server = group_replica(group, replica);
+        if (server != NULL && !server->failed)
+            return true;
+    }
+    return false;
+}
+
+/* A child inherits the replica ids, and a leader reports a voter of unknown host by its id. */
+static bool may_create_voter(const struct meta_group *group)
+{
+    const struct reconciler *r = group->reconciler;
+    if (group->hosts == NULL || group->replica_count > 0)
+        return false;
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        if (r->drives[i]->broken && !r->drives[i]->unknown)
+            return false; /* it was created, and has failed */
+    }
+    const struct meta_voter_set *voters = &group->hosts->voters.current;
+    for (uint32_t i = 0; i < voters->count; i++) {
+        if (!voters->of[i].runs && runs_in_any_group(group->range->ranges, voters->of[i].host))
+            return true;
+    }
+    return false;
+}
+
+bool group_split_awaits_parent(struct io *io, const struct meta_group *group)
+{
+    return group->range != NULL && io_now_ns(io) < group->range->parent_until_ns;
+}
+
+void group_split_look(struct io *io, struct reconciler *r)
+{
+    struct meta_group *group = r->group;
+    struct range_group *range = group->range;
+    struct range_group *next = NULL;
+    const struct meta_server *reader = group_reader(group);
+    uint64_t link = reader == NULL ? 0 : state_bounds(reader->state)->range.next_group;
+    if (link != 0)
+        (void)group_ranges_get(io, ranges_of(group), link, &next); /* or at the next look */
+    if (range == NULL)
+        return;
+    campaign(range);
+    if (!may_create_voter(group))
+        range->parent_until_ns = 0;
+    else if (range->parent_until_ns == 0)
+        range->parent_until_ns = io_now_ns(io) + group_replace_after_ns(r);
+}

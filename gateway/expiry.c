@@ -3,6 +3,7 @@
 #include "gateway/expiry.h"
 
 #include "base/log.h"
+#include "meta/best_effort_list.h"
 #include "meta/events.h"
 #include "meta/expire.h"
 #include "runtime/sync.h"
@@ -35,6 +36,7 @@ struct scan {
     uint64_t postponed; /* expirations whose event did not fit into its queue */
     uint64_t unmoved;   /* transitions that failed */
     enum err unmoved_cause;
+    bool skipped; /* a key range was unavailable */
     struct bytes key;
     struct key_state state; /* of `key` */
 };
@@ -263,7 +265,7 @@ static enum err scan_versions(struct io *io, struct scan *scan)
         AUTO(list_page) page = NULL;
         TRY(begin_page(io, scan));
         query.after = bytes_slice(&after);
-        TRY(meta_version_list(io, scan->options->meta, &query, &page));
+        TRY(meta_version_list_available(io, scan->options->meta, &query, &scan->skipped, &page));
         for (uint32_t i = 0; i < page->count; i++)
             TRY(visit_version(io, scan, &page->entries[i]));
         const struct list_entry *last = end_of_page(scan, page, &after);
@@ -284,7 +286,7 @@ static enum err scan_uploads(struct io *io, struct scan *scan)
         AUTO(list_page) page = NULL;
         TRY(begin_page(io, scan));
         query.after = bytes_slice(&after);
-        TRY(meta_upload_list(io, scan->options->meta, &query, &page));
+        TRY(meta_upload_list_available(io, scan->options->meta, &query, &scan->skipped, &page));
         for (uint32_t i = 0; i < page->count; i++) {
             const struct list_entry *entry = &page->entries[i];
             struct expire_request request = {
@@ -327,6 +329,10 @@ static enum err scan_bucket(struct io *io, const struct expiry_options *options,
         log_warn("lifecycle: cannot expire some versions: the queue of a notification target is "
                  "full; see `shale admin targets` bucket=%s count=%" PRIu64,
                  bucket->name, scan.postponed);
+    if (scan.skipped)
+        log_warn("lifecycle: skipped a key range without a leader; see `shale admin ranges` "
+                 "bucket=%s",
+                 bucket->name);
     if (scan.expired > 0)
         log_info("lifecycle: applied expiration rules bucket=%s count=%" PRIu64, bucket->name,
                  scan.expired);
@@ -349,7 +355,7 @@ enum err expiry_preview(struct io *io, struct meta_client *meta, const struct bu
     enum err err = scan_versions(io, &scan);
     if (err == OK && preview->with_uploads)
         err = scan_uploads(io, &scan);
-    preview->is_complete = err == OK;
+    preview->is_complete = err == OK && !scan.skipped;
     return err == ERR_LIMIT ? OK : err;
 }
 

@@ -5,7 +5,7 @@ shale_headers(meta_headers
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h
-            meta/collection.h
+            meta/collection.h meta/best_effort_list.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.
@@ -19,11 +19,12 @@ add_subdirectory(group)
 
 # The client of the metadata service.
 shale_library(meta
-    SOURCES client.c client_access.c client_backup.c client_block.c
+    SOURCES client.c client_access.c client_backup.c
             client_calls.c client_class_names.c
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c
+            client_intent.c client_list.c client_route.c range_cache.c
             client_directory.c client_split.c
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c

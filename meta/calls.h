@@ -21,18 +21,23 @@ enum err client_command(struct io *io, struct meta_client *client, const struct 
 enum err client_query(struct io *io, struct meta_client *client, const struct query_type *type,
                       void *query);
 
-/* --- calls to one group --- */
+/* --- calls to one group --- (ERR_TIMEOUT comes quickly while a range group is down) */
 
 enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
                            const struct command *command, struct result *out_result);
-/* A query that is not swept, whatever the bounds of the group are. */
+/* A query with `is_group_local`, whatever the bounds of the group are. */
 enum err client_query_at(struct io *io, struct meta_client *client, uint64_t group,
                          const struct query_type *type, void *query);
 /* A swept query. ERR_MOVED: the group no longer ends where `range` does. */
 enum err client_query_in(struct io *io, struct meta_client *client, const struct key_range *range,
                          const struct query_type *type, void *query);
-/* Whether a call to the group is likely to be answered soon. Does not wait. */
+/* Whether a call to the group is likely to be answered soon. The group comes from client_ranges or
+ * from a visit. Does not wait, and neither do the next two. */
 bool client_group_is_ready(struct meta_client *client, uint64_t group);
+/* Whether this client has seen evidence of a split, such as ERR_MOVED. */
+bool client_is_split(const struct meta_client *client);
+/* Whether this client knows of a bound between the two positions. */
+bool client_separates(struct meta_client *client, struct key_position a, struct key_position b);
 
 /* --- calls to several groups --- (rule 9) */
 
@@ -43,11 +48,20 @@ typedef enum err client_visit_fn(struct io *io, struct meta_client *client,
                                  const struct key_range *range, void *context);
 /* Visit the owners of [from, to) in key order, and stop at the first error.
  *
- * If the last call of a visit was not client_query_in, the sweep then asks the group where it ends,
- * and continues there. Every position is therefore covered by a group that owned it after the
- * visit. A child that is visited may have inherited the effect of the visit to its parent. */
+ * If the last call that the group answered was not client_query_in, the sweep then asks the group
+ * where it ends, and continues there. Every position is therefore covered by a group that owned it
+ * after the visit. A child that is visited may have inherited the effect of the visit to its
+ * parent. */
 enum err client_sweep(struct io *io, struct meta_client *client, struct key_position from,
                       struct key_position to, client_visit_fn *visit, void *context);
+/* The same for the owner of one position. *out_range is what the visit has covered, or else the
+ * range in which it failed. */
+enum err client_visit(struct io *io, struct meta_client *client, struct key_position position,
+                      client_visit_fn *visit, void *context, struct key_range *out_range);
+/* client_query_in, as such a visit. `out_range` may be NULL. */
+enum err client_query_owner(struct io *io, struct meta_client *client, struct key_position position,
+                            const struct query_type *type, void *query,
+                            struct key_range *out_range);
 /* The ranges for best-effort work on each group. They can lack a recent split. */
 enum err client_ranges(struct io *io, struct meta_client *client,
                        struct range_directory **out_directory);

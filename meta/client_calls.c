@@ -1,26 +1,49 @@
-/* The client itself, and the calls that carry its commands and queries to a group; see calls.h. */
-#include "calls.h"
+/* The client, and the calls that carry its commands and queries to a group; see calls.h. */
+#include "client_core.h"
 
-#include "meta/events.h"
+#include "command_scope.h"
 #include "meta/features.h"
+#include "query_bounded.h"
 
 #include <assert.h>
-
-struct meta_client {
-    struct meta_group *group;
-    const uint8_t *seal_key; /* NULL: secrets are stored as they are */
-    _Atomic uint32_t known_level;
-    /* Of meta_client_with_origin; otherwise `parent` is NULL. */
-    struct meta_client *parent;
-    struct event_origin origin;
-    char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
-};
 
 struct meta_client *meta_client_new(struct meta_group *group)
 {
     struct meta_client *client = mem_new(struct meta_client);
-    client->group = group;
+    client->root = group;
+    client->ranges = range_cache_new();
     return client;
+}
+
+void client_derive(struct meta_client *client, struct meta_client *out_derived)
+{
+    *out_derived = (struct meta_client){.root = client->root,
+                                        .seal_key = client->seal_key,
+                                        .parent = client->parent != NULL ? client->parent : client,
+                                        .ranges = client->ranges,
+                                        .has_origin = client->has_origin,
+                                        .origin = client->origin};
+}
+
+struct meta_client *meta_client_with_origin(struct meta_client *client,
+                                            const struct event_origin *origin)
+{
+    assert(!client->has_origin);
+    assert(origin->bucket.bytes <= META_BUCKET_NAME_BYTES_MAX);
+    struct meta_client *child = mem_new(struct meta_client);
+    client_derive(client, child);
+    child->has_origin = true;
+    child->origin = *origin;
+    child->origin.principal = slice_first(origin->principal, EVENT_PRINCIPAL_BYTES_MAX);
+    child->origin.source = slice_first(origin->source, EVENT_SOURCE_BYTES_MAX);
+    return child;
+}
+
+void meta_client_free(struct meta_client *client)
+{
+    if (client != NULL && client->parent == NULL)
+        range_cache_free(client->ranges);
+    mem_free(client);
 }
 
 void meta_client_seal(struct meta_client *client, const uint8_t *key)
@@ -38,23 +61,20 @@ _Atomic uint32_t *client_known_level(struct meta_client *client)
     return client->parent != NULL ? &client->parent->known_level : &client->known_level;
 }
 
-struct meta_client *meta_client_with_origin(struct meta_client *client,
-                                            const struct event_origin *origin)
-{
-    assert(client->parent == NULL);
-    assert(origin->bucket.bytes <= META_BUCKET_NAME_BYTES_MAX);
-    struct meta_client *child = meta_client_new(client->group);
-    child->seal_key = client->seal_key;
-    child->parent = client;
-    child->origin = *origin;
-    child->origin.principal = slice_first(origin->principal, EVENT_PRINCIPAL_BYTES_MAX);
-    child->origin.source = slice_first(origin->source, EVENT_SOURCE_BYTES_MAX);
-    return child;
-}
-
 const char *meta_client_full_target(const struct meta_client *client)
 {
     return client->full_target[0] != '\0' ? client->full_target : NULL;
+}
+
+/* --- calls to one group --- */
+
+static enum err note_response(struct meta_client *client, enum err err, bool checked_bounds)
+{
+    if (err == ERR_MOVED)
+        range_cache_note_split(client->ranges);
+    if (client->is_visiting)
+        client->needs_confirmation = !checked_bounds;
+    return err;
 }
 
 /* The level is not read for this: a host learns of an upgrade within moments, and until then an
@@ -62,7 +82,7 @@ const char *meta_client_full_target(const struct meta_client *client)
 static enum err encode_command(struct bytes *out, struct meta_client *client,
                                const struct command *command)
 {
-    if (client->parent == NULL || atomic_load(client_known_level(client)) < FEATURE_LEVEL_8)
+    if (!client->has_origin || atomic_load(client_known_level(client)) < FEATURE_LEVEL_8)
         return command_encode(out, command);
     struct command wrapped = *command;
     wrapped.has_origin = true;
@@ -70,30 +90,74 @@ static enum err encode_command(struct bytes *out, struct meta_client *client,
     return command_encode(out, &wrapped);
 }
 
-void meta_client_free(struct meta_client *client)
-{
-    mem_free(client);
-}
-
-enum err client_propose(struct io *io, struct meta_client *client, const struct command *command,
-                        struct result *out_result)
+enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
+                           const struct command *command, struct result *out_result)
 {
     AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
     AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
+    struct meta_group *handle = NULL;
     TRY(encode_command(&encoded, client, command));
-    TRY(meta_group_propose(io, client->group, bytes_slice(&encoded), &answer));
+    TRY(client_reach(io, client, group, &handle));
+    TRY(meta_group_propose(io, handle, bytes_slice(&encoded), &answer));
     TRY(result_decode(bytes_slice(&answer), out_result));
-    if (out_result->kind == RESULT_QUEUE_FULL && client->parent != NULL)
+    if (out_result->kind == RESULT_QUEUE_FULL && client->has_origin)
         memcpy(client->full_target, out_result->full_target, sizeof client->full_target);
     switch (out_result->outcome) {
     case RESULT_APPLIED:
-        return out_result->err;
+        return note_response(client, out_result->err, false);
     case RESULT_STALE:
     case RESULT_SESSION_CLOSED:
         break;
     }
     /* This proposal changed nothing, but an earlier one of the same sequence may have. */
     return FAIL(ERR_OUTCOME_UNKNOWN, "unexpected proposal result outcome=%d", out_result->outcome);
+}
+
+static enum err query_group(struct io *io, struct meta_client *client, uint64_t group,
+                            const struct query_type *type, void *query, bool checks_bounds)
+{
+    struct meta_group *handle = NULL;
+    TRY(client_reach(io, client, group, &handle));
+    enum err err = meta_group_query(io, handle, type, query);
+    return meta_err_passes(err) ? err : note_response(client, err, checks_bounds);
+}
+
+enum err client_query_at(struct io *io, struct meta_client *client, uint64_t group,
+                         const struct query_type *type, void *query)
+{
+    assert(!type->is_swept || group == META_ROOT_GROUP);
+    return query_group(io, client, group, type, query, false);
+}
+
+enum err client_query_in(struct io *io, struct meta_client *client, const struct key_range *range,
+                         const struct query_type *type, void *query)
+{
+    assert(type->is_swept);
+    if (key_range_is_whole(range))
+        return query_group(io, client, range->group, type, query, true);
+    struct bounded_query bounded = {
+        .end = key_bound_position(&range->end), .type = type, .query = query};
+    return query_group(io, client, range->group,
+                       type->is_scan ? &bounded_scan_query : &bounded_point_query, &bounded, true);
+}
+
+/* --- calls that find their group --- */
+
+/* Only ERR_MOVED proves that a group has not applied the command, and never will (I96). */
+enum err client_propose(struct io *io, struct meta_client *client, const struct command *command,
+                        struct result *out_result)
+{
+    struct key_position position;
+    if (!command_position(command, &position))
+        return client_propose_to(io, client, META_ROOT_GROUP, command, out_result);
+    for (unsigned i = 0; i < ROUTE_ATTEMPTS_MAX; i++) {
+        uint64_t group = client_route(io, client, position);
+        enum err err = client_propose_to(io, client, group, command, out_result);
+        if (err != ERR_MOVED)
+            return err;
+        TRY(client_follow(io, client, group, position));
+    }
+    return FAIL(ERR_BUSY, "cannot find the owner of a key");
 }
 
 enum err client_command(struct io *io, struct meta_client *client, const struct command *command)
@@ -105,54 +169,15 @@ enum err client_command(struct io *io, struct meta_client *client, const struct 
 enum err client_query(struct io *io, struct meta_client *client, const struct query_type *type,
                       void *query)
 {
-    return meta_group_query(io, client->group, type, query);
-}
-
-/* --- key ranges: the root owns them all --- */
-
-enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
-                           const struct command *command, struct result *out_result)
-{
-    assert(group == META_ROOT_GROUP);
-    return client_propose(io, client, command, out_result);
-}
-
-enum err client_query_at(struct io *io, struct meta_client *client, uint64_t group,
-                         const struct query_type *type, void *query)
-{
-    assert(group == META_ROOT_GROUP);
-    return client_query(io, client, type, query);
-}
-
-enum err client_query_in(struct io *io, struct meta_client *client, const struct key_range *range,
-                         const struct query_type *type, void *query)
-{
-    assert(type->is_swept);
-    assert(key_range_is_whole(range));
-    return client_query(io, client, type, query);
-}
-
-static const struct key_range whole = {.group = META_ROOT_GROUP, .end = {.bucket_id = UINT64_MAX}};
-
-enum err client_sweep(struct io *io, struct meta_client *client, struct key_position from,
-                      struct key_position to, client_visit_fn *visit, void *context)
-{
-    return key_position_compare(from, to) < 0 ? visit(io, client, &whole, context) : OK;
-}
-
-enum err client_ranges(struct io *io, struct meta_client *client,
-                       struct range_directory **out_directory)
-{
-    (void)io, (void)client;
-    struct range_directory *directory = mem_new(struct range_directory);
-    *directory = (struct range_directory){.entries = mem_new(struct range_entry), .count = 1};
-    directory->entries[0].range = whole;
-    *out_directory = directory;
-    return OK;
-}
-
-bool client_group_is_ready(struct meta_client *client, uint64_t group)
-{
-    (void)client;
-    return group == META_ROOT_GROUP;
+    if (type->position == NULL)
+        return client_query_at(io, client, META_ROOT_GROUP, type, query);
+    struct key_position position = type->position(query);
+    for (unsigned i = 0; i < ROUTE_ATTEMPTS_MAX; i++) {
+        uint64_t group = client_route(io, client, position);
+        enum err err = client_query_at(io, client, group, type, query);
+        if (err != ERR_MOVED)
+            return err;
+        TRY(client_follow(io, client, group, position));
+    }
+    return FAIL(ERR_BUSY, "cannot find the owner of a key");
 }

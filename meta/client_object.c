@@ -165,6 +165,9 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
     TRY(check_acl(copy->protection.acl));
     TRY(check_sums(&copy->etag, &copy->checksum));
     TRY(check_conditions(io, client, &copy->conditions));
+    if (client_separates(client, (struct key_position){copy->bucket_id, copy->key},
+                         (struct key_position){copy->source_bucket_id, copy->source_key}))
+        return ERR_MOVED;
     struct command command = {
         .type = object_is_protected(&copy->protection) ? COMMAND_OBJECT_COPY_PROTECTED
                 : copy->replace_etag                   ? COMMAND_OBJECT_COPY_ETAG
@@ -286,6 +289,11 @@ enum err meta_object_find(struct io *io, struct meta_client *client, uint64_t bu
     return meta_version_find(io, client, bucket_id, key, &current, inline_too, out_object);
 }
 
+static struct key_position position_of(const struct object *object)
+{
+    return (struct key_position){object->bucket_id, object->key};
+}
+
 enum err meta_object_extents(struct io *io, struct meta_client *client, const struct object *object,
                              uint64_t offset, uint32_t max, struct extent_page **out_page)
 {
@@ -295,7 +303,7 @@ enum err meta_object_extents(struct io *io, struct meta_client *client, const st
     }
     struct object_extents_query query = {
         .object = *object, .offset = offset, .max = max < EXTENT_PAGE_MAX ? max : EXTENT_PAGE_MAX};
-    TRY(client_query(io, client, &object_extents_query, &query));
+    TRY(client_query_owner(io, client, position_of(object), &object_extents_query, &query, NULL));
     *out_page = query.page;
     return OK;
 }
@@ -308,39 +316,9 @@ enum err meta_object_parts(struct io *io, struct meta_client *client, const stru
         return OK;
     }
     struct object_parts_query query = {.object = *object, .after = after, .max = max};
-    TRY(client_query(io, client, &object_parts_query, &query));
+    TRY(client_query_owner(io, client, position_of(object), &object_parts_query, &query, NULL));
     *out_page = query.page;
     return OK;
-}
-
-static enum err client_list(struct io *io, struct meta_client *client,
-                            const struct list_query *query, enum list_subject subject,
-                            struct list_page **out_page)
-{
-    if (query->max > META_LIST_MAX)
-        return FAIL(ERR_INVALID, "invalid list max=%u", query->max);
-    struct key_list_query keys = {.subject = subject, .list = *query};
-    TRY(client_query(io, client, &key_list_query, &keys));
-    *out_page = keys.page;
-    return OK;
-}
-
-enum err meta_object_list(struct io *io, struct meta_client *client, const struct list_query *query,
-                          struct list_page **out_page)
-{
-    return client_list(io, client, query, LIST_OBJECTS, out_page);
-}
-
-enum err meta_version_list(struct io *io, struct meta_client *client,
-                           const struct list_query *query, struct list_page **out_page)
-{
-    return client_list(io, client, query, LIST_VERSIONS, out_page);
-}
-
-enum err meta_upload_list(struct io *io, struct meta_client *client, const struct list_query *query,
-                          struct list_page **out_page)
-{
-    return client_list(io, client, query, LIST_UPLOADS, out_page);
 }
 
 /* --- multipart --- */

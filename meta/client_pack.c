@@ -7,10 +7,28 @@
 
 #include <assert.h>
 
+struct build {
+    bool stepped, skipped;
+};
+
+static enum err build_in_range(struct io *io, struct meta_client *client,
+                               const struct key_range *range, void *context)
+{
+    struct build *build = context;
+    struct result result;
+    enum err err = client_propose_to(io, client, range->group,
+                                     &(struct command){.type = COMMAND_PACK_QUEUE_BUILD}, &result);
+    build->stepped |= err == OK;
+    build->skipped |= err == ERR_TIMEOUT;
+    return err == ERR_EXISTS || err == ERR_TIMEOUT ? OK : err;
+}
+
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client)
 {
     TRY(client_require_level(io, client, FEATURE_LEVEL_9));
-    return client_command(io, client, &(struct command){.type = COMMAND_PACK_QUEUE_BUILD});
+    struct build build = {0};
+    TRY(client_sweep(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, build_in_range, &build));
+    return build.stepped ? OK : build.skipped ? ERR_TIMEOUT : ERR_EXISTS;
 }
 
 enum err meta_pack_queue_list(struct io *io, struct meta_client *client,
@@ -19,7 +37,8 @@ enum err meta_pack_queue_list(struct io *io, struct meta_client *client,
 {
     assert(after->key.bytes <= META_KEY_BYTES_MAX);
     struct pack_queue_query query = {.after = *after};
-    TRY(client_query(io, client, &pack_queue_query, &query));
+    struct key_position position = {after->bucket_id, after->key};
+    TRY(client_query_owner(io, client, position, &pack_queue_query, &query, NULL));
     *out_page = query.page;
     return OK;
 }

@@ -4,6 +4,7 @@
 #include "calls.h"
 #include "meta/features.h"
 #include "query_object.h"
+#include "state_rewrap.h"
 
 #include <assert.h>
 
@@ -13,9 +14,35 @@ enum err meta_envelopes_scan(struct io *io, struct meta_client *client, struct s
     if (cursor.bytes > META_REWRAP_CURSOR_BYTES_MAX)
         return FAIL(ERR_INVALID, "invalid rewrapping cursor");
     struct envelope_scan_query query = {.cursor = cursor};
-    TRY(client_query(io, client, &envelope_scan_query, &query));
+    TRY(client_query_owner(io, client, envelope_cursor_position(cursor), &envelope_scan_query,
+                           &query, NULL));
     *out_page = query.page;
     return OK;
+}
+
+static struct key_position position_of(const struct stored_envelope *stored)
+{
+    return (struct key_position){stored->bucket_id, stored->key};
+}
+
+struct replacement {
+    struct command_rewrap rest;
+    uint32_t done; /* by the last visit */
+};
+
+/* Replace the leading envelopes that lie in the range. Repeating that has no effect. */
+static enum err replace_in_range(struct io *io, struct meta_client *client,
+                                 const struct key_range *range, void *context)
+{
+    struct replacement *replacement = context;
+    struct command command = {.type = COMMAND_REWRAP, .rewrap = replacement->rest};
+    uint32_t count = 1;
+    while (count < command.rewrap.count &&
+           key_range_contains(range, position_of(&command.rewrap.envelopes[count])))
+        count++;
+    replacement->done = command.rewrap.count = count;
+    struct result result;
+    return client_propose_to(io, client, range->group, &command, &result);
 }
 
 enum err meta_envelopes_replace(struct io *io, struct meta_client *client,
@@ -24,7 +51,12 @@ enum err meta_envelopes_replace(struct io *io, struct meta_client *client,
     assert(count >= 1);
     assert(count <= META_REWRAP_MAX);
     TRY(client_require_level(io, client, FEATURE_LEVEL_8));
-    struct command command = {.type = COMMAND_REWRAP,
-                              .rewrap = {.envelopes = envelopes, .count = count}};
-    return client_command(io, client, &command);
+    for (uint32_t i = 0; i < count;) {
+        struct replacement replacement = {.rest = {.envelopes = envelopes + i, .count = count - i}};
+        struct key_range range;
+        TRY(client_visit(io, client, position_of(&envelopes[i]), replace_in_range, &replacement,
+                         &range));
+        i += replacement.done;
+    }
+    return OK;
 }

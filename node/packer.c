@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
+#include "meta/ranges.h"
 #include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/health.h"
@@ -259,10 +260,11 @@ static bool is_worth_storing(const struct packer *packer, const struct pack_draf
 }
 
 static enum err scan_queue(struct io *io, struct packer *packer, struct pack_draft *draft,
-                           bool repack)
+                           struct slice from, bool repack)
 {
     AUTO_VALUE(bytes) key = {.max = META_KEY_BYTES_MAX};
-    struct pack_queue_position after = {.repack = repack, .bucket_id = draft->bucket->id};
+    struct pack_queue_position after = {
+        .repack = repack, .bucket_id = draft->bucket->id, .key = from};
     for (;;) {
         AUTO(pack_queue_page) page = NULL;
         TRY(meta_pack_queue_list(io, packer->meta, &after, &page));
@@ -282,23 +284,33 @@ static enum err scan_queue(struct io *io, struct packer *packer, struct pack_dra
     }
 }
 
-static enum err pack_bucket(struct io *io, struct packer *packer, struct pack_draft *draft)
+static enum err pack_range(struct io *io, struct packer *packer, struct pack_draft *draft,
+                           struct slice from)
 {
-    TRY(scan_queue(io, packer, draft, true));
+    TRY(scan_queue(io, packer, draft, from, true));
     if (packer->state == PACKING_ACTIVE)
-        TRY(scan_queue(io, packer, draft, false));
+        TRY(scan_queue(io, packer, draft, from, false));
     return is_worth_storing(packer, draft, 0) ? store(io, packer, draft) : OK;
 }
 
-/* Damage and refusals concern one bucket. Any other error would recur in the next. */
-static enum err visit_bucket(struct io *io, struct packer *packer, const struct bucket *bucket)
+/* Pack the part of a bucket that lies in one key range, since only its group can commit the pack.
+ * Damage, refusals and the loss of that group concern this part. Any other error would recur in the
+ * next. */
+static enum err visit_range(struct io *io, struct packer *packer, const struct bucket *bucket,
+                            const struct key_range *range)
 {
+    struct key_position start = key_bound_position(&range->start);
     struct pack_draft draft = {.meta = packer->meta,
                                .storage = packer->options.storage,
                                .pool = packer->pool,
                                .bucket = bucket};
-    enum err err = pack_bucket(io, packer, &draft);
+    enum err err = pack_range(io, packer, &draft,
+                              start.bucket_id == bucket->id ? start.key : slice_of(NULL, 0));
     pack_draft_reset(io, &draft);
+    if (err == ERR_TIMEOUT && range->group != META_ROOT_GROUP) {
+        counter_add(packer->failures, 1);
+        return OK;
+    }
     if (err != ERR_CORRUPT && err != ERR_INVALID)
         return err;
     counter_add(packer->failures, 1);
@@ -308,10 +320,25 @@ static enum err visit_bucket(struct io *io, struct packer *packer, const struct 
     return OK;
 }
 
+/* The keys of a range that splits during the pass are packed in the next. */
+static enum err visit_bucket(struct io *io, struct packer *packer, const struct bucket *bucket,
+                             const struct range_directory *directory)
+{
+    struct key_position first = {.bucket_id = bucket->id};
+    for (uint32_t i = 0; i < directory->count; i++) {
+        const struct key_range *range = &directory->entries[i].range;
+        if (range->start.bucket_id == bucket->id || key_range_contains(range, first))
+            TRY(visit_range(io, packer, bucket, range));
+    }
+    return OK;
+}
+
 static enum err build_queue(struct io *io, struct packer *packer)
 {
     while (!packer->queue_is_built) {
         enum err err = meta_pack_queue_build(io, packer->meta);
+        if (err == ERR_TIMEOUT) /* the next pass completes it */
+            return OK;
         if (err != ERR_EXISTS)
             TRY(err);
         packer->queue_is_built = err == ERR_EXISTS;
@@ -330,12 +357,14 @@ static enum err run_pass(struct io *io, struct packer *packer)
     TRY(decide(io, packer));
     if (packer->state == PACKING_ACTIVE)
         TRY(build_queue(io, packer));
+    AUTO(range_directory) directory = NULL;
+    TRY(meta_ranges_list(io, packer->meta, &directory));
     for (bool more = pack_policy_repacks(packer->state); more;) {
         AUTO(bucket_page) page = NULL;
         TRY(meta_bucket_list(io, packer->meta, slice_of(NULL, 0), bytes_slice(&after), BUCKETS_PAGE,
                              &page));
         for (uint32_t i = 0; i < page->count; i++)
-            TRY(visit_bucket(io, packer, &page->buckets[i]));
+            TRY(visit_bucket(io, packer, &page->buckets[i], directory));
         more = page->truncated && page->count > 0;
         bytes_clear(&after);
         if (more)

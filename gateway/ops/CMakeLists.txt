@@ -1,7 +1,7 @@
 # The S3 operations, one file each, and what several of them share.
 shale_module(gateway_ops
-    SOURCES bucket_lifecycle.c completion.c copy_source.c cross_origin.c deletion.c elements.c
-            listing.c listing_details.c listing_token.c multipart.c not_configured.c
+    SOURCES bucket_lifecycle.c completion.c copy_across.c copy_source.c cross_origin.c deletion.c
+            elements.c listing.c listing_details.c listing_token.c multipart.c not_configured.c
             op_abort_multipart_upload.c op_bucket_encryption.c op_bucket_notification.c
             op_bucket_website.c op_complete_multipart_upload.c op_copy_object.c op_create_bucket.c
             op_create_multipart_upload.c op_delete_bucket.c op_delete_bucket_config.c

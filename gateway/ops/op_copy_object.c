@@ -1,12 +1,13 @@
 /* CopyObject: the copy refers to its source's blocks, no bytes move. Only a checksum that the
  * source has not makes it read them, and another storage class or other encryption makes it write
- * them again. */
+ * them again. So does a source in another key range (copy_across.h). */
 #include "attributes.h"
 #include "authorize.h"
 #include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "context_events.h"
+#include "copy_across.h"
 #include "copy_source.h"
 #include "elements.h"
 #include "object_rewrite.h"
@@ -331,7 +332,10 @@ static enum s3_error attempt(struct io *io, struct context *context, struct copy
     struct object_written written;
     enum err err = meta_object_copy(io, context_event_client(context), &order, &written);
     *out_stale = err == ERR_STALE;
-    TRY(context_written(context, &copy->conditions, err, "object copy"));
+    if (err == ERR_MOVED)
+        TRY(copy_across(io, context, &order, &encryption, &copy->encryption, out_stale, &written));
+    else
+        TRY(context_written(context, &copy->conditions, err, "object copy"));
     version_id_written(context, &written);
     lifecycle_written_header(io, context, copy->replace_tags ? order.tags : source->tags,
                              source->bytes, &written);

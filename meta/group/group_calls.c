@@ -308,6 +308,12 @@ void group_read_end(struct io *io, struct meta_group *group, struct meta_server 
     port_leave(io, port);
 }
 
+static enum err run_query(struct lane *lane, struct state *state, void *argument)
+{
+    const struct remote_query *remote = argument;
+    return query_run(lane, state, remote->type, remote->query);
+}
+
 static enum err run_encoded(struct lane *lane, struct state *state, void *argument)
 {
     const struct remote_query *remote = argument;
@@ -323,7 +329,7 @@ static enum err query_replica(struct io *io, struct meta_group *group, struct me
     load_meter_note_query(io, group->load, type, remote->query);
     if (atomic_load_explicit(&group->encodes_queries, memory_order_relaxed))
         return group_read_state(io, server, run_encoded, remote, !type->is_scan);
-    return group_read_state(io, server, type->run, remote->query, !type->is_scan);
+    return group_read_state(io, server, run_query, remote, !type->is_scan);
 }
 
 static enum err query_anywhere(struct io *io, struct group_port *port,

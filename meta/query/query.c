@@ -3,6 +3,7 @@
 
 #include "query_access.h"
 #include "query_block.h"
+#include "query_bounded.h"
 #include "query_bucket.h"
 #include "query_cluster.h"
 #include "query_event.h"
@@ -83,6 +84,9 @@ static const struct query_type *const types[] = {
     [100] = &bounds_query,
     [101] = &directory_query,
 
+    [115] = &bounded_scan_query,
+    [116] = &bounded_point_query,
+
     [140] = &references_find_query,
     [141] = &references_list_query,
     [142] = &references_probe_query,
@@ -104,7 +108,7 @@ const struct query_type *query_type_of(uint8_t kind)
     return kind < KIND_END ? types[kind] : NULL;
 }
 
-static uint8_t kind_of(const struct query_type *type)
+uint8_t query_kind_of(const struct query_type *type)
 {
     unsigned kind = 0;
     while (kind < KIND_END && types[kind] != type)
@@ -118,7 +122,7 @@ static uint8_t kind_of(const struct query_type *type)
 enum err query_encode(const struct query_type *type, void *query, struct bytes *out)
 {
     struct codec codec = codec_writer(out);
-    encode_u8(out, kind_of(type));
+    encode_u8(out, query_kind_of(type));
     if (type->arguments != NULL)
         type->arguments(&codec, query);
     return codec_finish(&codec, "query");
@@ -137,12 +141,6 @@ enum err query_decode_result(const struct query_type *type, void *query, struct 
 }
 
 /* --- answering --- */
-
-enum err query_run(struct lane *lane, struct state *state, const struct query_type *type,
-                   void *query)
-{
-    return type->run(lane, state, query);
-}
 
 void decoded_query_deinit(struct decoded_query *decoded)
 {

@@ -61,6 +61,7 @@ enum err query_run(struct lane *lane, struct state *state, const struct query_ty
 
 /* The type with this number, or NULL. */
 const struct query_type *query_type_of(uint8_t kind);
+uint8_t query_kind_of(const struct query_type *type);
 
 /* A query that arrived as bytes. */
 struct decoded_query {

@@ -50,6 +50,12 @@ static bool is_consistent(const struct object *object, bool inline_too)
            (encrypted ? chunks_stored_bytes(object->bytes) : object->bytes);
 }
 
+static struct key_position object_find_position(const void *argument)
+{
+    const struct object_find_query *query = argument;
+    return (struct key_position){query->bucket_id, query->key};
+}
+
 static enum err object_find_run(struct lane *lane, struct state *state, void *argument)
 {
     struct object_find_query *query = argument;
@@ -96,6 +102,7 @@ static void object_find_release(void *argument)
 
 const struct query_type object_find_query = {
     .bytes = sizeof(struct object_find_query),
+    .position = object_find_position,
     .run = object_find_run,
     .arguments = object_find_arguments,
     .results = object_find_results,
@@ -170,6 +177,7 @@ static void object_extents_release(void *argument)
 const struct query_type object_extents_query = {
     .bytes = sizeof(struct object_extents_query),
     .is_scan = true,
+    .is_swept = true,
     .run = object_extents_run,
     .arguments = object_extents_arguments,
     .results = object_extents_results,
@@ -205,6 +213,7 @@ static void object_parts_release(void *argument)
 const struct query_type object_parts_query = {
     .bytes = sizeof(struct object_parts_query),
     .is_scan = true,
+    .is_swept = true,
     .run = object_parts_run,
     .arguments = object_parts_arguments,
     .results = object_parts_results,
@@ -279,6 +288,7 @@ static void key_list_release(void *argument)
 const struct query_type key_list_query = {
     .bytes = sizeof(struct key_list_query),
     .is_scan = true,
+    .is_swept = true,
     .run = key_list_run,
     .arguments = key_list_arguments,
     .results = key_list_results,
@@ -286,6 +296,12 @@ const struct query_type key_list_query = {
 };
 
 /* --- uploads --- */
+
+static struct key_position upload_find_position(const void *argument)
+{
+    const struct upload_find_query *query = argument;
+    return (struct key_position){query->bucket_id, query->key};
+}
 
 static enum err upload_find_run(struct lane *lane, struct state *state, void *argument)
 {
@@ -330,11 +346,18 @@ static void upload_find_release(void *argument)
 
 const struct query_type upload_find_query = {
     .bytes = sizeof(struct upload_find_query),
+    .position = upload_find_position,
     .run = upload_find_run,
     .arguments = upload_find_arguments,
     .results = upload_find_results,
     .release = upload_find_release,
 };
+
+static struct key_position part_list_position(const void *argument)
+{
+    const struct part_list_query *query = argument;
+    return (struct key_position){query->bucket_id, query->key};
+}
 
 static enum err part_list_run(struct lane *lane, struct state *state, void *argument)
 {
@@ -368,6 +391,7 @@ static void part_list_release(void *argument)
 const struct query_type part_list_query = {
     .bytes = sizeof(struct part_list_query),
     .is_scan = true,
+    .position = part_list_position,
     .run = part_list_run,
     .arguments = part_list_arguments,
     .results = part_list_results,
@@ -418,6 +442,7 @@ static void envelope_scan_release(void *argument)
 const struct query_type envelope_scan_query = {
     .bytes = sizeof(struct envelope_scan_query),
     .is_scan = true,
+    .is_swept = true,
     .run = envelope_scan_run,
     .arguments = envelope_scan_arguments,
     .results = envelope_scan_results,

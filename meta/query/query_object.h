@@ -16,7 +16,8 @@ struct object_find_query {
 };
 extern const struct query_type object_find_query;
 
-/* meta_object_extents, for LAYOUT_PARTS */
+/* meta_object_extents, for LAYOUT_PARTS. It is swept, like the next, because the key is not
+ * sent. */
 struct object_extents_query {
     struct object object;
     uint64_t offset;

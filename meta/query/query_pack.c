@@ -45,6 +45,7 @@ static void pack_queue_release(void *argument)
 const struct query_type pack_queue_query = {
     .bytes = sizeof(struct pack_queue_query),
     .is_scan = true,
+    .is_swept = true,
     .run = pack_queue_run,
     .arguments = pack_queue_arguments,
     .results = pack_queue_results,

@@ -1,5 +1,6 @@
 /* Reads of ranges: listings of objects, buckets, volumes and leases. */
-#include "read.h"
+#include "list_prefix.h"
+#include "read_owned.h"
 #include <assert.h>
 
 /* --- objects and uploads --- */
@@ -37,19 +38,6 @@ static struct list_page *list_build(const struct list_builder *builder, bool tru
     return page;
 }
 
-/* The common prefix of `key` in this query, or nothing: up to and with the first delimiter
- * behind the prefix. */
-static struct slice common_prefix(const struct list_query *query, struct slice key)
-{
-    struct slice delimiter = query->delimiter;
-    if (delimiter.bytes == 0 || !slice_starts_with(key, query->prefix))
-        return slice_of(NULL, 0);
-    for (size_t at = query->prefix.bytes; at + delimiter.bytes <= key.bytes; at++)
-        if (memcmp(key.data + at, delimiter.data, delimiter.bytes) == 0)
-            return slice_first(key, at + delimiter.bytes);
-    return slice_of(NULL, 0);
-}
-
 /* By delimiter keys are enough, most of the time. */
 static void seek(struct kv_iterator *iterator, const struct list_query *query, struct row_key *key)
 {
@@ -76,7 +64,7 @@ static void list_seek(struct kv_iterator *iterator, enum row_table table,
         seek(iterator, query, &key);
         return;
     }
-    struct slice common = common_prefix(query, query->after);
+    struct slice common = list_common_prefix(query, query->after);
     if (common.bytes > 0 && common.bytes == query->after.bytes) {
         seek_behind_prefix(iterator, table, query, common);
         return;
@@ -132,7 +120,7 @@ static enum err list_row(struct kv_iterator *iterator, enum row_table table,
     struct slice key;
     uint64_t upload_id = 0;
     TRY(row_key_read_name(kv_iterator_key(iterator), table, &key, uploads ? &upload_id : NULL));
-    struct slice common = common_prefix(query, key);
+    struct slice common = list_common_prefix(query, key);
     if (common.bytes > 0) {
         struct list_entry *entry = list_add(builder, common);
         entry->is_prefix = true;
@@ -177,7 +165,7 @@ enum err state_list(struct lane *lane, struct state *state, const struct list_qu
     enum err err = OK;
     if (query->max > 0 && query->prefix.bytes <= META_KEY_BYTES_MAX) {
         struct row_key prefix = row_key_name_prefix(table, query->bucket_id, query->prefix);
-        AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+        AUTO(kv_iterator) iterator = read_owned(lane, state, NULL, &prefix);
         err = list_rows(iterator, table, &clipped, &builder, &truncated);
     }
     if (err == OK)
@@ -226,7 +214,7 @@ static enum err seek_newest(struct kv_iterator *iterator, enum row_table table,
 static enum err seek_versions(struct version_walk *walk)
 {
     const struct list_query *query = walk->query;
-    bool is_key = common_prefix(query, query->after).bytes < query->after.bytes;
+    bool is_key = list_common_prefix(query, query->after).bytes < query->after.bytes;
     if (query->after_stamp < 2 || !is_key || slice_compare(query->after, query->prefix) < 0) {
         list_seek(walk->current, TABLE_CURRENT, query);
         list_seek(walk->history, TABLE_HISTORY, query);
@@ -251,7 +239,7 @@ static enum err seek_versions(struct version_walk *walk)
 static enum err list_version(struct version_walk *walk, enum row_table table, struct slice name)
 {
     struct kv_iterator *iterator = table == TABLE_CURRENT ? walk->current : walk->history;
-    struct slice common = common_prefix(walk->query, name);
+    struct slice common = list_common_prefix(walk->query, name);
     if (common.bytes > 0) {
         struct list_entry *entry = list_add(walk->builder, common);
         entry->is_prefix = true;
@@ -314,8 +302,8 @@ enum err state_version_list(struct lane *lane, struct state *state, const struct
             row_key_name_prefix(TABLE_HISTORY, query->bucket_id, query->prefix);
         /* One point in time: a version changes its table when another comes or goes. */
         AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
-        AUTO(kv_iterator) currents = read_prefix(lane, state, snapshot, &current);
-        AUTO(kv_iterator) histories = read_prefix(lane, state, snapshot, &history);
+        AUTO(kv_iterator) currents = read_owned(lane, state, snapshot, &current);
+        AUTO(kv_iterator) histories = read_owned(lane, state, snapshot, &history);
         struct version_walk walk = {.query = &plain,
                                     .builder = &builder,
                                     .current = currents,

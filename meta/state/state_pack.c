@@ -3,7 +3,7 @@
 
 #include "base/crc.h"
 #include "meta/chunks.h"
-#include "read.h"
+#include "read_owned.h"
 #include "sharing.h"
 #include "state_split.h"
 
@@ -100,7 +100,8 @@ static enum err enqueue_scanned(struct change *change, enum row_table table,
         return OK;
     TRY(row_key_read_name(scan->key, table, &key, table == TABLE_HISTORY ? &inverted_stamp : NULL));
     TRY(row_key_read_numbers(slice_first(scan->key, 1 + sizeof bucket_id), table, 1, &bucket_id));
-    enqueue(change, bucket_id, key, &row, row.modified_ms);
+    if (change_owns(change, bucket_id, key))
+        enqueue(change, bucket_id, key, &row, row.modified_ms);
     return OK;
 }
 
@@ -356,7 +357,7 @@ enum err state_pack_queue_list(struct lane *lane, struct state *state,
     struct row_key prefix = row_key_1(table, after->bucket_id);
     struct row_key from = row_key_pack_queue(table, after->bucket_id, after->key, after->stamp);
     row_key_next_prefix(&from);
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    AUTO(kv_iterator) iterator = read_owned(lane, state, NULL, &prefix);
     kv_iterator_seek(iterator, row_key_slice(&from));
     for (; kv_iterator_valid(iterator) && page->count < PACK_QUEUE_PAGE_MAX;
          kv_iterator_next(iterator))

@@ -2,7 +2,7 @@
 #include "state_rewrap.h"
 
 #include "apply.h"
-#include "read.h"
+#include "read_owned.h"
 #include "state_split.h"
 
 enum { PAGE_ROWS_MAX = 1000 };
@@ -96,8 +96,19 @@ static enum err add_row(struct envelope_page *page, enum row_table table, struct
     return OK;
 }
 
+struct key_position envelope_cursor_position(struct slice cursor)
+{
+    struct key_position position = KEY_POSITION_FIRST;
+    if (cursor.bytes < 1 + sizeof position.bucket_id)
+        return position;
+    struct decoder in = decoder_of(slice_skip(cursor, 1));
+    position.bucket_id = decode_key_u64(&in);
+    position.key = slice_first(in.rest, slice_find(in.rest, 0));
+    return position;
+}
+
 /* The cursor is the key of the next row. The tables are read in the order in which an envelope
- * usually moves through them. */
+ * usually moves through them, each through all key ranges. */
 enum err state_envelopes_scan(struct lane *lane, struct state *state, struct slice cursor,
                               struct envelope_page **out_page)
 {
@@ -107,7 +118,7 @@ enum err state_envelopes_scan(struct lane *lane, struct state *state, struct sli
     AUTO(envelope_page) page = mem_new(struct envelope_page);
     page->cursor.max = META_REWRAP_CURSOR_BYTES_MAX;
     struct row_key prefix = row_key_table(table);
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    AUTO(kv_iterator) iterator = read_owned(lane, state, NULL, &prefix);
     kv_iterator_seek(iterator, cursor.bytes > 0 ? cursor : row_key_slice(&prefix));
     for (uint32_t rows = 0;
          kv_iterator_valid(iterator) && rows < PAGE_ROWS_MAX && page->count < META_REWRAP_MAX;
@@ -116,8 +127,12 @@ enum err state_envelopes_scan(struct lane *lane, struct state *state, struct sli
         kv_iterator_next(iterator);
     }
     TRY(kv_iterator_error(iterator));
+    const struct key_range *range = &state_bounds(state)->range;
+    struct row_key next_range = row_key_from_bound(table, &range->end);
     if (kv_iterator_valid(iterator))
         bytes_append(&page->cursor, kv_iterator_key(iterator));
+    else if (range->next_group != 0)
+        bytes_append(&page->cursor, row_key_slice(&next_range));
     else if (table != TABLE_HISTORY)
         bytes_append_byte(&page->cursor, table == TABLE_UPLOAD ? TABLE_CURRENT : TABLE_HISTORY);
     *out_page = TAKE(page);

@@ -2,6 +2,7 @@
 #pragma once
 #include "change.h"
 #include "entry.h"
+#include "meta/key_range.h"
 #include "state.h"
 
 /* See meta_envelopes_replace. */
@@ -9,3 +10,5 @@ enum err apply_rewrap(struct change *change, const struct command_rewrap *comman
 /* See meta_envelopes_scan. */
 enum err state_envelopes_scan(struct lane *lane, struct state *state, struct slice cursor,
                               struct envelope_page **out_page);
+/* Whose owner continues the scan. Safe on any bytes, from which it borrows. */
+struct key_position envelope_cursor_position(struct slice cursor);

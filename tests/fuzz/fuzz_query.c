@@ -4,6 +4,7 @@
  * A request that is accepted runs against a small state, in which names are the byte 1 and most
  * ids are 1. Its result, and a damaged one if it is accepted, encode again to the same bytes. */
 
+#include "group_of_range.h"
 #include "kv/memory.h"
 #include "meta/events.h"
 #include "meta/features.h"
@@ -39,11 +40,25 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
     return state_apply(LANE, the_state, ++last_index, 1, bytes_slice(&entry), out_result);
 }
 
+enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
+                        struct meta_group **out_group)
+{
+    (void)io;
+    *out_group = root;
+    return id == META_ROOT_GROUP ? OK : ERR_NOT_FOUND;
+}
+
+bool meta_group_ready(const struct meta_group *group)
+{
+    (void)group;
+    return true;
+}
+
 enum err meta_group_query(struct io *io, struct meta_group *group, const struct query_type *type,
                           void *query)
 {
     (void)io, (void)group;
-    return type->run(LANE, the_state, query);
+    return query_run(LANE, the_state, type, query);
 }
 
 static enum err open_session(void)

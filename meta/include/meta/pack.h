@@ -21,7 +21,7 @@ enum {
 
 /* One bounded step towards a complete queue of inline versions. From the first on, every write
  * maintains the queue, and the steps add the versions that existed before. ERR_EXISTS: it is
- * complete. */
+ * complete. ERR_TIMEOUT: it is complete in the key ranges that are available. */
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client);
 
 struct pack_candidate {
@@ -46,7 +46,8 @@ struct pack_queue_position {
     struct slice key; /* empty: before the first version of the bucket */
     uint64_t stamp;
 };
-/* The queued versions of a bucket that follow a position, by key and then by stamp. */
+/* The queued versions of a bucket that follow a position, by key and then by stamp, up to the end
+ * of the position's key range. */
 enum err meta_pack_queue_list(struct io *io, struct meta_client *client,
                               const struct pack_queue_position *after,
                               struct pack_queue_page **out_page);
@@ -65,7 +66,7 @@ struct pack_commit {
     uint32_t count; /* PACK_COMMIT_MEMBERS_MAX at most */
 };
 /* Switch the members to the block and release their former location. A member that is no longer
- * queued is skipped. On an error none is switched.
+ * queued, or not in the key range of the first, is skipped. On an error none is switched.
  * ERR_STALE_EPOCH  the intent is gone, or does not hold the block
  * ERR_INVALID      the block lacks shards, or a member lies outside it or differs from its version
  *                  in length or checksum */

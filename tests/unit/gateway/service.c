@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "entry.h"
+#include "group_of_range.h"
 #include "kv/memory.h"
 #include "runtime/lane.h"
 #include "runtime/sim.h"
@@ -82,6 +83,20 @@ static void read_state(struct lane *lane, void *argument)
     struct reading *reading = argument;
     reading->err =
         query_run_encoded(lane, reading->server->state, reading->type, reading->argument);
+}
+
+enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
+                        struct meta_group **out_group)
+{
+    (void)io;
+    *out_group = root;
+    return id == META_ROOT_GROUP ? OK : ERR_NOT_FOUND;
+}
+
+bool meta_group_ready(const struct meta_group *group)
+{
+    (void)group;
+    return true;
 }
 
 enum err meta_group_query(struct io *io, struct meta_group *server, const struct query_type *type,

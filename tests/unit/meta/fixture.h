@@ -7,6 +7,7 @@
 #pragma once
 #include "base/mem.h"
 #include "entry.h"
+#include "group_of_range.h"
 #include "kv/kv.h"
 #include "kv/memory.h"
 #include "meta/client.h"
@@ -148,6 +149,18 @@ DEFINE_AUTO(meta_group, server_free)
         struct result result = server_apply(server, bytes_slice(&entry));                          \
         result_encode(out_result, &result);                                                        \
         return OK;                                                                                 \
+    }                                                                                              \
+    enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,                   \
+                            struct meta_group **out_group)                                         \
+    {                                                                                              \
+        (void)io;                                                                                  \
+        *out_group = root;                                                                         \
+        return id == META_ROOT_GROUP ? OK : ERR_NOT_FOUND;                                         \
+    }                                                                                              \
+    bool meta_group_ready(const struct meta_group *group)                                          \
+    {                                                                                              \
+        (void)group;                                                                               \
+        return true;                                                                               \
     }                                                                                              \
     enum err meta_group_query(struct io *io, struct meta_group *server,                            \
                               const struct query_type *type, void *query)                          \

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "entry.h"
+#include "group_of_range.h"
 #include "kv/memory.h"
 #include "server_calls.h"
 #include "state.h"
@@ -92,6 +93,20 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
                             struct bytes *out_result)
 {
     return run_call(io, &(struct call){.group = group, .command = command, .result = out_result});
+}
+
+enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
+                        struct meta_group **out_group)
+{
+    (void)io;
+    *out_group = root;
+    return id == META_ROOT_GROUP ? OK : ERR_NOT_FOUND;
+}
+
+bool meta_group_ready(const struct meta_group *group)
+{
+    (void)group;
+    return true;
 }
 
 enum err meta_group_query(struct io *io, struct meta_group *group, const struct query_type *type,

@@ -1,0 +1,37 @@
+/* The client itself, for the files that carry its calls to groups. */
+#pragma once
+#include "calls.h"
+#include "meta/events.h"
+#include "range_cache.h"
+
+struct meta_client {
+    struct meta_group *root;
+    const uint8_t *seal_key; /* NULL: secrets are stored as they are */
+    /* A derived client shares the level and the cache of this one. NULL: it is not derived. */
+    struct meta_client *parent;
+    _Atomic uint32_t known_level;
+    struct range_cache *ranges;
+    /* Of meta_client_with_origin. */
+    bool has_origin;
+    struct event_origin origin;
+    char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
+    /* Of the client of a visit: its group may have split before the last call reached it. */
+    bool is_visiting, needs_confirmation;
+};
+
+/* A client for one fiber, which needs no release. */
+void client_derive(struct meta_client *client, struct meta_client *out_derived);
+
+/* The handle of a group that can be called now. ERR_TIMEOUT: it is a range group without a
+ * leader. */
+enum err client_reach(struct io *io, struct meta_client *client, uint64_t id,
+                      struct meta_group **out_group);
+/* The probable owner of the position. */
+uint64_t client_route(struct io *io, struct meta_client *client, struct key_position position);
+/* After ERR_MOVED from a call for the position: find out where to call next. ERR_MOVED: the group
+ * does own the position. */
+enum err client_follow(struct io *io, struct meta_client *client, uint64_t group,
+                       struct key_position position);
+
+/* Each attempt at a call passes at least one split, unless the cache is being reloaded. */
+enum { ROUTE_ATTEMPTS_MAX = 2 * META_RANGES_MAX };

@@ -1,0 +1,147 @@
+/* Listings of objects, versions and uploads. A page is filled from one key range after the other.
+ *
+ * Each range lists only its own keys, so an entry can repeat only if it is a common prefix with
+ * keys on both sides of a bound. The listing therefore continues behind such a prefix (I97). */
+#include "calls.h"
+#include "list_prefix.h"
+#include "meta/best_effort_list.h"
+#include "query_object.h"
+
+/* The first position after all keys that start with `prefix`. */
+static void set_behind_prefix(struct key_bound *bound, uint64_t bucket_id, struct slice prefix)
+{
+    prefix = slice_first(prefix, META_KEY_BYTES_MAX);
+    while (prefix.bytes > 0 && prefix.data[prefix.bytes - 1] == UINT8_MAX)
+        prefix.bytes--;
+    key_bound_set(bound, (struct key_position){bucket_id + (prefix.bytes == 0), prefix});
+    if (prefix.bytes > 0)
+        bound->key[prefix.bytes - 1]++;
+}
+
+static bool is_before(const struct key_bound *a, const struct key_bound *b)
+{
+    return key_position_compare(key_bound_position(a), key_bound_position(b)) < 0;
+}
+
+/* No entry of the listing precedes this position. */
+static void set_first(struct key_bound *bound, const struct list_query *query)
+{
+    struct slice after = slice_first(query->after, META_KEY_BYTES_MAX);
+    struct slice prefix = slice_first(query->prefix, META_KEY_BYTES_MAX);
+    if (after.bytes > 0 && list_common_prefix(query, after).bytes == after.bytes)
+        set_behind_prefix(bound, query->bucket_id, after);
+    else
+        key_bound_set(bound,
+                      (struct key_position){query->bucket_id,
+                                            slice_compare(after, prefix) > 0 ? after : prefix});
+}
+
+/* The entries of `first`, followed by `count` entries of `second`. */
+static struct list_page *join_pages(const struct list_page *first, const struct list_page *second,
+                                    uint32_t count)
+{
+    uint32_t total = first->count + count;
+    size_t key_bytes = 0;
+    for (uint32_t i = 0; i < total; i++)
+        key_bytes +=
+            (i < first->count ? first->entries[i] : second->entries[i - first->count]).key.bytes;
+    struct list_page *page = mem_alloc(sizeof *page + total * sizeof *page->entries + key_bytes);
+    *page = (struct list_page){.entries = (struct list_entry *)(page + 1),
+                               .count = total,
+                               .truncated = second->truncated || count < second->count};
+    uint8_t *keys = (uint8_t *)(page->entries + total);
+    for (uint32_t i = 0; i < total; i++) {
+        struct list_entry *entry = &page->entries[i];
+        *entry = i < first->count ? first->entries[i] : second->entries[i - first->count];
+        entry->key.data = memcpy(keys, entry->key.data, entry->key.bytes);
+        keys += entry->key.bytes;
+    }
+    return page;
+}
+
+/* Add the entries of the range that owns *cursor to *page, which may be NULL, and advance the
+ * cursor. A page that is full only learns whether it is truncated. */
+static enum err list_range(struct io *io, struct meta_client *client, enum list_subject subject,
+                           const struct list_query *query, bool *skipped, struct key_bound *cursor,
+                           struct list_page **page)
+{
+    struct key_list_query keys = {.subject = subject, .list = *query};
+    uint32_t listed = *page != NULL ? (*page)->count : 0;
+    uint32_t room = query->max - listed;
+    if (listed > 0) {
+        keys.list.max = room > 0 ? room : 1;
+        keys.list.after = (*page)->entries[listed - 1].key;
+        keys.list.after_upload = keys.list.after_stamp = 0;
+    }
+    struct key_range range;
+    enum err err =
+        client_query_owner(io, client, key_bound_position(cursor), &key_list_query, &keys, &range);
+    if (err == ERR_TIMEOUT && skipped != NULL && range.group != META_ROOT_GROUP) {
+        *skipped = true;
+        keys.page = mem_new(struct list_page);
+    } else {
+        TRY(err);
+    }
+    AUTO(list_page) before = TAKE(*page);
+    AUTO(list_page) more = keys.page;
+    *page = listed == 0 ? TAKE(more) : join_pages(before, more, room > 0 ? more->count : 0);
+    *cursor = range.end;
+    const struct list_entry *last =
+        (*page)->count > 0 ? &(*page)->entries[(*page)->count - 1] : NULL;
+    if (last != NULL && last->is_prefix) {
+        set_behind_prefix(&range.start, query->bucket_id, last->key);
+        if (is_before(cursor, &range.start))
+            *cursor = range.start;
+    }
+    return OK;
+}
+
+/* `skipped` NULL: every range must answer. */
+static enum err list(struct io *io, struct meta_client *client, enum list_subject subject,
+                     const struct list_query *query, bool *skipped, struct list_page **out_page)
+{
+    if (query->max > META_LIST_MAX)
+        return FAIL(ERR_INVALID, "invalid list max=%u", query->max);
+    AUTO(list_page) page = NULL;
+    struct key_bound cursor;
+    struct key_bound end;
+    set_first(&cursor, query);
+    set_behind_prefix(&end, query->bucket_id, query->prefix);
+    do { /* the cursor rises with each range */
+        TRY(list_range(io, client, subject, query, skipped, &cursor, &page));
+    } while (!page->truncated && query->max > 0 && is_before(&cursor, &end));
+    *out_page = TAKE(page);
+    return OK;
+}
+
+enum err meta_object_list(struct io *io, struct meta_client *client, const struct list_query *query,
+                          struct list_page **out_page)
+{
+    return list(io, client, LIST_OBJECTS, query, NULL, out_page);
+}
+
+enum err meta_version_list(struct io *io, struct meta_client *client,
+                           const struct list_query *query, struct list_page **out_page)
+{
+    return list(io, client, LIST_VERSIONS, query, NULL, out_page);
+}
+
+enum err meta_upload_list(struct io *io, struct meta_client *client, const struct list_query *query,
+                          struct list_page **out_page)
+{
+    return list(io, client, LIST_UPLOADS, query, NULL, out_page);
+}
+
+enum err meta_version_list_available(struct io *io, struct meta_client *client,
+                                     const struct list_query *query, bool *skipped,
+                                     struct list_page **out_page)
+{
+    return list(io, client, LIST_VERSIONS, query, skipped, out_page);
+}
+
+enum err meta_upload_list_available(struct io *io, struct meta_client *client,
+                                    const struct list_query *query, bool *skipped,
+                                    struct list_page **out_page)
+{
+    return list(io, client, LIST_UPLOADS, query, skipped, out_page);
+}

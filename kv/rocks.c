@@ -2,6 +2,7 @@
 #include "rocks.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "rocks_sizes.h"
 #include <unistd.h>
 
 struct rocks_batch {
@@ -334,6 +335,18 @@ static uint64_t rocks_disk_bytes(struct kv *kv)
     return sum;
 }
 
+static uint64_t rocks_span_bytes(struct kv *kv, struct slice from, struct slice to)
+{
+    struct rocks_kv *rocks = rocks_of(kv);
+    uint64_t bytes = 0;
+    db_enter(rocks);
+    if (rocks->db != NULL)
+        bytes = rocks_estimate_bytes(rocks->db, (const char *)from.data, from.bytes,
+                                     (const char *)to.data, to.bytes);
+    db_leave(rocks);
+    return bytes;
+}
+
 const struct kv_operations rocks_operations = {
     .close = rocks_close,
     .get = rocks_get,
@@ -349,6 +362,7 @@ const struct kv_operations rocks_operations = {
     .checkpoint = rocks_checkpoint,
     .verify = rocks_verify,
     .disk_bytes = rocks_disk_bytes,
+    .span_bytes = rocks_span_bytes,
     .reclaim = rocks_reclaim,
     .snapshot_new = rocks_snapshot_new,
     .snapshot_free = rocks_snapshot_free,

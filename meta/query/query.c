@@ -83,6 +83,7 @@ static const struct query_type *const types[] = {
 
     [100] = &bounds_query,
     [101] = &directory_query,
+    [102] = &size_query,
 
     [115] = &bounded_scan_query,
     [116] = &bounded_point_query,

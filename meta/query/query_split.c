@@ -79,3 +79,39 @@ const struct query_type directory_query = {
     .results = directory_results,
     .release = directory_release,
 };
+
+static enum err size_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct size_query *query = argument;
+    query->bounds = *state_bounds(state);
+    TRY(state_size_estimate(lane, state, &query->bytes));
+    enum err err =
+        query->wants_middle ? state_size_middle(lane, state, &query->middle) : ERR_NOT_FOUND;
+    query->has_middle = err == OK;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static void size_arguments(struct codec *codec, void *argument)
+{
+    struct size_query *query = argument;
+    CODEC_NUMBER(codec, query->wants_middle, 1);
+}
+
+static void size_results(struct codec *codec, void *argument)
+{
+    struct size_query *query = argument;
+    codec_bounds(codec, &query->bounds);
+    codec_number(codec, &query->bytes, UINT64_MAX);
+    CODEC_NUMBER(codec, query->has_middle, 1);
+    if (query->has_middle)
+        codec_key_bound(codec, &query->middle);
+}
+
+const struct query_type size_query = {
+    .bytes = sizeof(struct size_query),
+    .is_scan = true,
+    .is_group_local = true,
+    .run = size_run,
+    .arguments = size_arguments,
+    .results = size_results,
+};

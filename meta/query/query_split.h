@@ -13,3 +13,12 @@ struct directory_query {
     struct range_directory *directory;
 };
 extern const struct query_type directory_query;
+
+struct size_query {
+    bool wants_middle;
+    struct bounds bounds;
+    uint64_t bytes;
+    bool has_middle;
+    struct key_bound middle;
+};
+extern const struct query_type size_query;

@@ -8,6 +8,6 @@ shale_module(meta_state
             state_relocate.c state_removal.c state_repair.c state_session.c state_setting.c
             state_upload.c state_usage.c state_usage_count.c state_usage_read.c state_version.c
             state_volume.c state_volume_size.c state_rewrap.c volume_feed.c
-            sharing.c split_tables.c state_cleanup.c state_directory.c state_split.c
+            sharing.c split_tables.c state_cleanup.c state_directory.c state_size.c state_split.c
     USES raft
     EXPORTS meta_format)

@@ -55,6 +55,13 @@ enum err apply_split_end(struct change *change, const struct command_split *comm
 /* state_cleanup.c. A bounded step. ERR_EXISTS: the store was clean already. */
 enum err apply_cleanup(struct change *change);
 
+/* --- sizes: state_size.c. Never with lane NULL --- */
+
+/* The bytes of the versions and uploads that the group owns, with their inline bytes. */
+enum err state_size_estimate(struct lane *lane, struct state *state, uint64_t *out_bytes);
+/* An object key that roughly halves them. ERR_NOT_FOUND: there are not two to separate. */
+enum err state_size_middle(struct lane *lane, struct state *state, struct key_bound *out_middle);
+
 /* --- the directory, in the root: state_directory.c --- */
 
 /* See meta_range_split_begin. The result is the id of the child. */

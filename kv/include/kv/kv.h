@@ -106,6 +106,9 @@ enum err kv_announce_move(struct lane *lane, struct kv *kv, const char *path);
 enum err kv_verify(struct lane *lane, struct kv *kv);
 /* Bytes on disk, roughly. */
 uint64_t kv_disk_bytes(struct kv *kv);
+/* The bytes of the keys in [from, to) and their values, roughly; from <= to. Values in blob files
+ * may be left out, and those that were deleted or replaced may count. */
+uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, struct slice to);
 /* Changes that deleted something, since the store was opened. */
 uint64_t kv_delete_count(const struct kv *kv);
 /* Values in blob files keep their space until nothing in the file is wanted any more, which may

@@ -53,11 +53,12 @@ ROW_TYPES(DEFINE_TRY)
 DEFINE_TRY(count_row)
 DEFINE_TRY(usage_row)
 DEFINE_TRY(version_row)
+SPLIT_ROW_TYPES(DEFINE_TRY)
 
 #define LIST_TRY(type) try_##type,
 typedef void try_fn(struct slice input);
-static try_fn *const kinds[] = {try_entry, try_result, ROW_TYPES(LIST_TRY) try_count_row,
-                                try_usage_row, try_version_row};
+static try_fn *const kinds[] = {try_entry,     try_result,      ROW_TYPES(LIST_TRY) try_count_row,
+                                try_usage_row, try_version_row, SPLIT_ROW_TYPES(LIST_TRY)};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {

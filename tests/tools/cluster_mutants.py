@@ -24,6 +24,7 @@ SECONDS_MAX = 600
 LIVES = ("sim_cluster", "--seeds", "60", "--base", "1")
 EVENTS = (*LIVES, "--events", "--faults", "3")
 GROWTH = (*LIVES, "--growth", "--faults", "3")
+SPLIT_MODEL = ("test_split_model",)
 
 
 class Mutant(NamedTuple):
@@ -55,6 +56,24 @@ MUTANTS = (
            "backlog->events >= EVENT_BACKLOG_MAX", EVENTS),
     Mutant("full-queue-drops-unasked", "meta/state/state_event_queue.c",
            "row->target.when_full == EVENT_FULL_REJECT && !is_read", "false && !is_read", EVENTS),
+    Mutant("write-ignores-the-bounds", "meta/state/state_split.c", "? OK : ERR_MOVED; /* I90 */", "? OK : OK;",
+           SPLIT_MODEL),
+    Mutant("copy-reads-a-foreign-source", "meta/state/state_object.c",
+           "if (!change_owns(change, command->source_bucket_id, command->source_key))", "if (false)", SPLIT_MODEL),
+    Mutant("cleanup-frees", "meta/state/state_cleanup.c", "change->drop_mode = DROP_FOREIGN;", "", SPLIT_MODEL),
+    Mutant("foreign-intent-expires", "meta/state/state_block.c", "            !intent_is_owned(change, &row))",
+           "            false)", SPLIT_MODEL),
+    Mutant("shared-block-is-freed", "meta/state/state_block.c", " && (marks & MARK_SHARED) == 0;", ";", SPLIT_MODEL),
+    Mutant("shared-manifest-is-freed", "meta/state/state_job.c", "change->drop_mode = DROP_SHARED;", "(void)0;",
+           SPLIT_MODEL),
+    Mutant("shared-pack-is-not-marked", "meta/state/state_pack.c", "TRY(sharing_note_drop(change, &mark));",
+           "(void)mark;", SPLIT_MODEL),
+    Mutant("cleanup-forgets-the-hold", "meta/state/sharing.c", "added |= MARK_RELEASED;", "(void)0;",
+           ("test_state_split",)),
+    Mutant("child-frees-inherited-parts", "meta/state/state_job.c",
+           " || position <= change->bounds->inherited_position)", ")", SPLIT_MODEL),
+    Mutant("child-lists-inherited-free-blocks", "meta/state/state_collect.c",
+           "after = state_bounds(state)->inherited_position;", "(void)0;", SPLIT_MODEL),
     Mutant("pack-may-hold-other-bytes", "meta/state/state_pack.c", " || member->slot.crc != crc)", ")",
            ("test_state_pack",)),
     Mutant("promoted-version-is-not-queued", "meta/state/state_version.c",

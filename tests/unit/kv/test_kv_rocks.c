@@ -431,11 +431,33 @@ static void space_of_deleted_values_comes_back_with_little_to_spare(void **state
     directory_remove(directory);
 }
 
+static void a_span_is_estimated_before_and_after_a_flush(void **state)
+{
+    (void)state;
+    enum { ROWS = 20000, ROW_BYTES = 200 };
+    char *directory = directory_new();
+    struct kv *kv = open_store(directory, &(struct kv_options){.create = true});
+    static uint8_t value[ROW_BYTES];
+    for (uint32_t i = 0; i < ROWS; i++) {
+        uint32_t key = __builtin_bswap32(i);
+        put(kv, slice_of(&key, sizeof key), slice_of(value, sizeof value));
+    }
+    uint32_t middle = __builtin_bswap32(ROWS / 2);
+    struct slice from = SLICE_LITERAL("\0"), to = slice_of(&middle, sizeof middle);
+    assert_true(kv_span_bytes(the_lane(), kv, from, to) > 0); /* a memtable's estimate is random */
+    assert_int_equal(kv_flush(the_lane(), kv), OK);
+    assert_in_range(kv_span_bytes(the_lane(), kv, from, to), ROWS * ROW_BYTES * 4 / 10,
+                    ROWS * ROW_BYTES * 6 / 10);
+    kv_close(kv);
+    directory_remove(directory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_killed_process_leaves_a_prefix_that_holds_its_last_flush),
         cmocka_unit_test(closing_does_not_flush),
+        cmocka_unit_test(a_span_is_estimated_before_and_after_a_flush),
         cmocka_unit_test(what_is_not_in_memory_would_block),
         cmocka_unit_test(the_name_of_a_store_is_durable),
         cmocka_unit_test(damage_is_found_and_ends_writing),

@@ -184,6 +184,12 @@ static struct bytes read_key(struct model *model, enum side side, unsigned key,
     return contents.text;
 }
 
+static void note_blocks(struct model *model, unsigned key, struct blocks *blocks)
+{
+    struct bytes text = read_key(model, SPLIT, key, blocks);
+    bytes_deinit(&text);
+}
+
 /* The version at this place among those of the key, newest first. Borrows from *value. */
 static bool find_version(struct store *store, unsigned key, unsigned place, struct bytes *value,
                          struct version_row *out_row)
@@ -370,7 +376,7 @@ static void copy(struct model *model, unsigned from, unsigned key)
         assert_int_equal(cluster_propose(&model->sides[SPLIT], &command).err, ERR_MOVED);
         return;
     }
-    AUTO_VALUE(bytes) unused = read_key(model, SPLIT, from, &model->once_shared);
+    note_blocks(model, from, &model->once_shared);
     FOR_EACH_SIDE {
         command.copy.source_stamp = stamp_at(model, side, from, 0);
         run(model, side, &command);
@@ -414,8 +420,8 @@ static void end_upload(struct model *model, unsigned key)
     }
 }
 
-/* Begin to move a multipart version to another class. The intent holds the copy of one part, and
- * is later dropped or ended by a put. */
+/* Copy part 1 of a multipart version to another class. Unless that completes the move, the intent
+ * keeps the copy until it is dropped or a put ends it. */
 static void relocate_part(struct model *model, unsigned key)
 {
     struct key *state = &model->keys[key];
@@ -433,12 +439,16 @@ static void relocate_part(struct model *model, unsigned key)
         .part_number = 1,
         .blocks = &use.ref.id,
         .block_count = 1};
+    bool finishes = draw(model, 2) == 0;
     enum err errs[SIDES];
     FOR_EACH_SIDE {
-        relocation.intent = stage(model, side, key, state->intents[side], use);
-        relocation.reason.stamp = stamp_at(model, side, key, 0);
-        errs[side] =
-            cluster_propose(&model->sides[side], COMMAND(RELOCATE, .relocate = relocation)).err;
+        struct command command = {.type = COMMAND_RELOCATE, .relocate = relocation};
+        command.relocate.intent = stage(model, side, key, state->intents[side], use);
+        command.relocate.reason.stamp = stamp_at(model, side, key, 0);
+        errs[side] = cluster_propose(&model->sides[side], &command).err;
+        command.relocate.part_number = command.relocate.block_count = 0;
+        if (finishes && cluster_propose(&model->sides[side], &command).err == OK)
+            state->intents[side] = 0;
     }
     assert_int_equal(errs[SPLIT], errs[SINGLE]);
 }
@@ -489,8 +499,7 @@ static void back_up(struct model *model)
     for (;
          model->backup.next_key < KEY_COUNT && owner(model, SPLIT, model->backup.next_key) == store;
          model->backup.next_key++) {
-        AUTO_VALUE(bytes)
-        unused = read_key(model, SPLIT, model->backup.next_key, &model->backup.taking);
+        note_blocks(model, model->backup.next_key, &model->backup.taking);
     }
     if (model->backup.next_key < KEY_COUNT)
         return;
@@ -639,6 +648,10 @@ static uint32_t run_seed(uint64_t seed)
     model->seed = model->random = seed;
     FOR_EACH_SIDE
         cluster_init(&model->sides[side]);
+    uint8_t suspended = VERSIONING_SUSPENDED; /* for the rows of "null" versions */
+    for (enum side side = SPLIT; side < SIDES && seed % 4 == 1; side++)
+        cluster_configure(&model->sides[side], VERSIONED_BUCKET, BUCKET_CONFIG_VERSIONING,
+                          slice_of(&suspended, 1));
     model->backup.is_enabled = seed % 2 == 0;
     if (model->backup.is_enabled)
         EXPECT_OK(

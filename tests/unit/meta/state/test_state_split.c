@@ -119,10 +119,10 @@ static void a_child_keeps_nothing_that_is_only_the_roots(void **state)
     struct command *identity = COMMAND(
         IDENTITY_PUT, .identity = {.access_key = "access", .secret_key = "secret", .root = true});
     EXPECT_OK(cluster_propose(cluster, identity).err);
-    for (uint8_t kind = SETTING_FEATURE_LEVEL; kind <= SETTING_ROOT_VARIABLES; kind++)
+    for (unsigned kind = SETTING_FEATURE_LEVEL; kind <= SETTING_ROOT_VARIABLES; kind++)
         EXPECT_OK(cluster_propose(cluster,
-                                  COMMAND(SETTING_PUT,
-                                          .setting = {.kind = kind, .value = SLICE_LITERAL("\12")}))
+                                  COMMAND(SETTING_PUT, .setting = {.kind = (uint8_t)kind,
+                                                                   .value = SLICE_LITERAL("\12")}))
                       .err);
     struct store *child = cluster_split(cluster, POSITION(2, "m"));
     assert_int_equal(store_propose(cluster, child, identity).err, ERR_INVALID);

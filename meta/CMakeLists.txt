@@ -6,6 +6,7 @@ shale_headers(meta_headers
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h
             meta/collection.h meta/best_effort_list.h
+            meta/event_streams.h meta/install.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.
@@ -28,5 +29,7 @@ shale_library(meta
             client_directory.c client_split.c
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c
+            client_available.c client_deletion.c client_event_streams.c client_install.c
+            client_unblock.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

@@ -1,6 +1,6 @@
 /* Typed calls over the metadata service of this process: buckets, identities, drives, volumes. */
 #include "meta/client.h"
-#include "calls.h"
+#include "install_calls.h"
 #include "meta/events.h"
 #include "meta/features.h"
 #include "query_access.h"
@@ -29,16 +29,18 @@ static enum err bucket_step(struct io *io, struct meta_client *client, enum comm
 static enum err bucket_finish_create(struct io *io, struct meta_client *client,
                                      const struct bucket_row *row)
 {
-    enum err err = bucket_step(io, client, COMMAND_BUCKET_OPEN, row);
+    struct command open = {
+        .type = COMMAND_BUCKET_OPEN,
+        .bucket = {.name = slice_of_text(row->bucket.name), .id = row->bucket.id}};
+    enum err err = client_command_installed(io, client, &open, row->bucket.id);
     if (err == ERR_NOT_FOUND)
         return OK; /* finished by others, and deleted again */
     TRY(err);
     return bucket_step(io, client, COMMAND_BUCKET_SETTLE, row);
 }
 
-/* One try from the first step on; also goes on with what another one left. ERR_NOT_FOUND,
- * ERR_NOT_EMPTY; ERR_STALE: another deleter was faster, begin again. */
-static enum err bucket_delete_once(struct io *io, struct meta_client *client, struct slice name)
+/* ERR_MOVED: the root has split. */
+static enum err bucket_delete_unsplit(struct io *io, struct meta_client *client, struct slice name)
 {
     struct command mark = {.type = COMMAND_BUCKET_MARK, .bucket = {.name = name}};
     struct result result;
@@ -50,6 +52,14 @@ static enum err bucket_delete_once(struct io *io, struct meta_client *client, st
     }
     TRY(err);
     return bucket_step(io, client, COMMAND_BUCKET_FORGET, &result.bucket);
+}
+
+/* One try from the first step on; also goes on with what another one left. ERR_NOT_FOUND,
+ * ERR_NOT_EMPTY; ERR_STALE: another deleter was faster, begin again. */
+static enum err bucket_delete_once(struct io *io, struct meta_client *client, struct slice name)
+{
+    enum err err = bucket_delete_unsplit(io, client, name);
+    return err == ERR_MOVED ? client_delete_split_bucket(io, client, name) : err;
 }
 
 /* ERR_STALE: what was in the way is being removed, try again. */
@@ -190,7 +200,7 @@ enum err meta_bucket_config_put(struct io *io, struct meta_client *client, uint6
         .type = COMMAND_BUCKET_CONFIG,
         .config = {.bucket_id = bucket_id, .kind = kind, .value = value},
     };
-    return client_command(io, client, &command);
+    return client_command_installed(io, client, &command, bucket_id);
 }
 
 /* --- identities --- */

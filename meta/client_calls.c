@@ -2,6 +2,7 @@
 #include "client_core.h"
 
 #include "command_scope.h"
+#include "install_calls.h"
 #include "meta/features.h"
 #include "query_bounded.h"
 
@@ -150,12 +151,17 @@ enum err client_propose(struct io *io, struct meta_client *client, const struct 
     struct key_position position;
     if (!command_position(command, &position))
         return client_propose_to(io, client, META_ROOT_GROUP, command, out_result);
+    unsigned blocked = 0;
     for (unsigned i = 0; i < ROUTE_ATTEMPTS_MAX; i++) {
         uint64_t group = client_route(io, client, position);
+        out_result->kind = RESULT_NOTHING; /* ERR_BUSY need not be a verdict */
         enum err err = client_propose_to(io, client, group, command, out_result);
-        if (err != ERR_MOVED)
+        if (err == ERR_MOVED)
+            TRY(client_follow(io, client, group, position));
+        else if (err == ERR_BUSY && result_is_blocked(out_result))
+            TRY(client_unblock(io, client, group, out_result, &blocked));
+        else
             return err;
-        TRY(client_follow(io, client, group, position));
     }
     return FAIL(ERR_BUSY, "cannot find the owner of a key");
 }

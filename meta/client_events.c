@@ -1,7 +1,7 @@
 /* See meta/events.h. */
 #include "meta/events.h"
 
-#include "calls.h"
+#include "install_calls.h"
 #include "meta/features.h"
 #include "query_event.h"
 #include "seal.h"
@@ -10,11 +10,65 @@
 #include <assert.h>
 #include <stdlib.h>
 
+enum { REMOVE_ATTEMPTS = 16 }; /* rules and targets may change meanwhile */
+
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct result *out_result)
 {
     TRY(client_require_level(io, client, FEATURE_LEVEL_8));
     return client_propose(io, client, command, out_result);
+}
+
+/* --- backlogs of the other ranges --- */
+
+static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms == 0 || (b_ms != 0 && b_ms < a_ms) ? b_ms : a_ms;
+}
+
+static void add_backlog(struct event_backlog *total, const struct event_backlog *share)
+{
+    total->events += share->events;
+    total->bytes += share->bytes;
+    total->delivered += share->delivered;
+    total->dropped += share->dropped;
+    total->failures += share->failures;
+    total->oldest_ms = earlier_ms(total->oldest_ms, share->oldest_ms);
+    if (total->failing_since_ms == 0)
+        memcpy(total->error, share->error, sizeof total->error);
+    total->failing_since_ms = earlier_ms(total->failing_since_ms, share->failing_since_ms);
+}
+
+static enum err add_group(struct io *io, struct meta_client *client, uint64_t group,
+                          struct event_target *targets, uint32_t count)
+{
+    struct target_list_query query = {0};
+    uint64_t former_ns = client_limit_wait(io, client, group);
+    enum err err = client_query_at(io, client, group, &target_list_query, &query);
+    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    if (err != OK)
+        return err_is_unavailable(err) ? OK : err;
+    AUTO(event_target_list) list = query.list;
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t j = 0; j < list->count; j++) {
+            if (list->targets[j].id == targets[i].id)
+                add_backlog(&targets[i].backlog, &list->targets[j].backlog);
+        }
+    }
+    return OK;
+}
+
+/* `targets` are the root's. */
+static enum err add_other_ranges(struct io *io, struct meta_client *client,
+                                 struct event_target *targets, uint32_t count)
+{
+    AUTO(range_directory) directory = NULL;
+    if (count == 0)
+        return OK;
+    TRY(client_ranges(io, client, &directory));
+    for (uint32_t i = 1; i < directory->count; i++)
+        TRY(add_group(io, client, directory->entries[i].range.group, targets, count));
+    return OK;
 }
 
 /* --- targets --- */
@@ -35,8 +89,10 @@ enum err meta_event_target_put(struct io *io, struct meta_client *client,
     seal_value(client_seal_key(client), nonce, name, config, &sealed);
     struct command command = {.type = COMMAND_TARGET_PUT,
                               .target = {.target = *target, .sealed = bytes_slice(&sealed)}};
-    struct result result;
-    return propose(io, client, &command, &result);
+    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
+    if (target->revision == 0) /* a range gets it together with the first rule that names it */
+        return client_command(io, client, &command);
+    return client_command_installed(io, client, &command, CLUSTER_SCOPE);
 }
 
 static enum err find_target(struct io *io, struct meta_client *client, struct slice name,
@@ -58,6 +114,7 @@ enum err meta_event_target_find(struct io *io, struct meta_client *client, struc
     TRY(find_target(io, client, name, &row, &sealed));
     if (out_config != NULL)
         TRY(seal_open_value(client_seal_key(client), name, bytes_slice(&sealed), out_config));
+    TRY(add_other_ranges(io, client, &row.target, 1));
     *out_target = row.target;
     return OK;
 }
@@ -72,8 +129,10 @@ enum err meta_event_target_list(struct io *io, struct meta_client *client,
 {
     struct target_list_query query = {0};
     TRY(client_query(io, client, &target_list_query, &query));
-    qsort(query.list->targets, query.list->count, sizeof query.list->targets[0], compare_names);
-    *out_list = query.list;
+    AUTO(event_target_list) list = query.list;
+    TRY(add_other_ranges(io, client, list->targets, list->count));
+    qsort(list->targets, list->count, sizeof list->targets[0], compare_names);
+    *out_list = TAKE(list);
     return OK;
 }
 
@@ -99,25 +158,79 @@ enum err meta_event_target_buckets(struct io *io, struct meta_client *client, ui
     return OK;
 }
 
-enum err meta_event_target_purge(struct io *io, struct meta_client *client, struct slice name,
-                                 uint64_t *out_discarded)
+/* A range that has not installed the target has an empty queue. */
+static enum err read_queue(struct io *io, struct meta_client *client, const struct key_range *range,
+                           const struct target_row *root, struct target_row *out_row)
 {
-    AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};
+    struct target_row_query query = {.target_id = root->target.id};
+    enum err err = OK;
+    if (range->group == META_ROOT_GROUP)
+        query.row = *root;
+    else
+        err = client_query_at(io, client, range->group, &target_row_query, &query);
+    *out_row = err == OK ? query.row : (struct target_row){.last_position = 0};
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+struct purge {
+    struct target_row root;
+    uint64_t discarded;
+};
+
+static enum err purge_range(struct io *io, struct meta_client *client,
+                            const struct key_range *range, void *context)
+{
+    struct purge *purge = context;
     struct target_row row;
-    TRY(find_target(io, client, name, &row, &sealed));
+    TRY(read_queue(io, client, range, &purge->root, &row));
     /* Later events stay, so the loop ends while clients keep writing. */
     struct command command = {
         .type = COMMAND_EVENT_DISCARD,
         .discard = {.target_id = row.target.id, .through = row.last_position},
     };
-    uint64_t discarded = 0;
-    struct result result;
-    do {
-        TRY(propose(io, client, &command, &result));
-        discarded += result.written.stamp;
-    } while (result.written.stamp == EVENTS_DISCARDED_PER_ENTRY);
-    *out_discarded = discarded;
+    for (bool more = row.target.backlog.events > 0; more;) {
+        struct result result;
+        TRY(client_propose_to(io, client, range->group, &command, &result));
+        purge->discarded += result.written.stamp;
+        more = result.written.stamp == EVENTS_DISCARDED_PER_ENTRY;
+    }
     return OK;
+}
+
+enum err meta_event_target_purge(struct io *io, struct meta_client *client, struct slice name,
+                                 uint64_t *out_discarded)
+{
+    AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};
+    struct purge purge = {.discarded = 0};
+    TRY(find_target(io, client, name, &purge.root, &sealed));
+    TRY(client_sweep(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, purge_range, &purge));
+    *out_discarded = purge.discarded;
+    return OK;
+}
+
+static enum err check_range_is_empty(struct io *io, struct meta_client *client,
+                                     const struct key_range *range, void *context)
+{
+    struct target_row row;
+    TRY(read_queue(io, client, range, context, &row));
+    return row.target.backlog.events == 0 ? OK : FAIL(ERR_NOT_EMPTY, "the target has a backlog");
+}
+
+/* The version is read first, and the commit checks it, so no rule names the target during the
+ * sweep. ERR_STALE. */
+static enum err remove_swept(struct io *io, struct meta_client *client, struct command *command)
+{
+    AUTO_VALUE(scope_copy) cluster = {0};
+    AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};
+    struct target_row row;
+    TRY(scope_copy_read(io, client, CLUSTER_SCOPE, &cluster));
+    TRY(find_target(io, client, slice_of_text(command->target.target.name), &row, &sealed));
+    if (row.target.backlog.buckets > 0)
+        return FAIL(ERR_LOCKED, "buckets have rules for the event target");
+    TRY(client_sweep(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, check_range_is_empty, &row));
+    command->type = COMMAND_TARGET_REMOVE_SWEPT;
+    command->target.version = cluster.status.row.version;
+    return client_command(io, client, command);
 }
 
 enum err meta_event_target_remove(struct io *io, struct meta_client *client, struct slice name)
@@ -127,29 +240,18 @@ enum err meta_event_target_remove(struct io *io, struct meta_client *client, str
     struct command command = {.type = COMMAND_TARGET_REMOVE, .target = {.sealed = {0}}};
     memcpy(command.target.target.name, name.data, name.bytes);
     struct result result;
-    return propose(io, client, &command, &result);
+    enum err err = propose(io, client, &command, &result);
+    if (err != ERR_MOVED)
+        return err;
+    for (unsigned i = 0; i < REMOVE_ATTEMPTS; i++) {
+        err = remove_swept(io, client, &command);
+        if (err != ERR_STALE)
+            return err;
+    }
+    return FAIL(ERR_BUSY, "targets or notification rules keep changing");
 }
 
 /* --- queues --- */
-
-enum err meta_event_queue_read(struct io *io, struct meta_client *client, uint64_t target_id,
-                               uint32_t max, struct event_page **out_page)
-{
-    assert(max > 0);
-    assert(max <= EVENT_PAGE_MAX);
-    struct event_queue_query query = {.target_id = target_id, .max = max};
-    TRY(client_query(io, client, &event_queue_query, &query));
-    *out_page = query.page;
-    return OK;
-}
-
-enum err meta_event_ack(struct io *io, struct meta_client *client, const struct event_ack *ack)
-{
-    assert(ack->count <= EVENT_PAGE_MAX);
-    assert(ack->error.bytes <= EVENT_ERROR_BYTES_MAX);
-    struct result result;
-    return propose(io, client, &(struct command){.type = COMMAND_EVENT_ACK, .ack = *ack}, &result);
-}
 
 enum err meta_event_report_access(struct io *io, struct meta_client *client,
                                   const struct event *event)
@@ -170,18 +272,4 @@ enum err meta_event_rules_put(struct io *io, struct meta_client *client, uint64_
         TRY(event_rules_encode(&value, rules));
     return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_NOTIFICATION,
                                   bytes_slice(&value));
-}
-
-/* --- the feed --- */
-
-enum err meta_event_feed_read(struct io *io, struct meta_client *client,
-                              struct event_cursor *cursor, struct event_page **out_page,
-                              bool *out_lost)
-{
-    struct event_feed_query query = {.cursor = *cursor};
-    TRY(client_query(io, client, &event_feed_query, &query));
-    *cursor = query.cursor;
-    *out_page = query.page;
-    *out_lost = query.lost;
-    return OK;
 }

@@ -32,6 +32,8 @@ enum err meta_range_split_begin(struct io *io, struct meta_client *client, uint6
     TRY(client_query_at(io, client, group, &bounds_query, &query));
     if (query.bounds.splitting != 0 || query.bounds.is_cleaning)
         return FAIL(ERR_BUSY, "the last split of group=%" PRIu64 " is not complete", group);
+    bool is_counted = false; /* apply refuses the split until it is */
+    TRY(meta_bucket_usage_count(io, client, &is_counted));
     struct command command = {.type = COMMAND_SPLIT_BEGIN, .split = {.parent = group, .at = at}};
     struct result result;
     TRY(client_propose(io, client, &command, &result));

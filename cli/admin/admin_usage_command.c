@@ -52,10 +52,12 @@ static void add_bucket(struct table *table, const json_t *bucket)
                                            {"uploads", "upload_bytes"}};
     char size[TABLE_SIZE_BYTES];
     table_add(table, "%s", text_of(bucket, "bucket"));
-    if (strcmp(text_of(bucket, "state"), "ready") != 0) {
+    const char *state = text_of(bucket, "state");
+    if (strcmp(state, "ready") != 0) {
         table_add(table, "%s",
-                  strcmp(text_of(bucket, "state"), "counting") == 0 ? "still counting"
-                                                                    : "upgrade pending");
+                  strcmp(state, "counting") == 0          ? "still counting"
+                  : strcmp(state, "upgrade_pending") == 0 ? "upgrade pending"
+                                                          : state);
         for (unsigned column = 2; column < table->columns; column++)
             table_add(table, "-");
         return;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "event_sending.h"
 #include "gateway/event_format.h"
+#include "meta/event_streams.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,11 +17,13 @@ enum {
     ROUND_MS = 2000, /* no send starts later, so that progress is committed and visible */
     METADATA_TIMEOUT_MS = 5000,
     ROUND_FAILURES_MAX = EVENT_SENDS_MAX, /* without a success: the target is probably down */
+    RANGE_ACKS_MAX = 2, /* attempts; the other ranges must not wait for one that is down */
     NO_EVENT = EVENT_PAGE_MAX,
 };
 
 /* Events are named by their index in the page. A chain is the events of one key. */
 struct round {
+    struct event_queue queue;
     struct event_page *page;
     struct class_names classes;
     uint16_t successors[EVENT_PAGE_MAX]; /* the next event of the same chain, or NO_EVENT */
@@ -34,13 +37,15 @@ struct round {
 struct delivery {
     const struct event_dispatcher_options *options;
     struct event_target target;
+    struct event_reader *reader;
     struct event_sender *sender; /* NULL until a round needs it */
     struct signal wanted;
-    bool has_work, is_stopped, has_ended, is_failing;
+    bool has_work, is_stopped, has_ended;
+    uint64_t failing_group; /* whose queue had the latest failures; 0: delivery has resumed */
     struct fiber *fibers[EVENT_SENDS_MAX]; /* the first runs the rounds, the others help to send */
     /* After failures, the next round begins with the chains from this position on, so that events
-     * that the target always rejects cannot keep the others from being tried. */
-    uint64_t resume_position;
+     * that the target always rejects cannot keep the others from being tried. By queue. */
+    uint64_t resume_positions[META_RANGES_MAX];
     struct bytes error;
     struct round round;
 };
@@ -103,10 +108,13 @@ static enum err send_event(struct io *io, struct delivery *delivery, uint16_t in
                                   .classes = &delivery->round.classes,
                                   .envelope = event_page_envelope(page, index)};
     event_format_message(&body, event, &format);
-    char id[5 * 17];
-    (void)snprintf(id, sizeof id, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64,
-                   event->time_ms, event->term, event->index, delivery->target.id,
-                   event->position); /* it fits */
+    char id[6 * 17];
+    int bytes =
+        snprintf(id, sizeof id, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64,
+                 event->time_ms, event->term, event->index, delivery->target.id, event->position);
+    uint64_t group = delivery->round.queue.group;
+    if (group != META_ROOT_GROUP) /* both sides of a split continue the same counters */
+        (void)snprintf(id + bytes, sizeof id - (size_t)bytes, "-%" PRIx64, group); /* it fits */
     struct event_message message = {.body = bytes_slice(&body), .id = id};
     return event_sender_send(io, delivery->sender, &message, &delivery->error);
 }
@@ -149,7 +157,8 @@ static void help_send(struct io *io, void *argument)
 static void send_page(struct io *io, struct delivery *delivery)
 {
     struct round *round = &delivery->round;
-    build_chains(round, delivery->resume_position);
+    uint64_t *resume_position = &delivery->resume_positions[round->queue.index];
+    build_chains(round, *resume_position);
     round->until_ns = io_now_ns(io) + ROUND_MS * IO_NS_PER_MS;
     struct fiber_group helpers;
     fiber_group_init(&helpers);
@@ -160,7 +169,7 @@ static void send_page(struct io *io, struct delivery *delivery)
     send_chains(io, delivery);
     fiber_group_wait(io, &helpers);
     bool is_cut_short = round->failures > 0 && round->started_chains < round->chain_count;
-    delivery->resume_position = is_cut_short ? round->page->events[next_head(round)].position : 0;
+    *resume_position = is_cut_short ? round->page->events[next_head(round)].position : 0;
 }
 
 /* --- rounds --- */
@@ -182,12 +191,15 @@ static bool has_transition(const struct event_page *page)
 static void log_outcome(struct delivery *delivery)
 {
     bool is_failing = delivery->round.failures > 0;
-    if (is_failing && !delivery->is_failing)
+    if (is_failing && delivery->failing_group == 0)
         log_warn("events: cannot deliver to a target; retrying with backoff target=%s cause=%.*s",
                  delivery->target.name, SLICE_PRINT(bytes_slice(&delivery->error)));
-    if (!is_failing && delivery->is_failing)
+    if (is_failing) {
+        delivery->failing_group = delivery->round.queue.group;
+    } else if (delivery->failing_group == delivery->round.queue.group) {
         log_info("events: delivery has resumed target=%s", delivery->target.name);
-    delivery->is_failing = is_failing;
+        delivery->failing_group = 0;
+    }
 }
 
 /* Retried, because giving up would deliver the round's events again. */
@@ -203,10 +215,11 @@ static enum err acknowledge(struct io *io, struct delivery *delivery)
     if (ack.failures > 0)
         ack.error = bytes_slice(&delivery->error);
     log_outcome(delivery);
-    for (;;) {
+    for (unsigned attempts = 1;; attempts++) {
         begin_metadata_call(io);
-        enum err err = meta_event_ack(io, delivery->options->meta, &ack);
-        if (err == OK || err == ERR_NOT_FOUND || !is_active(delivery))
+        enum err err = meta_event_ack(io, delivery->options->meta, round->queue.group, &ack);
+        bool gives_up = round->queue.group != META_ROOT_GROUP && attempts == RANGE_ACKS_MAX;
+        if (err == OK || err == ERR_NOT_FOUND || gives_up || !is_active(delivery))
             return err;
         TRY(io_sleep_ms(io, BACKOFF_MS_MIN));
     }
@@ -219,9 +232,10 @@ static enum err run_round(struct io *io, struct delivery *delivery)
     AUTO(event_page) page = NULL;
     *round = (struct round){.page = NULL};
     begin_metadata_call(io);
-    TRY(meta_event_queue_read(io, options->meta, delivery->target.id, EVENT_PAGE_MAX, &page));
+    TRY(meta_event_reader_next(io, delivery->reader, &round->queue, &page));
     if (page->count == 0)
         return OK;
+    begin_metadata_call(io); /* an unavailable range may have used up the time */
     if (has_transition(page))
         TRY(meta_class_names(io, options->meta, &round->classes));
     enum err err = OK;
@@ -245,6 +259,8 @@ static void run_rounds(struct io *io, void *argument)
     struct delivery *delivery = argument;
     const struct round *round = &delivery->round;
     uint64_t backoff_ms = BACKOFF_MS_MIN;
+    AUTO(event_reader) reader = meta_event_reader_new(delivery->options->meta, delivery->target.id);
+    delivery->reader = reader;
     delivery->fibers[0] = io_self(io);
     while (!delivery->is_stopped && !io_canceled(io)) {
         if (!delivery->has_work) {

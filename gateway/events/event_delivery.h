@@ -1,7 +1,7 @@
 /* The delivery of one target's queue, on fibers of its own so that it delays no other target.
  *
- * It works in rounds: read the oldest events, send those of different keys in parallel and those of
- * one key in order, and commit one acknowledgement. */
+ * It works in rounds: read the oldest events of one key range, send those of different keys in
+ * parallel and those of one key in order, and commit one acknowledgement. */
 #pragma once
 #include "gateway/event_dispatcher.h"
 #include "runtime/sync.h"

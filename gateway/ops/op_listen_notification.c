@@ -6,6 +6,7 @@
  */
 #include "authorize.h"
 #include "gateway/event_format.h"
+#include "meta/event_streams.h"
 #include "operations.h"
 #include "reauthorize.h"
 
@@ -28,7 +29,7 @@ struct listener {
     uint32_t types;
     struct bytes prefix, suffix; /* copies, since reauthorize replaces the request */
     uint64_t ping_ns;
-    struct event_cursor cursor;
+    struct event_watch *watch;
     struct class_names classes;
     uint64_t authorized_ns, sent_ns;
     /* Of a listener to all buckets: that of the latest event, and whether its policy is known. */
@@ -39,6 +40,7 @@ struct listener {
 
 static void listener_deinit(struct listener *listener)
 {
+    meta_event_watch_free(listener->watch);
     bytes_deinit(&listener->prefix);
     bytes_deinit(&listener->suffix);
     bytes_deinit(&listener->lines);
@@ -193,9 +195,7 @@ static enum s3_error advance(struct io *io, struct listener *listener, bool *out
     struct context *context = listener->context;
     AUTO(event_page) page = NULL;
     bool lost = false;
-    TRY(s3_error_from(
-        meta_event_feed_read(io, context->gateway->options.meta, &listener->cursor, &page, &lost),
-        "event feed"));
+    TRY(s3_error_from(meta_event_watch_read(io, listener->watch, &page, &lost), "event feed"));
     /* After the read, so that no event is much younger than the decision that releases it. */
     if (io_now_ns(io) - listener->authorized_ns >= REAUTHORIZE_NS) {
         uint64_t bucket_id = context->bucket.id;
@@ -224,11 +224,10 @@ static enum s3_error advance(struct io *io, struct listener *listener, bool *out
 static enum s3_error stream(struct io *io, struct listener *listener)
 {
     struct exchange *exchange = listener->context->exchange;
-    AUTO(event_page) none = NULL;
     bool ends = false;
     /* Opened first, so that a client sees every write that it makes after the response's head. */
-    TRY(s3_error_from(meta_event_feed_read(io, listener->context->gateway->options.meta,
-                                           &listener->cursor, &none, &ends),
+    TRY(s3_error_from(meta_event_watch_open(io, listener->context->gateway->options.meta,
+                                            listener->context->bucket.id, &listener->watch),
                       "event feed"));
     exchange_header_text(exchange, "Content-Type", "text/event-stream");
     exchange_header_text(exchange, "Cache-Control", "no-cache");

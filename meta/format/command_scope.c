@@ -72,6 +72,9 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_HOLDS:
     case COMMAND_VOLUME_COUNT:
     case COMMAND_REWRAP:
+    case COMMAND_INSTALL_BUCKET:
+    case COMMAND_INSTALL_CLUSTER:
+    case COMMAND_QUOTA_GRANT:
     case COMMAND_EVENT_ACK:
     case COMMAND_EVENT_DISCARD:
     case COMMAND_PACK_QUEUE_BUILD:
@@ -81,7 +84,6 @@ static enum command_scope classify(const struct command *command, struct key_pos
         return SCOPE_GROUP;
     case COMMAND_BUCKET_TAKE:
     case COMMAND_BUCKET_SETTLE:
-    case COMMAND_BUCKET_MARK:
     case COMMAND_BUCKET_FORGET:
     case COMMAND_IDENTITY_PUT:
     case COMMAND_DRIVE_REGISTER:
@@ -109,13 +111,21 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_BUCKET_OPEN:
     case COMMAND_BUCKET_CONFIG:
     case COMMAND_QUOTA_PUT:
+    case COMMAND_QUOTA_ROUND:
+    case COMMAND_INSTALL_DONE:
+    case COMMAND_INSTALL_ALL:
+    case COMMAND_DELETION_BEGIN:
+    case COMMAND_DELETION_COMMIT:
+    case COMMAND_DELETION_ABORT:
+    case COMMAND_TARGET_REMOVE_SWEPT:
     case COMMAND_TARGET_PUT:
-    case COMMAND_TARGET_REMOVE:
     case COMMAND_SPLIT_BEGIN:
     case COMMAND_SPLIT_COMMIT:
     case COMMAND_RANGE_HINT:
         return SCOPE_ROOT;
+    case COMMAND_BUCKET_MARK:
     case COMMAND_BUCKET_CLOSE:
+    case COMMAND_TARGET_REMOVE:
     case COMMAND_VOLUME_RETIRE:
     case COMMAND_VOLUME_REMOVE:
     case COMMAND_LEASE_CLOSED:

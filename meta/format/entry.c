@@ -456,6 +456,8 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_BUCKET_FORGET:
     case COMMAND_BUCKET_OPEN:
     case COMMAND_BUCKET_CLOSE:
+    case COMMAND_DELETION_BEGIN:
+    case COMMAND_DELETION_COMMIT:
         walk_bucket(codec, &command->bucket);
         return;
     case COMMAND_IDENTITY_PUT:
@@ -680,6 +682,27 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_TARGET_REMOVE:
         codec_text(codec, command->target.target.name, sizeof command->target.target.name);
         return;
+    case COMMAND_TARGET_REMOVE_SWEPT:
+        codec_text(codec, command->target.target.name, sizeof command->target.target.name);
+        codec_number(codec, &command->target.version, UINT64_MAX);
+        return;
+    case COMMAND_INSTALL_DONE:
+    case COMMAND_DELETION_ABORT:
+        codec_scope_version(codec, &command->scope);
+        return;
+    case COMMAND_INSTALL_ALL:
+    case COMMAND_QUOTA_ROUND:
+        codec_number(codec, &command->scope.scope, UINT64_MAX);
+        return;
+    case COMMAND_INSTALL_BUCKET:
+        codec_bucket_install(codec, &command->bucket_install);
+        return;
+    case COMMAND_INSTALL_CLUSTER:
+        codec_cluster_install(codec, &command->cluster_install, &command->memory);
+        return;
+    case COMMAND_QUOTA_GRANT:
+        codec_quota_grant(codec, &command->grant);
+        return;
     case COMMAND_EVENT_ACK:
         walk_ack(codec, command);
         return;
@@ -782,7 +805,7 @@ static void walk_result(struct codec *codec, struct result *result)
     codec_version(codec, ENTRY_VERSION);
     CODEC_NUMBER(codec, result->outcome, RESULT_SESSION_CLOSED);
     CODEC_NUMBER(codec, result->err, UINT8_MAX);
-    CODEC_NUMBER(codec, result->kind, RESULT_QUEUE_FULL);
+    CODEC_NUMBER(codec, result->kind, RESULT_NO_ALLOWANCE);
     switch (result->kind) {
     case RESULT_NOTHING:
         return;
@@ -812,6 +835,10 @@ static void walk_result(struct codec *codec, struct result *result)
         return;
     case RESULT_QUEUE_FULL:
         codec_text(codec, result->full_target, sizeof result->full_target);
+        return;
+    case RESULT_FROZEN:
+    case RESULT_NO_ALLOWANCE:
+        codec_blocked_write(codec, &result->blocked);
         return;
     case RESULT_LEASE:
         walk_result_lease(codec, &result->lease);

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "event_rows.h"
+#include "install_rows.h"
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/pack.h"
@@ -19,6 +20,7 @@
 #include "meta/rewrap.h"
 #include "rows.h"
 #include "split_rows.h"
+#include "usage_rows.h"
 
 enum {
     ENTRY_VERSION = 1,
@@ -145,6 +147,17 @@ enum command_type {
     COMMAND_VOLUME_REMOVE_SWEPT = 63,
     COMMAND_LEASES_REFUSE = 140,
     COMMAND_VOLUME_FORGET = 141, /* the counters of an origin without live blocks */
+    /* buckets of a split cluster (state_install.h); feature level 10 */
+    COMMAND_INSTALL_DONE = 57,
+    COMMAND_INSTALL_ALL = 58, /* a bounded step */
+    COMMAND_DELETION_BEGIN = 59,
+    COMMAND_DELETION_COMMIT = 60,
+    COMMAND_DELETION_ABORT = 128,
+    COMMAND_QUOTA_ROUND = 129,
+    COMMAND_TARGET_REMOVE_SWEPT = 130,
+    COMMAND_INSTALL_BUCKET = 131,
+    COMMAND_INSTALL_CLUSTER = 132,
+    COMMAND_QUOTA_GRANT = 133,
 };
 
 /* Feature level 8: any command with the origin of its event. It is decoded as that command:
@@ -333,6 +346,7 @@ struct command_free_done {
 struct command_target {
     struct event_target target; /* COMMAND_TARGET_REMOVE: only the name */
     struct slice sealed;
+    uint64_t version; /* COMMAND_TARGET_REMOVE_SWEPT: of the cluster's scope */
 };
 struct command_discard {
     uint64_t target_id;
@@ -388,6 +402,10 @@ struct command {
         struct event_ack ack; /* `positions` is owned after decoding */
         struct command_discard discard;
         struct event event;
+        struct scope_version scope;
+        struct bucket_install bucket_install;
+        struct cluster_install cluster_install; /* owns its targets after decoding */
+        struct quota_grant grant;
     };
     void *memory; /* arrays of a decoded command */
 };
@@ -418,6 +436,8 @@ enum result_kind {
     RESULT_VERSION = 6,         /* RESULT_STAMP of a bucket that has versions */
     RESULT_VERSION_DELETED = 7, /* RESULT_DELETED of such a bucket */
     RESULT_QUEUE_FULL = 8,      /* with ERR_BUSY: the target that has no room for the event */
+    RESULT_FROZEN = 9,          /* with ERR_BUSY: an attempt to delete the bucket is undecided */
+    RESULT_NO_ALLOWANCE = 10,   /* with ERR_BUSY: the range needs more of the bucket's quota */
 };
 struct result {
     enum result_outcome outcome;
@@ -430,6 +450,7 @@ struct result {
         struct bucket_row bucket; /* also with ERR_EXISTS */
         struct volume volume;
         struct lease lease;
+        struct blocked_write blocked;
         char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
     };
 };

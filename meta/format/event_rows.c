@@ -43,11 +43,23 @@ void codec_target_row(struct codec *codec, struct target_row *row)
     codec_text(codec, backlog->error, sizeof backlog->error);
 }
 
+static void walk_split_positions(struct codec *codec, struct target_row *row)
+{
+    bool are_zero = row->inherited_position == 0 && row->split_position == 0;
+    if (codec_reading(codec) ? codec->in.rest.bytes == 0 : are_zero)
+        return;
+    codec_number(codec, &row->inherited_position, UINT64_MAX);
+    codec_number(codec, &row->split_position, UINT64_MAX);
+    if (row->inherited_position == 0 && row->split_position == 0)
+        codec_fail(codec);
+}
+
 void target_row_encode(struct bytes *out, const struct target_row *row)
 {
     struct target_row copy = *row;
     struct codec codec = codec_writer(out);
     codec_target_row(&codec, &copy);
+    walk_split_positions(&codec, &copy);
 }
 
 enum err target_row_decode(struct slice value, struct target_row *out_row)
@@ -55,6 +67,7 @@ enum err target_row_decode(struct slice value, struct target_row *out_row)
     struct codec codec = codec_reader(value);
     *out_row = (struct target_row){0};
     codec_target_row(&codec, out_row);
+    walk_split_positions(&codec, out_row);
     return codec_finish(&codec, "event target row");
 }
 
@@ -177,6 +190,13 @@ void event_page_add(struct event_page *page, uint64_t position, struct slice val
     bytes_append(&page->memory, slice_of(frame, sizeof frame));
     bytes_append(&page->memory, value);
     page->count++;
+}
+
+void event_page_add_all(struct event_page *page, const struct event_page *other)
+{
+    struct slice memory = bytes_slice(&other->memory);
+    bytes_append(&page->memory, slice_first(memory, memory.bytes - other->count));
+    page->count += other->count;
 }
 
 enum err event_page_finish(struct event_page *page)

@@ -17,6 +17,9 @@ enum {
 struct target_row {
     struct event_target target;
     uint64_t last_position; /* of the newest event that was ever queued */
+    /* Stored only if one is not zero. */
+    uint64_t inherited_position; /* rows up to this one belong to the parent of the range */
+    uint64_t split_position;     /* events up to this one may have keys of later ranges */
 };
 struct target_config_row {
     uint64_t target_id;
@@ -27,7 +30,7 @@ struct target_config_row {
 void codec_event_target(struct codec *codec, struct event_target *target);
 /* The same in both directions, as for the functions of codec.h. */
 void codec_event_origin(struct codec *codec, struct event_origin *origin);
-/* The whole row. */
+/* The row without the positions of splits. */
 void codec_target_row(struct codec *codec, struct target_row *row);
 /* Everything but the position, which is in the key. */
 void codec_event(struct codec *codec, struct event *event);
@@ -44,6 +47,8 @@ enum err event_row_decode(struct slice value, struct event *out_event);
 struct event_page *event_page_new(uint32_t max);
 /* Copy an encoded event into the page. */
 void event_page_add(struct event_page *page, uint64_t position, struct slice value);
+/* Copy the events of a finished page. */
+void event_page_add_all(struct event_page *page, const struct event_page *other);
 /* Decode the events that were added; the page does not grow afterwards. */
 enum err event_page_finish(struct event_page *page);
 /* A finished page of at most `max` events. The reader allocates it, also when it fails. */

@@ -37,6 +37,7 @@ enum row_table {
     TABLE_RANGE = 0x1b,          /* which volume stores a re-encoded block (state_range.h) */
     TABLE_DIRECTORY = 0x20,      /* split_rows.h, as is the next */
     TABLE_DIRECTORY_HEAD = 0x21,
+    TABLE_PENDING_SCOPE = 0x22, /* install_rows.h */
     /* objects */
     TABLE_BUCKET = 0x40,
     TABLE_BUCKET_CONFIG = 0x41,
@@ -68,6 +69,7 @@ enum row_table {
     TABLE_REPACK_QUEUE = 0x5b,
     TABLE_SHARED_BLOCK = 0x5c, /* sharing.h, as is the next */
     TABLE_SHARED_MANIFEST = 0x5d,
+    TABLE_SCOPE = 0x5e, /* install_rows.h */
 };
 
 enum {

@@ -7,6 +7,7 @@
 #include "query_bucket.h"
 #include "query_cluster.h"
 #include "query_event.h"
+#include "query_install.h"
 #include "query_object.h"
 #include "query_pack.h"
 #include "query_references.h"
@@ -100,6 +101,13 @@ static const struct query_type *const types[] = {
     [151] = &blocks_locate_query,
     [152] = &stored_spans_query,
     [153] = &leases_in_state_query,
+
+    [125] = &scope_find_query,
+    [126] = &scope_version_query,
+    [127] = &pending_scopes_query,
+    [128] = &bucket_shares_query,
+    [129] = &quota_growth_query,
+    [130] = &target_row_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

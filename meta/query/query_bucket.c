@@ -227,13 +227,7 @@ static void walk_report(struct codec *codec, struct bucket_report *report)
 {
     codec_text(codec, report->name, sizeof report->name);
     CODEC_NUMBER(codec, report->state, BUCKET_USAGE_READY);
-    codec_number(codec, &report->usage.objects, UINT64_MAX);
-    codec_number(codec, &report->usage.object_bytes, UINT64_MAX);
-    codec_number(codec, &report->usage.noncurrent_versions, UINT64_MAX);
-    codec_number(codec, &report->usage.noncurrent_bytes, UINT64_MAX);
-    codec_number(codec, &report->usage.delete_markers, UINT64_MAX);
-    codec_number(codec, &report->usage.uploads, UINT64_MAX);
-    codec_number(codec, &report->usage.upload_bytes, UINT64_MAX);
+    codec_usage(codec, &report->usage);
     codec_quota(codec, &report->quota);
 }
 
@@ -263,6 +257,7 @@ static void bucket_usage_results(struct codec *codec, void *argument)
 
 const struct query_type bucket_usage_query = {
     .bytes = sizeof(struct bucket_usage_query),
+    .is_swept = true,
     .run = bucket_usage_run,
     .arguments = bucket_usage_arguments,
     .results = bucket_usage_results,
@@ -315,6 +310,7 @@ static void bucket_usage_list_release(void *argument)
 const struct query_type bucket_usage_list_query = {
     .bytes = sizeof(struct bucket_usage_list_query),
     .is_scan = true,
+    .is_swept = true,
     .run = bucket_usage_list_run,
     .arguments = bucket_usage_list_arguments,
     .results = bucket_usage_list_results,
@@ -342,7 +338,13 @@ const struct query_type usage_counted_query = {
 static enum err quota_check_run(struct lane *lane, struct state *state, void *argument)
 {
     struct quota_check_query *query = argument;
-    return state_quota_check(lane, state, &query->request);
+    return state_quota_check(lane, state, &query->request, &query->growth);
+}
+
+static struct key_position quota_check_position(const void *argument)
+{
+    const struct quota_check_query *query = argument;
+    return (struct key_position){query->request.bucket_id, query->request.key};
 }
 
 static void quota_check_arguments(struct codec *codec, void *argument)
@@ -357,6 +359,28 @@ static void quota_check_arguments(struct codec *codec, void *argument)
 
 const struct query_type quota_check_query = {
     .bytes = sizeof(struct quota_check_query),
+    .position = quota_check_position,
     .run = quota_check_run,
     .arguments = quota_check_arguments,
+};
+
+static enum err quota_growth_run(struct lane *lane, struct state *state, void *argument)
+{
+    enum err err = quota_check_run(lane, state, argument);
+    return err == ERR_LIMIT ? OK : err;
+}
+
+static void quota_growth_results(struct codec *codec, void *argument)
+{
+    struct quota_check_query *query = argument;
+    codec_number(codec, &query->growth.bytes, UINT64_MAX);
+    codec_number(codec, &query->growth.objects, UINT64_MAX);
+}
+
+const struct query_type quota_growth_query = {
+    .bytes = sizeof(struct quota_check_query),
+    .position = quota_check_position,
+    .run = quota_growth_run,
+    .arguments = quota_check_arguments,
+    .results = quota_growth_results,
 };

@@ -67,8 +67,10 @@ struct usage_counted_query {
 };
 extern const struct query_type usage_counted_query;
 
-/* meta_quota_check */
+/* state_quota_check. The first type returns its verdict, and the second only `growth`. */
 struct quota_check_query {
     struct quota_request request;
+
+    struct bucket_quota growth;
 };
-extern const struct query_type quota_check_query;
+extern const struct query_type quota_check_query, quota_growth_query;

@@ -74,9 +74,37 @@ static void target_list_release(void *argument)
 const struct query_type target_list_query = {
     .bytes = sizeof(struct target_list_query),
     .is_scan = true,
+    .is_group_local = true,
     .run = target_list_run,
     .results = target_list_results,
     .release = target_list_release,
+};
+
+static enum err target_row_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct target_row_query *query = argument;
+    return state_event_target_read(lane, state, query->target_id, &query->row);
+}
+
+static void target_row_arguments(struct codec *codec, void *argument)
+{
+    struct target_row_query *query = argument;
+    codec_number(codec, &query->target_id, UINT64_MAX);
+}
+
+static void target_row_results(struct codec *codec, void *argument)
+{
+    struct target_row_query *query = argument;
+    codec_target_row(codec, &query->row);
+    codec_number(codec, &query->row.split_position, UINT64_MAX);
+}
+
+const struct query_type target_row_query = {
+    .bytes = sizeof(struct target_row_query),
+    .is_group_local = true,
+    .run = target_row_run,
+    .arguments = target_row_arguments,
+    .results = target_row_results,
 };
 
 static enum err target_buckets_run(struct lane *lane, struct state *state, void *argument)
@@ -152,6 +180,7 @@ static void event_queue_release(void *argument)
 const struct query_type event_queue_query = {
     .bytes = sizeof(struct event_queue_query),
     .is_scan = true,
+    .is_group_local = true,
     .run = event_queue_run,
     .arguments = event_queue_arguments,
     .results = event_queue_results,
@@ -188,6 +217,7 @@ static void event_feed_release(void *argument)
 
 const struct query_type event_feed_query = {
     .bytes = sizeof(struct event_feed_query),
+    .is_group_local = true,
     .run = event_feed_run,
     .arguments = event_feed_arguments,
     .results = event_feed_results,

@@ -12,11 +12,19 @@ struct target_find_query {
 };
 extern const struct query_type target_find_query;
 
-/* All targets, in the order of their ids. */
+/* All targets with the group's backlogs, in the order of their ids. */
 struct target_list_query {
     struct event_target_list *list;
 };
 extern const struct query_type target_list_query;
+
+/* A group's row of one target. */
+struct target_row_query {
+    uint64_t target_id;
+
+    struct target_row row;
+};
+extern const struct query_type target_row_query;
 
 /* Those with a rule for the target, among a bounded number of buckets after `after`. */
 struct target_buckets_query {
@@ -28,7 +36,7 @@ struct target_buckets_query {
 };
 extern const struct query_type target_buckets_query;
 
-/* meta_event_queue_read */
+/* The oldest events of the group's queue. */
 struct event_queue_query {
     uint64_t target_id;
     uint32_t max;
@@ -37,7 +45,7 @@ struct event_queue_query {
 };
 extern const struct query_type event_queue_query;
 
-/* meta_event_feed_read */
+/* event_feed_read */
 struct event_feed_query {
     struct event_cursor cursor; /* also a result */
 

@@ -1,10 +1,19 @@
 /* See event_feed.h. */
 #include "event_feed.h"
 
-void event_feed_init(struct event_feed *feed, uint64_t applied)
+static void start_recording(struct event_feed *feed)
 {
-    *feed =
-        (struct event_feed){.mutex = PTHREAD_MUTEX_INITIALIZER, .floor = applied, .last = applied};
+    if (feed->ring == NULL)
+        feed->ring = mem_alloc_array(EVENT_FEED_MAX, sizeof *feed->ring);
+    feed->wanted = EVENT_FEED_MAX;
+}
+
+void event_feed_init(struct event_feed *feed, uint64_t first, uint64_t applied)
+{
+    *feed = (struct event_feed){
+        .mutex = PTHREAD_MUTEX_INITIALIZER, .first = first, .floor = applied, .last = applied};
+    if (first != 0 && applied == first)
+        start_recording(feed);
 }
 
 void event_feed_deinit(struct event_feed *feed)
@@ -55,11 +64,11 @@ enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
 {
     AUTO(event_page) page = event_page_new(EVENT_PAGE_MAX);
     pthread_mutex_lock(&feed->mutex);
-    if (feed->ring == NULL)
-        feed->ring = mem_alloc_array(EVENT_FEED_MAX, sizeof *feed->ring);
-    feed->wanted = EVENT_FEED_MAX;
+    start_recording(feed);
     if (!cursor->is_open)
         *cursor = (struct event_cursor){.is_open = true, .index = feed->last};
+    if (cursor->index < feed->first)
+        cursor->index = feed->first;
     *out_lost = cursor->index < feed->floor;
     if (*out_lost)
         cursor->index = feed->floor;

@@ -1,4 +1,4 @@
-/* The events of recent entries, for clients that watch a bucket (meta_event_feed_read).
+/* The events of recent entries, for clients that watch a bucket (meta_event_watch_read).
  *
  * The feed is in memory only and affects no verdict. Its positions are log indexes, which mean the
  * same on every replica. It records only the EVENT_FEED_MAX events that follow the latest read, so
@@ -12,6 +12,7 @@ enum { EVENT_FEED_MAX = 8192 };
 
 struct event_feed {
     pthread_mutex_t mutex;
+    uint64_t first;       /* the Split that created the group; 0 in the root */
     uint64_t floor, last; /* the ring has all events of the entries in (floor, last] */
     uint32_t wanted;      /* events still to be recorded unless another read comes */
     uint64_t count;       /* of all recorded events; event n is at n % EVENT_FEED_MAX */
@@ -21,13 +22,14 @@ struct event_feed {
     } * ring; /* NULL until the first read */
 };
 
-/* `applied` is the index of the last entry in the store. */
-void event_feed_init(struct event_feed *feed, uint64_t applied);
+/* `applied` is the index of the last entry in the store. A group that is new records at once,
+ * because the readers of its parent need a moment to find it. */
+void event_feed_init(struct event_feed *feed, uint64_t first, uint64_t applied);
 /* Accepts a zeroed feed. */
 void event_feed_deinit(struct event_feed *feed);
 /* After the event's entry is in the store, and before anybody is told of it. */
 void event_feed_note(struct event_feed *feed, const struct event *event);
-/* See meta_event_feed_read. */
+/* See meta_event_watch_read. */
 enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
                          struct event_page **out_page, bool *out_lost);
 

@@ -12,7 +12,6 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_HOLDS:
     case TABLE_PACK_BUILD:
     case TABLE_EVENT_TARGET:
-    case TABLE_EVENT:
         return FATE_BOTH;
     case TABLE_CURRENT:
     case TABLE_HISTORY:
@@ -37,12 +36,14 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_BUCKET:
     case TABLE_BUCKET_CONFIG:
     case TABLE_BUCKET_USAGE:
+    case TABLE_SCOPE:
         return FATE_BUCKET;
     case TABLE_SESSION:
     case TABLE_RESULT:
     case TABLE_FREE:
     case TABLE_JOB:
     case TABLE_HELD:
+    case TABLE_EVENT:
         return FATE_PARENT;
     case TABLE_BUCKET_NAME:
     case TABLE_IDENTITY:
@@ -55,6 +56,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_SETTING:
     case TABLE_VOLUME_REMOVED:
     case TABLE_RANGE:
+    case TABLE_PENDING_SCOPE:
     case TABLE_DIRECTORY:
     case TABLE_DIRECTORY_HEAD:
     case TABLE_EVENT_CONFIG:

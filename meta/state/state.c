@@ -9,6 +9,7 @@
 #include "session.h"
 #include "state_backup.h"
 #include "state_events.h"
+#include "state_install.h"
 #include "state_pack.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
@@ -105,9 +106,9 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
     TRY(load_applied(lane, state));
     atomic_store(&state->catalog_index, state->applied.index);
     volume_feed_init(&state->volume_feed, state->applied.index);
-    event_feed_init(&state->event_feed, state->applied.index);
     TRY(load_membership(lane, state));
     TRY(load_bounds(lane, state));
+    event_feed_init(&state->event_feed, state_bounds(state)->first_index, state->applied.index);
     TRY(load_config_kinds(lane, state));
     bool any_quota = false;
     TRY(state_usage_find_any_quota(lane, state, &any_quota));
@@ -414,6 +415,26 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_event_discard(change, &command->discard, result);
     case COMMAND_EVENT_ACCESS:
         return apply_event_access(change, &command->event);
+    case COMMAND_TARGET_REMOVE_SWEPT:
+        return apply_target_remove_swept(change, &command->target);
+    case COMMAND_INSTALL_BUCKET:
+        return apply_install_bucket(change, &command->bucket_install);
+    case COMMAND_INSTALL_CLUSTER:
+        return apply_install_cluster(change, &command->cluster_install);
+    case COMMAND_INSTALL_DONE:
+        return apply_install_done(change, &command->scope);
+    case COMMAND_INSTALL_ALL:
+        return apply_install_all(change, command->scope.scope, result);
+    case COMMAND_DELETION_BEGIN:
+        return apply_deletion_begin(change, &command->bucket, result);
+    case COMMAND_DELETION_COMMIT:
+        return apply_deletion_commit(change, &command->bucket);
+    case COMMAND_DELETION_ABORT:
+        return apply_deletion_abort(change, &command->scope);
+    case COMMAND_QUOTA_ROUND:
+        return apply_quota_round(change, command->scope.scope);
+    case COMMAND_QUOTA_GRANT:
+        return apply_quota_grant(change, &command->grant);
     case COMMAND_QUOTA_PUT:
         return apply_quota_put(change, &command->quota);
     }
@@ -429,11 +450,13 @@ static enum err judge(struct change *change, const struct command *command, stru
     enum err err = apply_verdict(change, command, result);
     TRY(change->broken);
     if (err == OK)
-        err = usage_commit(change);
+        err = usage_commit(change, result);
     if (err == ERR_QUOTA)
         result->kind = RESULT_NOTHING;
     if (err == OK)
         err = events_commit(change, command, result);
+    if (err == OK)
+        err = scopes_commit(change, command, result);
     TRY(change->broken);
     result->err = err;
     if (err != OK)
@@ -527,6 +550,7 @@ static enum err apply_incarnation(struct state *state, struct change *change,
                                   const struct command_recovered *command, struct bytes *out_result)
 {
     TRY(apply_recovered(change, command));
+    TRY(scopes_note_recovered(change));
     TRY(change_commit(state, change));
     result_encode(out_result, &(struct result){.outcome = RESULT_APPLIED});
     return OK;

@@ -7,13 +7,17 @@
  * Any step may be repeated, and anyone may go on from where another stopped. Two deleters may
  * interleave: MARK counts attempts, only the last one may bring the bucket back to life, and a
  * CLOSE that found objects refuses the CLOSE of earlier attempts. So a closed bucket never stays
- * live. What was set for the bucket goes with CLOSE. */
+ * live. What was set for the bucket goes with CLOSE.
+ *
+ * A root that has split deletes buckets by another protocol: state_install.h. */
+#include "state_bucket.h"
+
 #include "apply.h"
 #include "state_events.h"
+#include "state_split.h"
 #include "state_usage.h"
 
-/* ERR_NOT_FOUND. */
-static enum err name_read(struct change *change, struct slice name, struct bucket_row *out_row)
+enum err bucket_name_read(struct change *change, struct slice name, struct bucket_row *out_row)
 {
     struct row_key key = row_key_bytes(TABLE_BUCKET_NAME, name);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -39,7 +43,7 @@ enum err apply_bucket_take(struct change *change, const struct command_bucket *c
     if (command->name.bytes == 0)
         return FAIL(ERR_INVALID, "bucket without a name");
     result->kind = RESULT_BUCKET;
-    enum err err = name_read(change, command->name, &result->bucket);
+    enum err err = bucket_name_read(change, command->name, &result->bucket);
     if (err == OK)
         return FAIL(ERR_EXISTS, "bucket name is taken");
     if (err != ERR_NOT_FOUND)
@@ -62,7 +66,7 @@ enum err apply_bucket_take(struct change *change, const struct command_bucket *c
 enum err apply_bucket_settle(struct change *change, const struct command_bucket *command)
 {
     struct bucket_row row;
-    enum err err = name_read(change, command->name, &row);
+    enum err err = bucket_name_read(change, command->name, &row);
     if (err == ERR_NOT_FOUND || (err == OK && row.bucket.id != command->id))
         return OK;
     TRY(err);
@@ -79,7 +83,7 @@ enum err apply_bucket_mark(struct change *change, const struct command_bucket *c
                            struct result *result)
 {
     struct bucket_row row;
-    TRY(name_read(change, command->name, &row));
+    TRY(bucket_name_read(change, command->name, &row));
     if (row.state == BUCKET_CREATING)
         return FAIL(ERR_NOT_FOUND, "bucket is being created");
     row.state = BUCKET_DELETING;
@@ -94,7 +98,7 @@ enum err apply_bucket_mark(struct change *change, const struct command_bucket *c
 enum err apply_bucket_forget(struct change *change, const struct command_bucket *command)
 {
     struct bucket_row row;
-    enum err err = name_read(change, command->name, &row);
+    enum err err = bucket_name_read(change, command->name, &row);
     if (err == ERR_NOT_FOUND || (err == OK && row.bucket.id != command->id))
         return OK;
     TRY(err);
@@ -213,6 +217,11 @@ static enum err check_lock(struct change *change, const struct command_config *c
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+void bucket_open(struct change *change, uint64_t bucket_id)
+{
+    open_write(change, bucket_id, &(struct bucket_open_row){.open = true});
+}
+
 enum err apply_bucket_open(struct change *change, const struct command_bucket *command)
 {
     struct bucket_open_row row;
@@ -221,15 +230,35 @@ enum err apply_bucket_open(struct change *change, const struct command_bucket *c
         return FAIL(ERR_NOT_FOUND, "bucket is already closed");
     if (err != ERR_NOT_FOUND)
         return err;
-    open_write(change, command->id, &(struct bucket_open_row){.open = true});
+    bucket_open(change, command->id);
     return usage_bucket_opened(change, command->id);
 }
 
-static enum err bucket_is_empty(struct change *change, uint64_t bucket_id, bool *out_empty)
+/* Foreign rows lie before or after all others, so the first row from the start decides. */
+static bool owns_row(struct change *change, enum row_table table, uint64_t bucket_id)
 {
-    struct row_key current = row_key_1(TABLE_CURRENT, bucket_id);
-    struct row_key history = row_key_1(TABLE_HISTORY, bucket_id);
-    *out_empty = change_empty(change, &current) && change_empty(change, &history);
+    struct key_position start = key_bound_position(&change->bounds->range.start);
+    struct row_key prefix = row_key_1(table, bucket_id);
+    struct change_scan scan;
+    change_scan_init(&scan, change, &prefix);
+    if (start.bucket_id == bucket_id) {
+        struct row_key before = row_key_name_prefix(table, bucket_id, start.key);
+        change_scan_after(&scan, &before);
+    }
+    struct slice key;
+    uint64_t stamp = 0;
+    uint64_t *suffix = table == TABLE_CURRENT ? NULL : &stamp;
+    bool owns = change_scan_next(&scan) &&
+                change_check(change, row_key_read_name(scan.key, table, &key, suffix)) == OK &&
+                change_owns(change, bucket_id, key);
+    change_scan_deinit(&scan);
+    return owns;
+}
+
+enum err bucket_is_empty(struct change *change, uint64_t bucket_id, bool *out_empty)
+{
+    *out_empty =
+        !owns_row(change, TABLE_CURRENT, bucket_id) && !owns_row(change, TABLE_HISTORY, bucket_id);
     return change->broken;
 }
 
@@ -240,6 +269,17 @@ static void config_delete_all(struct change *change, uint64_t bucket_id)
         if (change_has(change, &key) == OK)
             change_delete(change, &key);
     }
+}
+
+enum err bucket_close(struct change *change, uint64_t bucket_id)
+{
+    open_write(change, bucket_id, &(struct bucket_open_row){.open = false});
+    config_delete_all(change, bucket_id);
+    TRY(usage_bucket_closed(change, bucket_id));
+    struct row_key uploads = row_key_1(TABLE_UPLOAD, bucket_id);
+    if (!change_empty(change, &uploads))
+        TRY(job_add(change, &(struct job_row){.kind = JOB_UPLOADS, .id = bucket_id}));
+    return change->broken;
 }
 
 enum err apply_bucket_close(struct change *change, const struct command_bucket *command)
@@ -258,36 +298,40 @@ enum err apply_bucket_close(struct change *change, const struct command_bucket *
         change->keep = true;
         return FAIL(ERR_NOT_EMPTY, "bucket has objects");
     }
-    open_write(change, command->id, &(struct bucket_open_row){.open = false});
     TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
-    config_delete_all(change, command->id);
-    TRY(usage_bucket_closed(change, command->id));
-    struct row_key uploads = row_key_1(TABLE_UPLOAD, command->id);
-    if (!change_empty(change, &uploads))
-        TRY(job_add(change, &(struct job_row){.kind = JOB_UPLOADS, .id = command->id}));
-    return change->broken;
+    return bucket_close(change, command->id);
 }
 
-enum err apply_bucket_config(struct change *change, const struct command_config *command)
+enum err bucket_check_versioning(struct slice value)
 {
-    TRY(bucket_check_open(change, command->bucket_id));
-    struct row_key key = row_key_bucket_config(command->bucket_id, command->kind);
-    if (command->kind == BUCKET_CONFIG_VERSIONING) {
-        if (command->value.bytes != 1 || command->value.data[0] == 0 ||
-            command->value.data[0] > VERSIONING_SUSPENDED)
-            return FAIL(ERR_INVALID, "invalid bucket versioning state");
-    }
-    TRY(check_lock(change, command));
-    if (command->kind == BUCKET_CONFIG_NOTIFICATION)
-        TRY(events_replace_rules(change, command->bucket_id, command->value));
-    *open_slot(change, command->bucket_id) = 0;
-    if (command->value.bytes > 0) {
-        atomic_fetch_or(&change->open_buckets->config_kinds, 1u << command->kind);
-        CHANGE_WRITE(change, &key, bytes_row, command->value);
+    if (value.bytes != 1 || value.data[0] == 0 || value.data[0] > VERSIONING_SUSPENDED)
+        return FAIL(ERR_INVALID, "invalid bucket versioning state");
+    return OK;
+}
+
+enum err bucket_config_write(struct change *change, uint64_t bucket_id,
+                             enum bucket_config_kind kind, struct slice value)
+{
+    struct row_key key = row_key_bucket_config(bucket_id, kind);
+    *open_slot(change, bucket_id) = 0;
+    if (value.bytes > 0) {
+        atomic_fetch_or(&change->open_buckets->config_kinds, 1u << kind);
+        CHANGE_WRITE(change, &key, bytes_row, value);
         return OK;
     }
     enum err err = change_has(change, &key);
     if (err == OK)
         change_delete(change, &key);
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+enum err apply_bucket_config(struct change *change, const struct command_config *command)
+{
+    TRY(bucket_check_open(change, command->bucket_id));
+    if (command->kind == BUCKET_CONFIG_VERSIONING)
+        TRY(bucket_check_versioning(command->value));
+    TRY(check_lock(change, command));
+    if (command->kind == BUCKET_CONFIG_NOTIFICATION)
+        TRY(events_replace_rules(change, command->bucket_id, command->value));
+    return bucket_config_write(change, command->bucket_id, command->kind, command->value);
 }

@@ -5,6 +5,7 @@
 #include "apply.h"
 #include "split_tables.h"
 #include "state_backup.h"
+#include "state_events.h"
 #include "state_split.h"
 
 /* One version or job more may come on top of the writes. */
@@ -110,7 +111,8 @@ static enum err clean_row(struct step *step, enum row_table table)
     case FATE_BUCKET:
         return clean_bucket(step);
     case FATE_PARENT:
-        return clean_inherited(step, table);
+        return table == TABLE_EVENT ? events_drop_inherited(step->change, step->scan.key)
+                                    : clean_inherited(step, table);
     case FATE_ROOT:
         if (!is_group_setting(step->scan.key))
             change_delete_at(step->change, step->scan.key);

@@ -4,6 +4,7 @@
 #include "read.h"
 #include "state_recovery.h"
 #include "state_split.h"
+#include "state_usage.h"
 
 #include <inttypes.h>
 
@@ -63,6 +64,7 @@ enum err apply_split_begin(struct change *change, const struct command_split *co
         return FAIL(ERR_BUSY, "group=%" PRIu64 " is splitting", command->parent);
     if (head.count == META_RANGES_MAX)
         return FAIL(ERR_LIMIT, "too many key ranges count=%u", head.count);
+    TRY(usage_check_counted(change));
     /* A recovery may have lost splits, whose ids must not be issued again (I35). */
     uint64_t epoch_first = change->applied.stamp >> EPOCH_STAMP_BITS << EPOCH_ID_BITS;
     head.last_group = (head.last_group > epoch_first ? head.last_group : epoch_first) + 1;

@@ -4,6 +4,7 @@
 #include "apply.h"
 #include "meta/event_envelope.h"
 #include "read.h"
+#include "state_split.h"
 
 #include <assert.h>
 
@@ -47,6 +48,8 @@ static enum event_type refine_type(enum event_type noted, enum event_type reques
     bool is_upload = requested == EVENT_CREATED_POST || requested == EVENT_CREATED_COPY;
     if (noted == EVENT_CREATED_PUT && is_upload)
         return requested;
+    if (noted == EVENT_CREATED_MULTIPART && requested == EVENT_CREATED_COPY)
+        return requested; /* a copy between key ranges that keeps the parts of its source */
     return noted == EVENT_TAGGING_DELETE && requested == EVENT_TAGGING_PUT ? requested : noted;
 }
 
@@ -78,13 +81,17 @@ static enum err append_for_rule(struct change *change, const struct event_rules 
                                 const struct event_rule *rule, struct result *result)
 {
     struct target_row row;
-    /* A target that a rule names cannot be removed, so a missing one is damage. */
-    TRY(change_check(change, event_target_read(change, rule->target_id, &row)));
+    /* A target that a rule names cannot be removed, so a missing one is damage. But another range
+     * can learn of the target's removal before that of the rule. */
+    enum err err = event_target_read(change, rule->target_id, &row);
+    if (err == ERR_NOT_FOUND && change->bounds->range.group != META_ROOT_GROUP)
+        return OK;
+    TRY(change_check(change, err));
     struct event event = change->event;
     event.origin.bucket = rules->bucket; /* a command need not have an origin */
     event.owner = rules->owner;
     event.rule_id = rule->id;
-    enum err err = append(change, &row, rule, &event);
+    err = append(change, &row, rule, &event);
     if (err != OK) {
         result->kind = RESULT_QUEUE_FULL;
         memcpy(result->full_target, row.target.name, sizeof result->full_target);
@@ -130,14 +137,24 @@ static void remove_event(struct change *change, struct event_backlog *backlog, s
     change_delete_at(change, key);
 }
 
+/* Scan the events that this range has queued itself. */
+static void scan_queue(struct change_scan *scan, struct change *change,
+                       const struct target_row *row)
+{
+    struct row_key prefix = row_key_1(TABLE_EVENT, row->target.id);
+    struct row_key inherited = row_key_2(TABLE_EVENT, row->target.id, row->inherited_position);
+    change_scan_init(scan, change, &prefix);
+    if (row->inherited_position > 0)
+        change_scan_after(scan, &inherited);
+}
+
 /* Write the row of a target whose queue has become shorter. */
 static enum err finish_removal(struct change *change, struct target_row *row)
 {
     struct event oldest = {.time_ms = 0};
     if (row->target.backlog.events > 0) {
-        struct row_key prefix = row_key_1(TABLE_EVENT, row->target.id);
         struct change_scan scan;
-        change_scan_init(&scan, change, &prefix);
+        scan_queue(&scan, change, row);
         enum err err = change_scan_next(&scan) ? event_row_decode(scan.value, &oldest)
                                                : FAIL(ERR_CORRUPT, "a counted event is missing");
         change_scan_deinit(&scan);
@@ -172,7 +189,7 @@ enum err apply_event_ack(struct change *change, const struct event_ack *ack)
         struct row_key key = row_key_2(TABLE_EVENT, ack->target_id, ack->positions[i]);
         AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
         enum err err = change_get(change, &key, &value);
-        if (err == ERR_NOT_FOUND)
+        if (err == ERR_NOT_FOUND || ack->positions[i] <= row.inherited_position)
             continue; /* another leader delivered it too, or it was discarded */
         TRY(err);
         remove_event(change, &row.target.backlog, row_key_slice(&key), value.bytes);
@@ -187,11 +204,10 @@ enum err apply_event_discard(struct change *change, const struct command_discard
 {
     struct target_row row;
     TRY(event_target_read(change, command->target_id, &row));
-    struct row_key prefix = row_key_1(TABLE_EVENT, command->target_id);
     struct row_key last = row_key_2(TABLE_EVENT, command->target_id, command->through);
     struct change_scan scan;
     uint64_t count = 0;
-    change_scan_init(&scan, change, &prefix);
+    scan_queue(&scan, change, &row);
     while (count < EVENTS_DISCARDED_PER_ENTRY && change_scan_next(&scan) &&
            slice_compare(scan.key, row_key_slice(&last)) <= 0) {
         remove_event(change, &row.target.backlog, scan.key, scan.value.bytes);
@@ -214,7 +230,12 @@ enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t
     AUTO(event_page) page = event_page_new(max);
     struct row_key prefix = row_key_1(TABLE_EVENT, target_id);
     AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
-    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    struct target_row row = {.inherited_position = 0};
+    enum err err = state_event_target_read(lane, state, target_id, &row);
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
+    struct row_key first = row_key_2(TABLE_EVENT, target_id, row.inherited_position + 1);
+    kv_iterator_seek(iterator, row_key_slice(&first));
     for (; kv_iterator_valid(iterator) && page->count < max; kv_iterator_next(iterator)) {
         uint64_t target_and_position[2];
         TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_EVENT, 2, target_and_position));

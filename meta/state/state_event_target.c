@@ -191,11 +191,18 @@ enum err state_event_target_find(struct lane *lane, struct state *state, struct 
     return target_row_decode(kv_iterator_value(targets), out_row);
 }
 
-enum err state_event_target_list(struct lane *lane, struct state *state,
-                                 struct event_target_list *out_list)
+enum err state_event_target_read(struct lane *lane, struct state *state, uint64_t target_id,
+                                 struct target_row *out_row)
+{
+    struct row_key key = row_key_1(TABLE_EVENT_TARGET, target_id);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    TRY(read_row(lane, state, &key, &value));
+    return target_row_decode(bytes_slice(&value), out_row);
+}
+
+enum err event_targets_collect(struct kv_iterator *iterator, struct event_target_list *out_list)
 {
     struct row_key prefix = row_key_table(TABLE_EVENT_TARGET);
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
     out_list->count = 0;
     kv_iterator_seek(iterator, row_key_slice(&prefix));
     for (; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
@@ -206,6 +213,14 @@ enum err state_event_target_list(struct lane *lane, struct state *state,
         out_list->targets[out_list->count++] = row.target;
     }
     return kv_iterator_error(iterator);
+}
+
+enum err state_event_target_list(struct lane *lane, struct state *state,
+                                 struct event_target_list *out_list)
+{
+    struct row_key prefix = row_key_table(TABLE_EVENT_TARGET);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    return event_targets_collect(iterator, out_list);
 }
 
 enum err state_event_filter_buckets(struct lane *lane, struct state *state, uint64_t target_id,

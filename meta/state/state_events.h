@@ -2,7 +2,10 @@
  *
  * A command changes at most one version, and reports it with event_note. Once the command has
  * succeeded, events_commit matches the note against the rules that the bucket has at that point of
- * the log, so no gateway needs to know them. */
+ * the log, so no gateway needs to know them.
+ *
+ * Each key range has its own queue for each target. At a split the queued events stay with the
+ * parent, and the child ignores its copies until the cleanup has dropped them. */
 #pragma once
 #include "change.h"
 #include "entry.h"
@@ -32,6 +35,18 @@ enum err apply_event_discard(struct change *change, const struct command_discard
 enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t target_id,
                                 uint32_t max, struct event_page **out_page);
 
+/* --- state_event_split.c --- */
+
+/* The two sides of a split. */
+enum err events_split_parent(struct change *change);
+enum err events_split_child(struct change *change);
+/* For the cleanup: delete the event row with this key if it is the parent's. */
+enum err events_drop_inherited(struct change *change, struct slice key);
+/* Make these the targets of a range; their queues stay. ERR_WOULD_BLOCK: keep the writes, and
+ * repeat the command. */
+enum err events_install_targets(struct change *change, const struct event_target *targets,
+                                uint32_t count);
+
 /* --- state_event_target.c --- */
 
 /* ERR_NOT_FOUND. */
@@ -49,9 +64,14 @@ enum err events_replace_rules(struct change *change, uint64_t bucket_id, struct 
 enum err apply_target_put(struct change *change, const struct command_target *command);
 enum err apply_target_remove(struct change *change, const struct command_target *command);
 
-/* Replaces the contents of *out_sealed. ERR_NOT_FOUND. Needs a lane, as do the next two. */
+/* Replaces the contents of *out_sealed. ERR_NOT_FOUND. Needs a lane, as do the scans below. */
 enum err state_event_target_find(struct lane *lane, struct state *state, struct slice name,
                                  struct target_row *out_row, struct bytes *out_sealed);
+/* The group's row of a target. ERR_NOT_FOUND. */
+enum err state_event_target_read(struct lane *lane, struct state *state, uint64_t target_id,
+                                 struct target_row *out_row);
+/* The targets that an iterator over TABLE_EVENT_TARGET sees. */
+enum err event_targets_collect(struct kv_iterator *iterator, struct event_target_list *out_list);
 /* In the order of ids. */
 enum err state_event_target_list(struct lane *lane, struct state *state,
                                  struct event_target_list *out_list);

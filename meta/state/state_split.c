@@ -5,6 +5,8 @@
 #include "command_scope.h"
 #include "raft/raft.h"
 #include "state_backup.h"
+#include "state_events.h"
+#include "state_usage.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -81,7 +83,7 @@ static enum err split_parent_rows(struct change *change, const struct command_sp
     bounds.splitting = command->child;
     bounds.is_cleaning = true;
     bounds_write(change, &bounds);
-    return OK;
+    return events_split_parent(change);
 }
 
 static enum err delete_table(struct change *change, enum row_table table)
@@ -109,6 +111,8 @@ enum err split_child_rows(struct change *change, const struct command_split *com
     TRY(delete_table(change, TABLE_SESSION));
     TRY(delete_table(change, TABLE_RESULT));
     bounds_write(change, &bounds);
+    TRY(usage_split_child(change, command->at));
+    TRY(events_split_child(change));
     return backup_disown_held(change);
 }
 

@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "base/log.h"
+#include "state_split.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -15,7 +16,7 @@ static void adjust(uint64_t *counter, enum usage_effect effect, uint64_t amount)
 {
     if (effect == USAGE_ADD) {
         *counter += amount;
-    } else if (amount <= *counter) {
+    } else if (amount <= *counter || effect == USAGE_REMOVE_WRAPPING) {
         *counter -= amount;
     } else {
         log_error("state: a bucket's usage counter is too low; report this as a bug value=%" PRIu64
@@ -23,6 +24,13 @@ static void adjust(uint64_t *counter, enum usage_effect effect, uint64_t amount)
                   *counter, amount);
         *counter = 0;
     }
+}
+
+enum usage_effect usage_effect_in(const struct key_range *range, uint64_t bucket_id,
+                                  enum usage_effect effect)
+{
+    bool wraps = effect == USAGE_REMOVE && !key_range_covers_scope(range, bucket_id);
+    return wraps ? USAGE_REMOVE_WRAPPING : effect;
 }
 
 void usage_apply_version(struct bucket_usage *usage, enum row_table table, enum usage_effect effect,
@@ -72,15 +80,14 @@ uint64_t usage_sum_parts(struct change *change, uint64_t upload_id, uint32_t *ro
 
 /* --- the reports of one entry --- */
 
-/* ERR_NOT_FOUND: the count has not reached the bucket. */
-static enum err read_usage(struct change *change, uint64_t bucket_id, struct usage_row *out_row)
+enum err usage_read(struct change *change, uint64_t bucket_id, struct usage_row *out_row)
 {
     struct row_key key = row_key_1(TABLE_BUCKET_USAGE, bucket_id);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     return CHANGE_READ(change, &key, usage_row, &value, out_row);
 }
 
-static void write_usage(struct change *change, uint64_t bucket_id, const struct usage_row *row)
+void usage_write(struct change *change, uint64_t bucket_id, const struct usage_row *row)
 {
     struct row_key key = row_key_1(TABLE_BUCKET_USAGE, bucket_id);
     CHANGE_WRITE(change, &key, usage_row, row);
@@ -93,7 +100,7 @@ static struct bucket_usage *counters_of(struct change *change, uint64_t bucket_i
     struct change_usage *pending = &change->usage;
     if (pending->bucket_id == 0) {
         pending->bucket_id = bucket_id;
-        pending->has_row = read_usage(change, bucket_id, &pending->row) == OK;
+        pending->has_row = usage_read(change, bucket_id, &pending->row) == OK;
         pending->before = pending->row.usage;
     }
     assert(pending->bucket_id == bucket_id); /* no command writes to two buckets */
@@ -109,6 +116,7 @@ void usage_note_version(struct change *change, uint64_t bucket_id, const struct 
                         enum usage_effect effect, const struct version_row *row)
 {
     struct bucket_usage *usage = counters_of(change, bucket_id, key);
+    effect = usage_effect_in(&change->bounds->range, bucket_id, effect);
     if (usage != NULL)
         usage_apply_version(usage, (enum row_table)key->data[0], effect, row);
 }
@@ -120,6 +128,7 @@ void usage_note_upload(struct change *change, uint64_t bucket_id, const struct r
     struct bucket_usage *usage = counters_of(change, bucket_id, key);
     if (usage == NULL)
         return;
+    effect = usage_effect_in(&change->bounds->range, bucket_id, effect);
     adjust(&usage->uploads, effect, uploads);
     adjust(&usage->upload_bytes, effect, bytes);
 }
@@ -133,15 +142,18 @@ void usage_note_upload_end(struct change *change, uint64_t bucket_id, const stru
                           usage_sum_parts(change, upload_id, &rows));
 }
 
-enum err usage_commit(struct change *change)
+enum err usage_commit(struct change *change, struct result *result)
 {
-    const struct change_usage *pending = &change->usage;
+    struct change_usage *pending = &change->usage;
     if (!pending->has_row ||
         memcmp(&pending->before, &pending->row.usage, sizeof pending->before) == 0)
         return OK;
-    if (quota_refuses(&pending->row.quota, &pending->before, &pending->row.usage))
+    TRY(usage_check_frozen(pending, result));
+    if (!key_range_covers_scope(&change->bounds->range, pending->bucket_id))
+        TRY(usage_spend_allowance(pending, result));
+    else if (quota_refuses(&pending->row.quota, &pending->before, &pending->row.usage))
         return FAIL(ERR_QUOTA, "quota exceeded bucket=%" PRIu64, pending->bucket_id);
-    write_usage(change, pending->bucket_id, &pending->row);
+    usage_write(change, pending->bucket_id, &pending->row);
     return OK;
 }
 
@@ -151,7 +163,7 @@ enum err usage_bucket_opened(struct change *change, uint64_t bucket_id)
 {
     struct row_key count_key = row_key_table(TABLE_BUCKET_USAGE);
     if (change_has(change, &count_key) == OK)
-        write_usage(change, bucket_id, &(struct usage_row){.counting = false});
+        usage_write(change, bucket_id, &(struct usage_row){.counting = false});
     return change->broken;
 }
 
@@ -169,7 +181,7 @@ enum err apply_quota_put(struct change *change, const struct quota_change *comma
 {
     TRY(bucket_check_open(change, command->bucket_id));
     struct usage_row row;
-    enum err err = read_usage(change, command->bucket_id, &row);
+    enum err err = usage_read(change, command->bucket_id, &row);
     if (err == ERR_NOT_FOUND || (err == OK && row.counting))
         return FAIL(ERR_PRECONDITION, "not counted yet bucket=%" PRIu64, command->bucket_id);
     TRY(err);
@@ -178,6 +190,6 @@ enum err apply_quota_put(struct change *change, const struct quota_change *comma
     if (command->sets_objects)
         row.quota.objects = command->quota.objects;
     atomic_store(&change->open_buckets->any_quota, true);
-    write_usage(change, command->bucket_id, &row);
+    usage_write(change, command->bucket_id, &row);
     return OK;
 }

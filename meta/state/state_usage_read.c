@@ -2,11 +2,11 @@
 #include "state_usage.h"
 
 #include "meta/features.h"
-#include "read.h"
+#include "state_split.h"
+#include "view.h"
 
-/* ERR_NOT_FOUND: the bucket is closed, or the count has not reached it. */
-static enum err find_usage(struct lane *lane, struct state *state, uint64_t bucket_id,
-                           struct usage_row *out_row)
+enum err state_usage_find(struct lane *lane, struct state *state, uint64_t bucket_id,
+                          struct usage_row *out_row)
 {
     struct row_key key = row_key_1(TABLE_BUCKET_USAGE, bucket_id);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -41,7 +41,7 @@ enum err state_bucket_has_quota(struct lane *lane, struct state *state, uint64_t
 {
     struct usage_row row;
     enum err err =
-        state_any_quota(state) ? find_usage(lane, state, bucket_id, &row) : ERR_NOT_FOUND;
+        state_any_quota(state) ? state_usage_find(lane, state, bucket_id, &row) : ERR_NOT_FOUND;
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     *out_has_quota = err == OK && has_quota(&row);
@@ -86,7 +86,7 @@ enum err state_bucket_usage_find(struct lane *lane, struct state *state,
 {
     struct bucket_report report = {.state = BUCKET_USAGE_READY};
     struct usage_row row;
-    enum err err = find_usage(lane, state, bucket->id, &row);
+    enum err err = state_usage_find(lane, state, bucket->id, &row);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     if (err == OK && !row.counting) {
@@ -103,31 +103,9 @@ enum err state_bucket_usage_find(struct lane *lane, struct state *state,
 
 /* --- the early check --- */
 
-/* The rows are read at one point in time. Otherwise a concurrent write to the same key could make
- * an overwrite look like growth. */
-struct view {
-    struct lane *lane;
-    struct state *state;
-    struct kv_snapshot *snapshot;
-    struct bytes value; /* of the last row that was read */
-};
-
-static void view_deinit(struct view *view)
+static enum usage_effect removal_in(const struct view *view, uint64_t bucket_id)
 {
-    kv_snapshot_free(view->snapshot);
-    bytes_deinit(&view->value);
-}
-
-/* *out_value is valid until the next read, and empty if there is no such row. */
-static enum err view_read(struct view *view, struct row_key key, struct slice *out_value)
-{
-    AUTO(kv_iterator) iterator = read_prefix(view->lane, view->state, view->snapshot, &key);
-    kv_iterator_seek(iterator, row_key_slice(&key));
-    bytes_clear(&view->value);
-    if (kv_iterator_valid(iterator) && slice_equal(kv_iterator_key(iterator), row_key_slice(&key)))
-        bytes_append(&view->value, kv_iterator_value(iterator));
-    *out_value = bytes_slice(&view->value);
-    return kv_iterator_error(iterator);
+    return usage_effect_in(&state_bounds(view->state)->range, bucket_id, USAGE_REMOVE);
 }
 
 static enum err remove_replaced_part(struct view *view, const struct quota_request *request,
@@ -140,7 +118,8 @@ static enum err remove_replaced_part(struct view *view, const struct quota_reque
         return OK;
     TRY(part_row_decode(value, &part));
     /* The upload may have ended, in which case its parts no longer count. */
-    if (part.part.bytes <= usage->upload_bytes)
+    if (part.part.bytes <= usage->upload_bytes ||
+        removal_in(view, request->bucket_id) == USAGE_REMOVE_WRAPPING)
         usage->upload_bytes -= part.part.bytes;
     return OK;
 }
@@ -171,7 +150,8 @@ static enum err remove_replaced_version(struct view *view, const struct quota_re
     struct version_row version;
     TRY(version_row_decode_head(value, &version));
     if (!version.has_id)
-        usage_apply_version(usage, (enum row_table)key.data[0], USAGE_REMOVE, &version);
+        usage_apply_version(usage, (enum row_table)key.data[0], removal_in(view, bucket_id),
+                            &version);
     return OK;
 }
 
@@ -187,14 +167,22 @@ static struct bucket_usage usage_with(struct bucket_usage usage,
     return usage;
 }
 
-static enum err check_replacement(struct lane *lane, struct state *state,
-                                  const struct quota_request *request)
+static enum err judge_growth(struct state *state, uint64_t bucket_id, const struct usage_row *row,
+                             const struct bucket_usage *after, struct bucket_quota *out_growth)
 {
-    AUTO_VALUE(view)
-    view = {.lane = lane,
-            .state = state,
-            .snapshot = kv_snapshot_new(state_kv(state)),
-            .value = {.max = ROW_VALUE_BYTES_MAX}};
+    if (key_range_covers_scope(&state_bounds(state)->range, bucket_id))
+        return quota_refuses(&row->quota, &row->usage, after) ? ERR_QUOTA : OK;
+    *out_growth = usage_growth(&row->quota, &row->usage, after);
+    return quota_covers(&row->share.allowance, out_growth) ? OK : ERR_LIMIT;
+}
+
+/* The rows are read at one point in time. Otherwise a concurrent write to the same key could make
+ * an overwrite look like growth. */
+static enum err check_replacement(struct lane *lane, struct state *state,
+                                  const struct quota_request *request,
+                                  struct bucket_quota *out_growth)
+{
+    AUTO_VALUE(view) view = view_open(lane, state);
     struct slice value;
     struct usage_row row;
     TRY(view_read(&view, row_key_1(TABLE_BUCKET_USAGE, request->bucket_id), &value));
@@ -205,18 +193,18 @@ static enum err check_replacement(struct lane *lane, struct state *state,
     TRY(request->upload_id != 0 ? remove_replaced_part(&view, request, &after)
                                 : remove_replaced_version(&view, request, &after));
     after = usage_with(after, request);
-    return quota_refuses(&row.quota, &row.usage, &after) ? FAIL(ERR_QUOTA, "quota exceeded") : OK;
+    return judge_growth(state, request->bucket_id, &row, &after, out_growth);
 }
 
 enum err state_quota_check(struct lane *lane, struct state *state,
-                           const struct quota_request *request)
+                           const struct quota_request *request, struct bucket_quota *out_growth)
 {
     struct usage_row row;
-    enum err err = find_usage(lane, state, request->bucket_id, &row);
+    enum err err = state_usage_find(lane, state, request->bucket_id, &row);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     struct bucket_usage after = usage_with(row.usage, request);
-    if (!quota_refuses(&row.quota, &row.usage, &after))
+    if (judge_growth(state, request->bucket_id, &row, &after, out_growth) == OK)
         return OK; /* it fits even if it replaces nothing */
-    return lane == NULL ? ERR_WOULD_BLOCK : check_replacement(lane, state, request);
+    return lane == NULL ? ERR_WOULD_BLOCK : check_replacement(lane, state, request, out_growth);
 }

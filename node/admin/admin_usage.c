@@ -19,6 +19,8 @@ static const char *state_text(enum bucket_usage_state state)
         return "upgrade_pending";
     case BUCKET_USAGE_COUNTING:
         return "counting";
+    case BUCKET_USAGE_UNAVAILABLE:
+        return "unavailable";
     case BUCKET_USAGE_READY:
         break;
     }

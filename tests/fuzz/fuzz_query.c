@@ -6,7 +6,7 @@
 
 #include "group_of_range.h"
 #include "kv/memory.h"
-#include "meta/events.h"
+#include "meta/event_streams.h"
 #include "meta/features.h"
 #include "server_calls.h"
 #include <assert.h>
@@ -117,10 +117,8 @@ static enum err make_state(void)
     TRY(meta_access_put(NULL, client, ACCESS_USER, NAME, NAME));
     struct identity root = {.access_key = "\1", .secret_key = "\1", .root = true};
     TRY(meta_identity_put(NULL, client, &root));
-    struct event_cursor cursor = {0};
-    AUTO(event_page) page = NULL;
-    bool lost = false;
-    TRY(meta_event_feed_read(NULL, client, &cursor, &page, &lost)); /* starts the recording */
+    AUTO(event_watch) watch = NULL;
+    TRY(meta_event_watch_open(NULL, client, 0, &watch)); /* starts the recording */
     return add_objects(client, bucket.id);
 }
 

@@ -5,7 +5,7 @@ import { getJson, postJson } from "./http";
 
 export interface BucketUsage {
   bucket: string;
-  state: "ready" | "counting" | "upgrade_pending";
+  state: "ready" | "counting" | "upgrade_pending" | "unavailable";
   /** null unless the state is "ready". */
   usage: {
     objects: number;

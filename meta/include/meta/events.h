@@ -104,7 +104,8 @@ enum event_when_full {
     EVENT_FULL_DROP = 1,   /* the write succeeds, and its event is counted as dropped */
 };
 
-/* The state of a target's queue. It is replicated, so every host reports the same. */
+/* The state of a target's queue. It is replicated, so every host reports the same. Each key range
+ * has a queue, to which the limit applies; calls return the sum over the ranges that answer. */
 struct event_backlog {
     uint64_t events, bytes;                /* queued now */
     uint64_t oldest_ms;                    /* time of the oldest queued event; 0: none */
@@ -162,11 +163,7 @@ enum err meta_event_target_purge(struct io *io, struct meta_client *client, stru
  * after the rules, so a caller may then purge the target and try again. */
 enum err meta_event_target_remove(struct io *io, struct meta_client *client, struct slice name);
 
-/* --- queues --- */
-
-/* The oldest events of a target, in order, at most `max` (1..EVENT_PAGE_MAX). */
-enum err meta_event_queue_read(struct io *io, struct meta_client *client, uint64_t target_id,
-                               uint32_t max, struct event_page **out_page);
+/* --- queues; meta/event_streams.h reads them --- */
 
 /* The outcome of a round of deliveries. */
 struct event_ack {
@@ -176,8 +173,6 @@ struct event_ack {
     uint32_t failures;
     struct slice error; /* of a failure, at most EVENT_ERROR_BYTES_MAX */
 };
-/* Remove delivered events from the queue. ERR_NOT_FOUND: the target was removed. */
-enum err meta_event_ack(struct io *io, struct meta_client *client, const struct event_ack *ack);
 /* Queue the event of a read, which has no entry of its own. A full queue drops it. ERR_NOT_FOUND:
  * the bucket is gone. */
 enum err meta_event_report_access(struct io *io, struct meta_client *client,
@@ -210,16 +205,8 @@ bool event_rule_matches(const struct event_rule *rule, enum event_type type, str
 enum err meta_event_rules_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
                               const struct event_rules *rules);
 
-/* --- the feed: recent changes in all buckets, with or without rules; in memory only --- */
-
+/* A position in the feed of one group (meta/event_streams.h). */
 struct event_cursor {
-    bool is_open; /* zero-initialize the cursor */
+    bool is_open; /* false: it starts at the end of the feed */
     uint64_t index;
 };
-/* The events after `cursor`, in commit order, on any host; moves the cursor. Does not wait for
- * events, so poll about ten times a second, and at once after a page of EVENT_PAGE_MAX. The first
- * call starts the recording and returns none. *out_lost: events were skipped, because the reader
- * fell thousands behind or the host's replica was replaced. */
-enum err meta_event_feed_read(struct io *io, struct meta_client *client,
-                              struct event_cursor *cursor, struct event_page **out_page,
-                              bool *out_lost);

@@ -40,16 +40,17 @@ enum bucket_usage_state {
     BUCKET_USAGE_UPGRADE_PENDING, /* the cluster is below FEATURE_LEVEL_6 */
     BUCKET_USAGE_COUNTING,
     BUCKET_USAGE_READY,
+    BUCKET_USAGE_UNAVAILABLE, /* in a list: one of the bucket's key ranges did not answer */
 };
 
 struct bucket_report {
     char name[META_BUCKET_NAME_BYTES_MAX + 1];
     enum bucket_usage_state state;
     struct bucket_usage usage; /* zero unless BUCKET_USAGE_READY */
-    struct bucket_quota quota;
+    struct bucket_quota quota; /* likewise */
 };
 
-/* Linearizable. ERR_NOT_FOUND: the bucket has been deleted. */
+/* Linearizable for each key range. ERR_NOT_FOUND: the bucket has been deleted. */
 enum err meta_bucket_usage_find(struct io *io, struct meta_client *client,
                                 const struct bucket *bucket, struct bucket_report *out_report);
 
@@ -62,7 +63,7 @@ struct bucket_report_page {
 void bucket_report_page_free(struct bucket_report_page *page);
 DEFINE_AUTO(bucket_report_page, bucket_report_page_free)
 
-/* The buckets whose names follow `after`, by name. Linearizable for each bucket. */
+/* The buckets whose names follow `after`, by name. Linearizable for each bucket and range. */
 enum err meta_bucket_usage_list(struct io *io, struct meta_client *client, struct slice after,
                                 struct bucket_report_page **out_page);
 

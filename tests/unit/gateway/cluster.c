@@ -6,7 +6,7 @@
 #include "kms/kms.h"
 #include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
-#include "meta/events.h"
+#include "meta/event_streams.h"
 #include "meta/features.h"
 #include "meta/gateways.h"
 #include "meta/key_options.h"
@@ -519,8 +519,7 @@ ABSENT(meta_bucket_create, struct slice name, struct slice owner, struct slice r
        struct bucket *out_bucket)
 ABSENT(meta_bucket_list, struct slice prefix, struct slice after, uint32_t max,
        struct bucket_page **out_page)
-ABSENT(meta_event_feed_read, struct event_cursor *cursor, struct event_page **out_page,
-       bool *out_lost)
+ABSENT(meta_event_watch_open, uint64_t bucket_id, struct event_watch **out_watch)
 ABSENT(meta_event_report_access, const struct event *event)
 ABSENT(meta_event_rules_put, uint64_t bucket_id, const struct event_rules *rules)
 ABSENT(meta_event_target_find, struct slice name, struct event_target *out_target,
@@ -557,6 +556,18 @@ enum err meta_identity_root(struct io *io, struct meta_client *client,
 {
     *out_identity = (struct identity){.access_key = "root", .secret_key = "secret", .root = true};
     return OK;
+}
+
+/* No watch is ever opened. */
+enum err meta_event_watch_read(struct io *io, struct event_watch *watch,
+                               struct event_page **out_page, bool *out_lost)
+{
+    return ERR_UNSUPPORTED;
+}
+
+void meta_event_watch_free(struct event_watch *watch)
+{
+    assert(watch == NULL);
 }
 
 /* No bucket has notification rules, so the origin of a write does not matter. */

@@ -15,6 +15,7 @@ const DEFAULT_UNIT = "GiB";
 const PENDING = {
   counting: "The existing objects are being counted. This happens once after the upgrade.",
   upgrade_pending: "Available once every host has been upgraded.",
+  unavailable: "A key range of this bucket is unavailable.",
 };
 
 const bytesOf = (unit: string) => 1024 ** UNITS.indexOf(unit);

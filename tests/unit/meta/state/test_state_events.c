@@ -1,7 +1,8 @@
 /* Events are committed with their writes, stay until they are acknowledged, and are bounded. */
 #include "event_feed.h"
+#include "fake_io.h"
 #include "fixture.h"
-#include "meta/events.h"
+#include "meta/event_streams.h"
 #include "meta/features.h"
 #include "state_events.h"
 
@@ -10,12 +11,6 @@ FIXTURE_SERVER
 #define NAME SLICE_LITERAL("hook")
 #define KEY SLICE_LITERAL("key")
 #define ALL_TYPES UINT32_MAX
-
-void io_random(struct io *io, void *out, size_t bytes)
-{
-    (void)io;
-    memset(out, 7, bytes);
-}
 
 static struct event_target find(struct world *world, struct slice name)
 {
@@ -121,16 +116,16 @@ static uint64_t delete_version(struct world *world, uint64_t stamp)
 static struct event_page *queued(struct world *world)
 {
     struct event_page *page = NULL;
-    assert_int_equal(
-        meta_event_queue_read(NULL, world->client, find(world, NAME).id, EVENT_PAGE_MAX, &page),
-        OK);
+    struct event_queue queue;
+    AUTO(event_reader) reader = meta_event_reader_new(world->client, find(world, NAME).id);
+    assert_int_equal(meta_event_reader_next(NULL, reader, &queue, &page), OK);
     return page;
 }
 
 static void acknowledge(struct world *world, uint64_t position)
 {
     struct event_ack ack = {.target_id = find(world, NAME).id, .positions = &position, .count = 1};
-    assert_int_equal(meta_event_ack(NULL, world->client, &ack), OK);
+    assert_int_equal(meta_event_ack(NULL, world->client, META_ROOT_GROUP, &ack), OK);
 }
 
 /* The queue holds exactly this event, which is then acknowledged. */
@@ -346,7 +341,7 @@ static void acknowledgements_are_idempotent_and_keep_the_counters_exact(void **s
                             .count = 2,
                             .failures = 4,
                             .error = SLICE_LITERAL("HTTP 500")};
-    assert_int_equal(meta_event_ack(NULL, world->client, &ack), OK);
+    assert_int_equal(meta_event_ack(NULL, world->client, META_ROOT_GROUP, &ack), OK);
     struct event_backlog backlog = find(world, NAME).backlog;
     assert_int_equal(backlog.events, 1);
     assert_int_equal(backlog.delivered, 2);
@@ -433,11 +428,11 @@ static void a_reopened_state_still_queues_events(void **state)
     expect(world, EVENT_CREATED_PUT, put(world, KEY));
 }
 
-static uint32_t read_feed(struct world *world, struct event_cursor *cursor, bool expects_loss)
+static uint32_t read_feed(struct event_watch *watch, bool expects_loss)
 {
     AUTO(event_page) page = NULL;
     bool lost = false;
-    assert_int_equal(meta_event_feed_read(NULL, world->client, cursor, &page, &lost), OK);
+    assert_int_equal(meta_event_watch_read(NULL, watch, &page, &lost), OK);
     assert_int_equal(lost, expects_loss);
     for (uint32_t i = 0; i < page->count; i++)
         assert_true(slice_equal(page->events[i].key, KEY));
@@ -447,27 +442,29 @@ static uint32_t read_feed(struct world *world, struct event_cursor *cursor, bool
 static void the_feed_needs_no_rules_and_reports_gaps(void **state)
 {
     struct world *world = *state;
-    struct event_cursor cursor = {.is_open = false};
+    AUTO(event_watch) watch = NULL;
+    AUTO(event_watch) slow = NULL;
     set_limit(world, 1, EVENT_FULL_REJECT);
     put(world, KEY);
-    assert_int_equal(read_feed(world, &cursor, false), 0);
+    assert_int_equal(meta_event_watch_open(NULL, world->client, 0, &watch), OK);
+    assert_int_equal(read_feed(watch, false), 0);
     assert_int_equal(try_put(world, world->client, KEY, NULL), ERR_BUSY);
     assert_int_equal(put_rules(world, NULL, 0), OK);
     put(world, KEY);
-    assert_int_equal(read_feed(world, &cursor, false), 1);
-    assert_int_equal(read_feed(world, &cursor, false), 0);
+    assert_int_equal(read_feed(watch, false), 1);
+    assert_int_equal(read_feed(watch, false), 0);
 
     /* One reader keeps up, and the other falls behind by more than the feed holds. */
-    struct event_cursor slow = cursor;
-    struct event event = {.type = EVENT_CREATED_PUT, .key = KEY, .index = cursor.index};
+    assert_int_equal(meta_event_watch_open(NULL, world->client, 0, &slow), OK);
+    struct event event = {.type = EVENT_CREATED_PUT, .key = KEY, .index = world->server->log_count};
     for (int i = 1; i <= EVENT_FEED_MAX + EVENT_PAGE_MAX; i++) {
         event.index++;
         event_feed_note(state_event_feed(world->server->state), &event);
         if (i % EVENT_PAGE_MAX == 0)
-            assert_int_equal(read_feed(world, &cursor, false), EVENT_PAGE_MAX);
+            assert_int_equal(read_feed(watch, false), EVENT_PAGE_MAX);
     }
-    assert_int_equal(read_feed(world, &slow, true), EVENT_PAGE_MAX);
-    assert_int_equal(read_feed(world, &slow, false), EVENT_PAGE_MAX);
+    assert_int_equal(read_feed(slow, true), EVENT_PAGE_MAX);
+    assert_int_equal(read_feed(slow, false), EVENT_PAGE_MAX);
 }
 
 static void nothing_new_is_written_while_an_older_host_is_a_member(void **state)

@@ -1,0 +1,17 @@
+/* The rows of buckets, for the commands of a split cluster (state_install.h). */
+#pragma once
+#include "change.h"
+
+/* ERR_NOT_FOUND. */
+enum err bucket_name_read(struct change *change, struct slice name, struct bucket_row *out_row);
+/* Let the bucket take objects, even if it was closed. */
+void bucket_open(struct change *change, uint64_t bucket_id);
+/* Leave a tombstone, drop the configuration and the usage, and abort the uploads. */
+enum err bucket_close(struct change *change, uint64_t bucket_id);
+/* Whether the group owns no version or delete marker of the bucket. */
+enum err bucket_is_empty(struct change *change, uint64_t bucket_id, bool *out_empty);
+/* Store a value that has been validated; an empty one removes the row. */
+enum err bucket_config_write(struct change *change, uint64_t bucket_id,
+                             enum bucket_config_kind kind, struct slice value);
+/* ERR_INVALID unless the value is one of BUCKET_CONFIG_VERSIONING. */
+enum err bucket_check_versioning(struct slice value);

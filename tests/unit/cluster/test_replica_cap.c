@@ -1,15 +1,12 @@
-/* Which hosts keep a replica (I75, I76), with real groups on one simulated machine. Hosts are
- * numbered from 1, and an offline host is one whose messages are lost. */
+/* Which hosts keep a replica (I75, I76). */
 #include "base/mem.h"
 #include "group_heartbeat.h"
 #include "group_reconcile.h"
 #include "group_remote.h"
-#include "kv/memory.h"
+#include "host_world.h"
 #include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/voters.h"
-#include "runtime/sim.h"
-#include "seeds.h"
 #include "server_core.h"
 #include <inttypes.h>
 #include <setjmp.h>
@@ -20,175 +17,6 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
-
-enum { HOSTS_MAX = 41, REPLACE_S = 5, PATIENCE_S = 30 };
-
-struct host {
-    struct world *world;
-    uint64_t id;
-    char drive[16], directory[24];
-    bool replicaless, is_gateway, offline, full;
-    bool is_format_8; /* it knows only REMOTE_WORD */
-    bool is_deaf;     /* Raft messages to it are lost */
-    bool is_mute;     /* those from it are */
-    uint32_t copy_ms; /* that it takes to receive a batch of the state */
-    uint8_t zone;
-    struct metrics *metrics;
-    struct meta_group *attached, *group; /* during the start too; once it serves */
-    struct meta_client *client;
-    struct fiber_group serving;
-    uint64_t heartbeats_sent, heartbeats_taken;
-};
-
-struct world {
-    struct sim *sim;
-    struct kv_memory_world *stores;
-    struct host hosts[1 + HOSTS_MAX];
-    uint32_t count;
-    uint32_t replicas_peak;
-    uint32_t buckets;
-    struct fiber_group starting;
-    void (*story)(struct io *io, struct world *world);
-    uint64_t seed;
-    bool ended;
-};
-
-/* The loop variable is `host`. */
-#define EACH_HOST(world)                                                                           \
-    for (struct host *host = &(world)->hosts[1]; host <= &(world)->hosts[(world)->count]; host++)
-
-/* Checks inside fibers end the process: cmocka's jump does not cross stacks. */
-#define CHECK(world, condition) check(world, condition, #condition, __LINE__)
-static void check(const struct world *world, bool holds, const char *text, int line)
-{
-    if (holds)
-        return;
-    fprintf(stderr, "line %d, seed %" PRIu64 ": %s\n", line, world->seed, text);
-    abort();
-}
-
-/* --- the network --- */
-
-static uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
-{
-    struct host *own = context;
-    uint32_t count = 0;
-    EACH_HOST(own->world)
-    {
-        if (host != own && !host->is_gateway)
-            out_hosts[count++] = host->id;
-    }
-    return count;
-}
-
-static bool reaches(const struct host *from, const struct host *to)
-{
-    CHECK(from->world, !to->is_gateway);
-    return !from->offline && !to->offline && to->attached != NULL;
-}
-
-static void send_message(void *context, uint64_t to_host, struct slice message)
-{
-    struct host *own = context;
-    const struct host *to = &own->world->hosts[to_host];
-    if (reaches(own, to) && !own->is_mute && !to->is_deaf)
-        meta_group_receive(to->attached, message);
-}
-
-/* A request begins with a version and its kind, a response with a version and a verdict. */
-static enum err call(struct io *io, void *context, uint64_t to_host, struct slice request,
-                     struct bytes *out_reply)
-{
-    struct host *own = context;
-    struct host *to = &own->world->hosts[to_host];
-    bool is_heartbeat = request.data[1] == REMOTE_HEARTBEAT;
-    own->heartbeats_sent += is_heartbeat;
-    TRY(io_sleep_ms(io, 1 + sim_draw(own->world->sim, 3)));
-    if (request.data[1] == REMOTE_LEND_NEXT && own->copy_ms > 0)
-        TRY(io_sleep_ms(io, own->copy_ms));
-    if (!reaches(own, to))
-        return ERR_CLOSED;
-    to->heartbeats_taken += is_heartbeat;
-    if (is_heartbeat && (to->is_format_8 || own->is_format_8)) {
-        bytes_append(out_reply, slice_of((const uint8_t[]){request.data[0], ERR_UNSUPPORTED}, 2));
-        return OK;
-    }
-    fiber_group_enter(&to->serving);
-    enum err err = meta_group_serve(io, to->attached, request, out_reply);
-    fiber_group_leave(io, &to->serving);
-    return err;
-}
-
-static void attach(struct io *io, void *context, struct meta_group *group)
-{
-    struct host *host = context;
-    host->attached = group;
-    if (group == NULL)
-        fiber_group_wait(io, &host->serving);
-}
-
-/* --- hosts --- */
-
-static void host_domains(void *context, uint64_t host, uint8_t out_domains[2])
-{
-    out_domains[0] = ((struct host *)context)->world->hosts[host].zone;
-}
-
-static struct meta_group_drive drive_of(const struct host *host)
-{
-    return (struct meta_group_drive){
-        .directory = host->directory, .drive = {1}, .usable = true, .full = host->full};
-}
-
-static void start_fiber(struct io *io, void *argument)
-{
-    struct host *host = argument;
-    struct world *world = host->world;
-    struct meta_peers peers = {host->id, list_hosts, send_message, call, attach, host};
-    struct meta_group_drive drive = drive_of(host);
-    uint64_t others[META_HOSTS_MAX];
-    host->metrics = metrics_new();
-    struct meta_group_options options = {.cluster_id = "replica cap",
-                                         .group_id = 1,
-                                         .kv = kv_memory_provider(world->stores),
-                                         .metrics = host->metrics,
-                                         .log_segment_bytes = META_LOG_SEGMENT_BYTES_MIN,
-                                         .create = host->id == 1 && world->buckets == 0,
-                                         .replicaless = host->replicaless,
-                                         .host_domains = host_domains,
-                                         .context = host,
-                                         .peers = &peers,
-                                         .hosts_min = list_hosts(host, others) + !host->is_gateway,
-                                         .replace_after_s = REPLACE_S};
-    (void)io_set_deadline(io, UINT64_MAX);
-    (void)io_make_directory(io, host->drive); /* it exists after a restart */
-    CHECK(world, meta_group_start(io, &options, &drive, !host->is_gateway, &host->group) == OK);
-    host->client = meta_client_new(host->group);
-}
-
-static void start(struct io *io, struct host *host)
-{
-    CHECK(host->world, fiber_group_spawn(io, &host->world->starting, start_fiber, host) == OK);
-}
-
-static void stop(struct io *io, struct host *host)
-{
-    meta_group_stop(io, TAKE(host->group));
-    meta_client_free(TAKE(host->client));
-    metrics_free(TAKE(host->metrics));
-}
-
-/* As a node does it, the first host sets the level before the others join. */
-static void found(struct io *io, struct world *world, uint32_t level)
-{
-    start(io, &world->hosts[1]);
-    fiber_group_wait(io, &world->starting);
-    CHECK(world, meta_feature_level_raise(io, world->hosts[1].client, level) == OK);
-    CHECK(world, io_sleep_ms(io, 200) == OK);
-    for (uint32_t i = 2; i <= world->count; i++)
-        start(io, &world->hosts[i]);
-    fiber_group_wait(io, &world->starting);
-}
 
 /* --- observations --- */
 
@@ -296,59 +124,6 @@ static void check_service(struct io *io, struct world *world)
     for (uint32_t i = 0; i < world->buckets; i++)
         CHECK(world, create_bucket(io, leader_of(world), i) == ERR_EXISTS);
 }
-
-/* --- running a story --- */
-
-static void story_fiber(struct io *io, void *argument)
-{
-    struct world *world = argument;
-    (void)io_set_deadline(io, UINT64_MAX);
-    world->story(io, world);
-    EACH_HOST(world)
-    {
-        stop(io, host);
-    }
-    world->ended = true;
-}
-
-static bool has_ended(void *context)
-{
-    return ((struct world *)context)->ended;
-}
-
-static void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts)
-{
-    for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
-        struct world *world = mem_new(struct world);
-        *world = (struct world){.sim = sim_new(&(struct sim_options){.seed = seed}),
-                                .stores = kv_memory_world_new(),
-                                .count = hosts,
-                                .story = story,
-                                .seed = seed};
-        fiber_group_init(&world->starting);
-        EACH_HOST(world)
-        {
-            *host = (struct host){.world = world, .id = (uint64_t)(host - world->hosts)};
-            snprintf(host->drive, sizeof host->drive, "/h%u", (unsigned)host->id);
-            snprintf(host->directory, sizeof host->directory, "%s/meta", host->drive);
-            fiber_group_init(&host->serving);
-        }
-        assert_int_equal(sim_spawn(sim_machine_new(world->sim, 1), 0, story_fiber, world), OK);
-        assert_true(sim_run(world->sim, has_ended, world, 3600 * IO_NS_PER_S));
-        sim_free(world->sim);
-        kv_memory_world_free(world->stores);
-        mem_free(world);
-    }
-}
-
-#define STORY(name, hosts)                                                                         \
-    static void name##_story(struct io *io, struct world *world);                                  \
-    static void name(void **state)                                                                 \
-    {                                                                                              \
-        (void)state;                                                                               \
-        run_story(name##_story, hosts);                                                            \
-    }                                                                                              \
-    static void name##_story(struct io *io, struct world *world)
 
 /* --- stories --- */
 

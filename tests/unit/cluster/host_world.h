@@ -1,0 +1,73 @@
+/* Real groups on one simulated machine, for tests that are written as stories. Hosts are numbered
+ * from 1, and an offline host is one whose messages are lost. */
+#pragma once
+#include "kv/memory.h"
+#include "meta/client.h"
+#include "meta/group.h"
+#include "runtime/sim.h"
+#include "runtime/sync.h"
+
+enum { HOSTS_MAX = 41, REPLACE_S = 5, PATIENCE_S = 30 };
+
+struct host {
+    struct world *world;
+    uint64_t id;
+    char drive[16], directory[24];
+    bool replicaless, is_gateway, offline, full;
+    bool is_format_8; /* it knows only REMOTE_WORD */
+    bool is_deaf;     /* Raft messages to it are lost */
+    bool is_mute;     /* those from it are */
+    uint32_t copy_ms; /* that it takes to receive a batch of the state */
+    uint8_t zone;
+    struct metrics *metrics;
+    struct meta_group *attached, *group; /* during the start too; once it serves */
+    struct meta_client *client;
+    struct fiber_group serving;
+    uint64_t heartbeats_sent, heartbeats_taken;
+};
+
+struct world {
+    struct sim *sim;
+    struct kv_memory_world *stores;
+    struct host hosts[1 + HOSTS_MAX];
+    uint32_t count;
+    uint32_t replicas_peak;
+    uint32_t buckets;
+    struct fiber_group starting;
+    void (*story)(struct io *io, struct world *world);
+    uint64_t seed;
+    bool ended;
+};
+
+/* The loop variable is `host`. */
+#define EACH_HOST(world)                                                                           \
+    for (struct host *host = &(world)->hosts[1]; host <= &(world)->hosts[(world)->count]; host++)
+
+/* Checks inside fibers end the process: cmocka's jump does not cross stacks. */
+#define CHECK(world, condition) check(world, condition, #condition, __LINE__)
+void check(const struct world *world, bool holds, const char *text, int line);
+
+/* --- hosts --- */
+
+/* The members other than `context`, which is a host. */
+uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX]);
+struct meta_group_drive drive_of(const struct host *host);
+/* In the background, as part of `starting`. */
+void start(struct io *io, struct host *host);
+void stop(struct io *io, struct host *host);
+/* Start all hosts at this feature level. */
+void found(struct io *io, struct world *world, uint32_t level);
+
+/* --- running a story --- */
+
+/* Once for each seed. All hosts are stopped afterwards. */
+void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts);
+
+#define STORY(name, hosts)                                                                         \
+    static void name##_story(struct io *io, struct world *world);                                  \
+    static void name(void **state)                                                                 \
+    {                                                                                              \
+        (void)state;                                                                               \
+        run_story(name##_story, hosts);                                                            \
+    }                                                                                              \
+    static void name##_story(struct io *io, struct world *world)

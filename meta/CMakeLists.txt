@@ -26,7 +26,7 @@ shale_library(meta
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c
             client_intent.c client_list.c client_route.c range_cache.c
-            client_directory.c client_split.c
+            client_directory.c client_split.c client_range_report.c
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c
             client_available.c client_deletion.c client_event_streams.c client_install.c

@@ -448,6 +448,8 @@ static bool frees_space(struct slice command)
     case COMMAND_LEASE_CLOSING:
     case COMMAND_LEASE_REFUSE:
     case COMMAND_LEASE_CLOSED:
+    case COMMAND_LEASES_REFUSE:
+    case COMMAND_LEASES_CLOSED:
         return true;
     }
     return false;

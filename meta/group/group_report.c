@@ -207,7 +207,7 @@ static void loads_at_home(struct io *io, void *argument)
 }
 
 void group_report_loads(struct io *io, struct meta_group *group, const struct group_report *report,
-                        bool with_samples, struct host_load out_loads[REPORT_HOSTS_MAX])
+                        bool with_samples, struct host_load *out_loads)
 {
     struct group_report hosts = *report;
     struct inquiry inquiry = {.group = group,

@@ -24,7 +24,7 @@ void group_report_walk(struct codec *codec, struct group_report *report);
 enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report);
 /* The load of each host of the report; zeros for one that does not respond within a second. */
 void group_report_loads(struct io *io, struct meta_group *group, const struct group_report *report,
-                        bool with_samples, struct host_load out_loads[REPORT_HOSTS_MAX]);
+                        bool with_samples, struct host_load *out_loads);
 
 /* For REMOTE_REPORT and REMOTE_LOAD. */
 remote_serve_fn group_serve_report, group_serve_load;

@@ -2,9 +2,11 @@
  * accepted is within its bounds, and is encoded again to the same bytes. */
 #include "base/mem.h"
 #include "cluster/founding.h"
+#include "group_envelope.h"
 #include "group_heartbeat.h"
 #include "group_query.h"
 #include "group_remote.h"
+#include "group_report.h"
 #include "hello.h"
 #include "job_wire.h"
 #include "meta/gateways.h"
@@ -63,6 +65,19 @@ DEFINE_TRY(monitor_view, monitor_view)
 DEFINE_TRY(clock_summary, clock_summary)
 DEFINE_TRY(gateway_record, gateway_record)
 DEFINE_TRY(pack_flags, pack_flags)
+DEFINE_TRY(range_heartbeats, range_heartbeats)
+DEFINE_TRY(group_report, group_report)
+DEFINE_TRY(host_load, host_load)
+
+static void try_envelope(struct slice input)
+{
+    uint64_t group = 0;
+    struct slice content = {0};
+    if (!group_envelope_open(input, &group, &content))
+        return;
+    assert(group > META_ROOT_GROUP);
+    assert(content.data + content.bytes == input.data + input.bytes);
+}
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
@@ -75,7 +90,8 @@ static try_fn *const kinds[] = {
     try_heartbeat,      try_host_flags,       try_monitor_heartbeat,
     try_monitor_view,   try_clock_summary,    try_load_report,
     try_load_penalties, try_remote_queries,   try_remote_query_results,
-    try_gateway_record, try_pack_flags,
+    try_gateway_record, try_pack_flags,       try_range_heartbeats,
+    try_group_report,   try_host_load,        try_envelope,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -51,6 +51,11 @@ enum err meta_removals_replace(struct io *io, struct meta_client *client,
 enum err meta_removals_next_volume(struct io *io, struct meta_client *client, uint64_t from,
                                    uint64_t *out_volume);
 
+/* What meta_group_has_moved_votes says of the root, for the groups of all key ranges. Check the
+ * root first, since a range that it splits off meanwhile inherits its voters. An error if a group
+ * has no leader. */
+enum err meta_ranges_have_moved_votes(struct io *io, struct meta_client *client, bool *out_have);
+
 /* Advance a draining host to stopping. Votes are not part of the state, so the caller is the leader
  * of `term` and has found that the host has none.
  * ERR_NOT_FOUND: it is not leaving. ERR_STALE: another term. ERR_NOT_EMPTY: it holds a slot, or

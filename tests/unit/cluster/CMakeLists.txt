@@ -11,6 +11,8 @@ shale_unit_test(metadata_hosts SEEDED TIMEOUT 300
 target_include_directories(test_metadata_hosts PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/meta)
 shale_unit_test(replica_cap SEEDED SOURCES host_world.c
                 USES meta raft kv runtime base PRIVATE meta)
+shale_unit_test(range_groups SEEDED SOURCES host_world.c
+                USES meta raft kv runtime base PRIVATE meta)
 
 # Founding with one deliberate bug each (founding.c), which the same test must notice; that takes
 # many seeds.

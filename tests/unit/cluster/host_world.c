@@ -2,6 +2,7 @@
 #include "host_world.h"
 
 #include "base/mem.h"
+#include "group_envelope.h"
 #include "group_remote.h"
 #include "meta/features.h"
 #include "seeds.h"
@@ -44,11 +45,16 @@ static bool reaches(const struct host *from, const struct host *to)
     return !from->offline && !to->offline && to->attached != NULL;
 }
 
+static bool is_lost(const struct world *world, struct slice bytes)
+{
+    return world->loses_ranges && bytes.data[0] == ENVELOPE_VERSION;
+}
+
 static void send_message(void *context, uint64_t to_host, struct slice message)
 {
     struct host *own = context;
     const struct host *to = &own->world->hosts[to_host];
-    if (reaches(own, to) && !own->is_mute && !to->is_deaf)
+    if (reaches(own, to) && !own->is_mute && !to->is_deaf && !is_lost(own->world, message))
         meta_group_receive(to->attached, message);
 }
 
@@ -58,12 +64,15 @@ static enum err call(struct io *io, void *context, uint64_t to_host, struct slic
 {
     struct host *own = context;
     struct host *to = &own->world->hosts[to_host];
-    bool is_heartbeat = request.data[1] == REMOTE_HEARTBEAT;
+    bool is_heartbeat = remote_request_is(request, REMOTE_HEARTBEAT);
+    bool is_of_ranges = remote_request_is(request, REMOTE_RANGE_HEARTBEATS);
+    own->world->range_heartbeats += is_of_ranges;
     own->heartbeats_sent += is_heartbeat;
     TRY(io_sleep_ms(io, 1 + sim_draw(own->world->sim, 3)));
-    if (request.data[1] == REMOTE_LEND_NEXT && own->copy_ms > 0)
+    if (remote_request_is(request, REMOTE_LEND_NEXT) && own->copy_ms > 0)
         TRY(io_sleep_ms(io, own->copy_ms));
-    if (!reaches(own, to))
+    if (!reaches(own, to) || is_lost(own->world, request) ||
+        (is_of_ranges && own->world->loses_ranges))
         return ERR_CLOSED;
     to->heartbeats_taken += is_heartbeat;
     if (is_heartbeat && (to->is_format_8 || own->is_format_8)) {
@@ -114,11 +123,14 @@ static void start_fiber(struct io *io, void *argument)
                                          .replicaless = host->replicaless,
                                          .host_domains = host_domains,
                                          .context = host,
-                                         .peers = &peers,
+                                         .peers = host->is_alone ? NULL : &peers,
                                          .hosts_min = list_hosts(host, others) + !host->is_gateway,
                                          .replace_after_s = REPLACE_S};
+    if (host->is_alone)
+        options.hosts_min = 0;
     (void)io_set_deadline(io, UINT64_MAX);
     (void)io_make_directory(io, host->drive); /* it exists after a restart */
+    CHECK(world, io_sync_parent(io, host->drive) == OK);
     CHECK(world, meta_group_start(io, &options, &drive, !host->is_gateway, &host->group) == OK);
     host->client = meta_client_new(host->group);
 }
@@ -156,19 +168,56 @@ static void story_fiber(struct io *io, void *argument)
     world->story(io, world);
     EACH_HOST(world)
     {
-        stop(io, host);
+        if (host->group != NULL)
+            stop(io, host);
     }
     world->ended = true;
 }
 
 static bool has_ended(void *context)
 {
-    return ((struct world *)context)->ended;
+    const struct world *world = context;
+    return world->ended ||
+           (world->cut_at_event != 0 && sim_event_count(world->sim) >= world->cut_at_event);
+}
+
+void cut_power_after(struct world *world, uint64_t events,
+                     void (*sequel)(struct io *io, struct world *world))
+{
+    world->cut_at_event = sim_event_count(world->sim) + events;
+    world->story = sequel;
+}
+
+static uint64_t draw(void *context, uint64_t bound)
+{
+    return sim_draw(context, bound);
+}
+
+static void run_lives(struct world *world)
+{
+    struct sim_machine *machine = sim_machine_new(world->sim, 1);
+    for (;;) {
+        assert_int_equal(sim_spawn(machine, 0, story_fiber, world), OK);
+        assert_true(sim_run(world->sim, has_ended, world, 3600 * IO_NS_PER_S));
+        if (world->cut_at_event == 0)
+            return;
+        sim_power_cut(machine);
+        kv_memory_crash(world->stores, draw, world->sim);
+        sim_power_on(machine);
+        world->cut_at_event = 0;
+        world->ended = false;
+    }
 }
 
 void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts)
 {
-    for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
+    run_story_seeds(story, hosts, 1);
+}
+
+void run_story_seeds(void (*story)(struct io *io, struct world *world), uint32_t hosts,
+                     uint64_t seed_count)
+{
+    for (uint64_t seed = seeds_first(); seed < seeds_end(seed_count); seed++) {
         struct world *world = mem_new(struct world);
         *world = (struct world){.sim = sim_new(&(struct sim_options){.seed = seed}),
                                 .stores = kv_memory_world_new(),
@@ -183,8 +232,7 @@ void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts
             snprintf(host->directory, sizeof host->directory, "%s/meta", host->drive);
             fiber_group_init(&host->serving);
         }
-        assert_int_equal(sim_spawn(sim_machine_new(world->sim, 1), 0, story_fiber, world), OK);
-        assert_true(sim_run(world->sim, has_ended, world, 3600 * IO_NS_PER_S));
+        run_lives(world);
         sim_free(world->sim);
         kv_memory_world_free(world->stores);
         mem_free(world);

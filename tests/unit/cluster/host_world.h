@@ -14,6 +14,7 @@ struct host {
     uint64_t id;
     char drive[16], directory[24];
     bool replicaless, is_gateway, offline, full;
+    bool is_alone;    /* it starts without peers */
     bool is_format_8; /* it knows only REMOTE_WORD */
     bool is_deaf;     /* Raft messages to it are lost */
     bool is_mute;     /* those from it are */
@@ -33,6 +34,11 @@ struct world {
     uint32_t count;
     uint32_t replicas_peak;
     uint32_t buckets;
+    uint64_t bucket_id;
+    uint32_t acknowledged;
+    bool loses_ranges;         /* all messages of the groups other than the root are lost */
+    uint64_t range_heartbeats; /* requests that carry them */
+    uint64_t cut_at_event;     /* 0: no power cut is planned */
     struct fiber_group starting;
     void (*story)(struct io *io, struct world *world);
     uint64_t seed;
@@ -62,6 +68,13 @@ void found(struct io *io, struct world *world, uint32_t level);
 
 /* Once for each seed. All hosts are stopped afterwards. */
 void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts);
+/* The same, with this many seeds by default. */
+void run_story_seeds(void (*story)(struct io *io, struct world *world), uint32_t hosts,
+                     uint64_t seed_count);
+/* All hosts lose power after so many events, which cancels the story. `sequel` then begins with all
+ * hosts stopped. */
+void cut_power_after(struct world *world, uint64_t events,
+                     void (*sequel)(struct io *io, struct world *world));
 
 #define STORY(name, hosts)                                                                         \
     static void name##_story(struct io *io, struct world *world);                                  \

@@ -1,0 +1,535 @@
+/* The groups of key ranges (I94, I95): how they come to be, move, fail and shrink. */
+#include "base/mem.h"
+#include "group_ranges.h"
+#include "group_reconcile.h"
+#include "host_world.h"
+#include "meta/availability.h"
+#include "meta/features.h"
+#include "meta/ranges.h"
+#include "meta/removal.h"
+#include "server_core.h"
+#include "state_split.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+/* The keys are "00" to "99", and each is its object's content too. */
+enum { KEYS = 100, KEY_STEP = 10, POWER_CUTS = 12 };
+
+#define AWAIT(io, world, condition)                                                                \
+    for (uint64_t until_ns = io_now_ns(io) + PATIENCE_S * IO_NS_PER_S; !(condition);)              \
+    CHECK(world, io_now_ns(io) < until_ns && io_sleep_ms(io, 10) == OK)
+
+/* --- objects --- */
+
+struct key {
+    char text[4];
+};
+
+static struct key key_of(unsigned number)
+{
+    struct key key;
+    snprintf(key.text, sizeof key.text, "%02u", number % KEYS);
+    return key;
+}
+
+static void limit(struct io *io)
+{
+    (void)io_set_deadline(io, io_now_ns(io) + 10 * IO_NS_PER_S);
+}
+
+static enum err put(struct io *io, struct host *host, unsigned number)
+{
+    struct key key = key_of(number);
+    struct object_written written;
+    struct object_put request = {.bucket_id = host->world->bucket_id,
+                                 .key = slice_of_text(key.text),
+                                 .bytes = 2,
+                                 .inline_bytes = slice_of_text(key.text)};
+    limit(io);
+    return meta_object_put(io, host->client, &request, &written);
+}
+
+static enum err get(struct io *io, struct host *host, unsigned number)
+{
+    struct key key = key_of(number);
+    AUTO(object) object = NULL;
+    limit(io);
+    TRY(meta_object_find(io, host->client, host->world->bucket_id, slice_of_text(key.text), true,
+                         &object));
+    CHECK(host->world, slice_equal(object->inline_bytes, slice_of_text(key.text)));
+    return OK;
+}
+
+static bool is_up(const struct host *host)
+{
+    return host->group != NULL && !host->offline;
+}
+
+/* Every host finds the objects of `populate`, and writes between them. */
+static void check_service(struct io *io, struct world *world)
+{
+    EACH_HOST(world)
+    {
+        for (unsigned i = 0; is_up(host) && i < KEYS; i += KEY_STEP) {
+            CHECK(world, get(io, host, i) == OK);
+            CHECK(world, put(io, host, i + 1) == OK);
+        }
+    }
+}
+
+/* --- groups --- */
+
+static struct meta_group *group_on(struct io *io, const struct host *host, uint64_t id)
+{
+    struct meta_group *group = NULL;
+    CHECK(host->world, group_of_range(io, host->group, id, &group) == OK);
+    return group;
+}
+
+static bool report(struct io *io, struct world *world, uint64_t id, struct range_report *out)
+{
+    struct host *asking = &world->hosts[1];
+    while (!is_up(asking))
+        asking++;
+    limit(io);
+    return meta_range_report(io, asking->client, id, out) == OK;
+}
+
+static bool is_settled(struct io *io, struct world *world, uint64_t id, uint32_t voters)
+{
+    struct range_report found;
+    return report(io, world, id, &found) && found.is_settled &&
+           found.voters.current.count == voters;
+}
+
+static bool votes_on(const struct range_report *found, uint64_t host)
+{
+    for (uint32_t i = 0; i < found->voters.current.count; i++) {
+        if (found->voters.current.of[i].host == host)
+            return true;
+    }
+    return false;
+}
+
+static struct host *find_other_host(struct world *world, const struct range_report *found,
+                                    bool is_voter)
+{
+    for (uint32_t i = world->count; i > 0; i--) {
+        struct host *host = &world->hosts[i];
+        if (votes_on(found, i) == is_voter && i != found->leader_host && !host->is_gateway)
+            return host;
+    }
+    abort();
+}
+
+static uint64_t count_copies(struct world *world)
+{
+    uint64_t copies = 0;
+    EACH_HOST(world)
+    {
+        copies += counter_value(host->group->reconciler->rebuilt_total);
+    }
+    return copies;
+}
+
+static void populate(struct io *io, struct world *world, uint32_t voters)
+{
+    struct bucket bucket;
+    found(io, world, FEATURE_LEVEL_10);
+    AWAIT(io, world, is_settled(io, world, META_ROOT_GROUP, voters));
+    CHECK(world, meta_bucket_create(io, world->hosts[1].client, SLICE_LITERAL("bucket"),
+                                    SLICE_LITERAL("owner"), SLICE_LITERAL(""), &bucket) == OK);
+    world->bucket_id = bucket.id;
+    world->buckets = 1;
+    for (unsigned i = 0; i < KEYS; i += KEY_STEP)
+        CHECK(world, put(io, &world->hosts[1], i) == OK);
+}
+
+static void restart_all(struct io *io, struct world *world)
+{
+    EACH_HOST(world)
+    {
+        if (host->group != NULL)
+            stop(io, host);
+    }
+    EACH_HOST(world)
+    {
+        start(io, host);
+    }
+    fiber_group_wait(io, &world->starting);
+}
+
+/* --- splits --- */
+
+static uint64_t begin(struct io *io, struct host *host, uint64_t parent, unsigned at)
+{
+    struct key key = key_of(at);
+    struct key_position position = {host->world->bucket_id, slice_of_text(key.text)};
+    uint64_t child = 0;
+    limit(io);
+    CHECK(host->world, meta_range_split_begin(io, host->client, parent, position, &child) == OK);
+    return child;
+}
+
+/* True: no step remains. */
+static bool advance(struct io *io, struct host *host, uint64_t id)
+{
+    bool is_done = false;
+    limit(io);
+    return meta_range_advance(io, host->client, id, &is_done) == OK && is_done;
+}
+
+static void finish(struct io *io, struct host *host, uint64_t parent, uint64_t child)
+{
+    AWAIT(io, host->world, advance(io, host, parent));
+    AWAIT(io, host->world, advance(io, host, child));
+}
+
+static uint64_t split(struct io *io, struct world *world, uint64_t parent, unsigned at)
+{
+    uint64_t child = begin(io, &world->hosts[1], parent, at);
+    finish(io, &world->hosts[1], parent, child);
+    return child;
+}
+
+static bool is_splitting(const struct meta_group *group)
+{
+    return state_bounds(group_reader(group)->state)->splitting != 0;
+}
+
+/* Both groups have the same voters, so none was lost and replaced. */
+static void check_inherited(struct io *io, struct world *world, uint64_t child)
+{
+    EACH_HOST(world)
+    {
+        const struct meta_group *group = group_on(io, host, child);
+        CHECK(world, group->replica_count == host->group->replica_count);
+        CHECK(world, group->replica_count == 0 || group->replicas[0]->options.replica_id ==
+                                                      host->group->replicas[0]->options.replica_id);
+    }
+}
+
+/* --- stories --- */
+
+STORY(a_child_serves_at_once_on_every_host_and_splits_again, 7)
+{
+    world->hosts[7].is_gateway = world->hosts[7].replicaless = true;
+    populate(io, world, 5);
+    uint64_t copies = count_copies(world);
+    uint64_t child = begin(io, &world->hosts[1], META_ROOT_GROUP, 50);
+    uint64_t begun_ns = io_now_ns(io);
+    CHECK(world, !advance(io, &world->hosts[1], META_ROOT_GROUP));
+    CHECK(world, put(io, &world->hosts[1], 99) == OK);
+    CHECK(world, io_now_ns(io) - begun_ns < RAFT_ELECTION_TICKS * SERVER_TICK_MS * IO_NS_PER_MS);
+    check_service(io, world);
+    finish(io, &world->hosts[7], META_ROOT_GROUP, child);
+    uint64_t grandchild = split(io, world, child, 70);
+    check_service(io, world);
+    check_inherited(io, world, child);
+    check_inherited(io, world, grandchild);
+    CHECK(world, count_copies(world) == copies);
+
+    restart_all(io, world);
+    check_service(io, world);
+    CHECK(world, get(io, &world->hosts[7], 99) == OK);
+    CHECK(world, count_copies(world) == 0);
+}
+
+/* --- power cuts --- */
+
+static void split_after_cut(struct io *io, struct world *world)
+{
+    AUTO(range_directory) directory = NULL;
+    restart_all(io, world);
+    limit(io);
+    CHECK(world, meta_ranges_list(io, world->hosts[1].client, &directory) == OK);
+    uint64_t child = directory->count > 1 ? directory->entries[1].range.group
+                                          : directory->entries[0].pending_child;
+    finish(io, &world->hosts[1], META_ROOT_GROUP, child);
+    check_service(io, world);
+    for (unsigned i = 0; i < world->acknowledged; i++)
+        CHECK(world, get(io, &world->hosts[2], 52 + i) == OK);
+    check_inherited(io, world, child);
+    CHECK(world, count_copies(world) == 0);
+}
+
+static void split_and_write_fiber(struct io *io, void *argument)
+{
+    struct world *world = argument;
+    (void)advance(io, &world->hosts[1], META_ROOT_GROUP);
+    while (world->acknowledged < 4 && put(io, &world->hosts[1], 52 + world->acknowledged) == OK)
+        world->acknowledged++;
+}
+
+static void check_starts_follow_flushes(struct world *world, uint64_t child)
+{
+    EACH_HOST(world)
+    {
+        const struct range_group *range = group_ranges_find(host->group->ranges, child);
+        if (range == NULL || range->group->replica_count == 0)
+            continue;
+        const struct bounds *bounds = state_bounds(range->group->replicas[0]->state);
+        CHECK(world, host->group->replicas[0]->flushed >= bounds->first_index);
+    }
+}
+
+static void split_until_cut(struct io *io, struct world *world)
+{
+    enum { SPLIT_EVENTS = 2400 }; /* from the proposal until the child has taken some writes */
+    struct fiber_group writer;
+    fiber_group_init(&writer);
+    populate(io, world, 3);
+    uint64_t child = begin(io, &world->hosts[1], META_ROOT_GROUP, 50);
+    uint64_t share = SPLIT_EVENTS / POWER_CUTS;
+    cut_power_after(world, world->seed % POWER_CUTS * share + sim_draw(world->sim, share),
+                    split_after_cut);
+    CHECK(world, fiber_group_spawn(io, &writer, split_and_write_fiber, world) == OK);
+    while (io_sleep_ms(io, 1) == OK)
+        check_starts_follow_flushes(world, child);
+    fiber_group_wait(io, &writer);
+}
+
+static void a_power_cut_during_a_split_loses_no_voter_and_no_write(void **state)
+{
+    (void)state;
+    run_story_seeds(split_until_cut, 3, POWER_CUTS);
+}
+
+/* --- hosts that are away --- */
+
+STORY(a_host_that_missed_the_split_creates_its_voter_later, 3)
+{
+    struct range_report root;
+    populate(io, world, 3);
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    struct host *away = find_other_host(world, &root, true);
+    struct host *leader = &world->hosts[root.leader_host];
+    uint64_t copies = count_copies(world);
+    away->offline = true;
+    uint64_t child = begin(io, leader, META_ROOT_GROUP, 50);
+    for (unsigned i = 0; i < 15; i++)
+        CHECK(world, !advance(io, leader, META_ROOT_GROUP) && io_sleep_ms(io, 1000) == OK);
+    CHECK(world, is_splitting(leader->group));
+    check_service(io, world);
+
+    /* The child's leader invites it before the parent's replica has caught up. */
+    away->offline = false;
+    away->is_deaf = true;
+    CHECK(world, io_sleep_ms(io, 2000) == OK);
+    away->is_deaf = false;
+    finish(io, leader, META_ROOT_GROUP, child);
+    check_inherited(io, world, child);
+    CHECK(world, count_copies(world) == copies);
+}
+
+STORY(the_parent_replaces_a_voter_only_after_the_split_has_ended, 6)
+{
+    struct range_report root, other;
+    populate(io, world, 5);
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    struct host *lost = find_other_host(world, &root, true);
+    struct host *leader = &world->hosts[root.leader_host];
+    uint64_t voter = lost->group->replicas[0]->options.replica_id;
+    uint64_t child = begin(io, leader, META_ROOT_GROUP, 50);
+    lost->offline = true;
+    CHECK(world, !advance(io, leader, META_ROOT_GROUP));
+    AWAIT(io, world, report(io, world, child, &other) && other.have_voters_started);
+    CHECK(world, io_sleep_ms(io, 2 * REPLACE_S * 1000) == OK);
+    CHECK(world, raft_membership_is_voter(group_settled_membership(leader->group), voter));
+
+    finish(io, leader, META_ROOT_GROUP, child);
+    AWAIT(io, world, report(io, world, META_ROOT_GROUP, &root) && !votes_on(&root, lost->id));
+    check_service(io, world);
+}
+
+static void count_running(void *context, uint64_t group, const struct meta_voters *voters)
+{
+    (void)group;
+    for (uint32_t i = 0; i < voters->current.count; i++)
+        *(uint32_t *)context += voters->current.of[i].runs;
+}
+
+static uint32_t count_running_voters(const struct host *host)
+{
+    uint32_t running = 0;
+    meta_group_visit_range_voters(host->group, count_running, &running);
+    return running;
+}
+
+STORY(a_range_without_a_quorum_affects_only_its_keys, 3)
+{
+    struct range_report unused;
+    struct host *host = &world->hosts[1];
+    populate(io, world, 3);
+    uint64_t child = split(io, world, META_ROOT_GROUP, 50);
+    AWAIT(io, world, count_running_voters(host) == 3);
+    world->loses_ranges = true;
+    restart_all(io, world);
+    CHECK(world, put(io, host, 49) == OK);
+    CHECK(world, put(io, host, 50) != OK);
+    CHECK(world, !report(io, world, child, &unused));
+    CHECK(world, count_running_voters(host) == 1);
+    world->loses_ranges = false;
+    AWAIT(io, world, get(io, host, 50) == OK);
+    check_service(io, world);
+}
+
+STORY(a_fence_stops_the_ranges_too, 3)
+{
+    struct meta_group *unknown = NULL;
+    populate(io, world, 3);
+    struct host *host = &world->hosts[1];
+    struct meta_group *range = group_on(io, host, split(io, world, META_ROOT_GROUP, 50));
+    meta_group_fence(io, host->group);
+    CHECK(world, meta_group_probe(io, range) == ERR_FENCED);
+    CHECK(world, group_of_range(io, host->group, 1234, &unknown) == ERR_FENCED);
+    AWAIT(io, world, put(io, &world->hosts[2], 50) == OK);
+}
+
+/* --- moves --- */
+
+static void hint(struct io *io, struct world *world, uint64_t id, struct range_hints hints)
+{
+    limit(io);
+    CHECK(world, meta_range_hint(io, world->hosts[1].client, id, &hints) == OK);
+}
+
+STORY(hints_move_a_voter_and_the_leader_within_the_failure_domains, 7)
+{
+    struct range_report found;
+    EACH_HOST(world)
+    {
+        host->zone = (uint8_t)host->id;
+    }
+    populate(io, world, 5);
+    uint64_t child = split(io, world, META_ROOT_GROUP, 50);
+    CHECK(world, report(io, world, child, &found));
+    struct host *from = &world->hosts[found.leader_host];
+    struct host *to = find_other_host(world, &found, false);
+
+    uint8_t own_zone = to->zone;
+    to->zone = find_other_host(world, &found, true)->zone;
+    hint(io, world, child,
+         (struct range_hints){.leader_host = to->id, .from_host = from->id, .to_host = to->id});
+    CHECK(world, io_sleep_ms(io, 15000) == OK);
+    CHECK(world, report(io, world, child, &found) && !votes_on(&found, to->id));
+
+    to->zone = own_zone;
+    AWAIT(io, world, report(io, world, child, &found) && found.leader_host == to->id);
+    AWAIT(io, world, group_on(io, from, child)->replica_count == 0);
+    AWAIT(io, world, is_settled(io, world, child, 5));
+    CHECK(world, from->group->replica_count == 1);
+    check_service(io, world);
+}
+
+static bool have_moved_votes(struct io *io, struct host *host)
+{
+    bool have = false;
+    limit(io);
+    return meta_ranges_have_moved_votes(io, host->client, &have) == OK && have;
+}
+
+STORY(a_split_cluster_shrinks_to_one_host_and_finishes_a_split_there, 3)
+{
+    const uint64_t leaving[] = {1, 3};
+    struct host *last = &world->hosts[2];
+    populate(io, world, 3);
+    uint64_t child = split(io, world, META_ROOT_GROUP, 50);
+    uint64_t grandchild = begin(io, last, child, 70);
+    world->loses_ranges = true;
+    EACH_HOST(world)
+    {
+        meta_group_set_leaving(host->group, leaving, 2, 3);
+    }
+    AWAIT(io, world, is_settled(io, world, META_ROOT_GROUP, 1));
+    CHECK(world, !have_moved_votes(io, last));
+    world->loses_ranges = false;
+    AWAIT(io, world, have_moved_votes(io, last));
+    EACH_HOST(world)
+    {
+        stop(io, host);
+    }
+    last->is_alone = true;
+    start(io, last);
+    fiber_group_wait(io, &world->starting);
+    check_service(io, world);
+    finish(io, last, child, grandchild);
+    check_service(io, world);
+}
+
+/* --- costs and load --- */
+
+STORY(ranges_share_their_heartbeats, 7)
+{
+    enum { RANGES = 8, SECONDS = 5 };
+    uint64_t last = META_ROOT_GROUP;
+    populate(io, world, 5);
+    for (unsigned i = 1; i <= RANGES; i++)
+        last = split(io, world, last, i * KEY_STEP);
+    CHECK(world, io_sleep_ms(io, 1000) == OK);
+    world->range_heartbeats = 0;
+    CHECK(world, io_sleep_ms(io, SECONDS * 1000) == OK);
+    /* Twice a second: between the five voters, and from two other hosts to at most five leaders. */
+    CHECK(world, world->range_heartbeats > 0);
+    CHECK(world, world->range_heartbeats <= (2 * SECONDS + 1) * (5 * 4 + 2 * 5));
+}
+
+enum pattern { UNIFORM, ONE_KEY, ASCENDING };
+
+/* About 80 reads per second for 16 seconds, at a follower. */
+static enum err split_point_after(struct io *io, struct world *world, enum pattern pattern,
+                                  struct key_bound *out_position)
+{
+    enum { READS = 1280 };
+    struct range_report root;
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    struct host *host = find_other_host(world, &root, true);
+    uint64_t begun_ns = io_now_ns(io);
+    for (unsigned i = 0; i < READS; i++) {
+        unsigned uniform = (unsigned)sim_draw(world->sim, KEYS);
+        (void)get(io, host,
+                  pattern == UNIFORM   ? uniform
+                  : pattern == ONE_KEY ? 7
+                                       : i * KEYS / READS);
+        CHECK(world, io_sleep_until(io, begun_ns + i * IO_NS_PER_S / 80) == OK);
+    }
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    CHECK(world, root.operations > 40 && root.operations < 120);
+    return meta_range_split_point(io, world->hosts[1].client, META_ROOT_GROUP, SPLIT_BY_LOAD,
+                                  out_position);
+}
+
+STORY(only_load_that_a_split_would_divide_has_a_split_point, 3)
+{
+    struct key_bound at;
+    populate(io, world, 3);
+    CHECK(world, split_point_after(io, world, ONE_KEY, &at) == ERR_NOT_FOUND);
+    CHECK(world, split_point_after(io, world, ASCENDING, &at) == ERR_NOT_FOUND);
+    CHECK(world, split_point_after(io, world, UNIFORM, &at) == OK);
+    CHECK(world, at.bucket_id == world->bucket_id && at.key[0] >= '2' && at.key[0] <= '7');
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_child_serves_at_once_on_every_host_and_splits_again),
+        cmocka_unit_test(a_power_cut_during_a_split_loses_no_voter_and_no_write),
+        cmocka_unit_test(a_host_that_missed_the_split_creates_its_voter_later),
+        cmocka_unit_test(the_parent_replaces_a_voter_only_after_the_split_has_ended),
+        cmocka_unit_test(a_range_without_a_quorum_affects_only_its_keys),
+        cmocka_unit_test(a_fence_stops_the_ranges_too),
+        cmocka_unit_test(hints_move_a_voter_and_the_leader_within_the_failure_domains),
+        cmocka_unit_test(a_split_cluster_shrinks_to_one_host_and_finishes_a_split_there),
+        cmocka_unit_test(ranges_share_their_heartbeats),
+        cmocka_unit_test(only_load_that_a_split_would_divide_has_a_split_point),
+    };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

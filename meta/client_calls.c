@@ -99,7 +99,8 @@ enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t g
     struct meta_group *handle = NULL;
     TRY(encode_command(&encoded, client, command));
     TRY(client_reach(io, client, group, &handle));
-    TRY(meta_group_propose(io, handle, bytes_slice(&encoded), &answer));
+    TRY(client_note_call(io, client, group,
+                         meta_group_propose(io, handle, bytes_slice(&encoded), &answer)));
     TRY(result_decode(bytes_slice(&answer), out_result));
     if (out_result->kind == RESULT_QUEUE_FULL && client->has_origin)
         memcpy(client->full_target, out_result->full_target, sizeof client->full_target);
@@ -119,7 +120,7 @@ static enum err query_group(struct io *io, struct meta_client *client, uint64_t 
 {
     struct meta_group *handle = NULL;
     TRY(client_reach(io, client, group, &handle));
-    enum err err = meta_group_query(io, handle, type, query);
+    enum err err = client_note_call(io, client, group, meta_group_query(io, handle, type, query));
     return meta_err_passes(err) ? err : note_response(client, err, checks_bounds);
 }
 

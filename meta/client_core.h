@@ -22,10 +22,12 @@ struct meta_client {
 /* A client for one fiber, which needs no release. */
 void client_derive(struct meta_client *client, struct meta_client *out_derived);
 
-/* The handle of a group that can be called now. ERR_TIMEOUT: it is a range group without a
- * leader. */
+/* This host's handle of the group. */
 enum err client_reach(struct io *io, struct meta_client *client, uint64_t id,
                       struct meta_group **out_group);
+/* Pass the result of every call through this. It turns ERR_NOT_LEADER of a range group into
+ * ERR_TIMEOUT, since background work takes the former for the end of its turn as coordinator. */
+enum err client_note_call(struct io *io, struct meta_client *client, uint64_t group, enum err err);
 /* The probable owner of the position. */
 uint64_t client_route(struct io *io, struct meta_client *client, struct key_position position);
 /* After ERR_MOVED from a call for the position: find out where to call next. ERR_MOVED: the group

@@ -11,16 +11,15 @@
 #include <assert.h>
 #include <inttypes.h>
 
-/* How long a call waits for the leader of a range group. Once such a wait was in vain, later ones
- * are short, so that requests for one range cannot occupy all the request slots of a gateway. */
-#define ELECTION_WAIT_NS (10 * IO_NS_PER_S)
-#define OUTAGE_WAIT_NS (100 * IO_NS_PER_MS)
-
 /* --- groups --- */
 
-static enum err find_group(struct io *io, struct meta_client *client, uint64_t id,
-                           struct meta_group **out_group)
+enum err client_reach(struct io *io, struct meta_client *client, uint64_t id,
+                      struct meta_group **out_group)
 {
+    if (id == META_ROOT_GROUP) {
+        *out_group = client->root;
+        return OK;
+    }
     enum err err = group_of_range(io, client->root, id, out_group);
     /* Callers would take these for statements about their object. */
     if (err == ERR_NOT_FOUND || err == ERR_LIMIT)
@@ -33,42 +32,8 @@ static enum err find_group(struct io *io, struct meta_client *client, uint64_t i
 static void watch_group(struct io *io, struct meta_client *client, uint64_t id)
 {
     struct meta_group *group = NULL;
-    if (id != META_ROOT_GROUP && find_group(io, client, id, &group) == OK)
+    if (id != META_ROOT_GROUP && client_reach(io, client, id, &group) == OK)
         range_cache_add_handle(client->ranges, id, group);
-}
-
-/* With a read, so that a write that gives up here has certainly changed nothing. */
-static enum err await_leader(struct io *io, struct meta_client *client, uint64_t id,
-                             struct meta_group *group)
-{
-    bool is_down = range_cache_is_down(client->ranges, id);
-    uint64_t until_ns = io_now_ns(io) + (is_down ? OUTAGE_WAIT_NS : ELECTION_WAIT_NS);
-    uint64_t deadline_ns = io_deadline(io);
-    bool waits_fully = deadline_ns == 0 || until_ns <= deadline_ns;
-    (void)io_set_deadline(io, waits_fully ? until_ns : deadline_ns); /* a value, not a result */
-    enum err err = meta_group_query(io, group, &probe_query, NULL);
-    (void)io_set_deadline(io, deadline_ns);
-    if (!meta_err_passes(err))
-        return err;
-    if (waits_fully && io_now_ns(io) >= until_ns) {
-        range_cache_add_handle(client->ranges, id, group);
-        range_cache_set_down(client->ranges, id, true);
-    }
-    return FAIL(ERR_TIMEOUT, "range group has no leader id=%" PRIu64, id);
-}
-
-enum err client_reach(struct io *io, struct meta_client *client, uint64_t id,
-                      struct meta_group **out_group)
-{
-    struct meta_group *group = client->root;
-    if (id != META_ROOT_GROUP) {
-        TRY(find_group(io, client, id, &group));
-        if (!meta_group_ready(group))
-            TRY(await_leader(io, client, id, group));
-        range_cache_set_down(client->ranges, id, false);
-    }
-    *out_group = group;
-    return OK;
 }
 
 bool client_group_is_ready(struct meta_client *client, uint64_t group)
@@ -119,11 +84,27 @@ uint64_t client_route(struct io *io, struct meta_client *client, struct key_posi
 {
     uint64_t id = range_cache_group(client->ranges, position);
     struct meta_group *group = NULL;
-    if (id == META_ROOT_GROUP || find_group(io, client, id, &group) != OK ||
+    if (id == META_ROOT_GROUP || client_reach(io, client, id, &group) != OK ||
         meta_group_ready(group) || range_cache_is_down(client->ranges, id))
         return id;
     consult_directory(io, client); /* the group may have given the position away before it failed */
     return range_cache_group(client->ranges, position);
+}
+
+enum err client_note_call(struct io *io, struct meta_client *client, uint64_t group, enum err err)
+{
+    if (group == META_ROOT_GROUP)
+        return err;
+    if (err != ERR_NOT_LEADER) {
+        range_cache_set_down(client->ranges, group, false);
+        return err;
+    }
+    if (!range_cache_is_down(client->ranges, group)) {
+        consult_directory(io, client); /* for the last time during this outage */
+        watch_group(io, client, group);
+        range_cache_set_down(client->ranges, group, true);
+    }
+    return FAIL(ERR_TIMEOUT, "range group has no leader id=%" PRIu64, group);
 }
 
 static enum err read_bounds(struct io *io, struct meta_client *client, uint64_t group,

@@ -29,7 +29,6 @@ void range_cache_load(struct range_cache *cache, const struct range_directory *d
 void range_cache_add_handle(struct range_cache *cache, uint64_t group, struct meta_group *handle);
 /* NULL: none was added. */
 struct meta_group *range_cache_handle(struct range_cache *cache, uint64_t group);
-/* Whether the last wait for the group's leader was in vain. Only a group with a handle can be
- * down. */
+/* Whether the last call found no leader. Only a group with a handle can be down. */
 bool range_cache_is_down(struct range_cache *cache, uint64_t group);
 void range_cache_set_down(struct range_cache *cache, uint64_t group, bool is_down);

@@ -5,7 +5,7 @@
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
- *             [--pack]
+ *             [--pack] [--splits]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -15,6 +15,7 @@
  * with all roles. Clients use the internal gateway of any of them.
  * --gateways adds two gateways to the random faults. The slow reader then uses one of them.
  * --pack packs small objects after a second (sim_packing.h). --promise writes none.
+ * --splits splits and moves key ranges during any of these (sim_splits.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once. */
@@ -27,6 +28,7 @@
 #include "sim_growth.h"
 #include "sim_packing.h"
 #include "sim_scenarios.h"
+#include "sim_splits.h"
 #include "sim_versions.h"
 
 #include <inttypes.h>
@@ -699,7 +701,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool encrypts, packs, verbose, versions, growth, events, roles, gateways;
+    bool encrypts, packs, verbose, versions, growth, events, roles, gateways, splits;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -710,6 +712,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         bool *flag = strcmp(argv[i], "--verbose") == 0    ? &given.verbose
                      : strcmp(argv[i], "--encrypt") == 0  ? &given.encrypts
                      : strcmp(argv[i], "--pack") == 0     ? &given.packs
+                     : strcmp(argv[i], "--splits") == 0   ? &given.splits
                      : strcmp(argv[i], "--versions") == 0 ? &given.versions
                      : strcmp(argv[i], "--events") == 0   ? &given.events
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
@@ -734,7 +737,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
                  "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
-                 "[--gateways] [--pack]");
+                 "[--gateways] [--pack] [--splits]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -763,7 +766,8 @@ static struct arguments parse_arguments(int argc, char **argv)
 
 /* Adds the counts of the seed to those of `totals`. */
 static void run_seed(const struct arguments *given, uint64_t seed, struct world *totals,
-                     struct growth_counts *growth, struct event_counts *event_counts)
+                     struct growth_counts *growth, struct event_counts *event_counts,
+                     struct split_counts *split_counts)
 {
     struct world *world = mem_new(struct world);
     unsigned hosts = (unsigned)given->hosts;
@@ -776,6 +780,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .verbose = given->verbose};
     make_world(world);
     struct event_world *events = given->events ? events_start(world, event_counts) : NULL;
+    struct split_driver *splits = given->splits ? splits_start(world, split_counts) : NULL;
     if (given->growth)
         growth_run(world, hosts, (unsigned)given->faults, growth);
     else if (given->scenarios != 0)
@@ -786,6 +791,8 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     else
         live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false,
              given->gateways);
+    if (splits != NULL)
+        splits_finish(splits);
     totals->packed += packing_count(world);
     free_world(world);
     events_free(events);
@@ -807,16 +814,20 @@ int main(int argc, char **argv)
     struct world *totals = mem_new(struct world);
     struct growth_counts growth = {0};
     struct event_counts events = {0};
+    struct split_counts splits = {0};
     log_set_level(given.verbose ? LOG_INFO : LOG_ERROR);
     for (uint64_t seed = given.base; seed < given.base + given.seeds; seed++) {
         fprintf(stderr, "seed %" PRIu64 "\r", seed);
-        run_seed(&given, seed, totals, &growth, &events);
+        run_seed(&given, seed, totals, &growth, &events, &splits);
     }
     printf("sim_cluster: %" PRIu64 " seeds, %" PRIu64 " writes acknowledged, %" PRIu64
            " unknown, %" PRIu64 " refused, %" PRIu64 " reads verified,",
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
     if (given.packs)
         printf(" %" PRIu64 " versions packed,", totals->packed);
+    if (given.splits)
+        printf(" %" PRIu64 " splits, %" PRIu64 " hints, %" PRIu64 " listings verified,",
+               splits.splits, splits.hints, splits.listings);
     if (given.events)
         printf(" %" PRIu64 " events delivered, %" PRIu64 " repeated, %" PRIu64 " dropped, %" PRIu64
                " writes with 503,",

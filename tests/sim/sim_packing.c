@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "meta/pack.h"
+#include "meta/ranges.h"
 
 #include <stdio.h>
 
@@ -84,13 +85,18 @@ static void check_queues(struct io *io, void *argument)
 {
     struct queue_check *check = argument;
     struct bucket bucket;
+    AUTO(range_directory) directory = NULL;
     if (check->host->node == NULL)
         return;
     struct meta_client *meta = node_meta_client(check->host->node);
-    check->is_empty = meta_bucket_find(io, meta, SLICE_LITERAL("packs"), &bucket) == OK;
-    for (unsigned repack = 0; check->is_empty && repack < 2; repack++) {
+    check->is_empty = meta_bucket_find(io, meta, SLICE_LITERAL("packs"), &bucket) == OK &&
+                      meta_ranges_list(io, meta, &directory) == OK;
+    for (unsigned i = 0; check->is_empty && i < 2 * directory->count; i++) {
         AUTO(pack_queue_page) page = NULL;
-        struct pack_queue_position start = {.repack = repack == 1, .bucket_id = bucket.id};
+        struct key_position from = key_bound_position(&directory->entries[i / 2].range.start);
+        struct pack_queue_position start = {.repack = i % 2 == 1, .bucket_id = bucket.id};
+        if (from.bucket_id == bucket.id)
+            start.key = from.key;
         check->is_empty = meta_pack_queue_list(io, meta, &start, &page) == OK && page->count == 0;
     }
 }

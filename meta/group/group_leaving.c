@@ -71,12 +71,35 @@ uint32_t meta_group_eligible_hosts(const struct meta_group *group)
     return hosts - group_count_leaving(group);
 }
 
+/* With two hosts only one has voters. Unless that is the same host for all groups, the loss of
+ * either host makes keys unavailable, so a range's votes follow the root's leader. */
+static bool yields_to_root(const struct meta_group *group, const struct plan_view *view)
+{
+    if (group->range == NULL || plan_hosts_remaining(view) != 2)
+        return false;
+    uint64_t root_host = meta_group_leading_host(group->range->ranges->root);
+    for (uint32_t i = 0; root_host != view->own_host && i < view->replica_count; i++) {
+        const struct plan_replica *replica = &view->replicas[i];
+        if (replica->host == root_host && replica->ready && !replica->silent && !replica->leaving &&
+            !replica->full && raft_membership_has(&view->membership, replica->id))
+            return true;
+    }
+    return false;
+}
+
 void group_mark_leaving(const struct meta_group *group, struct plan_view *view)
 {
     view->hosts_leaving = group_count_leaving(group);
     for (uint32_t i = 0; i < view->replica_count; i++) {
         struct plan_replica *replica = &view->replicas[i];
         replica->leaving = group_host_is_excluded(group, group_host_find(group, replica->host));
+    }
+    if (!yields_to_root(group, view))
+        return;
+    for (uint32_t i = 0; i < view->replica_count; i++) {
+        struct plan_replica *replica = &view->replicas[i];
+        replica->leaving |= replica->host == view->own_host &&
+                            raft_membership_is_voter(&view->membership, replica->id);
     }
 }
 

@@ -19,7 +19,7 @@
 #include <cmocka.h>
 
 /* The keys are "00" to "99", and each is its object's content too. */
-enum { KEYS = 100, KEY_STEP = 10, POWER_CUTS = 12 };
+enum { KEYS = 100, KEY_STEP = 10, POWER_CUTS = 24 };
 
 #define AWAIT(io, world, condition)                                                                \
     for (uint64_t until_ns = io_now_ns(io) + PATIENCE_S * IO_NS_PER_S; !(condition);)              \
@@ -281,7 +281,7 @@ static void check_starts_follow_flushes(struct world *world, uint64_t child)
 
 static void split_until_cut(struct io *io, struct world *world)
 {
-    enum { SPLIT_EVENTS = 2400 }; /* from the proposal until the child has taken some writes */
+    enum { SPLIT_EVENTS = 1440 }; /* from the proposal until the child has taken some writes */
     struct fiber_group writer;
     fiber_group_init(&writer);
     populate(io, world, 3);
@@ -326,6 +326,29 @@ STORY(a_host_that_missed_the_split_creates_its_voter_later, 3)
     finish(io, leader, META_ROOT_GROUP, child);
     check_inherited(io, world, child);
     CHECK(world, count_copies(world) == copies);
+}
+
+STORY(a_late_split_leaves_the_replica_that_replaced_its_voter, 3)
+{
+    struct range_report root, other;
+    populate(io, world, 3);
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    struct host *late = find_other_host(world, &root, true);
+    struct host *leader = &world->hosts[root.leader_host];
+    late->is_deaf_to_root = true;
+    uint64_t child = begin(io, leader, META_ROOT_GROUP, 50);
+    finish(io, leader, META_ROOT_GROUP, child);
+    uint64_t successor = group_on(io, late, child)->replicas[0]->options.replica_id;
+    CHECK(world, successor != late->group->replicas[0]->options.replica_id);
+
+    late->is_deaf_to_root = false;
+    AWAIT(io, world, late->group->replicas[0]->applied == leader->group->replicas[0]->applied);
+    AWAIT(io, world, !late->group->replicas[0]->is_handing_over);
+    restart_all(io, world);
+    AWAIT(io, world, report(io, world, child, &other) && other.have_voters_started);
+    CHECK(world, group_on(io, late, child)->replicas[0]->options.replica_id == successor);
+    CHECK(world, count_copies(world) == 0);
+    check_service(io, world);
 }
 
 STORY(the_parent_replaces_a_voter_only_after_the_split_has_ended, 6)
@@ -463,6 +486,26 @@ STORY(a_split_cluster_shrinks_to_one_host_and_finishes_a_split_there, 3)
     check_service(io, world);
 }
 
+STORY(with_two_hosts_all_groups_vote_on_the_same_one, 3)
+{
+    struct range_report root, other;
+    populate(io, world, 3);
+    uint64_t child = split(io, world, META_ROOT_GROUP, 50);
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    struct host *second = find_other_host(world, &root, true);
+    uint64_t third = 1 + 2 + 3 - root.leader_host - second->id;
+    hint(io, world, child, (struct range_hints){.leader_host = second->id});
+    AWAIT(io, world, report(io, world, child, &other) && other.leader_host == second->id);
+    EACH_HOST(world)
+    {
+        meta_group_set_leaving(host->group, &third, 1, 3);
+    }
+    AWAIT(io, world, is_settled(io, world, META_ROOT_GROUP, 1) && is_settled(io, world, child, 1));
+    CHECK(world, io_sleep_ms(io, 5000) == OK);
+    second->offline = world->hosts[third].offline = true;
+    check_service(io, world);
+}
+
 /* --- costs and load --- */
 
 STORY(ranges_share_their_heartbeats, 7)
@@ -521,11 +564,13 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_child_serves_at_once_on_every_host_and_splits_again),
         cmocka_unit_test(a_power_cut_during_a_split_loses_no_voter_and_no_write),
         cmocka_unit_test(a_host_that_missed_the_split_creates_its_voter_later),
+        cmocka_unit_test(a_late_split_leaves_the_replica_that_replaced_its_voter),
         cmocka_unit_test(the_parent_replaces_a_voter_only_after_the_split_has_ended),
         cmocka_unit_test(a_range_without_a_quorum_affects_only_its_keys),
         cmocka_unit_test(a_fence_stops_the_ranges_too),
         cmocka_unit_test(hints_move_a_voter_and_the_leader_within_the_failure_domains),
         cmocka_unit_test(a_split_cluster_shrinks_to_one_host_and_finishes_a_split_there),
+        cmocka_unit_test(with_two_hosts_all_groups_vote_on_the_same_one),
         cmocka_unit_test(ranges_share_their_heartbeats),
         cmocka_unit_test(only_load_that_a_split_would_divide_has_a_split_point),
     };

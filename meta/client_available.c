@@ -1,16 +1,27 @@
 /* Calls that pass over unavailable ranges; see install_calls.h. */
 #include "install_calls.h"
 
-enum { READY_WAIT_MS = 2000, UNREADY_WAIT_MS = 300 };
+enum {
+    READY_WAIT_MS = 3000,
+    /* For a group that seems to have no leader. A sweep outlasts the first election of a child. */
+    POLL_WAIT_MS = 300,
+    SWEEP_WAIT_MS = 1000,
+};
 
-uint64_t client_limit_wait(struct io *io, struct meta_client *client, uint64_t group)
+static uint64_t limit_wait(struct io *io, struct meta_client *client, uint64_t group,
+                           uint64_t unready_wait_ms)
 {
     uint64_t former_ns = io_deadline(io);
-    uint64_t wait_ms = client_group_is_ready(client, group) ? READY_WAIT_MS : UNREADY_WAIT_MS;
+    uint64_t wait_ms = client_group_is_ready(client, group) ? READY_WAIT_MS : unready_wait_ms;
     uint64_t deadline_ns = io_now_ns(io) + wait_ms * IO_NS_PER_MS;
     if (former_ns == 0 || deadline_ns < former_ns)
         (void)io_set_deadline(io, deadline_ns); /* a value, not a result */
     return former_ns;
+}
+
+uint64_t client_limit_wait(struct io *io, struct meta_client *client, uint64_t group)
+{
+    return limit_wait(io, client, group, POLL_WAIT_MS);
 }
 
 /* An old directory is good enough: splits only refine its entries, and each sweep follows them. */
@@ -28,7 +39,7 @@ enum err client_sweep_available(struct io *io, struct meta_client *client, struc
         end = key_position_compare(end, to) < 0 ? end : to;
         if (key_position_compare(start, end) >= 0)
             continue;
-        uint64_t former_ns = client_limit_wait(io, client, range->group);
+        uint64_t former_ns = limit_wait(io, client, range->group, SWEEP_WAIT_MS);
         enum err err = client_sweep(io, client, start, end, visit, context);
         (void)io_set_deadline(io, former_ns); /* a value, not a result */
         if (err_is_unavailable(err))

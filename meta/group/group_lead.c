@@ -443,6 +443,13 @@ static bool frees_space(struct slice command)
     case COMMAND_BUCKET_CLOSE:
     case COMMAND_BUCKET_SETTLE: /* or a bucket that was not empty would stay half deleted */
     case COMMAND_BUCKET_FORGET:
+    case COMMAND_DELETION_BEGIN: /* up to COMMAND_TARGET_REMOVE_SWEPT: the same after a split */
+    case COMMAND_DELETION_COMMIT:
+    case COMMAND_DELETION_ABORT:
+    case COMMAND_INSTALL_BUCKET:
+    case COMMAND_INSTALL_CLUSTER:
+    case COMMAND_INSTALL_DONE:
+    case COMMAND_TARGET_REMOVE_SWEPT:
     case COMMAND_DRIVE_REGISTER:
     case COMMAND_LEASE_OPEN:
     case COMMAND_LEASE_CLOSING:

@@ -23,6 +23,7 @@ import sync_mutants
 SECONDS_MAX = 600
 LIVES = ("sim_cluster", "--seeds", "60", "--base", "1")
 EVENTS = (*LIVES, "--events", "--faults", "3")
+BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 SPLIT_MODEL = ("test_split_model",)
 
@@ -74,6 +75,22 @@ MUTANTS = (
            " || position <= change->bounds->inherited_position)", ")", SPLIT_MODEL),
     Mutant("child-lists-inherited-free-blocks", "meta/state/state_collect.c",
            "after = state_bounds(state)->inherited_position;", "(void)0;", SPLIT_MODEL),
+    Mutant("change-is-acknowledged-before-its-install", "meta/client_install.c", "result.kind != RESULT_STAMP",
+           "result.kind != RESULT_LEASE", BUCKETS),
+    Mutant("late-install-is-applied", "meta/state/state_install.c", "install->version > row.version",
+           "install->version != row.version", BUCKETS),
+    Mutant("deletion-commits-in-any-attempt", "meta/state/state_scope.c", "scope.deletion != attempt",
+           "scope.deletion == 0", BUCKETS),
+    Mutant("frozen-range-accepts-objects", "meta/state/state_usage.c", "TRY(usage_check_frozen(pending, result));", "",
+           BUCKETS),
+    Mutant("child-inherits-the-allowance", "meta/state/state_usage_share.c",
+           "row.share.allowance = (struct bucket_quota){0};", "", BUCKETS),
+    Mutant("grant-of-an-earlier-round", "meta/state/state_usage_share.c",
+           "row.share.round != grant->round || row.share.is_granted", "false", BUCKETS),
+    Mutant("events-of-a-child-overtake", "meta/client_event_streams.c",
+           "TRY(hold_successors(io, reader, range, page));", "(void)hold_successors;", BUCKETS),
+    Mutant("target-is-removed-after-a-new-rule", "meta/state/state_scope.c", "row.version != command->version)",
+           "row.version < command->version)", BUCKETS),
     Mutant("pack-may-hold-other-bytes", "meta/state/state_pack.c", " || member->slot.crc != crc)", ")",
            ("test_state_pack",)),
     Mutant("promoted-version-is-not-queued", "meta/state/state_version.c",

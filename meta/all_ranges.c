@@ -10,7 +10,8 @@
 enum err ranges_are_split(struct io *io, struct meta_client *client, bool *out_is_split)
 {
     struct block_find_query nothing = {0};
-    enum err err = client_query(io, client, &block_find_query, &nothing);
+    enum err err =
+        client_is_split(client) ? ERR_MOVED : client_query(io, client, &block_find_query, &nothing);
     *out_is_split = err == ERR_MOVED;
     return *out_is_split ? OK : err;
 }

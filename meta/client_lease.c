@@ -36,6 +36,8 @@ static enum err lease_close(struct io *io, struct meta_client *client, uint64_t 
     TRY(client_propose(io, client, &command, &result));
     if (result.kind == RESULT_NOTHING)
         return OK;
+    if (client_is_split(client))
+        return ERR_MOVED;
     command.type = COMMAND_LEASE_REFUSE;
     command.lease.to = result.lease.to;
     TRY(client_command(io, client, &command));

@@ -184,9 +184,12 @@ static enum err fill_page(struct io *io, struct walk *walk)
     if (walk->bucket.bytes > 0)
         TRY(meta_bucket_find(io, node_meta_client(walk->node), walk->bucket, &bucket));
     TRY(audit_open(io, node_storage(walk->node), &audit));
-    TRY(audit_all(io, audit, &data));
+    /* It needs every key range, whereas the walk needs only those of its objects. */
+    enum err err = audit_all(io, audit, &data);
+    if (!meta_err_passes(err))
+        TRY(err);
     struct assessment metadata = node_metadata_health(io, walk->node);
-    if (!is_listed(walk, &data) && !is_listed(walk, &metadata))
+    if (err == OK && !is_listed(walk, &data) && !is_listed(walk, &metadata))
         return OK; /* no object can be worse than the worst block */
     walk->audit = audit;
     walk->until_ns = io_now_ns(io) + PAGE_MS * IO_NS_PER_MS;

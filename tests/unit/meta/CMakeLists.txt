@@ -8,6 +8,7 @@ foreach(test bucket_cache entry seal state_session state_bucket state_object sta
 endforeach()
 shale_unit_test(state_reencode USES kv base PRIVATE meta)
 shale_unit_test(reencode_model SEEDED USES kv base PRIVATE meta)
+shale_unit_test(references SEEDED USES kv base PRIVATE meta)
 shale_unit_test(state_split USES raft kv base PRIVATE meta)
 shale_unit_test(split_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(split_buckets USES kv base PRIVATE meta)

@@ -36,6 +36,7 @@ struct meta_group {
     struct free_entry freed[FAKE_MAX];
     uint32_t freed_count;
     uint64_t next_position;
+    bool is_range_down, has_foreign_rows;
 };
 
 struct meta_client {
@@ -778,7 +779,19 @@ void setting_page_free(struct setting_page *page)
     mem_free(page);
 }
 
-/* --- key ranges: there is one --- */
+/* --- key ranges: there is one, unless a test pretends otherwise --- */
+
+void fake_meta_set_range_down(struct meta_group *server, bool is_down)
+{
+    server->is_range_down = is_down;
+}
+
+void fake_meta_delete_after_split(struct meta_group *server, struct block_id block)
+{
+    assert(server->freed_count < FAKE_MAX);
+    server->freed[server->freed_count++] = (struct free_entry){server->next_position++, block};
+    server->has_foreign_rows = true;
+}
 
 enum err meta_leases_finish(struct io *io, struct meta_client *client)
 {
@@ -789,8 +802,10 @@ enum err meta_leases_finish(struct io *io, struct meta_client *client)
 enum err meta_free_lists_find(struct io *io, struct meta_client *client,
                               struct free_lists *out_lists)
 {
-    (void)io, (void)client;
-    *out_lists = (struct free_lists){.groups = {META_ROOT_GROUP}, .count = 1};
+    (void)io;
+    *out_lists = (struct free_lists){.groups = {META_ROOT_GROUP},
+                                     .count = 1,
+                                     .has_foreign_rows = client->server->has_foreign_rows};
     return OK;
 }
 
@@ -812,8 +827,12 @@ enum err meta_volume_blocks_available(struct io *io, struct meta_client *client,
                                       uint64_t from, uint32_t max, struct block_page **out_page,
                                       bool *out_is_complete)
 {
-    *out_is_complete = true;
-    return meta_volume_blocks(io, client, volume, from, max, out_page);
+    TRY(meta_volume_blocks(io, client, volume, from, max, out_page));
+    struct block_page *page = *out_page;
+    *out_is_complete = !client->server->is_range_down;
+    if (!*out_is_complete && !page->truncated)
+        page->count /= 2;
+    return OK;
 }
 
 enum err meta_repair_list_available(struct io *io, struct meta_client *client, struct block_id from,

@@ -13,6 +13,10 @@ bool fake_meta_commit(struct meta_group *server, const struct block_ref *ref,
                       const struct lease *lease);
 /* Nothing refers to it any more: onto the free list. */
 void fake_meta_delete(struct meta_group *server, struct block_id block);
+/* The same, but the other side of a split has a referrer until fake_meta_delete. */
+void fake_meta_delete_after_split(struct meta_group *server, struct block_id block);
+/* While it is down, meta_volume_blocks_available lacks blocks. */
+void fake_meta_set_range_down(struct meta_group *server, bool is_down);
 uint32_t fake_meta_free_count(const struct meta_group *server);
 /* Leases that are not closed. */
 uint32_t fake_meta_open_leases(const struct meta_group *server);

@@ -255,6 +255,57 @@ static void a_drained_drive_is_empty_in_the_end(void **state)
     many_free(many);
 }
 
+/* --- key ranges --- */
+
+static void drain_without_a_range(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    struct drive_id id = status_at(io, node, "/d1").id;
+    uint32_t slots = status_at(io, node, "/d1").slots;
+    fake_meta_set_range_down(node->server, true);
+    assert_int_equal(storage_drain(io, node->storage, &id, true), OK);
+    assert_int_equal(io_sleep_ms(io, 120000), OK);
+    assert_true(counter_value(node->storage->repair->blocks) > 0);
+    assert_int_equal(status_at(io, node, "/d1").slots, slots);
+    fake_meta_set_range_down(node->server, false);
+    require_whole(io, node);
+    assert_int_equal(status_at(io, node, "/d1").slots, 0);
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_move_copies_but_does_not_finish_while_a_range_is_down(void **state)
+{
+    (void)state;
+    struct many *many = many_new(21, 8);
+    node_run(&many->node, drain_without_a_range);
+    many_free(many);
+}
+
+static void free_before_the_cleanup(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    struct block_id block = many_of(node)->blocks[0].ref.id;
+    fake_meta_delete_after_split(node->server, block);
+    assert_int_equal(storage_collect(io, node->storage), OK);
+    assert_int_equal(fake_meta_free_count(node->server), 1);
+    read_blocks(io, node);
+    fake_meta_delete(node->server, block);
+    assert_int_equal(storage_collect(io, node->storage), OK);
+    assert_int_equal(fake_meta_free_count(node->server), 0);
+    node_stop(io, node);
+}
+
+static void a_freed_block_stays_while_another_range_lists_it(void **state)
+{
+    (void)state;
+    struct many *many = many_new(22, 6);
+    node_run(&many->node, free_before_the_cleanup);
+    many_free(many);
+}
+
 /* --- drives that leave and return --- */
 
 static void leave_and_return(struct io *io, struct node *node)
@@ -876,6 +927,8 @@ int main(void)
         cmocka_unit_test(copies_are_rebuilt),
         cmocka_unit_test(a_block_of_an_unreadable_volume_is_counted_once),
         cmocka_unit_test(a_drained_drive_is_empty_in_the_end),
+        cmocka_unit_test(a_move_copies_but_does_not_finish_while_a_range_is_down),
+        cmocka_unit_test(a_freed_block_stays_while_another_range_lists_it),
         cmocka_unit_test(a_drive_that_returns_after_its_rebuild_is_cleaned),
         cmocka_unit_test(a_drive_that_returns_in_time_costs_nothing),
         cmocka_unit_test(blocks_written_short_are_completed),

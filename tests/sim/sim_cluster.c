@@ -780,7 +780,8 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .verbose = given->verbose};
     make_world(world);
     struct event_world *events = given->events ? events_start(world, event_counts) : NULL;
-    struct split_driver *splits = given->splits ? splits_start(world, split_counts) : NULL;
+    if (given->splits)
+        splits_start(world, split_counts);
     if (given->growth)
         growth_run(world, hosts, (unsigned)given->faults, growth);
     else if (given->scenarios != 0)
@@ -791,8 +792,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     else
         live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false,
              given->gateways);
-    if (splits != NULL)
-        splits_finish(splits);
+    splits_finish(world);
     totals->packed += packing_count(world);
     free_world(world);
     events_free(events);

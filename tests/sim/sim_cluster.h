@@ -62,6 +62,7 @@ struct host {
 };
 
 struct operation;
+struct split_driver;
 
 struct world {
     struct sim *sim;
@@ -79,9 +80,10 @@ struct world {
     uint64_t scenarios[SCENARIOS_MAX], claims_checked; /* sim_scenarios.h */
     const char *scenario;                              /* that runs; NULL: none */
     unsigned clients_running;
-    bool versions; /* buckets keep them, see sim_versions.h */
-    bool encrypts; /* sim_encryption.h */
-    bool packs;    /* sim_packing.h */
+    bool versions;               /* buckets keep them, see sim_versions.h */
+    bool encrypts;               /* sim_encryption.h */
+    bool packs;                  /* sim_packing.h */
+    struct split_driver *splits; /* sim_splits.h; NULL: none runs */
     bool bucket_made, read_slowly, clients_end, verbose;
     /* Changes the options of a host at each start. May be NULL. */
     void (*configure)(void *context, const struct host *host, struct node_options *options);

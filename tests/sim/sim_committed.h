@@ -27,9 +27,8 @@ struct committed_gap {
     uint32_t missing;
 };
 
-/* The state after one entry. Every list is in key order. */
+/* The state of all groups after an entry of one. Every list is in key order. */
 struct committed {
-    uint64_t index;
     struct volume *volumes;
     struct live_block *blocks;
     struct committed_lease *leases;

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "sim_admin.h"
 #include "sim_room.h"
+#include "sim_splits.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -605,6 +606,7 @@ static void finish(struct growth *growth)
     struct room *room = &growth->room;
     growth->world->scenario = "end";
     converge(growth);
+    splits_finish(growth->world);
     workload_rest(&room->workload);
     growth->is_settled = false;
     converge(growth);

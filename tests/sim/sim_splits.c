@@ -215,13 +215,13 @@ static void driver_fiber(struct io *io, void *argument)
     driver->has_ended = true;
 }
 
-struct split_driver *splits_start(struct world *world, struct split_counts *counts)
+void splits_start(struct world *world, struct split_counts *counts)
 {
     struct split_driver *driver = mem_new(struct split_driver);
     *driver = (struct split_driver){.world = world, .counts = counts};
     if (sim_spawn(world->outside, 0, driver_fiber, driver) != OK)
         die(world, "no fiber", "");
-    return driver;
+    world->splits = driver;
 }
 
 static bool has_ended(void *context)
@@ -229,9 +229,11 @@ static bool has_ended(void *context)
     return ((const struct split_driver *)context)->has_ended;
 }
 
-void splits_finish(struct split_driver *driver)
+void splits_finish(struct world *world)
 {
-    struct world *world = driver->world;
+    struct split_driver *driver = TAKE(world->splits);
+    if (driver == NULL)
+        return;
     driver->is_stopping = true;
     if (!sim_run(world->sim, has_ended, driver, sim_now_ns(world->sim) + PATIENCE_S * IO_NS_PER_S))
         die(world, "the splits do not finish", "");

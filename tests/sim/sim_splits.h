@@ -10,8 +10,8 @@
 struct split_counts {
     uint64_t splits, hints, listings;
 };
-struct split_driver;
 
-struct split_driver *splits_start(struct world *world, struct split_counts *counts);
-/* Once the faults have ended: wait until every split is complete, and free the driver. */
-void splits_finish(struct split_driver *driver);
+void splits_start(struct world *world, struct split_counts *counts);
+/* Once the faults have ended: wait until every split is complete, and end the driver, if one
+ * runs. */
+void splits_finish(struct world *world);

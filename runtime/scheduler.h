@@ -261,6 +261,7 @@ void lane_job_run(struct lane_job *job);
 
 struct io_backend {
     uint64_t (*now_ns)(struct io *io);
+    uint64_t (*boot_ns)(struct io *io); /* NULL: now_ns counts suspended time too */
     uint64_t (*wall_ms)(struct io *io);
     void (*random)(struct io *io, void *out, size_t bytes);
     struct io *(*reactor)(struct io *io, unsigned index);

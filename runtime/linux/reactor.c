@@ -90,13 +90,24 @@ static void take_messages(struct reactor *reactor)
 
 /* --- the loop --- */
 
+static uint64_t read_clock_ns(clockid_t clock)
+{
+    struct timespec now = {0};
+    int result = clock_gettime(clock, &now);
+    assert(result == 0);
+    return (uint64_t)now.tv_sec * IO_NS_PER_S + (uint64_t)now.tv_nsec + 1;
+}
+
 static uint64_t kernel_now_ns(struct io *io)
 {
     (void)io;
-    struct timespec now = {0};
-    int result = clock_gettime(CLOCK_MONOTONIC, &now);
-    assert(result == 0);
-    return (uint64_t)now.tv_sec * IO_NS_PER_S + (uint64_t)now.tv_nsec + 1;
+    return read_clock_ns(CLOCK_MONOTONIC);
+}
+
+static uint64_t kernel_boot_ns(struct io *io)
+{
+    (void)io;
+    return read_clock_ns(CLOCK_BOOTTIME);
 }
 
 bool reactor_work(struct reactor *reactor)
@@ -193,6 +204,7 @@ static void kernel_isolate(struct io *io, const char *directory)
 
 const struct io_backend kernel_backend = {
     .now_ns = kernel_now_ns,
+    .boot_ns = kernel_boot_ns,
     .wall_ms = kernel_wall_ms,
     .random = kernel_random,
     .reactor = kernel_reactor,

@@ -10,6 +10,7 @@ shale_headers(meta_headers
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.
+add_subdirectory(register)
 add_subdirectory(raft)
 add_subdirectory(format)
 add_subdirectory(log)

@@ -57,6 +57,7 @@ shale_fuzz_target(frame PRIVATE rpc)
 shale_fuzz_target(entry PRIVATE meta)
 shale_fuzz_target(query PRIVATE meta)
 shale_fuzz_target(hosts erasure runtime_sim PRIVATE cluster meta node storaged)
+shale_fuzz_target(register meta_register)
 shale_fuzz_target(raft_log raft PRIVATE meta)
 shale_fuzz_target(segment PRIVATE storaged)
 

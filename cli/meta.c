@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "expand.h"
 #include "meta/group.h"
+#include "node/fencing.h"
 #include "node/restore.h"
 #include "places.h"
 #include "runtime/runtime.h"
@@ -17,7 +18,13 @@
 #include <string.h>
 #include <unistd.h>
 
-enum meta_task { TASK_RECOVER, TASK_SET_ASIDE, TASK_RESTORE, TASK_CHECK_BACKUP };
+enum meta_task {
+    TASK_RECOVER,
+    TASK_SET_ASIDE,
+    TASK_RESTORE,
+    TASK_CHECK_BACKUP,
+    TASK_RESET_REGISTER
+};
 
 struct meta_run {
     enum meta_task task;
@@ -127,6 +134,41 @@ static enum err change_replicas(struct io *io, struct meta_run *run)
     return err;
 }
 
+static enum err reset_register(struct io *io, const struct meta_run *run)
+{
+    enum err err = node_register_reset(io, (const char *const *)run->directories,
+                                       run->options.count, run->options.dry_run);
+    if (err != OK) {
+        fprintf(stderr, "shale: cannot reset the register: %s\n",
+                err == ERR_NOT_FOUND ? "the cluster of these drives has none; start the server"
+                                     : err_text(err));
+        return err;
+    }
+    print(NULL, "warning: the missing hosts are now fenced only when they meet this one. If they "
+                "run elsewhere, they can go on acknowledging writes, which will be lost. Keep them "
+                "off until this host serves");
+    print(NULL, run->options.dry_run ? "dry run, nothing was changed"
+                                     : "done: the next start does without the register; a new one "
+                                       "is created once enough hosts are online");
+    return OK;
+}
+
+static enum err run_on_drives(struct io *io, struct meta_run *run)
+{
+    if (run->task == TASK_RESET_REGISTER)
+        return reset_register(io, run);
+    uint32_t acceptors =
+        node_register_acceptor_count(io, (const char *const *)run->directories, run->options.count);
+    run->options.has_register = acceptors > 0;
+    TRY(run->task == TASK_RESTORE ? read_backup(io, run) : change_replicas(io, run));
+    if (acceptors > 0 && run->task != TASK_SET_ASIDE)
+        printf("register: the next start fences the old metadata, which takes 15 s and needs %u of "
+               "the %u acceptors; start all surviving hosts with this one. If too few survive, run "
+               "`shale meta reset-register DIR...` here first\n",
+               acceptors / 2 + 1, acceptors);
+    return OK;
+}
+
 static void recover_fiber(struct io *io, void *argument)
 {
     struct meta_run *run = argument;
@@ -142,7 +184,7 @@ static void recover_fiber(struct io *io, void *argument)
         run->paths[i] = mem_format("%s/meta", run->directories[i]);
     run->err = lock_drives(io, run);
     if (run->err == OK)
-        run->err = run->task == TASK_RESTORE ? read_backup(io, run) : change_replicas(io, run);
+        run->err = run_on_drives(io, run);
     for (uint32_t i = 0; i < run->options.count; i++)
         file_close(run->locks[i]);
 }
@@ -170,6 +212,7 @@ static const struct command recover_command;
 static const struct command set_aside_command;
 static const struct command restore_command;
 static const struct command check_backup_command;
+static const struct command reset_register_command;
 
 /* Here, unlike for a server, a directory can be relative. */
 static bool take_source(struct meta_run *run, const char *source)
@@ -235,6 +278,11 @@ static int check_backup_main(int argc, char **argv)
     return run_command(&check_backup_command, TASK_CHECK_BACKUP, argc, argv);
 }
 
+static int reset_register_main(int argc, char **argv)
+{
+    return run_command(&reset_register_command, TASK_RESET_REGISTER, argc, argv);
+}
+
 static int host_main(int argc, char **argv)
 {
     return server_command_run(&meta_command, argc, argv);
@@ -254,7 +302,7 @@ static const struct flag recover_flags[] = {
     {0},
 };
 
-static const struct flag set_aside_flags[] = {
+static const struct flag dry_run_flags[] = {
     {.name = "dry-run", FIELD(dry_run), .help = DRY_RUN_HELP},
     {0},
 };
@@ -296,8 +344,9 @@ static const struct command recover_command = {
         "command on one host only. " STOP_FIRST "\n"
         "The replica with the newest intact log becomes the only voter of a new incarnation. The "
         "other replicas are kept as `DIR/meta.old-ID` and rebuilt at the next start.\n"
-        "Missing drives and hosts rejoin when they contact this host. Until then, nothing prevents "
-        "them from serving the old metadata, so keep clients away from them.",
+        "If the cluster has a register, the next start first fences the old metadata there. "
+        "Otherwise missing drives and hosts can serve the old metadata until they contact this "
+        "host, so keep clients away from them.",
     .flags = recover_flags,
     .statuses = statuses,
     .usage_status = 2,
@@ -313,7 +362,7 @@ static const struct command set_aside_command = {
                    "side of two independent recoveries. " STOP_FIRST "\n"
                    "The replicas are kept as `DIR/meta.superseded-ID` or `DIR/meta.old-ID`. The "
                    "next start takes the metadata from the other drives or hosts.",
-    .flags = set_aside_flags,
+    .flags = dry_run_flags,
     .statuses = statuses,
     .usage_status = 2,
     .help_overrides = true,
@@ -349,8 +398,28 @@ static const struct command check_backup_command = {
     .main = check_backup_main,
 };
 
-static const struct command *const children[] = {&recover_command, &set_aside_command,
-                                                 &restore_command, &check_backup_command, NULL};
+static const struct command reset_register_command = {
+    .name = "shale meta reset-register",
+    .summary = "continue without fencing after a majority of the acceptors is lost",
+    .operands = "DIR...",
+    .description =
+        "Give up the register that fences recoveries. A cluster neither serves nor completes a "
+        "recovery without a majority of the register's acceptors. Run this command if those are "
+        "gone for good: on the recovered host, or on any one host if the metadata has kept its "
+        "majority. " STOP_FIRST "\n"
+        "Hosts that are only unreachable can then serve alongside this one, and their writes are "
+        "lost. Make sure that they are off. A new register is created once enough hosts are "
+        "online.",
+    .flags = dry_run_flags,
+    .statuses = statuses,
+    .usage_status = 2,
+    .help_overrides = true,
+    .main = reset_register_main,
+};
+
+static const struct command *const children[] = {&recover_command,        &set_aside_command,
+                                                 &restore_command,        &check_backup_command,
+                                                 &reset_register_command, NULL};
 
 const struct command meta_command = {
     .name = "shale meta",

@@ -6,6 +6,7 @@
 #include "meta/removal.h"
 #include "meta/voters.h"
 #include "node/health.h"
+#include "node_register.h"
 #include "removal_files.h"
 #include "runtime/sync.h"
 #include "storaged/removal.h"
@@ -204,7 +205,8 @@ static enum err advance(struct io *io, struct decommission *d)
         if (!d->removals.of[i].stopping)
             TRY(give_up_if_dead(io, d, d->removals.of[i].host.id));
     }
-    if (!meta_group_has_moved_votes(node_meta(d->node), &term))
+    if (!node_register_has_vacated(node_register_of(d->node), d->removals.generation) ||
+        !meta_group_has_moved_votes(node_meta(d->node), &term))
         return OK;
     for (uint32_t i = 0; i < d->removals.count; i++) {
         if (d->removals.of[i].stopping)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "meta/voters.h"
+#include "node/fencing.h"
 #include "storaged/audit.h"
 #include "storaged/topology.h"
 
@@ -50,6 +51,21 @@ static struct assessment assess_voters(struct node *node, const struct meta_vote
     return assessment_of(fragments, voters->count, voters->count / 2 + 1, layout, target);
 }
 
+/* Nothing is served without a majority of the register's acceptors either (I89). */
+static void merge_acceptors(struct io *io, struct node *node, const struct tolerance_layout *layout,
+                            struct tolerance target, struct assessment *worst)
+{
+    struct node_fencing fencing = node_fencing(io, node);
+    struct meta_voter_set set = {.count = fencing.acceptor_count};
+    if (set.count == 0)
+        return;
+    for (uint32_t i = 0; i < set.count; i++)
+        set.of[i] = (struct meta_voter){.host = fencing.acceptors[i].host,
+                                        .runs = fencing.acceptors[i].is_online};
+    struct assessment acceptors = assess_voters(node, &set, layout, target);
+    assessment_merge(worst, &acceptors);
+}
+
 struct assessment node_metadata_health(struct io *io, struct node *node)
 {
     struct meta_voters voters;
@@ -64,6 +80,7 @@ struct assessment node_metadata_health(struct io *io, struct node *node)
         struct assessment former = assess_voters(node, &voters.former, &layout, target);
         assessment_merge(&worst, &former);
     }
+    merge_acceptors(io, node, &layout, target, &worst);
     return worst;
 }
 
@@ -140,6 +157,13 @@ static void set_gauges(struct metrics *metrics, const char *subject,
                  assessment->target);
 }
 
+static void set_fencing_gauge(struct io *io, struct node *node, struct metrics *metrics)
+{
+    gauge_set(metrics_gauge(metrics, "shale_recovery_fenced", NULL,
+                            "1 while a forced recovery must go through the register."),
+              node_fencing(io, node).is_fenced);
+}
+
 static void record_losses(struct io *io, struct node *node)
 {
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
@@ -160,6 +184,7 @@ void node_health_publish(struct io *io, struct node *node, struct metrics *metri
             health.data.target = target; /* the last one that was known */
         set_gauges(metrics, "data", &health.data);
         set_gauges(metrics, "metadata", &health.metadata);
+        set_fencing_gauge(io, node, metrics);
         record_losses(io, node);
     } while (io_sleep_ms(io, PUBLISH_MS) == OK);
 }

@@ -16,6 +16,7 @@
 #include "node_kms.h"
 #include "node_metadata.h"
 #include "node_recovery.h"
+#include "node_register.h"
 #include "packer.h"
 #include "readiness.h"
 #include "removal_files.h"
@@ -39,6 +40,7 @@ struct node {
     struct storage *storage;
     struct node_metadata metadata;
     struct node_fence fence;
+    struct node_register reg;
     struct node_recovery *recovery;
     struct backup_runner *backup;
     struct packer *packer;
@@ -102,6 +104,11 @@ struct backup_runner *node_backup(struct node *node)
 struct cluster *node_cluster(const struct node *node)
 {
     return node->cluster.cluster;
+}
+
+const struct node_register *node_register_of(const struct node *node)
+{
+    return &node->reg;
 }
 
 struct rpc_relay *node_relay(const struct node *node)
@@ -302,6 +309,7 @@ static void drives_changed(void *context)
 {
     struct node *node = context;
     node_metadata_drives_changed(&node->metadata);
+    node_register_drives_changed(&node->reg);
     node->spreads_again = true;
     spread_key(node);
 }
@@ -454,6 +462,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
             TRY(backup_release_restored_holds(io, node->meta_client));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
+        node_register_allow_maintenance(&node->reg);
         decommission_follow(io, node->decommission);
         if (node->cluster.cluster == NULL)
             TRY(node_metadata_settle(io, metadata));
@@ -467,6 +476,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
         readiness_begin_step(node->readiness, "waiting for the hosts' metadata replicas");
         cluster_settle(node->cluster.cluster); /* others may join, and are waited for */
         TRY(node_metadata_settle(io, metadata));
+        TRY(node_register_settle(io, &node->reg, !node->cluster.had_metadata));
         TRY(root_sync_start(io, &node->root_sync));
         TRY(cluster_clock_settle(io, node->cluster.clock));
     }
@@ -483,6 +493,7 @@ static enum err services_start(struct io *io, const struct node_options *options
 {
     struct node_metadata *metadata = &node->metadata;
     node->meta_client = meta_client_new(metadata->group);
+    TRY(node_register_start(io, &node->reg, &node->cluster, node->meta_client, node->readiness));
     if (options->roles == HOST_ROLE_GATEWAY)
         TRY(join_as_gateway(io, options, node));
     else
@@ -548,6 +559,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     }
     struct storage_peers peers;
     if (options->cluster != NULL) {
+        TRY(node_register_take_over(io, &node->reg, options, &node->cluster, node->readiness));
         readiness_begin_step(node->readiness, "waiting for the other hosts of --cluster");
         TRY(node_cluster_meet(io, options, &node->cluster, &storage.identity));
         peers = node_cluster_storage_peers(&node->cluster);
@@ -561,6 +573,8 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     if (options->cluster != NULL)
         node->fence.starter = io_self(io);
     if (options->cluster != NULL) {
+        node_register_open(io, &node->reg, &node->cluster, node->storage);
+        node->metadata.lease = node_register_hook(&node->reg);
         readiness_begin_step(node->readiness, "waiting for a member of the cluster to join");
         TRY(node_cluster_join(io, &node->cluster, node->storage));
         node->metadata.cluster = &node->cluster;
@@ -573,6 +587,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     node->metadata.storage = node->storage;
     readiness_begin_step(node->readiness,
                          "waiting for a metadata leader, which needs a majority of the voters");
+    readiness_require_register(node->readiness, &node->reg);
     TRY(readiness_watch(io, node->readiness));
     TRY(node_metadata_start(io, options, &node->metadata));
     atomic_store(&node->cluster.group, node->metadata.group);
@@ -669,6 +684,7 @@ void node_stop(struct io *io, struct node *node)
         return;
     if (node->metadata.group != NULL)
         meta_group_begin_stop(node->metadata.group);
+    node_register_begin_stop(&node->reg);
     decommission_stop(io, TAKE(node->decommission));
     if (node->auditor != NULL)
         io_cancel(io, node->auditor);
@@ -691,11 +707,13 @@ void node_stop(struct io *io, struct node *node)
     storage_client_free(node->storage_client);
     node->has_seal_key = false;
     fiber_group_wait(io, &node->spreading);
+    node_register_leave_storage(io, &node->reg);
     node_metadata_leave_storage(io, &node->metadata);
     node_cluster_leave_storage(io, &node->cluster);
     if (node->storage != NULL)
         storage_stop(io, node->storage);
     gateway_lease_release(io, node->lease); /* nothing opens a lease any more */
+    node_register_stop(io, &node->reg);
     meta_client_free(node->meta_client);
     atomic_store(&node->cluster.group, NULL);
     if (node->metadata.group != NULL)
@@ -706,6 +724,7 @@ void node_stop(struct io *io, struct node *node)
     packer_free(node->packer);
     kms_free(node->kms);
     upgrade_free(node->upgrade);
+    node_register_deinit(&node->reg);
     readiness_free(node->readiness);
     gateway_lease_free(node->lease);
     OPENSSL_secure_clear_free(node->secrets, sizeof *node->secrets);

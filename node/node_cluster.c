@@ -302,6 +302,28 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
     return err;
 }
 
+enum err node_cluster_open_anonymous(struct io *io, const struct node_options *options,
+                                     struct node_cluster *cluster, const uint8_t cluster_id[16],
+                                     struct cluster **out_cluster)
+{
+    AUTO_VALUE(bytes) kept = {.max = DRIVE_FILE_BYTES_MAX};
+    find_kept(io, options, &kept);
+    struct cluster_options with = {.list = options->cluster->hosts,
+                                   .secret = options->cluster->secret,
+                                   .plain = options->cluster->plain,
+                                   .kept = bytes_slice(&kept),
+                                   .settled = true, /* or an empty host could found a new cluster */
+                                   .metrics = options->metrics};
+    memcpy(with.cluster_id, cluster_id, sizeof with.cluster_id);
+    enum err err = cluster_open(io, &with, &cluster->cluster);
+    OPENSSL_cleanse(kept.data, kept.bytes);
+    TRY(err);
+    cluster->home = io;
+    node_roles_serve(cluster);
+    *out_cluster = TAKE(cluster->cluster);
+    return OK;
+}
+
 enum err node_cluster_meet(struct io *io, const struct node_options *options,
                            struct node_cluster *cluster, struct storage_identity *out_identity)
 {

@@ -8,6 +8,7 @@ struct node_metadata {
     struct io *home;
     struct node_cluster *cluster; /* NULL: this host alone */
     struct node_fence *fence;
+    struct meta_lease_hook lease; /* for every group */
     struct storage *storage;
     struct meta_group *group;
     bool marked; /* every drive says that metadata was made */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "cluster/clock_agreement.h"
 #include "meta/availability.h"
+#include "node_register.h"
 #include "runtime/sync.h"
 #include "storaged/topology.h"
 
@@ -28,6 +29,7 @@ struct readiness {
     struct storage *storage; /* NULL during the start, as is `group` */
     struct meta_group *group;
     const struct gateway_lease *lease; /* NULL except on a gateway */
+    const struct node_register *reg;
     struct readiness_report *report;
     struct readiness_report own_report; /* for the log, if the caller wants none */
     const char *step;
@@ -171,7 +173,10 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
         return false;
     }
     if (unread_ns >= NOT_READY_NS) {
-        bytes_append_text(out, obstacle_text(meta_group_obstacle(readiness->group)));
+        const char *obstacle = node_register_obstacle(readiness->reg);
+        if (obstacle == NULL)
+            obstacle = obstacle_text(meta_group_obstacle(readiness->group));
+        bytes_append_text(out, obstacle);
         return false;
     }
     if (lacks_lease(readiness)) {
@@ -292,6 +297,11 @@ void readiness_begin_step(struct readiness *readiness, const char *step)
 void readiness_require_lease(struct readiness *readiness, const struct gateway_lease *lease)
 {
     readiness->lease = lease;
+}
+
+void readiness_require_register(struct readiness *readiness, const struct node_register *reg)
+{
+    readiness->reg = reg;
 }
 
 enum err readiness_watch(struct io *io, struct readiness *readiness)

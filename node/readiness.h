@@ -10,6 +10,7 @@
 #include "node/readiness_report.h"
 #include "node_cluster.h"
 
+struct node_register;
 struct readiness;
 
 /* `cluster` is the node's, even on a single host. `report` is kept up to date, unless NULL. */
@@ -21,6 +22,9 @@ void readiness_begin_step(struct readiness *readiness, const char *step);
 
 /* On a gateway: be ready, and admit requests, only while it holds this lease. Borrowed. */
 void readiness_require_lease(struct readiness *readiness, const struct gateway_lease *lease);
+
+/* Name the register as the cause while it withholds this host's lease. Borrowed. */
+void readiness_require_register(struct readiness *readiness, const struct node_register *reg);
 
 /* Check in the background from now on; during the start that names the unreachable hosts. */
 enum err readiness_watch(struct io *io, struct readiness *readiness);

@@ -19,6 +19,34 @@ static void print_replica(FILE *out, const json_t *replica)
     fputs(json_is_true(json_object_get(replica, "accepted")) ? " (loss accepted)\n" : "\n", out);
 }
 
+/* A server of an earlier release does not report it. */
+static void print_fencing(FILE *out, const json_t *fencing)
+{
+    const json_t *acceptors = json_object_get(fencing, "acceptors");
+    size_t index = 0;
+    json_t *acceptor = NULL;
+    if (fencing == NULL)
+        return;
+    if (!json_is_true(json_object_get(fencing, "fenced"))) {
+        fputs("fencing: only on contact: ", out);
+        print_field(out, fencing, "reason");
+        fputc('\n', out);
+    } else {
+        fprintf(out, "fencing: by the register; a recovery needs %zu of its %zu acceptors%s\n",
+                json_array_size(acceptors) / 2 + 1, json_array_size(acceptors),
+                json_is_true(json_object_get(fencing, "survives_voters"))
+                    ? ""
+                    : ", which can be lost together with the voters");
+    }
+    json_array_foreach(acceptors, index, acceptor)
+    {
+        fputs("acceptor: ", out);
+        print_field(out, acceptor,
+                    json_is_string(json_object_get(acceptor, "address")) ? "address" : "host");
+        fputs(json_is_true(json_object_get(acceptor, "online")) ? "\n" : " (offline)\n", out);
+    }
+}
+
 static int show(const json_t *answer, FILE *out)
 {
     json_int_t incarnation = json_integer_value(json_object_get(answer, "incarnation"));
@@ -28,6 +56,7 @@ static int show(const json_t *answer, FILE *out)
     json_t *replica = NULL;
     if (incarnation == 0) {
         fputs("no metadata recovery has been performed\n", out);
+        print_fencing(out, json_object_get(answer, "fencing"));
         return 0;
     }
     fprintf(out, "incarnation %" JSON_INTEGER_FORMAT ", created by recovery ", incarnation);
@@ -37,6 +66,7 @@ static int show(const json_t *answer, FILE *out)
     {
         print_replica(out, replica);
     }
+    print_fencing(out, json_object_get(answer, "fencing"));
     if (conflict)
         fputs("conflict: another host was recovered independently and serves different data; stop "
               "the side to be discarded and run `shale meta set-aside` there\n",

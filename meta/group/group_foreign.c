@@ -134,7 +134,9 @@ enum err group_serve_proposals(struct io *io, struct meta_group *group, struct s
         err = ERR_NOT_LEADER;
     if (err == OK)
         carry_out(io, group, proposals, out_fields);
-    if (err == OK && group_await_lease(io, group) != OK)
+    /* Opening a session acknowledges nothing, and a host must be able to start without a lease. */
+    bool only_opens = proposals->count == 1 && proposals->of[0].header.session == 0;
+    if (err == OK && !only_opens && group_await_lease(io, group) != OK)
         err = ERR_OUTCOME_UNKNOWN;
     mem_free(proposals);
     return err;

@@ -169,6 +169,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
         "writes", text_or_null(writes), "warning", text_or_null(warning), "redundancy",
         admin_describe_health(&health, false));
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
+    (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);
 }

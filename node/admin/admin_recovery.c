@@ -9,8 +9,26 @@
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "node/fencing.h"
 
 #define CALL_NS (10 * IO_NS_PER_S)
+
+json_t *admin_describe_fencing(struct io *io, struct node *node)
+{
+    struct node_fencing fencing = node_fencing(io, node);
+    uint64_t own_host = storage_identity_of(node_storage(node))->node_id;
+    json_t *acceptors = json_array();
+    for (uint32_t i = 0; i < fencing.acceptor_count; i++) {
+        uint64_t host = fencing.acceptors[i].host != 0 ? fencing.acceptors[i].host : own_host;
+        (void)json_array_append_new(acceptors,
+                                    json_pack("{s:o, s:o, s:b}", "host", admin_describe_id(host),
+                                              "address", admin_describe_address(node, host),
+                                              "online", (int)fencing.acceptors[i].is_online));
+    }
+    return json_pack("{s:b, s:s?, s:b, s:o}", "fenced", (int)fencing.is_fenced, "reason",
+                     fencing.reason, "survives_voters", (int)fencing.survives_voters, "acceptors",
+                     acceptors);
+}
 
 static json_t *describe(struct io *io, struct node *node, const struct meta_recovery *record)
 {
@@ -25,11 +43,11 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
                       admin_json_number(replica->last_term), "last_index",
                       admin_json_number(replica->last_index), "accepted", (int)replica->accepted));
     }
-    return json_pack("{s:o, s:o, s:b, s:b, s:o}", "incarnation",
+    return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o}", "incarnation",
                      admin_json_number(record->incarnation), "recovery",
                      record->incarnation == 0 ? json_null() : admin_describe_id(record->id), "hold",
                      (int)record->holds, "conflict", (int)node_has_recovery_conflict(io, node),
-                     "set_aside", replicas);
+                     "set_aside", replicas, "fencing", admin_describe_fencing(io, node));
 }
 
 static bool has_offline_host(const struct node *node)

@@ -11,3 +11,6 @@ admin_route_fn admin_accept_recovery;
 /* For GET /cluster: what the metadata needs the operator to do, as an array of sentences. Does not
  * wait. */
 json_t *admin_describe_actions(struct io *io, struct node *node);
+
+/* The field "fencing" of /recovery and /cluster: whether the register fences recoveries. */
+json_t *admin_describe_fencing(struct io *io, struct node *node);

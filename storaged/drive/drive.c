@@ -132,6 +132,10 @@ static const char *const notes[] = {"metadata-made",
                                     "meta.incarnation.new",
                                     "catalog",
                                     "catalog.new",
+                                    "register",
+                                    "register.new",
+                                    "acceptor",
+                                    "acceptor.new",
                                     NULL};
 
 static bool is_note(const char *name)

@@ -29,6 +29,7 @@ USAGE_STATUS = {
     "meta set-aside": 2,
     "meta restore": 2,
     "meta check-backup": 2,
+    "meta reset-register": 2,
     "import": 2,
 }
 RELEASED_FLAGS = {

@@ -12,6 +12,9 @@ target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 met
 shale_see_private(sim_cluster kv runtime_sim)
 add_executable(sim_fencing sim_fencing.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_executable(sim_register sim_register.c sim_story.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_register PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
+                      base)
 add_executable(sim_backup sim_backup.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
@@ -21,13 +24,14 @@ target_link_libraries(sim_gateways PRIVATE node cluster gateway s3 meta storaged
                       base)
 add_executable(sim_scale sim_scale.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_scale PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_gateways sim_scale)
+add_dependencies(seeded sim_register sim_gateways sim_scale)
 add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
 # `./dev test` runs these under the sanitizers, except those labelled `full`, and those labelled
 # `quick` in the release build, which the target `quick` builds. `./dev full` runs the rest. They
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
+add_dependencies(quick sim_register)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
@@ -76,6 +80,8 @@ foreach(seed 400619 400662 400787)
     shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
 endforeach()
 shale_sim_test(fencing "quick;full" sim_fencing)
+shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
+shale_sim_test(register_1 "quick;full" sim_register 1 3)
 shale_sim_test(gateways full sim_gateways 1 2)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup full sim_backup 1 4)

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cluster/host_list.h"
 #include "meta/recovery.h"
+#include "node/fencing.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -45,7 +46,7 @@ static void host_fiber(struct io *io, void *argument)
     (void)io_set_deadline(io, UINT64_MAX);
     while (!host->stopping && !io_canceled(io)) {
         struct node *node = NULL;
-        CHECK(world, node_start(io, &options, &node) == OK || io_canceled(io));
+        CHECK(world, node_start(io, &options, &node) == OK || io_canceled(io) || host->may_fail);
         if (node == NULL)
             break;
         host->node = node;
@@ -239,6 +240,18 @@ enum err recover(struct io *io, struct host *host, void *argument)
     struct meta_recover_options options = operator_options(host);
     (void)argument;
     return meta_recover(io, &options);
+}
+
+enum err reset_register(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    return node_register_reset(io, drives, host->world->drive_count, false);
+}
+
+enum err recover_unfenced(struct io *io, struct host *host, void *argument)
+{
+    TRY(recover(io, host, argument));
+    return reset_register(io, host, argument);
 }
 
 enum err set_aside(struct io *io, struct host *host, void *argument)

@@ -18,7 +18,8 @@ struct host {
     struct node *node; /* while it serves */
     bool is_gateway;
     bool running, stopping;
-    bool busy; /* a task uses the node */
+    bool busy;     /* a task uses the node */
+    bool may_fail; /* to start; the server then ends */
     unsigned restarts;
 };
 
@@ -96,6 +97,10 @@ bool has(struct host *host, const char *target, uint64_t seed, uint32_t bytes);
 bool lacks(struct host *host, const char *target);
 /* For `on`: `shale meta recover --accept-loss`. */
 enum err recover(struct io *io, struct host *host, void *argument);
+/* For `on`: `shale meta reset-register`. */
+enum err reset_register(struct io *io, struct host *host, void *argument);
+/* For `on`: both, for a host that is to serve without a majority of the acceptors. */
+enum err recover_unfenced(struct io *io, struct host *host, void *argument);
 /* For `on`: `shale meta set-aside`. */
 enum err set_aside(struct io *io, struct host *host, void *argument);
 /* For `on`: remove the first drive. */

@@ -28,6 +28,7 @@ enum setting_kind {
     SETTING_KMS_REWRAP = 44,
     SETTING_GATEWAY = 56,    /* id: slot; meta/gateways.h */
     SETTING_PACK_FLAGS = 60, /* id: node id; node/pack_agreement.h */
+    SETTING_REGISTER = 62,   /* id 0; meta/register/register_codec.h */
 };
 
 enum {

@@ -1,0 +1,441 @@
+/* The register that fences recoveries, on whole hosts in the simulator (I87 to I89). Each story can
+ * run under any seed.
+ *
+ * sim_register [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/mem.h"
+#include "meta/voters.h"
+#include "node/fencing.h"
+#include "sim_story.h"
+
+#include <stdio.h>
+
+/* Sets of hosts have a bit for each. */
+static uint32_t bit(uint32_t host)
+{
+    return 1u << host;
+}
+
+static uint32_t all_hosts(const struct world *world)
+{
+    return bit(world->host_count) - 1;
+}
+
+static struct host *first_of(struct world *world, uint32_t set)
+{
+    CHECK(world, set != 0);
+    return &world->hosts[__builtin_ctz(set)];
+}
+
+static uint32_t draw_hosts(struct world *world, uint32_t from, int count)
+{
+    uint32_t set = 0;
+    while (__builtin_popcount(set) < count)
+        set |= bit((uint32_t)sim_draw(world->sim, world->host_count)) & from;
+    return set;
+}
+
+static void for_each(struct world *world, uint32_t set, void (*act)(struct host *host))
+{
+    for (; set != 0; set &= set - 1)
+        act(first_of(world, set));
+}
+
+/* Cut or restore the links between `side` and all other hosts. */
+static void partition(struct world *world, uint32_t side, bool is_cut)
+{
+    struct sim_link link = {.cut_until_ns = is_cut ? UINT64_MAX : 0};
+    for (uint32_t a = 0; a < world->host_count; a++)
+        for (uint32_t b = 0; b < world->host_count; b++)
+            if ((side >> a & 1) != (side >> b & 1))
+                sim_set_link(world->hosts[a].machine, world->hosts[b].machine, &link);
+}
+
+/* --- what the hosts report --- */
+
+struct report {
+    struct node_fencing fencing;
+    struct meta_voters voters;
+};
+
+static enum err fetch_report(struct io *io, struct host *host, void *argument)
+{
+    struct report *report = argument;
+    report->fencing = node_fencing(io, host->node);
+    meta_group_voters(node_meta(host->node), &report->voters);
+    return OK;
+}
+
+static struct report report_of(struct host *host)
+{
+    struct report report;
+    wait_until(host->world, is_ready, host);
+    CHECK(host->world, on(host, fetch_report, &report) == OK);
+    return report;
+}
+
+static uint32_t voter_hosts(struct world *world)
+{
+    uint32_t set = 0;
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        struct meta_voter_set voters = report_of(&world->hosts[i]).voters.current;
+        for (uint32_t j = 0; j < voters.count; j++)
+            set |= voters.of[j].host == 0 ? bit(i) : 0;
+    }
+    return set;
+}
+
+static uint32_t acceptor_hosts(struct world *world, uint32_t among)
+{
+    uint32_t set = 0;
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        if ((among & bit(i)) == 0)
+            continue;
+        struct node_fencing fencing = report_of(&world->hosts[i]).fencing;
+        for (uint32_t j = 0; j < fencing.acceptor_count; j++)
+            set |= fencing.acceptors[j].host == 0 ? bit(i) : 0;
+    }
+    return set;
+}
+
+static bool has_intact_register(struct host *host, uint32_t acceptor_count)
+{
+    struct node_fencing fencing = report_of(host).fencing;
+    bool is_intact = fencing.is_fenced && fencing.acceptor_count == acceptor_count;
+    for (uint32_t i = 0; i < fencing.acceptor_count; i++)
+        is_intact &= fencing.acceptors[i].is_online;
+    return is_intact;
+}
+
+static void await_register(struct host *host, uint32_t acceptor_count)
+{
+    for (unsigned i = 0; !has_intact_register(host, acceptor_count); i++) {
+        CHECK(host->world, i < PATIENCE_S);
+        pass_time(host->world, SECOND_NS);
+    }
+}
+
+static bool acknowledges(struct host *host, const char *target, uint64_t seed)
+{
+    return host->node != NULL && call_s3_once(host, "PUT", target, seed, SMALL) == 200;
+}
+
+static bool serves_reads(struct host *host)
+{
+    return host->node != NULL && call_s3_once(host, "GET", "/bucket/small", 1, SMALL) == 200;
+}
+
+static void replace_with_empty(struct host *host)
+{
+    cut_power(host);
+    CHECK(host->world, on(host, wipe, NULL) == OK);
+    kv_memory_world_free(host->stores);
+    host->stores = kv_memory_world_new();
+    start(host);
+}
+
+/* --- recoveries --- */
+
+struct writer {
+    uint64_t acknowledged_ns; /* of its last write, in true time */
+    bool is_stopping;
+};
+
+/* Straight to the metadata, because the gateway of an unready host refuses requests by itself. */
+static enum err keep_writing(struct io *io, struct host *host, void *argument)
+{
+    struct writer *writer = argument;
+    for (unsigned i = 0; !writer->is_stopping; i++) {
+        AUTO_STRING name = mem_format("%s-%u", host->name, i);
+        struct bucket bucket;
+        (void)io_set_deadline(io, io_now_ns(io) + 5 * SECOND_NS);
+        if (meta_bucket_create(io, node_meta_client(host->node), slice_of_text(name),
+                               SLICE_LITERAL("owner"), SLICE_LITERAL("region"), &bucket) == OK)
+            writer->acknowledged_ns = sim_now_ns(host->world->sim);
+        TRY(io_sleep_ms(io, 500));
+    }
+    return OK;
+}
+
+static bool is_done(void *task)
+{
+    return ((const struct task *)task)->done;
+}
+
+static bool has_started(void *host)
+{
+    return ((const struct host *)host)->node != NULL;
+}
+
+/* A majority of the voters, behind a partition, loses the acceptors and stops by itself. */
+static void a_partitioned_majority_stops_before_its_successor_serves(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t voters = voter_hosts(world);
+    uint32_t old = draw_hosts(world, voters, 3);
+    uint32_t recovered = draw_hosts(world, voters & ~old, 1);
+    struct host *successor = first_of(world, recovered);
+    CHECK(world, report_of(successor).fencing.survives_voters);
+    struct writer writer = {0};
+    struct task writing = {.host = first_of(world, old), .run = keep_writing, .argument = &writer};
+    cut_power(successor);
+    CHECK(world, on(successor, recover, NULL) == OK);
+    task_begin(&writing);
+    pass_time(world, 3 * SECOND_NS + sim_draw(world->sim, 2 * SECOND_NS));
+    CHECK(world, writer.acknowledged_ns != 0);
+    partition(world, old, true);
+    start(successor);
+    while (gauge_of(successor, "shale_meta_incarnation") == 0) /* until its first read */
+        pass_time(world, SECOND_NS / 100);
+    uint64_t succeeded_ns = sim_now_ns(world->sim);
+    CHECK(world, put(successor, "/bucket/new", 10, SMALL));
+    CHECK(world, !serves_reads(writing.host));
+    pass_time(world, 10 * SECOND_NS);
+    writer.is_stopping = true;
+    wait_until(world, is_done, &writing);
+    CHECK(world, writer.acknowledged_ns < succeeded_ns);
+
+    partition(world, old, false);
+    wait_until(world, is_united, world);
+    CHECK(world, has(writing.host, "/bucket/new", 10, SMALL));
+    CHECK(world, has(writing.host, "/bucket/large", 2, LARGE));
+}
+
+/* The old majority still reaches every acceptor, but never meets the recovered host. */
+static void a_seal_stops_a_majority_that_reaches_the_acceptors(struct world *world)
+{
+    await_register(&world->hosts[0], 3);
+    struct host *successor = &world->hosts[2];
+    cut_power(successor);
+    CHECK(world, on(successor, recover, NULL) == OK);
+    CHECK(world, put(&world->hosts[0], "/bucket/stray", 11, SMALL));
+    start(successor);
+    pass_time(world, 4 * SECOND_NS);
+    cut_power(successor); /* it has sealed the register */
+    pass_time(world, 13 * SECOND_NS);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, !acknowledges(&world->hosts[i], "/bucket/late", 12));
+    for_each(world, bit(0) | bit(1), cut_power); /* the seal is durable */
+    for_each(world, bit(0) | bit(1), start);
+    pass_time(world, 30 * SECOND_NS);
+    CHECK(world, !has_started(&world->hosts[0]) && !has_started(&world->hosts[1]));
+
+    start(successor); /* any recovery can complete it */
+    wait_until(world, is_united, world);
+    CHECK(world, put(&world->hosts[0], "/bucket/new", 10, SMALL));
+    CHECK(world, lacks(&world->hosts[1], "/bucket/stray"));
+    await_register(successor, 3);
+}
+
+static bool one_has_ended(void *context)
+{
+    struct host **rivals = context;
+    return has_ended(rivals[0]) || has_ended(rivals[1]);
+}
+
+/* The two never reach each other, and the old majority returns behind a partition. */
+static void one_of_two_concurrent_recoveries_wins(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t voters = voter_hosts(world);
+    uint32_t old = draw_hosts(world, voters, 3);
+    uint32_t pair = voters & ~old;
+    struct host *rivals[] = {first_of(world, pair), first_of(world, pair & (pair - 1))};
+    struct sim_link cut = {.cut_until_ns = UINT64_MAX};
+    for_each(world, voters, cut_power);
+    partition(world, old, true);
+    for_each(world, old, start);
+    for (unsigned i = 0; i < 2; i++) {
+        sim_set_link(rivals[i]->machine, rivals[1 - i]->machine, &cut);
+        CHECK(world, on(rivals[i], recover, NULL) == OK);
+        rivals[i]->may_fail = true;
+    }
+    start(rivals[0]);
+    pass_time(world, sim_draw(world->sim, (world->seed % 2 == 0 ? 20000 : 5) * IO_NS_PER_MS));
+    start(rivals[1]);
+    wait_until(world, one_has_ended, rivals);
+    struct host *loser = rivals[has_ended(rivals[0]) ? 0 : 1];
+    struct host *winner = rivals[has_ended(rivals[0]) ? 1 : 0];
+    CHECK(world, gauge_of(loser, "shale_meta_incarnation") == 0); /* it never served */
+    CHECK(world, put(winner, "/bucket/new", 10, SMALL));
+    CHECK(world, !has_started(first_of(world, old)));
+    start(loser); /* a second attempt does not unseat the winner */
+    wait_until(world, has_ended, loser);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, acknowledges(winner, "/bucket/new", 10));
+
+    CHECK(world, on(loser, set_aside, NULL) == OK);
+    start(loser);
+    partition(world, old, false);
+    for (unsigned i = 0; i < 2; i++)
+        sim_set_link(rivals[i]->machine, rivals[1 - i]->machine, &(struct sim_link){0});
+    wait_until(world, is_united, world);
+    CHECK(world, has(loser, "/bucket/new", 10, SMALL));
+    CHECK(world, gauge_of(winner, "shale_recovery_conflict") == 0);
+}
+
+static void a_recovery_without_the_acceptors_waits_for_a_reset(struct world *world)
+{
+    struct host *third = &world->hosts[2];
+    await_register(third, 3);
+    cut_power(third);
+    isolate(third, true);
+    CHECK(world, on(third, recover, NULL) == OK);
+    start(third);
+    pass_time(world, 60 * SECOND_NS);
+    CHECK(world, !has_started(third) && acknowledges(&world->hosts[0], "/bucket/stray", 11));
+
+    for_each(world, all_hosts(world), cut_power);
+    isolate(third, false);
+    CHECK(world, on(third, reset_register, NULL) == OK);
+    start(third);
+    CHECK(world, put(third, "/bucket/new", 10, SMALL));
+    CHECK(world, !report_of(third).fencing.is_fenced);
+    for_each(world, bit(0) | bit(1), start);
+    wait_until(world, is_united, world);
+    await_register(third, 3);
+    CHECK(world, has(&world->hosts[0], "/bucket/new", 10, SMALL));
+}
+
+static enum err forget_register(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    TRY(io_unlink(io, "/d1/register"));
+    return io_sync_directory(io, "/d1");
+}
+
+static void a_host_that_had_not_stored_the_register_is_fenced_too(struct world *world)
+{
+    struct host *third = &world->hosts[2];
+    await_register(third, 3);
+    cut_power(third);
+    isolate(third, true);
+    CHECK(world, on(third, forget_register, NULL) == OK && on(third, recover, NULL) == OK);
+    start(third);
+    pass_time(world, 40 * SECOND_NS);
+    CHECK(world, !has_started(third) && acknowledges(&world->hosts[0], "/bucket/stray", 11));
+    isolate(third, false);
+    wait_until(world, is_united, world);
+    CHECK(world, put(third, "/bucket/new", 10, SMALL) && lacks(&world->hosts[0], "/bucket/stray"));
+    await_register(third, 3);
+}
+
+/* --- the acceptors --- */
+
+static enum err lose_acceptor(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    TRY(io_unlink(io, "/d1/acceptor"));
+    return io_sync_directory(io, "/d1");
+}
+
+/* The reset works on any host, whichever leads, and needs no recovery. */
+static void lost_acceptors_are_not_mistaken_for_new_ones(struct world *world)
+{
+    await_register(&world->hosts[0], 3);
+    for_each(world, all_hosts(world), cut_power);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], lose_acceptor, NULL) == OK);
+    for_each(world, all_hosts(world), start);
+    pass_time(world, 30 * SECOND_NS);
+    for (uint32_t i = 0; i < 3; i++)
+        CHECK(world, !has_started(&world->hosts[i]));
+
+    struct host *any = &world->hosts[world->seed % 3];
+    cut_power(any);
+    CHECK(world, on(any, reset_register, NULL) == OK);
+    pass_time(world, 5 * SECOND_NS);
+    start(any);
+    wait_until(world, is_united, world);
+    await_register(any, 3);
+    CHECK(world, has(any, "/bucket/large", 2, LARGE));
+    CHECK(world, gauge_of(any, "shale_meta_incarnation") == 0);
+}
+
+/* As the manual says: the next host may go as soon as the last one is ready. */
+static void every_host_is_replaced_in_turn(struct world *world)
+{
+    await_register(&world->hosts[0], 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        struct host *host = &world->hosts[(world->seed + i) % 3];
+        replace_with_empty(host);
+        wait_until(world, is_ready, host);
+    }
+    await_register(&world->hosts[0], 3);
+    CHECK(world, has(&world->hosts[0], "/bucket/small", 1, SMALL));
+    CHECK(world, put(&world->hosts[1], "/bucket/new", 10, SMALL));
+}
+
+/* Acceptors fail first, and the survivors then restart, so that no earlier lease helps. */
+static void survive_failures(struct world *world, uint32_t acceptor_count, int failures)
+{
+    await_register(&world->hosts[0], acceptor_count);
+    uint32_t failed = draw_hosts(world, acceptor_hosts(world, all_hosts(world)), failures);
+    uint32_t survivors = all_hosts(world) & ~failed;
+    struct host *client = first_of(world, draw_hosts(world, survivors, 1));
+    for_each(world, failed, cut_power);
+    for (unsigned i = 0; i < 10; i++) {
+        pass_time(world, 2 * SECOND_NS);
+        CHECK(world, acknowledges(client, "/bucket/new", 10));
+    }
+    for_each(world, survivors, cut_power);
+    for_each(world, survivors, start);
+    CHECK(world, put(client, "/bucket/new", 11, SMALL) && has(client, "/bucket/large", 2, LARGE));
+    for_each(world, failed, start);
+    wait_until(world, is_united, world);
+    await_register(client, acceptor_count);
+}
+
+static void two_hosts_have_no_register(struct world *world)
+{
+    CHECK(world, !report_of(&world->hosts[0]).fencing.is_fenced);
+    CHECK(world, report_of(&world->hosts[0]).fencing.acceptor_count == 0);
+    cut_power(&world->hosts[1]);
+    pass_time(world, 30 * SECOND_NS);
+    CHECK(world, serves_reads(&world->hosts[0]));
+}
+
+static void four_hosts_serve_without_any_one(struct world *world)
+{
+    survive_failures(world, 3, 1);
+}
+
+static void six_hosts_serve_without_any_two(struct world *world)
+{
+    survive_failures(world, 5, 2);
+}
+
+static void acceptors_follow_the_hosts(struct world *world)
+{
+    await_register(&world->hosts[0], 3);
+    for (; world->host_count < 6; start(&world->hosts[world->host_count - 1]))
+        world->host_count++;
+    wait_until(world, is_united, world);
+    await_register(&world->hosts[0], 5);
+    uint32_t lost = draw_hosts(world, acceptor_hosts(world, all_hosts(world)), 1);
+    uint32_t rest = all_hosts(world) & ~lost;
+    for_each(world, lost, cut_power);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, !has_intact_register(first_of(world, rest), 5));
+    await_register(first_of(world, rest), 5);
+    pass_time(world, 5 * SECOND_NS);
+    CHECK(world, acceptor_hosts(world, rest) == rest);
+}
+
+static const struct story stories[] = {
+    STORY(a_partitioned_majority_stops_before_its_successor_serves, 7, 1),
+    STORY(a_seal_stops_a_majority_that_reaches_the_acceptors, 3, 1),
+    STORY(one_of_two_concurrent_recoveries_wins, 9, 1),
+    STORY(a_recovery_without_the_acceptors_waits_for_a_reset, 3, 1),
+    STORY(a_host_that_had_not_stored_the_register_is_fenced_too, 3, 1),
+    STORY(lost_acceptors_are_not_mistaken_for_new_ones, 3, 1),
+    STORY(every_host_is_replaced_in_turn, 3, 1),
+    STORY(two_hosts_have_no_register, 2, 1),
+    STORY(four_hosts_serve_without_any_one, 4, 2),
+    STORY(six_hosts_serve_without_any_two, 6, 1),
+    STORY(acceptors_follow_the_hosts, 3, 1),
+};
+
+int main(int argc, char **argv)
+{
+    return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
+}

@@ -2,12 +2,10 @@
  * run under any seed.
  *
  * sim_register [FIRST_SEED [SEEDS [STORY]]] */
-#include "base/mem.h"
+#include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
 #include "sim_story.h"
-
-#include <stdio.h>
 
 /* Sets of hosts have a bit for each. */
 static uint32_t bit(uint32_t host)
@@ -140,16 +138,14 @@ struct writer {
     bool is_stopping;
 };
 
-/* Straight to the metadata, because the gateway of an unready host refuses requests by itself. */
+/* A bare command, because an S3 request would already fail at the reads that precede its write. */
 static enum err keep_writing(struct io *io, struct host *host, void *argument)
 {
     struct writer *writer = argument;
-    for (unsigned i = 0; !writer->is_stopping; i++) {
-        AUTO_STRING name = mem_format("%s-%u", host->name, i);
-        struct bucket bucket;
+    while (!writer->is_stopping) {
         (void)io_set_deadline(io, io_now_ns(io) + 5 * SECOND_NS);
-        if (meta_bucket_create(io, node_meta_client(host->node), slice_of_text(name),
-                               SLICE_LITERAL("owner"), SLICE_LITERAL("region"), &bucket) == OK)
+        if (meta_setting_put(io, node_meta_client(host->node), SETTING_ROOT_VARIABLES, 1, NULL,
+                             slice_of(NULL, 0)) == OK)
             writer->acknowledged_ns = sim_now_ns(host->world->sim);
         TRY(io_sleep_ms(io, 500));
     }
@@ -212,8 +208,12 @@ static void a_seal_stops_a_majority_that_reaches_the_acceptors(struct world *wor
     pass_time(world, 4 * SECOND_NS);
     cut_power(successor); /* it has sealed the register */
     pass_time(world, 13 * SECOND_NS);
-    for (uint32_t i = 0; i < 2; i++)
+    for (uint32_t i = 0; i < 2; i++) { /* neither the leader nor the follower has a lease */
+        struct report report;
+        CHECK(world, on(&world->hosts[i], fetch_report, &report) == OK);
+        CHECK(world, !report.fencing.is_fenced);
         CHECK(world, !acknowledges(&world->hosts[i], "/bucket/late", 12));
+    }
     for_each(world, bit(0) | bit(1), cut_power); /* the seal is durable */
     for_each(world, bit(0) | bit(1), start);
     pass_time(world, 30 * SECOND_NS);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "meta/key_range.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
 #include "storaged/audit.h"
@@ -66,22 +67,42 @@ static void merge_acceptors(struct io *io, struct node *node, const struct toler
     assessment_merge(worst, &acceptors);
 }
 
+/* The weakest of the groups so far. */
+struct groups_health {
+    struct node *node;
+    struct tolerance_layout layout;
+    struct assessment worst;
+};
+
+static void merge_group(void *context, uint64_t group, const struct meta_voters *voters)
+{
+    struct groups_health *health = context;
+    struct tolerance target = tolerance_metadata_target(&health->layout, voters->wanted);
+    struct assessment own = {.target = target};
+    if (voters->current.count > 0)
+        own = assess_voters(health->node, &voters->current, &health->layout, target);
+    if (voters->former.count > 0) {
+        struct assessment former =
+            assess_voters(health->node, &voters->former, &health->layout, target);
+        assessment_merge(&own, &former);
+    }
+    if (group == META_ROOT_GROUP)
+        health->worst = own;
+    else
+        assessment_merge(&health->worst, &own);
+}
+
 struct assessment node_metadata_health(struct io *io, struct node *node)
 {
     struct meta_voters voters;
-    struct tolerance_layout layout;
+    struct groups_health health = {.node = node};
     meta_group_voters(node_meta(node), &voters);
-    list_hosts(io, node, &layout);
-    struct tolerance target = tolerance_metadata_target(&layout, voters.wanted);
-    if (voters.current.count == 0)
-        return (struct assessment){.target = target};
-    struct assessment worst = assess_voters(node, &voters.current, &layout, target);
-    if (voters.former.count > 0) {
-        struct assessment former = assess_voters(node, &voters.former, &layout, target);
-        assessment_merge(&worst, &former);
-    }
-    merge_acceptors(io, node, &layout, target, &worst);
-    return worst;
+    list_hosts(io, node, &health.layout);
+    merge_group(&health, META_ROOT_GROUP, &voters);
+    merge_acceptors(io, node, &health.layout,
+                    tolerance_metadata_target(&health.layout, voters.wanted), &health.worst);
+    meta_group_visit_range_voters(node_meta(node), merge_group, &health);
+    return health.worst;
 }
 
 /* --- both --- */

@@ -15,9 +15,11 @@
 #include "node/traffic.h"
 #include "node_kms.h"
 #include "node_metadata.h"
+#include "node_ranges.h"
 #include "node_recovery.h"
 #include "node_register.h"
 #include "packer.h"
+#include "range_coordinator.h"
 #include "readiness.h"
 #include "removal_files.h"
 #include "root_sync.h"
@@ -44,6 +46,7 @@ struct node {
     struct node_recovery *recovery;
     struct backup_runner *backup;
     struct packer *packer;
+    struct range_coordinator *ranges;
     struct meta_client *meta_client;
     struct storage_client *storage_client;
     struct kms *kms;
@@ -525,6 +528,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(start_backups(io, node));
     TRY(start_events(io, options, node));
     TRY(start_packer(io, options, node));
+    TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(fiber_group_spawn(io, &node->auditing, audit, node));
     node->serves_since_ns = io_now_ns(io);
     return OK;
@@ -691,6 +695,7 @@ void node_stop(struct io *io, struct node *node)
     fiber_group_wait(io, &node->auditing);
     backup_runner_stop(io, TAKE(node->backup));
     packer_stop(io, node->packer);
+    range_coordinator_stop(io, TAKE(node->ranges));
     kms_stop(io, node->kms);
     readiness_stop(io, node->readiness);
     root_sync_stop(io, &node->root_sync);

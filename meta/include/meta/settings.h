@@ -29,6 +29,7 @@ enum setting_kind {
     SETTING_GATEWAY = 56,    /* id: slot; meta/gateways.h */
     SETTING_PACK_FLAGS = 60, /* id: node id; node/pack_agreement.h */
     SETTING_REGISTER = 62,   /* id 0; meta/register/register_codec.h */
+    SETTING_RANGES = 70,     /* id: enum range_threshold; node/ranges/range_settings.h */
 };
 
 enum {

@@ -1,0 +1,10 @@
+/* Connects the coordinator of key ranges (node/ranges) to a node. From reactor 0. */
+#pragma once
+#include "node/node.h"
+
+struct range_coordinator;
+
+/* `is_coordinator` is called with the node. Starts nothing on a host that never leads. */
+enum err node_ranges_start(struct io *io, struct node *node, struct metrics *metrics,
+                           bool (*is_coordinator)(void *node),
+                           struct range_coordinator **out_coordinator);

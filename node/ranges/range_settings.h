@@ -1,0 +1,24 @@
+/* The cluster-wide thresholds at which a key range splits. */
+#pragma once
+#include "meta/client.h"
+
+/* The numbers are stored, as ids of SETTING_RANGES. */
+enum range_threshold { RANGE_SPLIT_BYTES = 0, RANGE_SPLIT_OPERATIONS = 1, RANGE_THRESHOLD_COUNT };
+
+/* Each value is from its minimum to RANGE_THRESHOLD_MAX, or RANGE_THRESHOLD_OFF. */
+#define RANGE_THRESHOLD_MAX (UINT64_C(1) << 53)
+#define RANGE_THRESHOLD_OFF UINT64_MAX
+
+struct range_settings {
+    uint64_t thresholds[RANGE_THRESHOLD_COUNT];
+};
+
+uint64_t range_threshold_default(enum range_threshold threshold);
+uint64_t range_threshold_min(enum range_threshold threshold);
+
+/* Linearizable, and available at every feature level. */
+enum err range_settings_read(struct io *io, struct meta_client *meta,
+                             struct range_settings *out_settings);
+/* ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_10. */
+enum err range_threshold_put(struct io *io, struct meta_client *meta,
+                             enum range_threshold threshold, uint64_t value);

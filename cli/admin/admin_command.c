@@ -9,6 +9,7 @@
 #include "admin_people.h"
 #include "admin_profile_command.h"
 #include "admin_provision_command.h"
+#include "admin_ranges_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_recovery_command.h"
 #include "admin_removal_command.h"
@@ -283,6 +284,23 @@ static const struct action actions[] = {
      .choices = "off",
      .help = "Limit the bytes moved per second in the whole cluster, such as `50MiB`; `off` "
              "removes the limit. Rebuilds are not limited."},
+    {.name = "ranges",
+     RUN(admin_ranges),
+     .help = "List the key ranges of the metadata, with their sizes, loads and leaders."},
+    {.name = "ranges split",
+     .operands = "BUCKET[/KEY]",
+     RUN(admin_ranges_split, .once = true),
+     .help = "Start a new key range at a bucket or key. Ranges cannot be merged again."},
+    {.name = "ranges split-size",
+     .operands = "SIZE",
+     RUN(admin_ranges_threshold, .once = true),
+     .choices = "off default",
+     .help = "Split ranges that hold more metadata than SIZE. The default is `8GiB`."},
+    {.name = "ranges split-load",
+     .operands = "OPERATIONS",
+     RUN(admin_ranges_threshold, .once = true),
+     .choices = "off default",
+     .help = "Split ranges that serve more operations per second for 30 s. The default is 20000."},
     {.name = "hosts remove",
      .operands = "HOST...",
      RUN(admin_remove_hosts_command, .once = true, .estimates = true, .continues = true),

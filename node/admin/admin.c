@@ -10,6 +10,7 @@
 #include "admin_login.h"
 #include "admin_profiles.h"
 #include "admin_provision.h"
+#include "admin_ranges.h"
 #include "admin_rebalance.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
@@ -131,6 +132,9 @@ static const struct route {
     {"/rebalance/pause", NULL, admin_pause_rebalance, false, true, false},
     {"/rebalance/resume", NULL, admin_resume_rebalance, false, true, false},
     {"/rebalance/limit", NULL, admin_limit_rebalance, false, true, false},
+    {"/ranges", admin_list_ranges, NULL, false, true, true},
+    {"/ranges/split", NULL, admin_split_range, false, true, true},
+    {"/ranges/settings", NULL, admin_set_range_threshold, false, true, true},
     {"/recovery", admin_show_recovery, NULL, false, true, false},
     {"/recovery/accept", NULL, admin_accept_recovery, false, true, false},
     {"/backup", admin_show_backup, NULL, false, true, true},

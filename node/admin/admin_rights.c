@@ -39,6 +39,9 @@ static const struct rule {
     {"POST", "/rebalance/pause", NULL, NULL, ADMIN_REBALANCE},
     {"POST", "/rebalance/resume", NULL, NULL, ADMIN_REBALANCE},
     {"POST", "/rebalance/limit", NULL, NULL, ADMIN_REBALANCE},
+    {"GET", "/ranges", NULL, NULL, ADMIN_INSPECT_DATA}, /* the bounds are object keys */
+    {"POST", "/ranges/split", NULL, NULL, ADMIN_REBALANCE},
+    {"POST", "/ranges/settings", NULL, NULL, ADMIN_CONFIG_UPDATE},
     {"GET", "/recovery", NULL, NULL, ADMIN_SERVER_INFO},
     {"POST", "/recovery/accept", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
     {"GET", "/backup", NULL, NULL, ADMIN_SERVER_INFO},

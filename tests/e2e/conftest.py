@@ -53,6 +53,8 @@ def shared_gateway(folder):
     try:
         cluster.start()
         assert eventually(lambda: gateway.metrics()["shale_writes_state"] == 1, 60)
+        if os.environ.get("SHALE_E2E_RANGES") == "1":
+            assert gateway.admin("/ranges/settings?split_bytes=131072", "POST")[0] == 200
         gateway.directories = [directory for host in cluster.hosts for directory in host.directories]
         yield gateway
         for host in reversed(cluster.hosts):

@@ -1,10 +1,12 @@
 import { getCluster } from "../../api/cluster";
 import { useLoad } from "../../lib/use-load";
+import { useGlobalRights } from "../../shell/global-rights";
 import { Page } from "../../ui/layout";
 import { Failed, Loading } from "../../ui/states";
 import { BackupCard } from "./backup";
 import { RepairCard, ScrubCard } from "./maintenance";
 import { ProfilesCard } from "./profiles";
+import { RangesCard } from "./ranges";
 import { RebalanceCard } from "./rebalance";
 import { Summary } from "./summary";
 import { Topology } from "./topology";
@@ -14,6 +16,7 @@ const POLL_MS = 2000;
 
 export function ClusterPage() {
   const { data: cluster, error, reload } = useLoad(getCluster, [], POLL_MS);
+  const { inspectData } = useGlobalRights();
   return (
     <Page title="Cluster">
       {/* The last known state is hidden after an error: it could claim a health that no longer exists. */}
@@ -39,6 +42,7 @@ export function ClusterPage() {
             )}
             <BackupCard />
           </div>
+          {inspectData && cluster.hosts.length > 1 && <RangesCard />}
         </div>
       )}
     </Page>

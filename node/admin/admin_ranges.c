@@ -1,0 +1,318 @@
+/* See admin_ranges.h. */
+#include "admin_ranges.h"
+
+#include "admin_ids.h"
+#include "admin_json.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "range_plan.h"
+#include "range_survey.h"
+#include "s3/uri.h"
+
+#include <inttypes.h>
+
+enum { BUCKETS_PAGE = 1000, SPLIT_RETRY_MS = 50 };
+#define CALL_NS (20 * IO_NS_PER_S)
+
+static const char *const THRESHOLD_NAMES[RANGE_THRESHOLD_COUNT] = {
+    [RANGE_SPLIT_BYTES] = "split_bytes", [RANGE_SPLIT_OPERATIONS] = "split_operations"};
+
+static void refuse(struct io *io, struct exchange *exchange, unsigned status, const char *action,
+                   const char *reason)
+{
+    AUTO_STRING text = mem_format("cannot %s: %s", action, reason);
+    admin_respond_error(io, exchange, status, text);
+}
+
+static void refuse_with(struct io *io, struct exchange *exchange, const char *action, enum err err)
+{
+    if (err == ERR_UNSUPPORTED)
+        refuse(io, exchange, 409, action,
+               "some hosts run an earlier release; finish the upgrade first");
+    else if (err == ERR_OUTCOME_UNKNOWN)
+        refuse(io, exchange, 503, action, "the change may or may not have been stored; repeat it");
+    else
+        refuse(io, exchange, 503, action,
+               "the metadata is unavailable; try again when the cluster is ready");
+}
+
+static bool split_query(const struct exchange *exchange, struct bytes *arena, struct s3_pair *pairs,
+                        uint32_t count_max, uint32_t *out_count)
+{
+    struct slice target = exchange->head.target;
+    return s3_uri_split_query(slice_skip(target, slice_find(target, '?') + 1), arena, pairs,
+                              count_max, out_count) == S3_OK;
+}
+
+/* --- listing --- */
+
+/* A bound outlives its bucket, which then has no name. */
+static json_t *describe_start(const struct key_range *range)
+{
+    if (range->group == META_ROOT_GROUP)
+        return json_null();
+    AUTO_STRING key = slice_to_text(key_bound_position(&range->start).key);
+    return json_pack("{s:n, s:o}", "bucket", "key", admin_json_text(key));
+}
+
+static const char *state_name(const struct range_entry *entry, const struct surveyed_range *range)
+{
+    if (!range->is_available)
+        return "unavailable";
+    if (entry->pending_child != 0 || range->report.is_splitting)
+        return "splitting";
+    if (!range_hints_are_empty(&entry->hints))
+        return "moving";
+    return range->report.is_settled ? "ok" : "degraded";
+}
+
+static json_t *describe_voters(struct node *node, const struct range_report *report)
+{
+    json_t *voters = json_array();
+    for (uint32_t i = 0; i < report->voters.current.count; i++) {
+        const struct meta_voter *voter = &report->voters.current.of[i];
+        uint64_t own = storage_identity_of(node_storage(node))->node_id;
+        uint64_t host = voter->host != 0 ? voter->host : own;
+        (void)json_array_append_new(
+            voters, json_pack("{s:o, s:o, s:b, s:b}", "host", admin_describe_id(host), "address",
+                              admin_describe_address(node, host), "online", (int)voter->runs,
+                              "leads", (int)(voter->host == report->leader_host)));
+    }
+    return voters;
+}
+
+static json_t *describe_range(struct node *node, const struct range_entry *entry,
+                              const struct surveyed_range *range)
+{
+    const struct range_report *report = &range->report;
+    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "id", admin_json_number(entry->range.group),
+                     "start", describe_start(&entry->range), "state", state_name(entry, range),
+                     "bytes", range->is_available ? admin_json_number(report->bytes) : json_null(),
+                     "operations_per_second",
+                     range->is_available ? admin_json_number(report->operations) : json_null(),
+                     "voters", describe_voters(node, report));
+}
+
+static void name_starts(const struct range_directory *directory, const struct bucket *bucket,
+                        json_t *ranges)
+{
+    for (uint32_t i = 1; i < directory->count; i++) {
+        if (directory->entries[i].range.start.bucket_id == bucket->id)
+            (void)json_object_set_new(json_object_get(json_array_get(ranges, i), "start"), "bucket",
+                                      admin_json_text(bucket->name));
+    }
+}
+
+static enum err name_buckets(struct io *io, struct meta_client *meta,
+                             const struct range_directory *directory, json_t *ranges)
+{
+    AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
+    for (bool more = directory->count > 1; more;) {
+        AUTO(bucket_page) page = NULL;
+        TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), bytes_slice(&after), BUCKETS_PAGE,
+                             &page));
+        for (uint32_t i = 0; i < page->count; i++)
+            name_starts(directory, &page->buckets[i], ranges);
+        more = page->truncated && page->count > 0;
+        bytes_clear(&after);
+        if (more)
+            bytes_append_text(&after, page->buckets[page->count - 1].name);
+    }
+    return OK;
+}
+
+static enum err describe_settings(struct io *io, struct node *node, json_t *answer)
+{
+    struct range_settings settings;
+    TRY(range_settings_read(io, node_meta_client(node), &settings));
+    for (unsigned i = 0; i < RANGE_THRESHOLD_COUNT; i++) {
+        uint64_t value = settings.thresholds[i];
+        (void)json_object_set_new(answer, THRESHOLD_NAMES[i],
+                                  value == RANGE_THRESHOLD_OFF ? json_null()
+                                                               : admin_json_number(value));
+    }
+    return OK;
+}
+
+static bool can_split(struct node *node)
+{
+    return meta_group_eligible_hosts(node_meta(node)) >= RANGE_SPLIT_HOSTS_MIN;
+}
+
+static enum err describe_all(struct io *io, struct node *node, json_t *answer)
+{
+    AUTO(range_survey) survey = NULL;
+    TRY(describe_settings(io, node, answer));
+    TRY(range_survey_take(io, node_meta_client(node), &survey));
+    json_t *ranges = json_array();
+    (void)json_object_set_new(answer, "can_split", json_boolean(can_split(node)));
+    (void)json_object_set_new(answer, "ranges", ranges);
+    for (uint32_t i = 0; i < survey->directory->count; i++)
+        (void)json_array_append_new(
+            ranges, describe_range(node, &survey->directory->entries[i], &survey->ranges[i]));
+    return name_buckets(io, node_meta_client(node), survey->directory, ranges);
+}
+
+/* Takes `answer`. */
+static void respond(struct io *io, struct exchange *exchange, const char *action, enum err err,
+                    json_t *answer)
+{
+    if (err == OK) {
+        admin_respond_json(io, exchange, 200, answer);
+        return;
+    }
+    json_decref(answer);
+    refuse_with(io, exchange, action, err);
+}
+
+void admin_list_ranges(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    json_t *answer = json_object();
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = describe_all(io, admin->node, answer);
+    (void)io_set_deadline(io, former_ns);
+    respond(io, exchange, "list the key ranges", err, answer);
+}
+
+/* --- thresholds --- */
+
+static bool parse_threshold(const struct s3_pair *pair, enum range_threshold *out_threshold,
+                            uint64_t *out_value)
+{
+    for (unsigned i = 0; i < RANGE_THRESHOLD_COUNT; i++) {
+        if (!slice_equal_text(pair->name, THRESHOLD_NAMES[i]))
+            continue;
+        *out_threshold = i;
+        *out_value =
+            slice_equal_text(pair->value, "off") ? RANGE_THRESHOLD_OFF : range_threshold_default(i);
+        return slice_equal_text(pair->value, "off") || slice_equal_text(pair->value, "default") ||
+               (text_parse_u64(pair->value, RANGE_THRESHOLD_MAX, out_value) == OK &&
+                *out_value >= range_threshold_min(i));
+    }
+    return false;
+}
+
+void admin_set_range_threshold(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    static const char action[] = "set the split threshold";
+    AUTO_VALUE(bytes) arena = {.max = S3_TARGET_BYTES_MAX};
+    struct s3_pair pair;
+    uint32_t count = 0;
+    enum range_threshold threshold = RANGE_SPLIT_BYTES;
+    uint64_t value = 0;
+    if (!split_query(exchange, &arena, &pair, 1, &count) || count != 1 ||
+        !parse_threshold(&pair, &threshold, &value)) {
+        AUTO_STRING reason = mem_format(
+            "specify either a size of at least %" PRIu64 " KiB (split_bytes) or at least %" PRIu64
+            " operations per second (split_operations); off and default are also accepted",
+            range_threshold_min(RANGE_SPLIT_BYTES) >> 10,
+            range_threshold_min(RANGE_SPLIT_OPERATIONS));
+        refuse(io, exchange, 400, action, reason);
+        return;
+    }
+    json_t *answer = json_pack("{s:b}", "can_split", (int)can_split(admin->node));
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = range_threshold_put(io, node_meta_client(admin->node), threshold, value);
+    if (err == OK)
+        err = describe_settings(io, admin->node, answer);
+    (void)io_set_deadline(io, former_ns);
+    respond(io, exchange, action, err, answer);
+}
+
+/* --- splitting --- */
+
+/* ERR_BUSY: no range starts at `at` yet. *out_is_recorded: one will, whatever happens now. */
+static enum err try_split(struct io *io, struct meta_client *meta, struct key_position at,
+                          uint64_t *out_group, bool *out_is_recorded)
+{
+    AUTO(range_directory) directory = NULL;
+    TRY(meta_ranges_list(io, meta, &directory));
+    const struct range_entry *owner = directory->entries;
+    while (!key_range_contains(&owner->range, at))
+        owner++;
+    if (key_position_compare(key_bound_position(&owner->range.start), at) == 0) {
+        *out_group = owner->range.group;
+        return OK;
+    }
+    /* The range's previous split has to be complete first. */
+    bool is_idle = false;
+    TRY(meta_range_advance(io, meta, owner->range.group, &is_idle));
+    if (!is_idle || *out_is_recorded)
+        return ERR_BUSY;
+    enum err err = meta_range_split_begin(io, meta, owner->range.group, at, out_group);
+    *out_is_recorded = err == OK;
+    return err == OK || err == ERR_INVALID ? ERR_BUSY : err; /* invalid: it has just split */
+}
+
+static enum err split(struct io *io, struct meta_client *meta, struct key_position at,
+                      uint64_t *out_group, bool *out_is_recorded)
+{
+    enum err err = try_split(io, meta, at, out_group, out_is_recorded);
+    while (err == ERR_BUSY && io_now_ns(io) + IO_NS_PER_S < io_deadline(io)) {
+        TRY(io_sleep_ms(io, SPLIT_RETRY_MS));
+        err = try_split(io, meta, at, out_group, out_is_recorded);
+    }
+    return err;
+}
+
+static bool parse_position(const struct exchange *exchange, struct bytes *arena,
+                           struct slice *out_bucket, struct slice *out_key)
+{
+    struct s3_pair pairs[2] = {0};
+    uint32_t count = 0;
+    if (!split_query(exchange, arena, pairs, 2, &count))
+        return false;
+    unsigned bucket = slice_equal_text(pairs[0].name, "key");
+    *out_bucket = pairs[bucket].value;
+    *out_key = pairs[1 - bucket].value;
+    return slice_equal_text(pairs[bucket].name, "bucket") && out_bucket->bytes > 0 &&
+           (count == 1 || slice_equal_text(pairs[1 - bucket].name, "key")) &&
+           out_key->bytes <= META_KEY_BYTES_MAX && slice_find(*out_key, 0) == out_key->bytes;
+}
+
+static void respond_to_split(struct io *io, struct exchange *exchange, enum err err, uint64_t group,
+                             bool is_recorded)
+{
+    static const char action[] = "split the key range";
+    if (err == OK || is_recorded)
+        admin_respond_json(io, exchange, 200,
+                           json_pack("{s:o, s:b, s:b}", "id", admin_json_number(group), "created",
+                                     (int)is_recorded, "pending", (int)(err != OK)));
+    else if (err == ERR_NOT_FOUND)
+        refuse(io, exchange, 404, action, "the bucket does not exist");
+    else if (err == ERR_LIMIT)
+        refuse(io, exchange, 409, action, "the cluster has the maximum number of ranges");
+    else if (err == ERR_BUSY)
+        refuse(io, exchange, 409, action, "its previous split is not complete; try again later");
+    else
+        refuse_with(io, exchange, action, err);
+}
+
+void admin_split_range(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    AUTO_VALUE(bytes) arena = {.max = S3_TARGET_BYTES_MAX};
+    struct meta_client *meta = node_meta_client(admin->node);
+    struct slice name;
+    struct key_position at = {0};
+    if (!parse_position(exchange, &arena, &name, &at.key)) {
+        refuse(io, exchange, 400, "split the key range",
+               "specify a bucket, and optionally a key of up to 1024 bytes");
+        return;
+    }
+    if (!can_split(admin->node) || node_has_recovery_hold(admin->node)) {
+        refuse(io, exchange, 409, "split the key range",
+               can_split(admin->node) ? "a recovery has yet to be accepted"
+                                      : "that needs at least three hosts with the meta role");
+        return;
+    }
+    struct bucket bucket = {0};
+    uint64_t group = 0;
+    bool is_recorded = false;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = meta_bucket_find(io, meta, name, &bucket);
+    at.bucket_id = bucket.id;
+    if (err == OK)
+        err = split(io, meta, at, &group, &is_recorded);
+    (void)io_set_deadline(io, former_ns);
+    respond_to_split(io, exchange, err, group, is_recorded);
+}

@@ -1,0 +1,10 @@
+/* The key ranges of the metadata on the admin listener (docs/ranges.md). */
+#pragma once
+#include "admin.h"
+
+/* GET /ranges */
+admin_route_fn admin_list_ranges;
+/* POST /ranges/split?bucket=BUCKET[&key=KEY] */
+admin_route_fn admin_split_range;
+/* POST /ranges/settings?split_bytes=N|off|default, or the same with split_operations */
+admin_route_fn admin_set_range_threshold;

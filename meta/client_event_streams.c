@@ -108,9 +108,12 @@ static enum err continue_pass(struct io *io, struct event_reader *reader,
     while (reader->directory != NULL && reader->next < reader->directory->count) {
         uint32_t index = reader->next++;
         const struct key_range *range = &reader->directory->entries[index].range;
-        if (index > 0 && key_position_compare(key_bound_position(&range->start),
-                                              key_bound_position(&reader->held_through)) <= 0)
-            continue;
+        struct key_position held = key_bound_position(&reader->held_through);
+        if (key_position_compare(held, KEY_POSITION_END) == 0)
+            break;
+        /* A range that has to wait is read all the same, since it may hold back further ones. */
+        bool waits =
+            index > 0 && key_position_compare(key_bound_position(&range->start), held) <= 0;
         AUTO(event_page) page = NULL;
         enum err err = read_range(io, reader, range, &page);
         if (index > 0 && err_is_unavailable(err)) {
@@ -118,7 +121,7 @@ static enum err continue_pass(struct io *io, struct event_reader *reader,
         } else if (err != OK) {
             range_directory_free(TAKE(reader->directory));
             return err;
-        } else if (page->count > 0) {
+        } else if (page->count > 0 && !waits) {
             *out_queue = (struct event_queue){.group = range->group, .index = index};
             *out_page = TAKE(page);
             break;

@@ -720,6 +720,25 @@ static void events_are_delivered_once_and_in_order_across_splits(void **state)
     close_world();
 }
 
+static void a_range_that_waits_for_its_parent_holds_back_its_own_child(void **state)
+{
+    (void)state;
+    uint32_t written[KEY_COUNT] = {0};
+    uint32_t delivered[KEY_COUNT] = {0};
+    open_unsplit();
+    add_target();
+    EXPECT_OK(set_rules(find_target().id));
+    AUTO(event_reader) reader = meta_event_reader_new(the.client, find_target().id);
+    put_next(written, 1);
+    split("g");
+    put_next(written, KEY_COUNT - 1);
+    split("p");
+    put_next(written, KEY_COUNT - 1);
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(deliver(reader, delivered, 1), 1);
+    close_world();
+}
+
 static void an_unavailable_range_delays_other_events_only_for_a_while(void **state)
 {
     (void)state;
@@ -790,6 +809,7 @@ int main(void)
         cmocka_unit_test(usage_and_quotas_are_exact_across_splits),
         cmocka_unit_test(ranges_never_exceed_a_quota_together),
         cmocka_unit_test(events_are_delivered_once_and_in_order_across_splits),
+        cmocka_unit_test(a_range_that_waits_for_its_parent_holds_back_its_own_child),
         cmocka_unit_test(an_unavailable_range_delays_other_events_only_for_a_while),
         cmocka_unit_test(a_target_with_a_backlog_in_any_range_stays),
     };

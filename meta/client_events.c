@@ -29,6 +29,7 @@ static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
 static void add_backlog(struct event_backlog *total, const struct event_backlog *share)
 {
     total->events += share->events;
+    total->longest = share->events > total->longest ? share->events : total->longest;
     total->bytes += share->bytes;
     total->delivered += share->delivered;
     total->dropped += share->dropped;
@@ -46,11 +47,12 @@ static enum err add_group(struct io *io, struct meta_client *client, uint64_t gr
     uint64_t former_ns = client_limit_wait(io, client, group);
     enum err err = client_query_at(io, client, group, &target_list_query, &query);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    if (err != OK)
-        return err_is_unavailable(err) ? OK : err;
-    AUTO(event_target_list) list = query.list;
+    if (!err_is_unavailable(err))
+        TRY(err);
+    AUTO(event_target_list) list = err == OK ? query.list : NULL;
     for (uint32_t i = 0; i < count; i++) {
-        for (uint32_t j = 0; j < list->count; j++) {
+        targets[i].backlog.is_partial |= list == NULL;
+        for (uint32_t j = 0; list != NULL && j < list->count; j++) {
             if (list->targets[j].id == targets[i].id)
                 add_backlog(&targets[i].backlog, &list->targets[j].backlog);
         }
@@ -65,6 +67,8 @@ static enum err add_other_ranges(struct io *io, struct meta_client *client,
     AUTO(range_directory) directory = NULL;
     if (count == 0)
         return OK;
+    for (uint32_t i = 0; i < count; i++)
+        targets[i].backlog.longest = targets[i].backlog.events;
     TRY(client_ranges(io, client, &directory));
     for (uint32_t i = 1; i < directory->count; i++)
         TRY(add_group(io, client, directory->entries[i].range.group, targets, count));

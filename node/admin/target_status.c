@@ -10,7 +10,7 @@
 
 static bool is_full(const struct event_target *target)
 {
-    return target->backlog.events >= target->backlog_max;
+    return target->backlog.longest >= target->backlog_max;
 }
 
 static bool is_failing(const struct event_target *target)
@@ -80,9 +80,13 @@ void target_status_render_metrics(struct io *io, struct node *node, struct bytes
         bytes_append_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, SERIES[series].help, name,
                             SERIES[series].type);
         /* Valid names have no character that a label would need escaped. */
-        for (uint32_t i = 0; i < list->count; i++)
+        for (uint32_t i = 0; i < list->count; i++) {
+            /* A counter that lacks a range would seem to have been reset. */
+            if (list->targets[i].backlog.is_partial && strcmp(SERIES[series].type, "counter") == 0)
+                continue;
             bytes_append_format(out, "%s{target=\"%s\"} %" PRIu64 "\n", name, list->targets[i].name,
                                 sample(&list->targets[i], series, now_ms));
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "gateway/event_sender.h"
+#include "meta/ranges.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -198,6 +199,7 @@ struct call {
     struct event_target found;
     struct list_query query;
     struct list_page *page;
+    uint32_t ranges;
 };
 
 static void call_on_host(struct io *io, void *argument)
@@ -248,11 +250,27 @@ static enum err list_versions(struct io *io, struct meta_client *meta, struct ca
     return meta_version_list(io, meta, &call->query, &call->page);
 }
 
+static enum err find_complete_target(struct io *io, struct meta_client *meta, struct call *call)
+{
+    TRY(find_target(io, meta, call));
+    return call->found.backlog.is_partial ? ERR_TIMEOUT : OK;
+}
+
+static enum err count_ranges(struct io *io, struct meta_client *meta, struct call *call)
+{
+    AUTO(range_directory) directory = NULL;
+    TRY(meta_ranges_list(io, meta, &directory));
+    call->ranges = directory->count;
+    for (uint32_t i = 0; i < directory->count; i++)
+        call->ranges += directory->entries[i].pending_child != 0;
+    return OK;
+}
+
 static struct event_backlog backlog_of(struct io *io, struct world *world, unsigned target)
 {
-    struct call call = {.run = find_target, .target = target};
+    struct call call = {.run = find_complete_target, .target = target};
     insist_on_call(io, world, &call);
-    if (call.found.backlog.events > definitions[target].backlog_max)
+    if (call.found.backlog.longest > definitions[target].backlog_max)
         die(world, "the backlog exceeds its limit", definitions[target].name);
     return call.found.backlog;
 }
@@ -260,15 +278,18 @@ static struct event_backlog backlog_of(struct io *io, struct world *world, unsig
 /* --- writers --- */
 
 /* Independent of the server's counters: an acknowledged event that has not arrived is queued. */
-static void check_outstanding(const struct event_world *events)
+static void check_outstanding(struct io *io, const struct event_world *events)
 {
     uint64_t outstanding = 0;
     for (uint32_t i = 0; i < events->write_count; i++) {
         uint64_t stamp = events->writes[i].stamp;
         outstanding += stamp != 0 && find_arrival(&events->inboxes[FLAKY], stamp) == NULL;
     }
+    struct call call = {.run = count_ranges, .ranges = 1};
     if (outstanding > definitions[FLAKY].backlog_max)
-        die(events->world, "more events are outstanding than the queue can hold", "flaky");
+        insist_on_call(io, events->world, &call);
+    if (outstanding > call.ranges * definitions[FLAKY].backlog_max)
+        die(events->world, "more events are outstanding than the queues can hold", "flaky");
 }
 
 static void write_once(struct io *io, struct event_world *events)
@@ -291,7 +312,7 @@ static void write_once(struct io *io, struct event_world *events)
         events->writes[number].stamp = strtoull(version, NULL, 16);
         if (events->writes[number].stamp == 0)
             die(world, "an acknowledged write has no version id", target);
-        check_outstanding(events);
+        check_outstanding(io, events);
     }
     events->writes[number].is_refused = operation.status == 503;
     events->counts->refused_writes += operation.status == 503;

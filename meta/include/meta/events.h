@@ -114,6 +114,9 @@ struct event_backlog {
     uint64_t failing_since_ms;             /* 0: the latest attempts succeeded */
     char error[EVENT_ERROR_BYTES_MAX + 1]; /* of the latest failure, while failing */
     uint64_t buckets;                      /* that have a rule for the target */
+    /* Not stored. */
+    uint64_t longest; /* events in the longest queue */
+    bool is_partial;  /* a range did not answer */
 };
 
 struct event_target {

@@ -13,6 +13,8 @@ shale_unit_test(replica_cap SEEDED SOURCES host_world.c
                 USES meta raft kv runtime base PRIVATE meta)
 shale_unit_test(range_groups SEEDED SOURCES host_world.c
                 USES meta raft kv runtime base PRIVATE meta)
+shale_unit_test(range_buckets SEEDED SOURCES host_world.c
+                USES meta raft kv runtime base PRIVATE meta)
 
 # Founding with one deliberate bug each (founding.c), which the same test must notice; that takes
 # many seeds.

@@ -155,7 +155,7 @@ static bool counts_as_empty(const char *name)
 /* What an opening drive and a metadata replica make before anything is in it. A directory that was
  * emptied in that moment has some of it again, and no superblock. */
 struct leftover {
-    bool segments, index, reserve, metadata;
+    bool segments, index, reserve, metadata, ranges;
 };
 
 static bool is_leftover(struct leftover *leftover, const char *name)
@@ -164,6 +164,7 @@ static bool is_leftover(struct leftover *leftover, const char *name)
                   : strcmp(name, "index") == 0   ? &leftover->index
                   : strcmp(name, "reserve") == 0 ? &leftover->reserve
                   : strcmp(name, "meta") == 0    ? &leftover->metadata
+                  : strcmp(name, "ranges") == 0  ? &leftover->ranges
                                                  : NULL;
     if (found != NULL)
         *found = true;
@@ -184,6 +185,22 @@ static enum err holds_only_ids(struct io *io, const char *directory, const char 
     TRY(io_list_directory(io, path, &names));
     for (size_t at = 0; at < names.bytes; at += strlen((char *)names.data + at) + 1)
         *out = *out && is_id((char *)names.data + at);
+    return OK;
+}
+
+/* No file, and directories down to `depth` levels at most. */
+static enum err holds_only_directories(struct io *io, const char *path, unsigned depth, bool *out)
+{
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    struct file_info info;
+    TRY(io_stat(io, path, &info));
+    if (info.is_directory)
+        TRY(io_list_directory(io, path, &names));
+    *out = info.is_directory && (depth > 0 || names.bytes == 0);
+    for (size_t at = 0; *out && at < names.bytes; at += strlen((char *)names.data + at) + 1) {
+        AUTO_STRING inner = path_of(path, (char *)names.data + at);
+        TRY(holds_only_directories(io, inner, depth - 1, out));
+    }
     return OK;
 }
 
@@ -208,6 +225,9 @@ static enum err list_is_empty(struct io *io, const char *directory, bool *out_em
         TRY(holds_only_ids(io, directory, "index", out_empty));
     if (*out_empty && leftover.metadata)
         TRY(holds_only_ids(io, directory, "meta", out_empty));
+    AUTO_STRING ranges = path_of(directory, "ranges");
+    if (*out_empty && leftover.ranges) /* ranges/<group>/meta */
+        TRY(holds_only_directories(io, ranges, 2, out_empty));
     return OK;
 }
 

@@ -141,6 +141,13 @@ static void make_file(struct io *io, const char *path)
     assert_int_equal(io_open(io, path, FILE_WRITE | FILE_CREATE, &file), OK);
 }
 
+static void make_range_directories(struct io *io)
+{
+    assert_int_equal(io_make_directory(io, "/d3/ranges"), OK);
+    assert_int_equal(io_make_directory(io, "/d3/ranges/0000000000000002"), OK);
+    assert_int_equal(io_make_directory(io, "/d3/ranges/0000000000000002/meta"), OK);
+}
+
 /* As a node leaves them that put something there right after they were emptied. */
 static void empty_with_remains(struct io *io, struct node *node)
 {
@@ -157,6 +164,7 @@ static void empty_with_remains(struct io *io, struct node *node)
     empty_directory(io, "/d3");
     assert_int_equal(io_make_directory(io, "/d3/segments"), OK);
     assert_int_equal(io_make_directory(io, "/d3/meta"), OK);
+    make_range_directories(io);
     assert_int_equal(node_start(io, node), OK);
     assert_true(status_at(io, node, "/d1").fresh);
     assert_true(status_at(io, node, "/d3").fresh);
@@ -167,6 +175,10 @@ static void empty_with_remains(struct io *io, struct node *node)
     empty_directory(io, "/d3");
     assert_int_equal(io_make_directory(io, "/d3/meta"), OK);
     make_file(io, "/d3/meta/identity");
+    assert_int_equal(node_start(io, node), ERR_EXISTS);
+    empty_directory(io, "/d3");
+    make_range_directories(io);
+    make_file(io, "/d3/ranges/0000000000000002/meta/identity");
     assert_int_equal(node_start(io, node), ERR_EXISTS);
 }
 

@@ -1,6 +1,7 @@
 /* The group as the owner of its replicas: what it does on each event of server_owner.h. */
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_query.h"
 #include "group_space.h"
 #include "group_split.h"
 #include "server_core.h"
@@ -36,6 +37,7 @@ static void on_failed(struct meta_server *server)
 static void on_expire(struct meta_server *server, uint64_t now_ns)
 {
     group_expire(server->group, now_ns);
+    group_query_watch_replica(server, now_ns);
 }
 
 /* On a tick, because a leader without space may never apply the first entry of its term. */

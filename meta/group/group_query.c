@@ -2,6 +2,8 @@
 #include "group_query.h"
 
 #include "base/mem.h"
+#include "group_hosts.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 
@@ -10,6 +12,7 @@
 enum { BATCH_BYTES_MAX = 256 << 10 }; /* before its last query */
 static_assert(BATCH_BYTES_MAX + QUERY_REQUEST_BYTES_MAX + 1024 <= META_REQUEST_BYTES_MAX);
 #define PAGE_NS (5 * IO_NS_PER_S)
+#define STALL_NS (200 * IO_NS_PER_MS)
 
 void remote_queries_walk(struct codec *codec, struct remote_queries *queries)
 {
@@ -48,10 +51,40 @@ void group_query_note_index(struct meta_group *group, uint64_t index)
         group->forward.replica_is_new = is_catching_up(group, reader);
 }
 
+void group_query_watch_replica(struct meta_server *server, uint64_t now_ns)
+{
+    struct meta_group *group = server->group;
+    struct range_group *range = group->range;
+    if (range == NULL || group_leading_host(group) == NULL || list_empty(&server->reads))
+        return;
+    if (server->applied >= range->awaited_index) {
+        struct call *first = CONTAINER_OF(list_first(&server->reads), struct call, node);
+        range->awaited_index = read_of(first)->index;
+        range->awaited_since_ns = now_ns;
+    }
+    if (now_ns - range->awaited_since_ns < STALL_NS)
+        return;
+    range->stalled_index = range->awaited_index;
+    LIST_EACH(struct call, call, &server->reads, node)
+    {
+        if (read_of(call)->remote == NULL)
+            continue;
+        list_remove(&server->reads, &call->node);
+        list_push_back(&group->inbox, &call->node);
+    }
+    group_wake(group);
+}
+
+static bool is_stalled(const struct meta_group *group, const struct meta_server *reader)
+{
+    return group->range != NULL && reader->applied < group->range->stalled_index;
+}
+
 static bool sends_queries(const struct meta_group *group)
 {
     const struct meta_server *reader = group_reader(group);
-    return atomic_load(&group->encodes_queries) || reader == NULL || is_catching_up(group, reader);
+    return atomic_load(&group->encodes_queries) || reader == NULL ||
+           is_catching_up(group, reader) || is_stalled(group, reader);
 }
 
 bool group_query_is_remote(const struct meta_group *group, struct call *call)

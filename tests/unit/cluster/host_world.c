@@ -54,7 +54,8 @@ static void send_message(void *context, uint64_t to_host, struct slice message)
 {
     struct host *own = context;
     const struct host *to = &own->world->hosts[to_host];
-    bool is_deaf = to->is_deaf || (to->is_deaf_to_root && message.data[0] != ENVELOPE_VERSION);
+    bool is_deaf = to->is_deaf || (message.data[0] == ENVELOPE_VERSION ? to->is_deaf_to_ranges
+                                                                       : to->is_deaf_to_root);
     if (reaches(own, to) && !own->is_mute && !is_deaf && !is_lost(own->world, message))
         meta_group_receive(to->attached, message);
 }

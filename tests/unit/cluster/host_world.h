@@ -14,12 +14,13 @@ struct host {
     uint64_t id;
     char drive[16], directory[24];
     bool replicaless, is_gateway, offline, full;
-    bool is_alone;        /* it starts without peers */
-    bool is_format_8;     /* it knows only REMOTE_WORD */
-    bool is_deaf;         /* Raft messages to it are lost */
-    bool is_deaf_to_root; /* only those of the root group are */
-    bool is_mute;         /* Raft messages from it are lost */
-    uint32_t copy_ms;     /* that it takes to receive a batch of the state */
+    bool is_alone;          /* it starts without peers */
+    bool is_format_8;       /* it knows only REMOTE_WORD */
+    bool is_deaf;           /* Raft messages to it are lost */
+    bool is_deaf_to_root;   /* only those of the root group are */
+    bool is_deaf_to_ranges; /* only those of the other groups are */
+    bool is_mute;           /* Raft messages from it are lost */
+    uint32_t copy_ms;       /* that it takes to receive a batch of the state */
     uint8_t zone;
     struct metrics *metrics;
     struct meta_group *attached, *group; /* during the start too; once it serves */

@@ -403,6 +403,26 @@ STORY(a_range_without_a_quorum_affects_only_its_keys, 3)
     check_service(io, world);
 }
 
+STORY(a_host_reads_from_the_leader_while_its_replica_of_a_range_is_stuck, 3)
+{
+    struct range_report found;
+    populate(io, world, 3);
+    uint64_t child = split(io, world, META_ROOT_GROUP, 50);
+    CHECK(world, report(io, world, child, &found));
+    struct host *host = find_other_host(world, &found, true);
+    struct counter *remote = host->group->remote_queries_total;
+    host->is_deaf_to_ranges = true;
+    CHECK(world, put(io, host, 77) == OK);
+    CHECK(world, get(io, host, 77) == OK);
+    check_service(io, world);
+
+    host->is_deaf_to_ranges = false;
+    CHECK(world, io_sleep_ms(io, 1000) == OK);
+    uint64_t remote_before = counter_value(remote);
+    CHECK(world, get(io, host, 77) == OK);
+    CHECK(world, counter_value(remote) == remote_before);
+}
+
 STORY(a_fence_stops_the_ranges_too, 3)
 {
     struct meta_group *unknown = NULL;
@@ -567,6 +587,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_late_split_leaves_the_replica_that_replaced_its_voter),
         cmocka_unit_test(the_parent_replaces_a_voter_only_after_the_split_has_ended),
         cmocka_unit_test(a_range_without_a_quorum_affects_only_its_keys),
+        cmocka_unit_test(a_host_reads_from_the_leader_while_its_replica_of_a_range_is_stuck),
         cmocka_unit_test(a_fence_stops_the_ranges_too),
         cmocka_unit_test(hints_move_a_voter_and_the_leader_within_the_failure_domains),
         cmocka_unit_test(a_split_cluster_shrinks_to_one_host_and_finishes_a_split_there),

@@ -208,6 +208,10 @@ static enum err advance(struct io *io, struct decommission *d)
     if (!node_register_has_vacated(node_register_of(d->node), d->removals.generation) ||
         !meta_group_has_moved_votes(node_meta(d->node), &term))
         return OK;
+    bool have_ranges_moved = false;
+    TRY(meta_ranges_have_moved_votes(io, node_meta_client(d->node), &have_ranges_moved));
+    if (!have_ranges_moved)
+        return OK;
     for (uint32_t i = 0; i < d->removals.count; i++) {
         if (d->removals.of[i].stopping)
             TRY(remove_if_exited(io, d, &d->removals.of[i].host, term));

@@ -71,6 +71,16 @@ uint32_t geometry_stripe_count(struct geometry geometry, uint32_t block_bytes)
     return (block_bytes + stripe_bytes - 1) / stripe_bytes;
 }
 
+bool geometry_same_layout(struct geometry geometry, struct geometry other, uint32_t block_bytes)
+{
+    assert_valid(geometry, block_bytes);
+    if (geometry_check(other, block_bytes) != OK || other.data_shards != geometry.data_shards ||
+        other.parity_shards != geometry.parity_shards)
+        return false;
+    return other.unit_bytes == geometry.unit_bytes ||
+           block_bytes <= minimum(geometry_stripe_bytes(geometry), geometry_stripe_bytes(other));
+}
+
 /* Block bytes in stripe `stripe`; 0 behind the last. */
 static uint32_t bytes_of_stripe(struct geometry geometry, uint32_t block_bytes, uint32_t stripe)
 {

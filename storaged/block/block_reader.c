@@ -37,7 +37,9 @@ struct ask {
     struct block_ref ref;
     unsigned slot;
     uint32_t offset, bytes;
-    uint32_t unit_bytes; /* that it must have; 0: any */
+    struct geometry geometry; /* that it must have; unit_bytes 0: any */
+    bool predicted;           /* any geometry with the same layout will do */
+    bool contradicts;         /* the prediction */
     enum ask_state state;
     enum err err;
     struct shard_piece piece; /* bytes 0: its state alone */
@@ -51,6 +53,7 @@ struct block_reading {
     struct volume_entry *entry;
     const struct block_ref *ref;
     struct geometry geometry;
+    bool predicted; /* the geometry is what a writer chooses, not what a shard reported */
     struct ask *asks[META_SHARDS_MAX]; /* by slot */
     struct signal answered;
 };
@@ -82,18 +85,28 @@ static bool is_bad(const struct ask *ask, enum err err)
            target_is_ok(ask->entry->targets[ask->slot]);
 }
 
+/* A range that was computed from a wrong prediction may also lie beyond the shard. */
+static bool contradicts_prediction(const struct ask *ask, enum err err)
+{
+    struct geometry actual = ask->geometry;
+    actual.unit_bytes = ask->piece.state.unit_bytes;
+    return err == ERR_INVALID ||
+           (err == OK && !geometry_same_layout(ask->geometry, actual, ask->ref.bytes));
+}
+
 static enum err answer(struct io *io, struct ask *ask)
 {
     struct target *target = ask->entry->targets[ask->slot];
     struct shard_wanted wanted = volume_wants(&ask->entry->volume, &ask->ref, ask->slot);
-    wanted.unit_bytes = ask->unit_bytes;
+    wanted.unit_bytes = ask->predicted ? 0 : ask->geometry.unit_bytes;
     if (ask->bytes == 0)
         return target_find(io, target, &wanted, &ask->piece.state);
     uint64_t begun_ns = io_now_ns(io);
     enum err err = target_read(io, target, &wanted, ask->offset, ask->bytes, ask->storage->pool,
                                &ask->given_up, &ask->piece);
     note_latency(io, target, begun_ns, err);
-    return err;
+    ask->contradicts = ask->predicted && contradicts_prediction(ask, err);
+    return ask->contradicts ? ERR_MISMATCH : err;
 }
 
 static void ask_fiber(struct io *io, void *argument)
@@ -112,10 +125,8 @@ static void ask_fiber(struct io *io, void *argument)
 
 static uint64_t hedge_after_ns(const struct target *target)
 {
-    uint64_t p95_ns = atomic_load(&target->read_latency.known)
-                          ? atomic_load(&target->read_latency.p95_ns)
-                          : HEDGE_NS_MIN;
-    return p95_ns > HEDGE_NS_MIN ? p95_ns : HEDGE_NS_MIN;
+    uint64_t late_ns = latency_late_ns(&target->read_latency);
+    return late_ns > HEDGE_NS_MIN ? late_ns : HEDGE_NS_MIN;
 }
 
 static void drop_ask(struct block_reading *reading, unsigned slot)
@@ -143,7 +154,8 @@ static void ask_slot(struct io *io, struct block_reading *reading, unsigned slot
     ask->slot = slot;
     ask->offset = offset;
     ask->bytes = bytes;
-    ask->unit_bytes = reading->geometry.unit_bytes;
+    ask->geometry = reading->geometry;
+    ask->predicted = reading->predicted;
     ask->state = ASK_RUNNING;
     const struct target *target = reading->entry->targets[slot];
     enum err err = OK;
@@ -167,6 +179,12 @@ static void ask_slot(struct io *io, struct block_reading *reading, unsigned slot
 static unsigned slots_of(const struct block_reading *reading)
 {
     return volume_slots(reading->entry);
+}
+
+static void drop_asks(struct block_reading *reading)
+{
+    for (unsigned slot = 0; slot < slots_of(reading); slot++)
+        drop_ask(reading, slot);
 }
 
 static bool is_running(const struct ask *ask)
@@ -352,11 +370,13 @@ static enum err find_geometry(struct io *io, struct block_reading *reading)
 {
     struct ask *ask = NULL;
     const struct volume *volume = &reading->entry->volume;
+    drop_asks(reading);
+    reading->geometry = (struct geometry){0};
+    reading->predicted = false;
     TRY(ask_until_one(io, reading, 0, 0, 0, &ask));
     reading->geometry =
         (struct geometry){volume->data_shards, volume->parity_shards, ask->piece.state.unit_bytes};
-    for (unsigned slot = 0; slot < slots_of(reading); slot++)
-        drop_ask(reading, slot);
+    drop_asks(reading);
     return geometry_check(reading->geometry, reading->ref->bytes) == OK
                ? OK
                : FAIL(ERR_CORRUPT, "invalid stripe geometry");
@@ -505,6 +525,24 @@ static enum err decode(struct block_reading *reading, const struct need *need)
     return err;
 }
 
+static bool is_contradicted(const struct block_reading *reading)
+{
+    for (unsigned slot = 0; slot < slots_of(reading); slot++) {
+        if (reading->asks[slot] != NULL && reading->asks[slot]->contradicts)
+            return true;
+    }
+    return false;
+}
+
+static bool is_confirmed(const struct block_reading *reading)
+{
+    for (unsigned slot = 0; slot < slots_of(reading); slot++) {
+        if (is_good(reading->asks[slot]))
+            return true;
+    }
+    return false;
+}
+
 /* The data slots of the range; and others where these fail or are late. */
 static enum err gather(struct io *io, struct block_reading *reading, const struct need *need,
                        bool *out_decoded)
@@ -517,6 +555,8 @@ static enum err gather(struct io *io, struct block_reading *reading, const struc
             ask_slot(io, reading, slot, need->offsets[slot], need->bytes[slot]);
     }
     while (!is_whole(reading, need)) {
+        if (is_contradicted(reading))
+            return ERR_MISMATCH;
         if (is_hurt(reading, need))
             ask_for_decoding(io, reading, need);
         if (is_whole(reading, need))
@@ -550,13 +590,30 @@ static void assemble(const struct block_reading *reading, uint32_t offset, uint3
     }
 }
 
+/* A writer's geometry follows from the block's length, so the first attempt saves the round trip
+ * that finds it, and checks it against every shard that it uses. If no shard was readable, only the
+ * search of all slots tells a deleted block from a damaged one. */
+static enum err gather_range(struct io *io, struct block_reading *reading, uint32_t offset,
+                             uint32_t bytes, bool *out_decoded)
+{
+    const struct volume *volume = &reading->entry->volume;
+    TRY(geometry_make(volume->data_shards, volume->parity_shards, reading->ref->bytes,
+                      &reading->geometry));
+    reading->predicted = true;
+    struct need need = need_of(reading, offset, bytes);
+    enum err err = gather(io, reading, &need, out_decoded);
+    if (err == OK || (!is_contradicted(reading) && (err != ERR_CORRUPT || is_confirmed(reading))))
+        return err;
+    TRY(find_geometry(io, reading));
+    need = need_of(reading, offset, bytes);
+    return gather(io, reading, &need, out_decoded);
+}
+
 static enum err read_striped(struct io *io, struct block_reading *reading, uint32_t offset,
                              uint32_t bytes, struct buf *out)
 {
-    TRY(find_geometry(io, reading));
-    struct need need = need_of(reading, offset, bytes);
     bool decoded = false;
-    TRY(gather(io, reading, &need, &decoded));
+    TRY(gather_range(io, reading, offset, bytes, &decoded));
     assemble(reading, offset, bytes, out);
     if (!decoded || bytes != reading->ref->bytes)
         return OK;
@@ -583,8 +640,7 @@ enum err block_read_from(struct io *io, struct storage *storage, struct volume_e
     TRY(buf_pool_get(piece->pool, bytes, &buf));
     enum err err = entry->volume.data_shards == 1 ? read_copy(io, &reading, offset, bytes, buf)
                                                   : read_striped(io, &reading, offset, bytes, buf);
-    for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++)
-        drop_ask(&reading, slot);
+    drop_asks(&reading);
     TRY(err);
     piece->buf = TAKE(buf);
     piece->at = 0;

@@ -3,6 +3,11 @@
 
 #include <assert.h>
 
+enum {
+    RECENT_WEIGHT = 8, /* the inverse of a new sample's share of the moving average */
+    LATE_FACTOR = 4,   /* times that average */
+};
+
 static unsigned bucket_of(uint64_t ns)
 {
     uint64_t us = ns / 1000;
@@ -25,6 +30,17 @@ static uint64_t bucket_ns(unsigned bucket)
 void latency_record(struct latency *latency, uint64_t ns)
 {
     atomic_fetch_add_explicit(&latency->buckets[bucket_of(ns)], 1, memory_order_relaxed);
+    uint64_t recent_ns = atomic_load_explicit(&latency->recent_ns, memory_order_relaxed);
+    atomic_store_explicit(&latency->recent_ns,
+                          recent_ns - recent_ns / RECENT_WEIGHT + ns / RECENT_WEIGHT,
+                          memory_order_relaxed);
+}
+
+uint64_t latency_late_ns(const struct latency *latency)
+{
+    uint64_t p95_ns = atomic_load(&latency->known) ? atomic_load(&latency->p95_ns) : 0;
+    uint64_t recent_ns = LATE_FACTOR * atomic_load(&latency->recent_ns);
+    return p95_ns > recent_ns ? p95_ns : recent_ns;
 }
 
 static uint64_t percentile(const uint32_t *counts, uint64_t total, uint64_t percent)

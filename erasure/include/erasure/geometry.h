@@ -18,6 +18,7 @@
 #pragma once
 #include "base/err.h"
 #include "erasure/codec.h"
+#include <stdbool.h>
 #include <stdint.h>
 
 enum {
@@ -55,6 +56,10 @@ enum err geometry_make(unsigned data_shards, unsigned parity_shards, uint64_t bl
 /* Whether what a disk or a peer says can be true: ERR_INVALID otherwise. The functions below assert
  * it. */
 enum err geometry_check(struct geometry geometry, uint64_t block_bytes);
+
+/* Whether `other`, which may be invalid, puts every byte of the block where `geometry` does. The
+ * unit makes no difference to a block of one stripe. */
+bool geometry_same_layout(struct geometry geometry, struct geometry other, uint32_t block_bytes);
 
 static inline uint32_t geometry_shards(struct geometry geometry)
 {

@@ -181,6 +181,10 @@ static void a_short_block_lies_the_same_whether_its_length_was_known_or_not(void
         assert_int_equal(geometry_make(6, 3, lengths[i], &known), OK);
         assert_int_equal(geometry_make(6, 3, 0, &unknown), OK);
         assert_int_equal(geometry_stripe_count(known, lengths[i]), 1);
+        assert_true(geometry_same_layout(known, unknown, lengths[i]));
+        assert_int_equal(geometry_same_layout(known, (struct geometry){6, 3, PAGE}, lengths[i]),
+                         lengths[i] <= 6 * PAGE);
+        assert_false(geometry_same_layout(known, (struct geometry){6, 3, 0}, lengths[i]));
         for (uint32_t slot = 0; slot < 9; slot++)
             assert_int_equal(geometry_shard_bytes(known, lengths[i], slot),
                              geometry_shard_bytes(unknown, lengths[i], slot));

@@ -2,6 +2,7 @@
 #include "drives_test.h"
 #include "placement.h"
 #include "repair_queue.h"
+#include "volumes.h"
 
 /* --- narrower and narrower --- */
 
@@ -394,6 +395,61 @@ static void a_volume_that_changed_gets_a_new_map(void **state)
     many_free(many);
 }
 
+/* --- a unit that no writer of this release chooses, but that the format allows --- */
+
+static void write_data_shard(struct io *io, struct node *node, struct target *target,
+                             const struct known_block *block, struct shard_options options)
+{
+    uint32_t unit_bytes = options.geometry.unit_bytes;
+    uint32_t bytes = geometry_shard_bytes(options.geometry, block->ref.bytes, options.key.slot);
+    AUTO(buf) buf = buf_new(bytes);
+    for (uint32_t at = 0; at < bytes; at += unit_bytes)
+        fill_content(
+            block->seed,
+            geometry_block_offset(options.geometry, block->ref.bytes, options.key.slot, at),
+            buf->data + at, bytes - at < unit_bytes ? bytes - at : unit_bytes);
+    options.payload_bytes_max = options.payload_bytes_expected = bytes;
+    struct shard_writer *writer = NULL;
+    assert_int_equal(shard_writer_open(io, node->storage, target, &options, &writer), OK);
+    assert_int_equal(shard_writer_append(io, writer, buf, 0, bytes), OK);
+    assert_int_equal(shard_writer_finish(io, writer, block->ref.bytes), OK);
+    assert_int_equal(shard_writer_wait(io, writer), OK);
+    shard_writer_free(writer);
+}
+
+static void read_small_units(struct io *io, struct node *node)
+{
+    struct known_block block;
+    struct lease lease;
+    struct volume_entry *entry = NULL;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(write_one(io, node, 3, 2 * 65536 + 100, &block, &lease), OK);
+    assert_int_equal(lease.data_shards, 2);
+    assert_int_equal(volumes_find(io, node->storage, block.ref.id.volume, &entry), OK);
+    block.ref.id.sequence++;
+    block.ref.missing = 0xc; /* the parity */
+    struct shard_options options = {.key.block = block.ref.id,
+                                    .epoch = lease.epoch,
+                                    .geometry = {2, 2, 4096},
+                                    .hint = &(struct block_hint){.key = SLICE_LITERAL("key")},
+                                    .pool = node->storage->pool};
+    for (; options.key.slot < 2; options.key.slot++)
+        write_data_shard(io, node, entry->targets[options.key.slot], &block, options);
+    volume_unref(entry);
+    assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+    assert_int_equal(check_range(io, node->client, &block, 5000, 100, node->pool), OK);
+    assert_int_equal(node->storage->repair_queue.reported, 0);
+    node_stop(io, node);
+}
+
+static void a_block_is_read_by_the_unit_of_its_shards(void **state)
+{
+    (void)state;
+    struct many *many = many_new(10, 4);
+    node_run(&many->node, read_small_units);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -408,6 +464,7 @@ int main(void)
         cmocka_unit_test(bad_shards_are_decoded_around_and_reported),
         cmocka_unit_test(leases_close_once_nobody_uses_them),
         cmocka_unit_test(a_volume_that_changed_gets_a_new_map),
+        cmocka_unit_test(a_block_is_read_by_the_unit_of_its_shards),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -66,7 +66,7 @@ static enum err secure(struct io *io, struct rpc *rpc, struct link *link, bool c
 {
     if (rpc->identity == NULL)
         return OK;
-    enum err result = link_secure(io, link, rpc->identity, calls);
+    enum err result = link_secure(io, link, rpc->identity, rpc->wire_pool, calls);
     if (result == ERR_MISMATCH)
         bytes_append_text(out_reason, TLS_MISMATCH);
     if (result == ERR_MISMATCH && !calls)

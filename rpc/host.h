@@ -31,6 +31,7 @@ struct rpc {
     void *judge_context;
     struct buf_pool *pool;
     struct tls_identity *identity; /* NULL: no TLS */
+    struct buf_pool *wire_pool;    /* for encrypted bytes; nobody waits for it */
     struct notes notes;
     pthread_mutex_t hello_mutex;
     struct bytes hello; /* guarded by hello_mutex */

@@ -2,15 +2,27 @@
 #include "link.h"
 #include "base/mem.h"
 #include "frame.h"
+#include <assert.h>
 
 /* Far below the 2^24 records after which AES-GCM wants new keys (RFC 8446 §5.5). */
 #define KEY_BYTES_MAX (UINT64_C(64) << 30)
 
+/* A long transfer moves a whole unit of a shard in one system call.
+ * Its buffer is borrowed, since a host may have thousands of connections. */
+enum {
+    OWN_WIRE_BYTES_MAX = 64 << 10,
+    LONG_BYTES_MIN = 64 << 10,
+    BORROWED_BYTES = 320 << 10,
+};
+static_assert((int)TLS_HANDSHAKE_BYTES_MAX <= OWN_WIRE_BYTES_MAX / 2);
+
 struct link {
     struct stream *stream;
-    struct tls *tls;    /* NULL: without */
-    struct bytes wire;  /* encrypted bytes that are being sent */
-    uint64_t key_bytes; /* sent with the present keys */
+    struct tls *tls; /* NULL: without */
+    struct buf_pool *pool;
+    struct bytes wire;    /* encrypted bytes of a short send */
+    struct buf *received; /* encrypted bytes of a long receive, until TLS has read them */
+    uint64_t key_bytes;   /* sent with the present keys */
     uint8_t peer_key[RPC_KEY_BYTES];
 };
 
@@ -18,6 +30,7 @@ struct link *link_new(struct stream *stream)
 {
     struct link *link = mem_new(struct link);
     link->stream = stream;
+    link->wire.max = OWN_WIRE_BYTES_MAX;
     return link;
 }
 
@@ -27,6 +40,7 @@ void link_free(struct link *link)
     if (link->tls != NULL)
         tls_free(link->tls);
     bytes_deinit(&link->wire);
+    buf_unref(link->received);
     mem_free(link);
 }
 
@@ -37,15 +51,21 @@ void link_end(struct io *io, struct link *link)
 
 /* --- TLS --- */
 
-/* What TLS has for the other side. */
-static enum err send_wire(struct io *io, struct link *link)
+/* Send and empty `wire`. */
+static enum err send_wire(struct io *io, struct link *link, struct bytes *wire)
 {
-    bytes_clear(&link->wire);
-    tls_take(link->tls, &link->wire);
-    if (link->wire.bytes == 0)
-        return OK;
-    struct slice all = bytes_slice(&link->wire);
-    return stream_send(io, link->stream, &all, 1);
+    struct slice all = bytes_slice(wire);
+    bytes_clear(wire);
+    return all.bytes == 0 ? OK : stream_send(io, link->stream, &all, 1);
+}
+
+/* NULL: the transfer is short, or the pool is empty. */
+static struct buf *borrow(struct link *link, size_t transfer_bytes)
+{
+    struct buf *buf = NULL;
+    if (transfer_bytes >= LONG_BYTES_MIN)
+        (void)buf_pool_get(link->pool, BORROWED_BYTES, &buf); /* the link's own memory will do */
+    return buf;
 }
 
 static enum err receive_wire(struct io *io, struct link *link, size_t bytes_min, size_t *out_bytes)
@@ -62,7 +82,8 @@ static enum err shake_hands(struct io *io, struct link *link)
 {
     for (bool is_first = true;; is_first = false) {
         enum err result = tls_handshake(link->tls);
-        enum err sent = send_wire(io, link); /* also why it failed */
+        tls_take(link->tls, &link->wire);
+        enum err sent = send_wire(io, link, &link->wire); /* also why it failed */
         if (result != ERR_WOULD_BLOCK)
             return result;
         TRY(sent);
@@ -74,8 +95,10 @@ static enum err shake_hands(struct io *io, struct link *link)
     }
 }
 
-enum err link_secure(struct io *io, struct link *link, struct tls_identity *identity, bool calls)
+enum err link_secure(struct io *io, struct link *link, struct tls_identity *identity,
+                     struct buf_pool *pool, bool calls)
 {
+    link->pool = pool;
     link->tls = tls_new(identity, calls);
     enum err result = shake_hands(io, link);
     if (result == OK)
@@ -85,39 +108,62 @@ enum err link_secure(struct io *io, struct link *link, struct tls_identity *iden
     return result;
 }
 
+static enum err encrypt_part(struct io *io, struct link *link, struct slice part,
+                             struct bytes *wire)
+{
+    while (part.bytes > 0) {
+        struct slice piece =
+            slice_first(part, tls_write_bytes_max(link->tls, wire->max - wire->bytes));
+        assert(piece.bytes > 0 || wire->bytes > 0);
+        TRY(piece.bytes > 0 ? tls_write(link->tls, piece, wire) : send_wire(io, link, wire));
+        part = slice_skip(part, piece.bytes);
+    }
+    return OK;
+}
+
 static enum err send_secured(struct io *io, struct link *link, const struct slice *parts,
                              unsigned part_count)
 {
-    size_t waiting = 0;
-    for (unsigned i = 0; i < part_count; i++) {
-        for (struct slice rest = parts[i]; rest.bytes > 0;) {
-            struct slice piece = slice_first(rest, TLS_WRITE_BYTES_MAX - waiting);
-            TRY(tls_write(link->tls, piece));
-            rest = slice_skip(rest, piece.bytes);
-            waiting += piece.bytes;
-            if (waiting < TLS_WRITE_BYTES_MAX)
-                continue;
-            TRY(send_wire(io, link));
-            waiting = 0;
-        }
-        link->key_bytes += parts[i].bytes;
-    }
+    size_t bytes = 0;
+    for (unsigned i = 0; i < part_count; i++)
+        bytes += parts[i].bytes;
+    AUTO(buf) buf = borrow(link, bytes);
+    /* It is at its maximum already, so it never reallocates. */
+    struct bytes borrowed = {
+        .data = buf == NULL ? NULL : buf->data, .capacity = BORROWED_BYTES, .max = BORROWED_BYTES};
+    struct bytes *wire = buf == NULL ? &link->wire : &borrowed;
+    for (unsigned i = 0; i < part_count; i++)
+        TRY(encrypt_part(io, link, parts[i], wire));
+    link->key_bytes += bytes;
     if (link->key_bytes >= KEY_BYTES_MAX) {
         link->key_bytes = 0;
         TRY(tls_renew_keys(link->tls));
     }
-    return send_wire(io, link);
+    return send_wire(io, link, wire);
+}
+
+/* TLS has read all that it was fed, and its reader expects `expected_bytes` more. */
+static enum err feed(struct io *io, struct link *link, size_t expected_bytes)
+{
+    size_t got = 0;
+    buf_unref(link->received);
+    link->received = borrow(link, expected_bytes);
+    if (link->received == NULL) {
+        TRY(receive_wire(io, link, 1, &got));
+        tls_feed(link->tls, got);
+        return OK;
+    }
+    TRY(stream_receive(io, link->stream, link->received->data, BORROWED_BYTES, &got));
+    tls_feed_borrowed(link->tls, buf_slice(link->received, 0, got));
+    return OK;
 }
 
 static enum err receive_secured(struct io *io, struct link *link, void *out, size_t bytes_max,
                                 size_t *out_bytes)
 {
     enum err result = OK;
-    while ((result = tls_read(link->tls, out, bytes_max, out_bytes)) == ERR_WOULD_BLOCK) {
-        size_t got = 0;
-        TRY(receive_wire(io, link, 1, &got));
-        tls_feed(link->tls, got);
-    }
+    while ((result = tls_read(link->tls, out, bytes_max, out_bytes)) == ERR_WOULD_BLOCK)
+        TRY(feed(io, link, bytes_max));
     return result;
 }
 

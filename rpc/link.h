@@ -12,8 +12,10 @@ struct link;
 /* Takes the stream. */
 struct link *link_new(struct stream *stream);
 /* Begin TLS, until the fiber's deadline; `calls`: this side connected. ERR_MISMATCH: the other side
- * speaks without, and so does the link from now on. After another error it is over. */
-enum err link_secure(struct io *io, struct link *link, struct tls_identity *identity, bool calls);
+ * speaks without, and so does the link from now on. After another error it is over. Long transfers
+ * borrow a buffer from `pool`, and take more system calls while it has none. */
+enum err link_secure(struct io *io, struct link *link, struct tls_identity *identity,
+                     struct buf_pool *pool, bool calls);
 /* Complete, or an error: ERR_CLOSED, ERR_TIMEOUT, ERR_CANCELED. */
 enum err link_send(struct io *io, struct link *link, const struct slice *parts,
                    unsigned part_count);

@@ -3,6 +3,8 @@
 #include "host.h"
 #include <assert.h>
 
+enum { WIRE_POOL_BYTES = 16 << 20 };
+
 void rpc_answer_deinit(struct rpc_answer *answer)
 {
     bytes_deinit(&answer->head);
@@ -18,6 +20,7 @@ static struct rpc *host_new(struct io *io, const struct rpc_options *options)
     rpc->judge = options->judge;
     rpc->judge_context = options->judge_context;
     rpc->pool = options->pool;
+    rpc->wire_pool = buf_pool_new(WIRE_POOL_BYTES);
     if (options->private_key != NULL)
         rpc->identity = tls_identity_new(options->private_key);
     rpc->io = io;
@@ -41,6 +44,7 @@ static void host_free(struct rpc *rpc)
         mem_free(atomic_load(&rpc->handlers[i]));
     if (rpc->identity != NULL)
         tls_identity_free(rpc->identity);
+    buf_pool_free(rpc->wire_pool);
     bytes_deinit(&rpc->hello);
     notes_deinit(&rpc->notes);
     pthread_mutex_destroy(&rpc->hello_mutex);

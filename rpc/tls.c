@@ -11,8 +11,8 @@
 
 enum {
     CERTIFICATE_BYTES_MAX = 4 << 10,
-    /* What one write makes, its records' frames and an answer of the protocol's own. */
-    OUT_BYTES_MAX = TLS_WRITE_BYTES_MAX + (16 << 10),
+    RECORD_PLAIN_BYTES = 16 << 10,
+    RECORD_OVERHEAD_BYTES_MAX = 64, /* 22 with our ciphers; a key update takes 27 in all */
 };
 
 struct tls_identity {
@@ -22,8 +22,9 @@ struct tls_identity {
 
 struct tls {
     SSL *session;
-    struct bytes out;
-    size_t fed, taken;      /* of `in` */
+    struct bytes out;       /* messages of the protocol itself */
+    struct bytes *sink;     /* `out`, or that of a running tls_write */
+    struct slice unread;    /* of what was fed */
     size_t handshake_bytes; /* that came */
     bool established;
     uint8_t peer_key[RPC_KEY_BYTES];
@@ -35,15 +36,14 @@ struct tls {
 static int wire_read(BIO *bio, char *out, size_t bytes_max, size_t *out_bytes)
 {
     struct tls *tls = BIO_get_data(bio);
-    size_t there = tls->fed - tls->taken;
-    size_t bytes = bytes_max < there ? bytes_max : there;
+    size_t bytes = bytes_max < tls->unread.bytes ? bytes_max : tls->unread.bytes;
     BIO_clear_retry_flags(bio);
     if (bytes == 0) {
         BIO_set_retry_read(bio);
         return 0;
     }
-    memcpy(out, tls->in + tls->taken, bytes);
-    tls->taken += bytes;
+    memcpy(out, tls->unread.data, bytes);
+    tls->unread = slice_skip(tls->unread, bytes);
     *out_bytes = bytes;
     return 1;
 }
@@ -51,9 +51,9 @@ static int wire_read(BIO *bio, char *out, size_t bytes_max, size_t *out_bytes)
 static int wire_write(BIO *bio, const char *data, size_t bytes, size_t *out_bytes)
 {
     struct tls *tls = BIO_get_data(bio);
-    bytes_append(&tls->out, slice_of(data, bytes));
+    bytes_append(tls->sink, slice_of(data, bytes));
     *out_bytes = bytes;
-    return tls->out.overflow ? 0 : 1;
+    return tls->sink->overflow ? 0 : 1;
 }
 
 static long wire_control(BIO *bio, int command, long number, void *pointer)
@@ -143,7 +143,6 @@ static SSL_CTX *context_new(EVP_PKEY *key, X509 *certificate)
                SSL_CTX_use_PrivateKey(context, key) && SSL_CTX_set_num_tickets(context, 0);
     assert(good);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_max_cert_list(context, CERTIFICATE_BYTES_MAX);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(context, accept_certificate, NULL);
@@ -174,7 +173,8 @@ void tls_identity_free(struct tls_identity *identity)
 struct tls *tls_new(struct tls_identity *identity, bool calls)
 {
     struct tls *tls = mem_new(struct tls);
-    tls->out.max = OUT_BYTES_MAX;
+    tls->out.max = TLS_HANDSHAKE_BYTES_MAX;
+    tls->sink = &tls->out;
     tls->session = SSL_new(identity->context);
     BIO *bio = BIO_new(identity->wire);
     assert(tls->session != NULL);
@@ -198,26 +198,38 @@ void tls_free(struct tls *tls)
 
 uint8_t *tls_room(struct tls *tls)
 {
-    assert(tls->taken == tls->fed);
+    assert(tls->unread.bytes == 0);
     return tls->in;
 }
 
 void tls_feed(struct tls *tls, size_t bytes)
 {
     assert(bytes <= TLS_FEED_BYTES_MAX);
-    tls->taken = 0;
-    tls->fed = bytes;
+    tls->unread = slice_of(tls->in, bytes);
     if (!tls->established)
         tls->handshake_bytes += bytes;
 }
 
+void tls_feed_borrowed(struct tls *tls, struct slice wire)
+{
+    assert(tls->established);
+    assert(tls->unread.bytes == 0);
+    tls->unread = wire;
+}
+
 void tls_take(struct tls *tls, struct bytes *out)
 {
-    assert(out->bytes == 0);
-    struct bytes former = *out;
-    *out = tls->out;
-    tls->out = former;
-    tls->out.max = OUT_BYTES_MAX;
+    if (tls->out.bytes > 0)
+        bytes_append(out, bytes_slice(&tls->out));
+    assert(!out->overflow);
+    bytes_clear(&tls->out);
+}
+
+/* SSL_get_error needs an empty queue. Emptying it costs as much as encrypting a short frame. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
 }
 
 /* What a call that did not succeed means; `result` is what it returned. */
@@ -249,7 +261,7 @@ static enum err read_peer_key(struct tls *tls)
 
 enum err tls_handshake(struct tls *tls)
 {
-    ERR_clear_error();
+    clear_errors();
     int result = SSL_do_handshake(tls->session);
     if (result != 1 && tls->handshake_bytes > TLS_HANDSHAKE_BYTES_MAX)
         return FAIL(ERR_LIMIT, "TLS handshake is too long");
@@ -266,13 +278,26 @@ const uint8_t *tls_peer_key(const struct tls *tls)
     return tls->peer_key;
 }
 
-enum err tls_write(struct tls *tls, struct slice plain)
+size_t tls_write_bytes_max(const struct tls *tls, size_t room_bytes)
+{
+    /* A key update may precede the data. Whole records only, so that none is needlessly short. */
+    size_t reserved_bytes = tls->out.bytes + RECORD_OVERHEAD_BYTES_MAX;
+    if (room_bytes < reserved_bytes)
+        return 0;
+    return (room_bytes - reserved_bytes) / (RECORD_PLAIN_BYTES + RECORD_OVERHEAD_BYTES_MAX) *
+           RECORD_PLAIN_BYTES;
+}
+
+enum err tls_write(struct tls *tls, struct slice plain, struct bytes *out)
 {
     assert(plain.bytes > 0);
-    assert(plain.bytes <= TLS_WRITE_BYTES_MAX);
+    assert(plain.bytes <= tls_write_bytes_max(tls, out->max - out->bytes));
     size_t written = 0;
-    ERR_clear_error();
+    tls_take(tls, out);
+    clear_errors();
+    tls->sink = out;
     int result = SSL_write_ex(tls->session, plain.data, plain.bytes, &written);
+    tls->sink = &tls->out;
     if (result != 1)
         return outcome(tls, result);
     assert(written == plain.bytes);
@@ -281,14 +306,16 @@ enum err tls_write(struct tls *tls, struct slice plain)
 
 enum err tls_read(struct tls *tls, void *out, size_t bytes_max, size_t *out_bytes)
 {
-    ERR_clear_error();
+    if (tls->unread.bytes == 0 && SSL_pending(tls->session) == 0)
+        return ERR_WOULD_BLOCK;
+    clear_errors();
     int result = SSL_read_ex(tls->session, out, bytes_max, out_bytes);
     return result == 1 ? OK : outcome(tls, result);
 }
 
 enum err tls_renew_keys(struct tls *tls)
 {
-    ERR_clear_error();
+    clear_errors();
     int result = SSL_key_update(tls->session, SSL_KEY_UPDATE_NOT_REQUESTED);
     return result == 1 ? OK : outcome(tls, result);
 }

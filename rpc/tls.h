@@ -17,7 +17,6 @@ struct tls_identity;
 struct tls;
 
 enum {
-    TLS_WRITE_BYTES_MAX = 64 << 10,
     TLS_FEED_BYTES_MAX = 32 << 10,
     TLS_HANDSHAKE_BYTES_MAX = 16 << 10, /* that one side may send for it */
 };
@@ -34,7 +33,10 @@ DEFINE_AUTO(tls, tls_free)
  * ERR_WOULD_BLOCK, and never before. */
 uint8_t *tls_room(struct tls *tls);
 void tls_feed(struct tls *tls, size_t bytes);
-/* Bytes for the wire that came up, moved to `out`, which is empty. */
+/* The same for any number of bytes in the caller's memory, which is borrowed until the next
+ * ERR_WOULD_BLOCK. After the handshake only. */
+void tls_feed_borrowed(struct tls *tls, struct slice wire);
+/* Append to `out` what the protocol itself has for the wire. */
 void tls_take(struct tls *tls, struct bytes *out);
 
 /* Go on with the handshake. OK: done. ERR_WOULD_BLOCK: send what came up, then feed. Both may leave
@@ -42,8 +44,10 @@ void tls_take(struct tls *tls, struct bytes *out);
 enum err tls_handshake(struct tls *tls);
 /* Of the other side, once the handshake is done. */
 const uint8_t *tls_peer_key(const struct tls *tls);
-/* Encrypt up to TLS_WRITE_BYTES_MAX. */
-enum err tls_write(struct tls *tls, struct slice plain);
+/* The most that tls_write accepts when `out` has room for `room_bytes`; may be 0. */
+size_t tls_write_bytes_max(const struct tls *tls, size_t room_bytes);
+/* Append the encrypted bytes to `out`, after those of tls_take. */
+enum err tls_write(struct tls *tls, struct slice plain, struct bytes *out);
 /* ERR_WOULD_BLOCK: feed. ERR_CLOSED: the other side ended. */
 enum err tls_read(struct tls *tls, void *out, size_t bytes_max, size_t *out_bytes);
 /* New keys for what this side sends; ciphers wear out (RFC 8446 §5.5). */

@@ -40,9 +40,8 @@ static void sides_free(struct sides *sides)
 /* Move what `from` has to say; false when that is nothing. At most TLS_FEED_BYTES_MAX. */
 static bool pass(struct side *from, struct side *to)
 {
-    AUTO_VALUE(bytes) wire = {0};
+    AUTO_VALUE(bytes) wire = {.max = TLS_FEED_BYTES_MAX};
     tls_take(from->tls, &wire);
-    assert_true(wire.bytes <= TLS_FEED_BYTES_MAX);
     if (wire.bytes == 0)
         return false;
     memcpy(tls_room(to->tls), wire.data, wire.bytes);
@@ -69,8 +68,9 @@ static void say(struct side *from, struct side *to, const char *text)
     char heard[64] = "";
     size_t bytes = 0;
     assert_int_equal(tls_read(to->tls, heard, sizeof heard, &bytes), ERR_WOULD_BLOCK);
-    assert_int_equal(tls_write(from->tls, slice_of_text(text)), OK);
-    assert_true(pass(from, to));
+    AUTO_VALUE(bytes) wire = {.max = TLS_FEED_BYTES_MAX};
+    assert_int_equal(tls_write(from->tls, slice_of_text(text), &wire), OK);
+    tls_feed_borrowed(to->tls, bytes_slice(&wire));
     assert_int_equal(tls_read(to->tls, heard, sizeof heard, &bytes), OK);
     assert_true(slice_equal_text(slice_of(heard, bytes), text));
 }
@@ -108,9 +108,8 @@ static void a_changed_byte_ends_the_session(void **state)
     (void)state;
     struct sides sides = sides_new();
     shake_hands(&sides);
-    AUTO_VALUE(bytes) wire = {0};
-    assert_int_equal(tls_write(sides.caller.tls, SLICE_LITERAL("secret")), OK);
-    tls_take(sides.caller.tls, &wire);
+    AUTO_VALUE(bytes) wire = {.max = TLS_FEED_BYTES_MAX};
+    assert_int_equal(tls_write(sides.caller.tls, SLICE_LITERAL("secret"), &wire), OK);
     char heard[64];
     size_t bytes = 0;
     assert_int_equal(tls_read(sides.server.tls, heard, sizeof heard, &bytes), ERR_WOULD_BLOCK);
@@ -177,7 +176,7 @@ static enum err receive_stranger(SSL *stranger)
         assert_true(bytes > 0);
         tls_feed(sides.server.tls, (size_t)bytes);
         result = tls_handshake(sides.server.tls);
-        AUTO_VALUE(bytes) wire = {0};
+        AUTO_VALUE(bytes) wire = {.max = TLS_FEED_BYTES_MAX};
         tls_take(sides.server.tls, &wire);
         if (wire.bytes > 0)
             assert_int_equal(BIO_write(SSL_get_rbio(stranger), wire.data, (int)wire.bytes),

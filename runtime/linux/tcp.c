@@ -24,6 +24,7 @@ struct tcp_stream {
     struct stream stream;
     int fd;
     struct poller *pollers[2]; /* by enum stream_side; made at the first wait */
+    bool is_drained;           /* the last receive was short: poll before the next */
 };
 
 struct tcp_listener {
@@ -124,11 +125,17 @@ static enum err tcp_send(struct stream *stream, const struct slice *parts, unsig
 
 static enum err tcp_receive(struct stream *stream, void *out, size_t bytes_max, size_t *out_bytes)
 {
-    ssize_t got = recv(tcp_stream_of(stream)->fd, out, bytes_max, MSG_DONTWAIT);
+    struct tcp_stream *receiving = tcp_stream_of(stream);
+    if (receiving->is_drained) {
+        receiving->is_drained = false;
+        return ERR_WOULD_BLOCK;
+    }
+    ssize_t got = recv(receiving->fd, out, bytes_max, MSG_DONTWAIT);
     if (got < 0)
         return transfer_failed(stream, "receive");
     if (got == 0)
         return ERR_CLOSED;
+    receiving->is_drained = (size_t)got < bytes_max;
     *out_bytes = (size_t)got;
     return OK;
 }

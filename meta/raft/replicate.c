@@ -546,7 +546,10 @@ void raft_advance_reads(struct raft *raft)
         reads->ticket_joined = reads->ticket_last;
         reads->confirmed[0] = raft->id;
         reads->confirmed_count = 1;
-        send_heartbeats(raft);
+        /* A learner's reply would count for nothing; it gets the regular heartbeats. */
+        for (uint32_t i = 0; i < raft->peer_count; i++)
+            if (raft_membership_is_voter(membership_of(raft), raft->peers[i].id))
+                send_heartbeat(raft, &raft->peers[i]);
     }
     if (!raft_membership_quorum(membership_of(raft), reads->confirmed, reads->confirmed_count))
         return;

@@ -512,6 +512,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         .day_ms = options->day_ms,
         .web_identity = options->web_identity,
         .event_transport = options->event_transport,
+        .is_clustered = node->cluster.cluster != NULL,
         .ready = gateway_is_ready,
         .time_is_confirmed = time_is_confirmed,
         .ready_context = node,

@@ -13,7 +13,8 @@ enum {
     BUSY_WAIT_MS = 5,
     RELOADS_MAX = 3,
     /* Of what needs several pieces: two of them stay in the processor's cache from the file to the
-     * socket, which is worth 10 to 15 % of a long answer. */
+     * socket, which is worth 10 to 15 % of a long answer. In a cluster, halving the number of
+     * requests to other hosts is worth more. */
     STREAMED_PIECE_BYTES = 512 << 10,
 };
 #define BUSY_WAIT_NS_MAX (5 * IO_NS_PER_S)
@@ -289,8 +290,9 @@ static enum err fetch_block(struct io *io, struct object_reader *reader, struct 
     locate(reader, &extent, fetch);
     size_t bytes_max = context_piece_bytes(reader->context);
     /* The first piece is a whole stripe: what is lost shows before anything was answered. */
+    bool shrinks = reader->begun && !reader->context->gateway->options.is_clustered;
     size_t streamed =
-        reader->begun && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
+        shrinks && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
     /* Pieces end where cells do, so that the next one starts on one. */
     if (fetch->stored_bytes > bytes_max)
         fetch->stored_bytes = (uint32_t)(streamed - fetch->stored_offset % streamed);

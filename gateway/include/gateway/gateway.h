@@ -48,6 +48,7 @@ struct gateway_options {
     struct web_identity_options web_identity;
     uint32_t requests_max; /* running at once per reactor, 0 = 1000; more wait for their turn, too
                               many or too long: 503 SlowDown */
+    bool is_clustered;     /* shards may be on other hosts */
     bool (*ready)(void *context); /* false: 503 ServiceUnavailable for every request */
     /* False: the time may be wrong, so no retention is taken as ended. May be NULL. */
     bool (*time_is_confirmed)(void *context);

@@ -11,6 +11,7 @@
 #include "gateway/expiry.h"
 #include "gateway/permissions.h"
 #include "hash_pool.h"
+#include "operations.h"
 #include "request_metrics.h"
 #include "runtime/sync.h"
 #include "s3/body.h"
@@ -161,6 +162,9 @@ static enum s3_error handle(struct io *io, struct context *context, struct websi
     TRY(s3_request_new(&context->exchange->head, &options->s3, &context->failure,
                        &context->request));
     const struct operation *operation = dispatch_find(s3_request_operation(context->request));
+    /* Before the bucket is looked up, so that the object's lookup can share its read point. */
+    if (operation->run == op_get_object)
+        context_guard_begin(io, context);
     TRY(admit(io, context));
     TRY(authorize_request(io, context));
     if (operation->run == NULL)
@@ -213,6 +217,7 @@ static void serve(struct io *io, struct gateway *gateway, struct exchange *excha
     enum err taken = semaphore_take(io, &reactor->slots, 1, until_ns);
     enum s3_error error =
         taken == OK ? handle(io, &context, visit) : s3_error_from(taken, "request slot");
+    context_guard_end(io, &context); /* before an error is sent to a client that may be slow */
     if (error == S3_SLOW_DOWN)
         context_explain_full_queue(&context);
     if (error != S3_OK && visit != NULL)

@@ -139,7 +139,8 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
 enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,
                             uint32_t kinds, struct bucket_lookup *lookup)
 {
-    struct bucket_lookup_query query = {.kinds = kinds, .find = {.name = name}};
+    struct bucket_lookup_query query = {
+        .kinds = kinds, .find = {.name = name}, .point = &lookup->point};
     TRY(client_query(io, client, &bucket_lookup_query, &query));
     if (query.find.row.state != BUCKET_LIVE) {
         bucket_lookup_query.release(&query);

@@ -1,6 +1,7 @@
 /* Typed calls: objects and multipart uploads. */
 #include "apply.h"
 #include "calls.h"
+#include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
 #include "query_object.h"
@@ -271,15 +272,23 @@ enum err meta_object_delete(struct io *io, struct meta_client *client, uint64_t 
 
 /* --- reads --- */
 
+enum err meta_version_find_since(struct io *io, struct meta_client *client,
+                                 struct meta_read_point *point, uint64_t bucket_id,
+                                 struct slice key, const struct version_ref *ref, bool inline_too,
+                                 struct object **out_object)
+{
+    struct object_find_query query = {
+        .bucket_id = bucket_id, .key = key, .ref = *ref, .inline_too = inline_too, .point = point};
+    TRY(client_query(io, client, &object_find_query, &query));
+    *out_object = query.object;
+    return OK;
+}
+
 enum err meta_version_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                            struct slice key, const struct version_ref *ref, bool inline_too,
                            struct object **out_object)
 {
-    struct object_find_query query = {
-        .bucket_id = bucket_id, .key = key, .ref = *ref, .inline_too = inline_too};
-    TRY(client_query(io, client, &object_find_query, &query));
-    *out_object = query.object;
-    return OK;
+    return meta_version_find_since(io, client, NULL, bucket_id, key, ref, inline_too, out_object);
 }
 
 enum err meta_object_find(struct io *io, struct meta_client *client, uint64_t bucket_id,

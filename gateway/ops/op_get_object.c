@@ -285,9 +285,8 @@ enum s3_error op_get_object(struct io *io, struct context *context)
     uint32_t part_number;
     if (s3_request_query(context->request, "partNumber").data != NULL)
         TRY(multipart_part_number(context, &part_number)); /* whether or not there is an object */
-    struct read_guard guard;
-    read_guard_begin(io, context->gateway->options.storage, &guard);
-    enum s3_error error = get_guarded(io, context, &guard);
-    read_guard_end(io, context->gateway->options.storage, &guard);
+    context_guard_begin(io, context);
+    enum s3_error error = get_guarded(io, context, &context->guard);
+    context_guard_end(io, context);
     return error;
 }

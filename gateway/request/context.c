@@ -89,6 +89,22 @@ enum err context_look_up_bucket(struct io *io, struct context *context, uint32_t
     return OK;
 }
 
+void context_guard_begin(struct io *io, struct context *context)
+{
+    if (context->is_guarded)
+        return;
+    read_guard_begin(io, context->gateway->options.storage, &context->guard);
+    context->is_guarded = true;
+    context->lookup.point = (struct meta_read_point){0};
+}
+
+void context_guard_end(struct io *io, struct context *context)
+{
+    if (context->is_guarded)
+        read_guard_end(io, context->gateway->options.storage, &context->guard);
+    context->is_guarded = false;
+}
+
 enum err context_bucket_config(struct io *io, struct context *context, uint64_t bucket_id,
                                enum bucket_config_kind kind, struct bytes *out_value)
 {

@@ -79,6 +79,8 @@ struct context {
     struct class_names *class_names;  /* see context_class.h; NULL until they are needed */
     struct meta_client *event_client; /* see context_events.h; likewise */
     struct bucket_lookup lookup;      /* see context_look_up_bucket */
+    struct read_guard guard;          /* see context_guard_begin */
+    bool is_guarded;
     /* For the error's head: the version that was found is a delete marker. */
     bool found_marker, marker_has_id;
     uint64_t marker_stamp, marker_modified_ms;
@@ -106,6 +108,11 @@ enum s3_error context_bucket(struct io *io, struct context *context);
  * because they can be authorized long after they began. ERR_NOT_FOUND. */
 enum err context_look_up_bucket(struct io *io, struct context *context, uint32_t kinds,
                                 struct bucket *out_bucket);
+/* Begin context->guard, unless it is active. A lookup that the guard protects must not be older
+ * than it (I27), so this discards the read point of an earlier bucket lookup. */
+void context_guard_begin(struct io *io, struct context *context);
+/* End it, if it is active. */
+void context_guard_end(struct io *io, struct context *context);
 /* meta_bucket_config_find, from that lookup if it included the value. */
 enum err context_bucket_config(struct io *io, struct context *context, uint64_t bucket_id,
                                enum bucket_config_kind kind, struct bytes *out_value);

@@ -52,6 +52,7 @@ static void use_end(struct io *io, struct group_port *port, struct meta_server *
 static void wait_users(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
+    server->group->ports[io_reactor_index(io)].closed_count++;
     fiber_group_wait(io, &server->readers[io_reactor_index(io)]);
 }
 
@@ -332,6 +333,35 @@ static enum err query_replica(struct io *io, struct meta_group *group, struct me
     return group_read_state(io, server, run_query, remote, !type->is_scan);
 }
 
+static bool is_usable(const struct group_port *port, const struct meta_read_point *point)
+{
+    return point->server != NULL && point->group_boot == port->group->boot && point->port == port &&
+           point->closed_count == port->closed_count;
+}
+
+/* linearizable_point, unless the query has a point already (meta/read_point.h). */
+static enum err shared_point(struct io *io, struct group_port *port, struct remote_query *remote,
+                             struct meta_server **out_server)
+{
+    const struct query_type *type = remote->type;
+    struct meta_read_point *point =
+        type->read_point != NULL ? type->read_point(remote->query) : NULL;
+    if (point != NULL && is_usable(port, point)) {
+        use_begin(port, point->server);
+        *out_server = point->server;
+        return OK;
+    }
+    /* Before the wait, during which the replica that is returned may begin to close. */
+    uint64_t closed_count = port->closed_count;
+    TRY(linearizable_point(io, port, remote, out_server));
+    if (point != NULL)
+        *point = (struct meta_read_point){.server = *out_server,
+                                          .group_boot = port->group->boot,
+                                          .port = port,
+                                          .closed_count = closed_count};
+    return OK;
+}
+
 static enum err query_anywhere(struct io *io, struct group_port *port,
                                const struct query_type *type, void *query)
 {
@@ -340,7 +370,7 @@ static enum err query_anywhere(struct io *io, struct group_port *port,
         struct remote_query remote = {
             .type = type, .query = query, .result = {.max = QUERY_RESULT_BYTES_MAX}};
         struct meta_server *server = NULL;
-        TRY(linearizable_point(io, port, &remote, &server));
+        TRY(shared_point(io, port, &remote, &server));
         if (server != NULL) {
             err = query_replica(io, port->group, server, &remote);
             use_end(io, port, server);

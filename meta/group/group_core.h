@@ -76,8 +76,9 @@ struct group_port {
     struct fiber_group running; /* calls and flushers of this reactor */
     bool closed;
     bool flushing;
-    struct list outgoing; /* calls for the home reactor, sent once a turn */
-    struct list answers;  /* of the home reactor: answered calls of this port, sent once a step */
+    uint64_t closed_count; /* of replicas; each one voids the read points of this reactor */
+    struct list outgoing;  /* calls for the home reactor, sent once a turn */
+    struct list answers;   /* of the home reactor: answered calls of this port, sent once a step */
 };
 
 /* Calls on their way to the host that leads. */

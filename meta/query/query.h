@@ -13,6 +13,7 @@
 #include "codec.h"
 #include "meta/backup.h"
 #include "meta/key_range.h"
+#include "meta/read_point.h"
 #include "state.h"
 
 enum { QUERY_REQUEST_BYTES_MAX = 2 << 20 };
@@ -33,6 +34,8 @@ struct query_type {
     bool is_swept;
     /* Each group answers about state of its own, such as its free list (client_query_at). */
     bool is_group_local;
+    /* The caller's point, which is not sent. The function and its result may be NULL. */
+    struct meta_read_point *(*read_point)(const void *query);
     /* Must be safe on all arguments that `arguments` accepts. */
     meta_read_fn *run;
     /* Each walks in both directions (base/codec.h), and is NULL if there are no such fields.

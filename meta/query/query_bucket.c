@@ -144,8 +144,15 @@ static void bucket_lookup_results(struct codec *codec, void *argument)
     }
 }
 
+static struct meta_read_point *bucket_lookup_point(const void *argument)
+{
+    const struct bucket_lookup_query *query = argument;
+    return query->point;
+}
+
 const struct query_type bucket_lookup_query = {
     .bytes = sizeof(struct bucket_lookup_query),
+    .read_point = bucket_lookup_point,
     .run = bucket_lookup_run,
     .arguments = bucket_lookup_arguments,
     .results = bucket_lookup_results,

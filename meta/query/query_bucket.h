@@ -22,6 +22,7 @@ extern const struct query_type bucket_find_query;
 struct bucket_lookup_query {
     uint32_t kinds;
     struct bucket_find_query find;
+    struct meta_read_point *point;
 
     struct bytes values[BUCKET_CONFIG_KIND_MAX + 1];
 };

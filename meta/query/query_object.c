@@ -100,9 +100,16 @@ static void object_find_release(void *argument)
     object_free(TAKE(query->object));
 }
 
+static struct meta_read_point *object_find_point(const void *argument)
+{
+    const struct object_find_query *query = argument;
+    return query->point;
+}
+
 const struct query_type object_find_query = {
     .bytes = sizeof(struct object_find_query),
     .position = object_find_position,
+    .read_point = object_find_point,
     .run = object_find_run,
     .arguments = object_find_arguments,
     .results = object_find_results,

@@ -11,6 +11,7 @@ struct object_find_query {
     struct slice key;
     struct version_ref ref;
     bool inline_too;
+    struct meta_read_point *point;
 
     struct object *object;
 };

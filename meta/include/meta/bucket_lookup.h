@@ -3,6 +3,7 @@
 #pragma once
 #include "base/bytes.h"
 #include "meta/client.h"
+#include "meta/read_point.h"
 
 #define BUCKET_CONFIG_BIT(kind) (UINT32_C(1) << (kind))
 
@@ -10,6 +11,7 @@ struct bucket_lookup {
     struct bucket bucket;
     uint32_t kinds;                                  /* BUCKET_CONFIG_BIT of those that were read */
     struct bytes values[BUCKET_CONFIG_KIND_MAX + 1]; /* by kind; empty: not set */
+    struct meta_read_point point;                    /* at which they were read */
 };
 
 static inline void bucket_lookup_deinit(struct bucket_lookup *lookup)
@@ -22,3 +24,8 @@ static inline void bucket_lookup_deinit(struct bucket_lookup *lookup)
  * can lack some of them, which the caller then reads with meta_bucket_config_find. */
 enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,
                             uint32_t kinds, struct bucket_lookup *lookup);
+/* Like meta_version_find, but the result may be as old as `point`, which is set if it was not. */
+enum err meta_version_find_since(struct io *io, struct meta_client *client,
+                                 struct meta_read_point *point, uint64_t bucket_id,
+                                 struct slice key, const struct version_ref *ref, bool inline_too,
+                                 struct object **out_object);

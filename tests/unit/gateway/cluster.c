@@ -245,6 +245,9 @@ enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct sl
 {
     TRY(meta_bucket_find(io, client, name, &lookup->bucket));
     lookup->kinds = kinds; /* nothing is set */
+    /* For meta_version_find_since: the point is set, and says whether a guard was active. */
+    lookup->point =
+        (struct meta_read_point){.group_boot = 1, .closed_count = client->cluster->guards.count};
     return OK;
 }
 
@@ -402,6 +405,15 @@ enum err meta_version_find(struct io *io, struct meta_client *client, uint64_t b
     }
     *out_object = object;
     return OK;
+}
+
+enum err meta_version_find_since(struct io *io, struct meta_client *client,
+                                 struct meta_read_point *point, uint64_t bucket_id,
+                                 struct slice key, const struct version_ref *ref, bool inline_too,
+                                 struct object **out_object)
+{
+    assert_true(point->group_boot == 0 || point->closed_count > 0); /* I27 */
+    return meta_version_find(io, client, bucket_id, key, ref, inline_too, out_object);
 }
 
 enum err meta_object_find(struct io *io, struct meta_client *client, uint64_t bucket_id,

@@ -4,6 +4,5 @@ foreach(layer base runtime rpc cluster kv erasure meta storaged gateway node cli
 endforeach()
 add_subdirectory(models)
 add_subdirectory(sim)
-target_sources(sim_cluster PRIVATE sim/sim_splits.c)
 add_subdirectory(fuzz)
 add_subdirectory(bench)

@@ -5,7 +5,7 @@ add_executable(sim_slow sim_slow.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_slow PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_versions.c
                sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
-               sim_admin.c sim_committed.c sim_events.c sim_packing.c
+               sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c)
 target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 meta meta_format
                       storaged storaged_format kv runtime_sim base PkgConfig::CRYPTO)
@@ -69,6 +69,11 @@ shale_sim_seeds(cluster_pack_versions "quick;full" 3001
                 sim_cluster --pack --encrypt --versions --faults 3)
 shale_sim_seeds(cluster_pack_roles "quick;full" 1 sim_cluster --pack --roles --gateways --faults 3)
 shale_sim_seeds(growth_pack "quick;full" 3001 sim_cluster --pack --growth --faults 3)
+shale_sim_test(cluster_splits_0 quick sim_cluster --splits --faults 2 --seeds 1 --base 1)
+shale_sim_seeds(splits_versions "quick;full" 3011
+                sim_cluster --splits --pack --encrypt --versions --faults 3)
+shale_sim_seeds(splits_roles "quick;full" 1 sim_cluster --splits --roles --gateways --faults 3)
+shale_sim_seeds(splits_growth "quick;full" 1 sim_cluster --splits --growth --faults 3)
 # Seeds that found faults: a table kept on drives that were closed, drives that were forgotten while
 # their host was cut off, and drives refused because their start was tried twice.
 foreach(seed 41000371 41000799 51000638)

@@ -3,7 +3,9 @@
 import collections
 import concurrent.futures
 import json
+import pathlib
 import subprocess
+import time
 
 import botocore.exceptions
 import pytest
@@ -81,6 +83,13 @@ def check(s3, bodies):
         assert s3.get_object(Bucket="data", Key=key)["Body"].read() == body, key
 
 
+def has_match(directory, pattern):
+    try:
+        return any(directory.glob(pattern))
+    except FileNotFoundError:  # renamed during the search
+        return False
+
+
 def test_a_split_bucket_behaves_as_one(grown, noise):
     cluster = grown(3)
     s3 = cluster.hosts[0].client()
@@ -138,6 +147,36 @@ def test_one_bucket_splits_by_size_and_spreads_over_twelve_hosts(grown):
         host.kill9()
     check(cluster.hosts[1].client(retries={"total_max_attempts": 8}), bodies)
     client.check(cluster.hosts[2])
+
+
+@pytest.mark.full
+def test_hosts_that_are_killed_during_splits_keep_their_voters(grown):
+    cluster = grown(3)
+    bodies = fill(cluster.hosts[0].client(), 60, 8000)
+    drives = [pathlib.Path(host.directories[0]) for host in cluster.hosts]
+
+    def is_at_rest(count):
+        return [one["state"] for one in ranges(cluster)] == ["ok"] * count
+
+    # Each pattern appears at a later step of the split.
+    steps = ("**/meta/split-*", "**/meta/split-*/state/*", "**/meta/split-*/identity", "ranges/{:016x}/meta")
+    for number, step in enumerate(steps, 1):
+        assert eventually(lambda number=number: is_at_rest(number), SECONDS), cluster.admin("ranges")
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            pool.submit(admin, cluster.hosts[0], "ranges", "split", f"data/fill/{number * 10:05}")
+            deadline = time.monotonic() + SECONDS
+            patterns = (step.format(number + 1), steps[-1].format(number + 1))
+            while not any(has_match(drive, pattern) for drive in drives for pattern in patterns):
+                assert time.monotonic() < deadline
+                time.sleep(0.002)
+            cluster.kill9()
+        cluster.start()
+    assert eventually(lambda: is_at_rest(len(steps) + 1), SECONDS), cluster.admin("ranges")
+    check(cluster.hosts[1].client(), bodies)
+    for drive in drives:
+        assert not has_match(drive, "**/meta/split-*")
+        # A store is named after its replica id, which a split keeps and a copy does not.
+        assert len({store.name for store in drive.glob("**/meta/state/*")}) == 1
 
 
 @pytest.mark.full

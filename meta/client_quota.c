@@ -302,8 +302,8 @@ static enum err run_round(struct io *io, struct meta_client *client, uint64_t gr
 {
     uint64_t id = write->bucket_id;
     struct result begun;
-    TRY(client_propose(io, client, &(struct command){.type = COMMAND_QUOTA_ROUND, .scope.scope = id},
-                       &begun));
+    TRY(client_propose(io, client,
+                       &(struct command){.type = COMMAND_QUOTA_ROUND, .scope.scope = id}, &begun));
     struct bucket_share total = {.is_open = true};
     AUTO(round) round = mem_new(struct round);
     round->sums = (struct sums){.count = 1, .ids = &id, .totals = &total};

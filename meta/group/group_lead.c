@@ -450,6 +450,7 @@ static bool frees_space(struct slice command)
     case COMMAND_INSTALL_CLUSTER:
     case COMMAND_INSTALL_DONE:
     case COMMAND_TARGET_REMOVE_SWEPT:
+    case COMMAND_QUOTA_GRANT: /* or one full range would stop the round for all */
     case COMMAND_DRIVE_REGISTER:
     case COMMAND_LEASE_OPEN:
     case COMMAND_LEASE_CLOSING:

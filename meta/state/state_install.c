@@ -96,7 +96,8 @@ enum err apply_install_bucket(struct change *change, const struct bucket_install
 
 static enum err install_setting(struct change *change, enum setting_kind kind, struct slice value)
 {
-    return apply_setting_put(change, &(struct command_setting){.kind = (uint8_t)kind, .value = value});
+    return apply_setting_put(change,
+                             &(struct command_setting){.kind = (uint8_t)kind, .value = value});
 }
 
 /* Only the flag is copied: the indexes and the counters are the group's own. */

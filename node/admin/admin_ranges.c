@@ -222,9 +222,10 @@ void admin_set_range_threshold(struct io *io, const struct admin *admin, struct 
 /* --- splitting --- */
 
 /* ERR_BUSY: no range starts at `at` yet. *out_is_recorded: one will, whatever happens now. */
-static enum err try_split(struct io *io, struct meta_client *meta, struct key_position at,
+static enum err try_split(struct io *io, struct node *node, struct key_position at,
                           uint64_t *out_group, bool *out_is_recorded)
 {
+    struct meta_client *meta = node_meta_client(node);
     AUTO(range_directory) directory = NULL;
     TRY(meta_ranges_list(io, meta, &directory));
     const struct range_entry *owner = directory->entries;
@@ -239,18 +240,20 @@ static enum err try_split(struct io *io, struct meta_client *meta, struct key_po
     TRY(meta_range_advance(io, meta, owner->range.group, &is_idle));
     if (!is_idle || *out_is_recorded)
         return ERR_BUSY;
+    if (directory->count >= range_count_max(meta_group_eligible_hosts(node_meta(node))))
+        return FAIL(ERR_LIMIT, "too many ranges count=%u", directory->count);
     enum err err = meta_range_split_begin(io, meta, owner->range.group, at, out_group);
     *out_is_recorded = err == OK;
     return err == OK || err == ERR_INVALID ? ERR_BUSY : err; /* invalid: it has just split */
 }
 
-static enum err split(struct io *io, struct meta_client *meta, struct key_position at,
-                      uint64_t *out_group, bool *out_is_recorded)
+static enum err split(struct io *io, struct node *node, struct key_position at, uint64_t *out_group,
+                      bool *out_is_recorded)
 {
-    enum err err = try_split(io, meta, at, out_group, out_is_recorded);
+    enum err err = try_split(io, node, at, out_group, out_is_recorded);
     while (err == ERR_BUSY && io_now_ns(io) + IO_NS_PER_S < io_deadline(io)) {
         TRY(io_sleep_ms(io, SPLIT_RETRY_MS));
-        err = try_split(io, meta, at, out_group, out_is_recorded);
+        err = try_split(io, node, at, out_group, out_is_recorded);
     }
     return err;
 }
@@ -281,7 +284,7 @@ static void respond_to_split(struct io *io, struct exchange *exchange, enum err 
     else if (err == ERR_NOT_FOUND)
         refuse(io, exchange, 404, action, "the bucket does not exist");
     else if (err == ERR_LIMIT)
-        refuse(io, exchange, 409, action, "the cluster has the maximum number of ranges");
+        refuse(io, exchange, 409, action, "these hosts cannot keep more ranges");
     else if (err == ERR_BUSY)
         refuse(io, exchange, 409, action, "its previous split is not complete; try again later");
     else
@@ -312,7 +315,7 @@ void admin_split_range(struct io *io, const struct admin *admin, struct exchange
     enum err err = meta_bucket_find(io, meta, name, &bucket);
     at.bucket_id = bucket.id;
     if (err == OK)
-        err = split(io, meta, at, &group, &is_recorded);
+        err = split(io, admin->node, at, &group, &is_recorded);
     (void)io_set_deadline(io, former_ns);
     respond_to_split(io, exchange, err, group, is_recorded);
 }

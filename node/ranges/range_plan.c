@@ -43,6 +43,15 @@ static bool takes_hints(const struct range_facts *range)
 
 /* --- splits --- */
 
+uint32_t range_count_max(uint32_t hosts)
+{
+    uint32_t replicas = hosts < META_VOTERS_WANTED_MAX ? hosts : META_VOTERS_WANTED_MAX;
+    if (hosts < RANGE_SPLIT_HOSTS_MIN)
+        return 1;
+    uint32_t count = RANGE_REPLICAS_PER_HOST_MAX * hosts / replicas;
+    return count < META_RANGES_MAX ? count : META_RANGES_MAX;
+}
+
 const struct range_facts *range_plan_split(const struct range_layout *layout,
                                            enum range_split_reason *out_reason)
 {
@@ -62,7 +71,7 @@ const struct range_facts *range_plan_split(const struct range_layout *layout,
             hottest = range;
     }
     /* Both halves of a split count until they have dropped each other's rows. */
-    if (layout->host_count < RANGE_SPLIT_HOSTS_MIN || layout->range_count >= META_RANGES_MAX ||
+    if (layout->range_count >= range_count_max(layout->host_count) ||
         splitting >= 2 * RANGE_SPLITS_MAX - 1)
         return NULL;
     if (layout->range_count >= RANGE_LOAD_SPLITS_PER_HOST * layout->host_count)

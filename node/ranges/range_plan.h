@@ -13,6 +13,7 @@ enum {
     RANGE_MOVES_MAX = 2,       /* of voters, in progress */
     /* Further ranges would only add overhead: the leaders already cover the hosts. */
     RANGE_LOAD_SPLITS_PER_HOST = 4,
+    RANGE_REPLICAS_PER_HOST_MAX = 256, /* each takes threads, descriptors and fibers */
 };
 
 /* A host that may keep a replica and is not being removed. */
@@ -52,6 +53,8 @@ static inline bool range_hints_are_empty(const struct range_hints *hints)
 /* Whether the range is where its hints want it. */
 bool range_has_followed_hints(const struct range_facts *range);
 
+/* No range splits once there are this many. */
+uint32_t range_count_max(uint32_t hosts);
 /* The range that most needs a split, or NULL. */
 const struct range_facts *range_plan_split(const struct range_layout *layout,
                                            enum range_split_reason *out_reason);

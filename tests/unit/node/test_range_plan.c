@@ -214,6 +214,9 @@ static void splits_are_bounded(void **state)
     (void)state;
     struct fixture f;
     enum range_split_reason reason;
+    assert_int_equal(range_count_max(3), 256);
+    assert_int_equal(range_count_max(10), 512);
+    assert_int_equal(range_count_max(META_HOSTS_MAX), 1024);
     fixture_init(&f, 2, 1, 1);
     f.ranges[0].bytes = 5000;
     assert_null(range_plan_split(&f.layout, &reason));

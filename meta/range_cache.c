@@ -156,8 +156,16 @@ void range_cache_learn(struct range_cache *cache, const struct key_range *range)
 void range_cache_load(struct range_cache *cache, const struct range_directory *directory)
 {
     pthread_mutex_lock(&cache->mutex);
-    for (uint32_t i = 0; i < directory->count; i++)
-        learn(cache, &directory->entries[i].range);
+    for (uint32_t i = 0; i < directory->count; i++) {
+        const struct range_entry *entry = &directory->entries[i];
+        /* During a split, the parent may already have told of a child that the directory lacks. */
+        if (entry->pending_child != 0 && cache->start_count <= META_RANGES_MAX)
+            put_start(cache, &entry->range.start, entry->range.group);
+        else
+            learn(cache, &entry->range);
+    }
+    if (directory->count > 1)
+        range_cache_note_split(cache);
     pthread_mutex_unlock(&cache->mutex);
 }
 

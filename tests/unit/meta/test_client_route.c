@@ -157,6 +157,19 @@ static void calls_follow_links_that_the_directory_lacks(void **unused)
     assert_int_equal(mark_of(site, AT(1, "x")), 2);
 }
 
+static void a_lagging_directory_does_not_send_calls_back_to_the_parent(void **unused)
+{
+    (void)unused;
+    AUTO(site) site = site_new();
+    AUTO(range_directory) directory = NULL;
+    split_unlisted(site, AT(1, "m"));
+    EXPECT_OK(put(site, AT(1, "x"), 1));
+    EXPECT_OK(client_ranges(NULL, site->client, &directory));
+    site->handles[META_ROOT_GROUP].calls = 0;
+    EXPECT_OK(put(site, AT(1, "x"), 2));
+    assert_int_equal(site->handles[META_ROOT_GROUP].calls, 0);
+}
+
 static void an_unavailable_group_affects_only_its_keys(void **unused)
 {
     (void)unused;
@@ -442,6 +455,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_follow_links_that_the_directory_lacks),
+        cmocka_unit_test(a_lagging_directory_does_not_send_calls_back_to_the_parent),
         cmocka_unit_test(an_unavailable_group_affects_only_its_keys),
         cmocka_unit_test(a_write_with_an_unknown_outcome_goes_to_no_other_group),
         cmocka_unit_test(only_a_copy_within_a_range_shares),

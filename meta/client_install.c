@@ -198,11 +198,16 @@ static enum err may_have_split(struct io *io, struct meta_client *client, bool *
     return OK;
 }
 
-enum err meta_install_cluster(struct io *io, struct meta_client *client)
+enum err meta_install_bucket(struct io *io, struct meta_client *client, uint64_t bucket_id)
 {
     bool may = false;
     TRY(may_have_split(io, client, &may));
-    return may ? client_install(io, client, CLUSTER_SCOPE) : OK;
+    return may ? client_install(io, client, bucket_id) : OK;
+}
+
+enum err meta_install_cluster(struct io *io, struct meta_client *client)
+{
+    return meta_install_bucket(io, client, CLUSTER_SCOPE);
 }
 
 enum err meta_install_all(struct io *io, struct meta_client *client)

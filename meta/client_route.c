@@ -168,6 +168,7 @@ enum err client_visit(struct io *io, struct meta_client *client, struct key_posi
         struct meta_client visitor;
         client_derive(client, &visitor);
         visitor.is_visiting = true;
+        visitor.needs_confirmation = true; /* the visit may make no call at all */
         enum err err = visit(io, &visitor, out_range, context);
         if (err != ERR_MOVED && (err != OK || !visitor.needs_confirmation))
             return err;

@@ -1,6 +1,8 @@
 /* GetBucketVersioning: a bucket that never had versions has an empty configuration. */
 #include "operations.h"
 
+#include "meta/install.h"
+
 enum s3_error op_get_bucket_versioning(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
@@ -9,6 +11,8 @@ enum s3_error op_get_bucket_versioning(struct io *io, struct context *context)
                                            BUCKET_CONFIG_VERSIONING, &value);
     if (err != ERR_NOT_FOUND)
         TRY(s3_error_from(err, "versioning"));
+    TRY(s3_error_from(meta_install_bucket(io, context->gateway->options.meta, context->bucket.id),
+                      "versioning"));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "VersioningConfiguration", true);
     if (value.bytes == 1)

@@ -2,6 +2,7 @@
 #include "authorize.h"
 #include "bucket_config.h"
 #include "context_events.h"
+#include "meta/install.h"
 #include "object_find.h"
 #include "object_lock.h"
 #include "operations.h"
@@ -42,6 +43,8 @@ enum s3_error op_get_object_lock(struct io *io, struct context *context)
     struct lock_default lock;
     TRY(bucket_config_get(io, context, BUCKET_CONFIG_OBJECT_LOCK,
                           S3_OBJECT_LOCK_CONFIGURATION_NOT_FOUND, &value));
+    TRY(s3_error_from(meta_install_bucket(io, context->gateway->options.meta, context->bucket.id),
+                      "object lock"));
     TRY(s3_error_from(lock_default_decode(bytes_slice(&value), &lock), "object lock"));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "ObjectLockConfiguration", true);

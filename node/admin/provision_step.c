@@ -15,6 +15,7 @@
 #include "gateway/target_definition.h"
 #include "kms/kms.h"
 #include "meta/class_names.h"
+#include "meta/install.h"
 #include "meta/quota.h"
 #include "s3/date.h"
 #include "s3/uri.h"
@@ -328,7 +329,8 @@ static enum err find_config(struct step_run *run, const struct bucket *bucket,
 {
     if (bucket == NULL)
         return OK;
-    return unless_not_found(meta_bucket_config_find(run->io, run->meta, bucket->id, kind, out));
+    TRY(unless_not_found(meta_bucket_config_find(run->io, run->meta, bucket->id, kind, out)));
+    return meta_install_bucket(run->io, run->meta, bucket->id); /* an earlier run may have failed */
 }
 
 /* The conditions under which the S3 operations refuse a valid document. */

@@ -9,6 +9,7 @@
 #include "meta/event_streams.h"
 #include "meta/features.h"
 #include "meta/gateways.h"
+#include "meta/install.h"
 #include "meta/key_options.h"
 #include "meta/quota.h"
 #include "meta/settings.h"
@@ -543,6 +544,7 @@ ABSENT(meta_gateways_list, struct gateway_list **out_list)
 ABSENT(meta_setting_list, enum setting_kind kind, uint64_t from, struct setting_page **out_page)
 ABSENT(meta_setting_put, enum setting_kind kind, uint64_t id, const struct slice *expected,
        struct slice value)
+ABSENT(meta_install_bucket, uint64_t bucket_id)
 ABSENT(meta_bucket_delete, struct slice name)
 ABSENT(meta_object_list, const struct list_query *query, struct list_page **out_page)
 ABSENT(meta_bucket_config_put, uint64_t bucket_id, enum bucket_config_kind kind, struct slice value)

@@ -282,6 +282,17 @@ static void check_versioning(enum err err)
     expect_versioning(value.data[0]);
 }
 
+/* What GetBucketVersioning shows holds for every key, without the coordinator's help. */
+static void check_versioning_as_read(enum err err)
+{
+    (void)err;
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    EXPECT_OK(
+        meta_bucket_config_find(NULL, the.client, the.bucket.id, BUCKET_CONFIG_VERSIONING, &value));
+    EXPECT_OK(meta_install_bucket(NULL, the.client, the.bucket.id));
+    expect_versioning(value.data[0]);
+}
+
 static void open_suspended(void)
 {
     open_world();
@@ -797,6 +808,26 @@ static void a_target_with_a_backlog_in_any_range_stays(void **state)
     run_race(&(struct race){open_with_target, remove_target, check_removal}, queue_an_event);
 }
 
+static void a_setting_that_was_read_holds_for_every_key(void **state)
+{
+    (void)state;
+    run_race(&(struct race){open_suspended, enable_versioning, check_versioning_as_read}, crash);
+}
+
+static void a_client_that_knows_of_no_split_finds_every_backlog(void **state)
+{
+    (void)state;
+    uint64_t discarded = 0;
+    open_with_target();
+    queue_an_event();
+    AUTO(meta_client) remover = meta_client_new(&the.handles[0]);
+    AUTO(meta_client) purger = meta_client_new(&the.handles[0]);
+    assert_int_equal(meta_event_target_remove(NULL, remover, HOOK), ERR_NOT_EMPTY);
+    EXPECT_OK(meta_event_target_purge(NULL, purger, HOOK, &discarded));
+    assert_int_equal(discarded, 1);
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -812,6 +843,8 @@ int main(void)
         cmocka_unit_test(a_range_that_waits_for_its_parent_holds_back_its_own_child),
         cmocka_unit_test(an_unavailable_range_delays_other_events_only_for_a_while),
         cmocka_unit_test(a_target_with_a_backlog_in_any_range_stays),
+        cmocka_unit_test(a_setting_that_was_read_holds_for_every_key),
+        cmocka_unit_test(a_client_that_knows_of_no_split_finds_every_backlog),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,11 +2,13 @@
 
 import concurrent.futures
 import json
+import time
 
 import pytest
 from server import NotStarted
 from test_fsck import shale
 from test_recovery import BUCKET, admin, get, put, recover, reset_register, serves, wait_until_fenced
+from test_rolling_upgrade import release, start_previous, switch
 from wire import eventually
 
 pytestmark = pytest.mark.full
@@ -90,3 +92,22 @@ def test_the_register_is_retired_when_two_hosts_remain(new_cluster):
     for host in (first, second):
         assert eventually(lambda host=host: not fencing(host)["acceptors"])
         assert "too few hosts" in fencing(host)["reason"] and get(host, "object") == b"kept"
+
+
+def test_the_register_waits_for_the_last_host_of_an_upgrade(new_cluster):
+    cluster = start_previous(new_cluster, release(9))
+    *upgraded, last = cluster.hosts
+    last.client().create_bucket(Bucket=BUCKET)
+    for host in upgraded:
+        switch(host, [])
+    until = time.monotonic() + 12  # longer than a lease
+    while time.monotonic() < until:
+        for host in cluster.hosts:
+            put(host, "object", b"mixed")
+        time.sleep(1)
+    for host in upgraded:
+        assert not fencing(host)["fenced"] and not fencing(host)["acceptors"]
+        assert not {"register", "acceptor"} & {path.name for path in host.directories[0].iterdir()}
+    switch(last, [])
+    wait_until_fenced(cluster)
+    assert get(last, "object") == b"mixed"

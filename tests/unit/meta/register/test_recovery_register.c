@@ -317,7 +317,8 @@ static void compete(struct io *io, struct world *world)
     struct proposer *proposer = proposer_new(io, (struct register_transport){call, world});
     struct succession rivals[2];
     for (uint64_t i = 0; i < 2; i++) {
-        rivals[i] = succession_of(&(struct meta_incarnation){.number = 1, .lineage = {{.id = 11 + i}}});
+        rivals[i] =
+            succession_of(&(struct meta_incarnation){.number = 1, .lineage = {{.id = 11 + i}}});
         rivals[i].known = first;
     }
     uint64_t end_ns = 0;

@@ -7,7 +7,9 @@
 #include "offline_log.h"
 #include "raft/raft.h"
 #include "read.h"
+#include "replica_path.h"
 #include "state_range.h"
+#include "state_split.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -26,6 +28,7 @@ struct meta_offline {
     struct lane *lane;
     struct kv *kv;
     struct state *state;
+    struct meta_offline *root; /* has the volume map; may be this one */
 };
 
 /* One job of the lane: fn(lane, offline, argument). */
@@ -221,6 +224,7 @@ enum err meta_offline_open(struct io *io, const struct meta_offline_options *opt
     struct offline_log log;
     TRY(offline_log_load(io, options->directory, &log));
     struct meta_offline *offline = mem_new(struct meta_offline);
+    offline->root = options->root != NULL ? options->root : offline;
     enum err err = open_all(io, options, &log, offline);
     offline_log_deinit(&log);
     if (err != OK) {
@@ -247,6 +251,32 @@ void meta_offline_close(struct io *io, struct meta_offline *offline)
 uint64_t meta_offline_index(const struct meta_offline *offline)
 {
     return state_position(offline->state).index;
+}
+
+const struct key_range *meta_offline_range(const struct meta_offline *offline)
+{
+    return &state_bounds(offline->state)->range;
+}
+
+static enum err list_ranges(struct lane *lane, struct meta_offline *offline, void *argument)
+{
+    return state_directory_read(lane, offline->state, 0, (struct range_directory **)argument);
+}
+
+enum err meta_offline_ranges(struct io *io, struct meta_offline *offline,
+                             struct range_directory **out_directory)
+{
+    return on_lane(io, offline, list_ranges, (void *)out_directory);
+}
+
+char *meta_offline_group_path(const char *root_directory, uint64_t group)
+{
+    return replica_path_of_range(root_directory, group);
+}
+
+bool meta_offline_has_foreign_blocks(const struct meta_offline *offline)
+{
+    return state_bounds(offline->state)->is_cleaning;
 }
 
 static enum err verify(struct lane *lane, struct meta_offline *offline, void *argument)
@@ -428,7 +458,7 @@ enum err meta_offline_extents(struct io *io, struct meta_offline *offline,
         TRY(err);
         page = query.extents;
     }
-    TRY(on_lane(io, offline, locate_extents, page));
+    TRY(on_lane(io, offline->root, locate_extents, page));
     *out_page = TAKE(page);
     return OK;
 }
@@ -503,15 +533,22 @@ static enum err list_blocks(struct lane *lane, struct meta_offline *offline, voi
     kv_iterator_seek(iterator, row_key_slice(&from));
     for (; kv_iterator_valid(iterator) && !query->blocks->truncated; kv_iterator_next(iterator))
         TRY(take_referrer(kv_iterator_key(iterator), kv_iterator_value(iterator), query->blocks));
-    struct range_view view = {.lane = lane, .kv = state_kv(offline->state)};
-    for (uint32_t i = 0; i < query->blocks->count; i++)
-        TRY(locate_block(&view, &query->blocks->blocks[i].ref));
     return kv_iterator_error(iterator);
+}
+
+static enum err locate_blocks(struct lane *lane, struct meta_offline *offline, void *argument)
+{
+    struct meta_offline_blocks *blocks = argument;
+    struct range_view view = {.lane = lane, .kv = state_kv(offline->state)};
+    for (uint32_t i = 0; i < blocks->count; i++)
+        TRY(locate_block(&view, &blocks->blocks[i].ref));
+    return OK;
 }
 
 enum err meta_offline_block_list(struct io *io, struct meta_offline *offline, struct block_id after,
                                  struct meta_offline_blocks *out_blocks)
 {
     struct block_query query = {.after = after, .blocks = out_blocks};
-    return on_lane(io, offline, list_blocks, &query);
+    TRY(on_lane(io, offline, list_blocks, &query));
+    return on_lane(io, offline->root, locate_blocks, out_blocks);
 }

@@ -22,7 +22,8 @@ void extract_complain(const struct extract *extract, const char *text)
 /* True when drives that were not given may hold newer metadata or further records. */
 static bool may_be_outdated(const struct extract *extract)
 {
-    return offline_layout_scope(extract->node.layout).partial && !extract->node.meta_is_current;
+    return offline_layout_scope(extract->node.layout).partial &&
+           (!extract->node.root.is_current || extract->is_outdated);
 }
 
 static void tell_not_given(const struct extract *extract, const char *consequence)
@@ -50,6 +51,35 @@ enum offline_status extract_metadata_failed(const struct extract *extract, enum 
         return OFFLINE_LOST;
     tell_not_given(extract, "other drives of the cluster may hold an intact replica");
     return OFFLINE_REFUSED;
+}
+
+static void warn_of_replica(struct extract *extract, const struct offline_group *group)
+{
+    if (group->is_cut)
+        extract_complain(extract, "the metadata log is damaged: this may be an older version");
+    else if (offline_layout_scope(extract->node.layout).cluster && !group->is_current &&
+             !extract->is_outdated)
+        extract_complain(extract, "the metadata may be out of date: these drives hold too few "
+                                  "voting replicas to verify it");
+    extract->is_outdated |= !group->is_current;
+}
+
+enum err extract_seek(struct extract *extract, struct key_position position)
+{
+    struct offline_ranges *ranges = &extract->ranges;
+    if (ranges->group == NULL || !key_range_contains(&ranges->range, position)) {
+        TRY(offline_ranges_seek(ranges, position));
+        if (ranges->group->meta != NULL && ranges->range.group != META_ROOT_GROUP)
+            warn_of_replica(extract, ranges->group);
+    }
+    if (ranges->group->meta != NULL)
+        return OK;
+    AUTO_STRING text =
+        mem_format("these drives have no readable replica of key range %" PRIu64 "; add the drives "
+                   "of a host that has one, or use --no-metadata",
+                   ranges->range.group);
+    extract_complain(extract, text);
+    return ERR_NOT_LEADER;
 }
 
 static void on_progress(void *context, uint64_t done_bytes, uint64_t total_bytes)
@@ -92,7 +122,8 @@ static enum err pieces_of_object(struct extract *extract, const struct object *o
     uint64_t offset = 0;
     while (offset < object->bytes) {
         AUTO(extent_page) page = NULL;
-        TRY(meta_offline_extents(extract->node.io, extract->node.meta, object, offset, &page));
+        TRY(meta_offline_extents(extract->node.io, extract->ranges.group->meta, object, offset,
+                                 &page));
         if (page->count == 0)
             return FAIL(ERR_CORRUPT, "object ends at offset=%" PRIu64, offset);
         for (uint32_t i = 0; i < page->count; i++) {
@@ -302,10 +333,12 @@ static enum err find_object(struct extract *extract, struct object **out_object)
 {
     struct bucket bucket;
     const struct extract_options *options = extract->options;
-    TRY(meta_offline_bucket_find(extract->node.io, extract->node.meta, options->bucket, &bucket));
+    TRY(meta_offline_bucket_find(extract->node.io, extract->node.root.meta, options->bucket,
+                                 &bucket));
     struct version_ref current = {.choice = VERSION_CURRENT};
-    TRY(meta_offline_object_find(extract->node.io, extract->node.meta, bucket.id, options->key,
-                                 &current, out_object));
+    TRY(extract_seek(extract, (struct key_position){bucket.id, options->key}));
+    TRY(meta_offline_object_find(extract->node.io, extract->ranges.group->meta, bucket.id,
+                                 options->key, &current, out_object));
     struct slice envelope = (*out_object)->encryption;
     if (envelope.bytes > 0 && !options->list && !options->ciphertext &&
         !extract_open_envelope(extract, envelope))
@@ -326,7 +359,9 @@ static enum offline_status list_by_metadata(struct extract *extract)
         tell_object(extract, object);
         return OFFLINE_WHOLE;
     }
-    err = meta_offline_bucket_find(io, extract->node.meta, extract->options->bucket, &bucket);
+    if (err == ERR_NOT_LEADER)
+        return OFFLINE_REFUSED;
+    err = meta_offline_bucket_find(io, extract->node.root.meta, extract->options->bucket, &bucket);
     if (err == OK)
         return extract_list_by_metadata(extract, bucket.id);
     if (err == ERR_NOT_FOUND)
@@ -342,8 +377,8 @@ static enum offline_status extract_by_metadata(struct extract *extract)
     if (err == ERR_NOT_FOUND)
         return extract_not_found(extract, "object not found in the metadata; use --no-metadata to "
                                           "search for data of a deleted or incomplete object");
-    if (err == ERR_MISMATCH)
-        return OFFLINE_REFUSED; /* the missing key has been named */
+    if (err == ERR_MISMATCH || err == ERR_NOT_LEADER)
+        return OFFLINE_REFUSED; /* the missing key or range has been named */
     if (err != OK) {
         extract_complain(extract, err == ERR_CORRUPT
                                       ? "the object's metadata is damaged; use --no-metadata to "
@@ -395,18 +430,13 @@ static enum offline_status run(struct extract *extract)
 {
     if (!by_records(extract->options) && !offline_node_read_metadata(&extract->node, NULL))
         return OFFLINE_REFUSED;
-    bool lists = extract->node.meta != NULL && extract->options->list;
+    bool lists = extract->node.root.meta != NULL && extract->options->list;
     if (!lists && !offline_node_scan(&extract->node))
         return OFFLINE_REFUSED;
     if (!offline_node_locate(&extract->node))
         return OFFLINE_REFUSED;
-    bool in_cluster = offline_layout_scope(extract->node.layout).cluster;
-    if (extract->node.meta != NULL) {
-        if (extract->node.meta_is_cut)
-            extract_complain(extract, "the metadata log is damaged: this may be an older version");
-        else if (in_cluster && !extract->node.meta_is_current)
-            extract_complain(extract, "the metadata may be out of date: these drives hold too few "
-                                      "voting replicas to verify it");
+    if (extract->node.root.meta != NULL) {
+        warn_of_replica(extract, &extract->node.root);
         return lists ? list_by_metadata(extract) : extract_by_metadata(extract);
     }
     if (!by_records(extract->options))
@@ -427,7 +457,9 @@ enum offline_status extract_run(struct io *io, const struct extract_options *opt
                                     .context = extract};
     enum offline_status status = OFFLINE_REFUSED;
     if (offline_node_open(io, &options->offline, &survey, &extract->node)) {
+        extract->ranges.node = &extract->node;
         status = run(extract);
+        offline_ranges_deinit(&extract->ranges);
         offline_node_close(&extract->node);
     }
     extract_candidates_deinit(&extract->candidates);

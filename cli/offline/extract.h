@@ -1,7 +1,7 @@
 /* What extract.c and its listings share. */
 #pragma once
 #include "gateway/chunk_cipher.h"
-#include "offline_node.h"
+#include "offline_ranges.h"
 
 enum { EXTRACT_FULL_BLOCK_BYTES = META_BLOCK_BYTES_MAX };
 
@@ -46,6 +46,8 @@ struct extract {
     const struct extract_options *options;
     struct report report;
     struct offline_node node;
+    struct offline_ranges ranges; /* at the key that is read */
+    bool is_outdated;             /* a replica that was read may be */
     struct extract_candidates candidates;
     struct piece *pieces;
     uint32_t piece_count, piece_capacity;
@@ -61,6 +63,9 @@ void extract_complain(const struct extract *extract, const char *text);
 enum offline_status extract_not_found(const struct extract *extract, const char *text);
 /* The status for an error of the metadata: damage is a loss only if no other replica can exist. */
 enum offline_status extract_metadata_failed(const struct extract *extract, enum err err);
+/* Open the key range that has this position, and warn if its replica may lack changes.
+ * ERR_NOT_LEADER, after a complaint: these drives have no replica of it. */
+enum err extract_seek(struct extract *extract, struct key_position position);
 void extract_add_piece(struct extract *extract, const struct piece *piece);
 static inline struct slice extract_key(const struct extract *extract, uint32_t key)
 {

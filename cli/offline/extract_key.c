@@ -15,9 +15,9 @@ static enum err find_version(const struct extract *extract, const struct kms_env
                              struct kms_key_version *out_version)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    TRY(meta_offline_setting_find(extract->node.io, extract->node.meta, SETTING_KMS_KEY_VERSION,
-                                  kms_setting_id(envelope->key_name, envelope->key_version),
-                                  &value));
+    TRY(meta_offline_setting_find(
+        extract->node.io, extract->node.root.meta, SETTING_KMS_KEY_VERSION,
+        kms_setting_id(envelope->key_name, envelope->key_version), &value));
     return kms_key_version_decode(bytes_slice(&value), out_version);
 }
 

@@ -43,8 +43,8 @@ static enum err tell_prefix_itself(struct extract *extract, uint64_t bucket_id, 
     struct version_ref current = {.choice = VERSION_CURRENT};
     if (key.bytes == 0)
         return OK;
-    enum err err = meta_offline_object_find(extract->node.io, extract->node.meta, bucket_id, key,
-                                            &current, &object);
+    enum err err = meta_offline_object_find(extract->node.io, extract->ranges.group->meta,
+                                            bucket_id, key, &current, &object);
     if (err == ERR_NOT_FOUND)
         return OK;
     TRY(err);
@@ -55,16 +55,16 @@ static enum err tell_prefix_itself(struct extract *extract, uint64_t bucket_id, 
     return OK;
 }
 
+/* Those of the open key range. */
 static enum err tell_keys(struct extract *extract, uint64_t bucket_id, uint64_t *count)
 {
     AUTO(list_page) page = NULL;
     struct slice prefix = extract->options->key;
     struct slice after = prefix;
-    TRY(tell_prefix_itself(extract, bucket_id, count));
     do {
         struct list_page *next = NULL;
-        TRY(meta_offline_object_list(extract->node.io, extract->node.meta, bucket_id, after,
-                                     &next));
+        TRY(meta_offline_object_list(extract->node.io, extract->ranges.group->meta, bucket_id,
+                                     after, &next));
         list_page_free(page); /* `after` was in it */
         page = next;
         for (uint32_t i = 0; i < page->count; i++) {
@@ -79,10 +79,35 @@ static enum err tell_keys(struct extract *extract, uint64_t bucket_id, uint64_t 
     return OK;
 }
 
+/* ERR_NOT_LEADER: some keys are in ranges without a replica here; the others have been listed. */
+static enum err tell_ranges(struct extract *extract, uint64_t bucket_id, uint64_t *count)
+{
+    struct slice prefix = extract->options->key;
+    struct key_position position = {bucket_id, prefix};
+    struct key_bound end;
+    enum err result = OK;
+    do {
+        enum err err = extract_seek(extract, position);
+        if (err == OK && position.key.bytes == prefix.bytes)
+            err = tell_prefix_itself(extract, bucket_id, count);
+        if (err == OK)
+            err = tell_keys(extract, bucket_id, count);
+        if (err == ERR_NOT_LEADER)
+            result = err;
+        else
+            TRY(err);
+        end = extract->ranges.range.end;
+        position = key_bound_position(&end);
+    } while (position.bucket_id == bucket_id && slice_starts_with(position.key, prefix));
+    return result;
+}
+
 enum offline_status extract_list_by_metadata(struct extract *extract, uint64_t bucket_id)
 {
     uint64_t count = 0;
-    enum err err = tell_keys(extract, bucket_id, &count);
+    enum err err = tell_ranges(extract, bucket_id, &count);
+    if (err == ERR_NOT_LEADER)
+        return OFFLINE_REFUSED;
     if (err == OK)
         return end_of_list(extract, count);
     extract_complain(

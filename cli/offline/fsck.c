@@ -2,8 +2,9 @@
  *
  * What is live is what the metadata refers to: walked in the order of block ids, as the table of
  * shards is sorted. Without metadata every block counts, and the records say whose it is. What a
- * shard that was not found means is decided in offline_layout.c. */
-#include "offline_node.h"
+ * shard that was not found means is decided in offline_layout.c. Key ranges are checked one after
+ * another. */
+#include "offline_ranges.h"
 
 #include "base/mem.h"
 #include "kms/records.h"
@@ -27,6 +28,9 @@ struct fsck {
     const struct fsck_options *options;
     struct report report;
     struct offline_node node;
+    struct meta_offline *meta; /* of the key range that is being checked */
+    uint32_t ranges_missing;   /* without a usable replica on these drives */
+    bool is_cut, is_outdated;  /* some replica that was used is, or may be */
     uint64_t damage_count, replaced_count;
     uint64_t block_count, whole_count, degraded_count, lost_count, orphan_count, torn_count;
     uint64_t unchecked_count, undetermined_count, unreadable_count;
@@ -193,6 +197,16 @@ static void count_block(struct fsck *fsck, const struct block_verdict *verdict)
     fsck->shards_unchecked += (uint64_t)__builtin_popcount(verdict->unchecked);
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+    const struct block_id *left = a;
+    const struct block_id *right = b;
+    if (left->volume != right->volume)
+        return left->volume < right->volume ? -1 : 1;
+    return left->sequence < right->sequence ? -1 : left->sequence > right->sequence;
+}
+
+/* Keeps them sorted. Most arrive in order. */
 static void add_wrong(struct fsck *fsck, struct block_id id)
 {
     if (fsck->wrong_count == WRONG_BLOCKS_MAX)
@@ -201,16 +215,10 @@ static void add_wrong(struct fsck *fsck, struct block_id id)
         fsck->wrong_capacity = fsck->wrong_capacity == 0 ? 16 : 2 * fsck->wrong_capacity;
         fsck->wrong = mem_resize(fsck->wrong, fsck->wrong_capacity * sizeof *fsck->wrong);
     }
-    fsck->wrong[fsck->wrong_count++] = id;
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    const struct block_id *left = a;
-    const struct block_id *right = b;
-    if (left->volume != right->volume)
-        return left->volume < right->volume ? -1 : 1;
-    return left->sequence < right->sequence ? -1 : left->sequence > right->sequence;
+    uint32_t at = fsck->wrong_count++;
+    for (; at > 0 && compare_ids(&fsck->wrong[at - 1], &id) > 0; at--)
+        fsck->wrong[at] = fsck->wrong[at - 1];
+    fsck->wrong[at] = id;
 }
 
 static bool is_wrong(const struct fsck *fsck, const struct block_id *id)
@@ -243,7 +251,10 @@ static enum err check_block(struct fsck *fsck, const struct meta_offline_block *
     struct survey_block block;
     if (live->pending)
         return OK; /* nobody was told of the object that it would have been part of */
-    if (survey_find(fsck->node.survey, ref->id, &block))
+    bool is_found = survey_find(fsck->node.survey, ref->id, &block);
+    if (is_found && block.referred)
+        return OK; /* another key range shares it */
+    if (is_found)
         survey_refer(fsck->node.survey, &block);
     struct block_verdict verdict = offline_layout_assess(fsck->node.layout, &block, ref, false);
     TRY(check_bytes(fsck, &block, ref, &verdict));
@@ -261,15 +272,13 @@ static enum err check_blocks(struct fsck *fsck)
     struct block_id after = {0};
     enum err err = OK;
     do {
-        err = meta_offline_block_list(fsck->node.io, fsck->node.meta, after, page);
+        err = meta_offline_block_list(fsck->node.io, fsck->meta, after, page);
         for (uint32_t i = 0; err == OK && i < page->count; i++)
             err = check_block(fsck, &page->blocks[i]);
         if (page->count > 0)
             after = page->blocks[page->count - 1].logical;
     } while (err == OK && page->truncated);
     mem_free(page);
-    if (fsck->wrong_count > 0)
-        qsort(fsck->wrong, fsck->wrong_count, sizeof *fsck->wrong, compare_ids);
     return err;
 }
 
@@ -333,12 +342,14 @@ static enum err check_extents(struct fsck *fsck, const struct bucket *bucket,
     uint64_t offset = 0;
     while (offset < object->bytes) {
         AUTO(extent_page) page = NULL;
-        TRY(meta_offline_extents(fsck->node.io, fsck->node.meta, object, offset, &page));
+        TRY(meta_offline_extents(fsck->node.io, fsck->meta, object, offset, &page));
         if (page->count == 0)
             return FAIL(ERR_CORRUPT, "object ends at offset=%" PRIu64, offset);
         for (uint32_t i = 0; i < page->count; i++) {
             const struct extent *extent = &page->extents[i];
             offset = extent->offset + extent->bytes;
+            if (meta_offline_has_foreign_blocks(fsck->meta))
+                TRY(check_block(fsck, &(struct meta_offline_block){.ref = extent->ref}));
             check_extent(fsck, bucket, object->key, extent, verdict);
         }
     }
@@ -354,7 +365,7 @@ static enum err check_envelope(const struct fsck *fsck, struct slice encoded)
     TRY(kms_envelope_decode(encoded, &envelope));
     if (envelope.mode == KMS_MODE_CUSTOMER)
         return OK;
-    TRY(meta_offline_setting_find(fsck->node.io, fsck->node.meta, SETTING_KMS_KEY_VERSION,
+    TRY(meta_offline_setting_find(fsck->node.io, fsck->node.root.meta, SETTING_KMS_KEY_VERSION,
                                   kms_setting_id(envelope.key_name, envelope.key_version), &value));
     return kms_key_version_decode(bytes_slice(&value), &version);
 }
@@ -367,7 +378,7 @@ static enum err check_version(struct fsck *fsck, const struct bucket *bucket,
     AUTO(object) object = NULL;
     struct object_verdict verdict = {.lost = false};
     enum err err =
-        meta_offline_object_find(fsck->node.io, fsck->node.meta, bucket->id, key, &ref, &object);
+        meta_offline_object_find(fsck->node.io, fsck->meta, bucket->id, key, &ref, &object);
     if (err == OK && object->layout != LAYOUT_INLINE)
         err = check_extents(fsck, bucket, object, &verdict);
     if (err == OK && object->encryption.bytes > 0)
@@ -393,8 +404,8 @@ static enum err check_bucket(struct fsck *fsck, const struct bucket *bucket)
     uint64_t after_stamp = 0;
     for (bool more = true; more;) {
         AUTO(list_page) page = NULL;
-        TRY(meta_offline_version_list(fsck->node.io, fsck->node.meta, bucket->id,
-                                      bytes_slice(&after), after_stamp, &page));
+        TRY(meta_offline_version_list(fsck->node.io, fsck->meta, bucket->id, bytes_slice(&after),
+                                      after_stamp, &page));
         for (uint32_t i = 0; i < page->count; i++) {
             if (!page->entries[i].is_marker)
                 TRY(check_version(fsck, bucket, &page->entries[i]));
@@ -414,9 +425,12 @@ static enum err check_objects(struct fsck *fsck)
     AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
     for (bool more = true; more;) {
         AUTO(bucket_page) page = NULL;
-        TRY(meta_offline_bucket_list(fsck->node.io, fsck->node.meta, bytes_slice(&after), &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            TRY(check_bucket(fsck, &page->buckets[i]));
+        TRY(meta_offline_bucket_list(fsck->node.io, fsck->node.root.meta, bytes_slice(&after),
+                                     &page));
+        for (uint32_t i = 0; i < page->count; i++) {
+            if (offline_range_meets(meta_offline_range(fsck->meta), page->buckets[i].id))
+                TRY(check_bucket(fsck, &page->buckets[i]));
+        }
         more = page->truncated;
         if (page->count > 0) {
             bytes_clear(&after);
@@ -424,6 +438,69 @@ static enum err check_objects(struct fsck *fsck)
         }
     }
     return OK;
+}
+
+/* --- key ranges --- */
+
+static void tell_replica(const struct fsck *fsck, struct report_line *line,
+                         const struct offline_group *group)
+{
+    report_text(line, "used", slice_of_text(group->directory));
+    report_number(line, "index", meta_offline_index(group->meta));
+    if (group->is_cut)
+        report_text(
+            line, "what",
+            SLICE_LITERAL("the log is damaged: changes acknowledged after this index are unknown"));
+    else if (offline_layout_scope(fsck->node.layout).cluster && !group->is_current)
+        report_text(line, "what",
+                    SLICE_LITERAL("it may be out of date: these drives hold too few voting "
+                                  "replicas to verify it"));
+}
+
+static void tell_range(const struct fsck *fsck, const struct offline_ranges *ranges)
+{
+    const struct offline_group *group = ranges->group;
+    struct report_line line = report_begin(&fsck->report, "range");
+    report_number(&line, "group", ranges->range.group);
+    report_number(&line, "start_bucket_id", ranges->range.start.bucket_id);
+    report_text(&line, "start_key", key_bound_position(&ranges->range.start).key);
+    if (group->meta == NULL)
+        report_text(&line, "what",
+                    SLICE_LITERAL("no readable replica on these drives: its objects are not "
+                                  "checked, and its blocks by their records only"));
+    else
+        tell_replica(fsck, &line, group);
+    report_end(&line);
+}
+
+/* Until a split has been cleaned up, only the objects show which blocks are the range's own. */
+static enum err check_range(struct fsck *fsck, const struct offline_group *group)
+{
+    fsck->ranges_missing += group->meta == NULL;
+    if (group->meta == NULL)
+        return OK;
+    fsck->meta = group->meta;
+    fsck->is_cut |= group->is_cut;
+    fsck->is_outdated |= !group->is_current;
+    enum err err = meta_offline_has_foreign_blocks(group->meta) ? OK : check_blocks(fsck);
+    if (err == OK)
+        err = check_objects(fsck);
+    fsck->is_cut |= err == ERR_CORRUPT;
+    return err == ERR_CORRUPT ? OK : err;
+}
+
+static enum err check_ranges(struct fsck *fsck)
+{
+    AUTO_VALUE(offline_ranges) ranges = {.node = &fsck->node, .report = &fsck->report};
+    TRY(offline_ranges_seek(&ranges, KEY_POSITION_FIRST));
+    for (;;) {
+        if (ranges.range.group != META_ROOT_GROUP)
+            tell_range(fsck, &ranges);
+        TRY(check_range(fsck, ranges.group));
+        if (ranges.range.next_group == 0)
+            return OK;
+        TRY(offline_ranges_next(&ranges));
+    }
 }
 
 /* --- by the records alone --- */
@@ -484,6 +561,8 @@ static void check_records(struct fsck *fsck)
 {
     struct survey_block block;
     for (uint64_t cursor = 0; survey_next(fsck->node.survey, &cursor, &block);) {
+        if (block.referred)
+            continue;
         struct block_verdict verdict =
             offline_layout_assess(fsck->node.layout, &block, NULL, false);
         if (has_fault(&verdict) && has_better_copy(fsck, &block, verdict.state)) {
@@ -505,11 +584,11 @@ static enum offline_status status_of(const struct fsck *fsck)
     const struct offline_node *node = &fsck->node;
     struct layout_scope scope = offline_layout_scope(node->layout);
     bool needs_meta = !fsck->options->offline.no_metadata && !(node->is_spared && scope.partial);
-    bool meta_failed = node->meta_is_cut || (node->meta == NULL && needs_meta);
+    bool meta_failed = fsck->is_cut || (node->root.meta == NULL && needs_meta) ||
+                       (fsck->ranges_missing > 0 && !scope.remote_hosts);
     if (fsck->lost_count > 0 || fsck->objects_lost > 0 || (meta_failed && !scope.partial))
         return OFFLINE_LOST;
-    bool voters_missing =
-        scope.cluster && !scope.remote_hosts && node->meta != NULL && !node->meta_is_current;
+    bool voters_missing = scope.cluster && !scope.remote_hosts && fsck->is_outdated;
     bool sound = fsck->damage_count == 0 && fsck->degraded_count == 0 &&
                  fsck->undetermined_count == 0 && fsck->objects_undetermined == 0 &&
                  node->replicas_damaged == 0 && !meta_failed && !voters_missing;
@@ -521,8 +600,9 @@ static const char *result_text(const struct fsck *fsck, enum offline_status stat
 {
     const struct offline_node *node = &fsck->node;
     struct layout_scope scope = offline_layout_scope(node->layout);
-    bool knows_all_blocks =
-        node->meta != NULL ? node->meta_is_current && !node->meta_is_cut : !scope.partial;
+    bool knows_all_blocks = node->root.meta != NULL
+                                ? !fsck->is_outdated && !fsck->is_cut && fsck->ranges_missing == 0
+                                : !scope.partial;
     switch (status) {
     case OFFLINE_WHOLE:
         return scope.remote_hosts ? "no damage on these drives; other hosts were not checked"
@@ -551,22 +631,12 @@ static void tell_metadata(const struct fsck *fsck)
             &line, "what",
             SLICE_LITERAL("these hosts keep no replica: blocks are checked by their records "
                           "only; add the drives of a voter's host to find missing shards"));
-    } else if (node->meta == NULL) {
+    } else if (node->root.meta == NULL) {
         report_text(&line, "what",
                     SLICE_LITERAL("no readable replica: blocks are checked by their records only; "
                                   "objects of up to 16 KiB and deletions are unknown"));
     } else {
-        report_text(&line, "used", slice_of_text(node->meta_directory));
-        report_number(&line, "index", meta_offline_index(node->meta));
-        if (node->meta_is_cut)
-            report_text(
-                &line, "what",
-                SLICE_LITERAL(
-                    "the log is damaged: changes acknowledged after this index are unknown"));
-        else if (offline_layout_scope(node->layout).cluster && !node->meta_is_current)
-            report_text(&line, "what",
-                        SLICE_LITERAL("it may be out of date: these drives hold too few voting "
-                                      "replicas to verify it"));
+        tell_replica(fsck, &line, &node->root);
     }
     report_end(&line);
 }
@@ -607,6 +677,8 @@ static void tell_summary(const struct fsck *fsck, enum offline_status status)
         report_number(&line, "shards_verified", fsck->shards_verified);
         report_number(&line, "shards_unchecked", fsck->shards_unchecked);
     }
+    if (fsck->ranges_missing > 0)
+        report_number(&line, "ranges_unchecked", fsck->ranges_missing);
     report_text(&line, "result", slice_of_text(result_text(fsck, status)));
     report_number(&line, "exit", (uint64_t)status);
     report_end(&line);
@@ -614,13 +686,17 @@ static void tell_summary(const struct fsck *fsck, enum offline_status status)
 
 static enum err check_all(struct fsck *fsck)
 {
-    if (fsck->node.meta == NULL) {
+    if (fsck->node.root.meta == NULL) {
         check_records(fsck);
         return OK;
     }
-    TRY(check_blocks(fsck));
-    count_orphans(fsck);
-    return check_objects(fsck);
+    TRY(check_ranges(fsck));
+    offline_layout_set_current(fsck->node.layout, false); /* the rest may have been deleted */
+    if (fsck->ranges_missing > 0)
+        check_records(fsck);
+    else
+        count_orphans(fsck);
+    return OK;
 }
 
 static enum offline_status run(struct fsck *fsck)
@@ -638,8 +714,7 @@ static enum offline_status run(struct fsck *fsck)
         offline_complain(&fsck->options->offline, "cannot complete the check: %s\n", err_text(err));
         return OFFLINE_REFUSED;
     }
-    if (err == ERR_CORRUPT)
-        fsck->node.meta_is_cut = true;
+    fsck->is_cut |= err == ERR_CORRUPT;
     discount_replaced(fsck);
     enum offline_status status = status_of(fsck);
     tell_summary(fsck, status);

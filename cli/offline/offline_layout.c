@@ -241,6 +241,12 @@ static const struct volume *find_volume(const struct offline_layout *layout, uin
 
 /* --- life cycle --- */
 
+void offline_layout_set_current(struct offline_layout *layout, bool meta_is_current)
+{
+    layout->absence_is_proof = !layout->scope.cluster || layout->assume_lost ||
+                               (meta_is_current && layout->volumes != NULL);
+}
+
 enum err offline_layout_new(struct io *io, const struct offline_options *options,
                             const struct survey *survey, struct meta_offline *meta,
                             bool meta_is_current, struct offline_layout **out_layout)
@@ -256,8 +262,7 @@ enum err offline_layout_new(struct io *io, const struct offline_options *options
         return err;
     }
     classify(layout, has_members);
-    layout->absence_is_proof = !layout->scope.cluster || layout->assume_lost ||
-                               (meta_is_current && layout->volumes != NULL);
+    offline_layout_set_current(layout, meta_is_current);
     if (layout->volumes != NULL)
         locate_slots(layout);
     *out_layout = layout;

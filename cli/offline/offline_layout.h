@@ -19,6 +19,8 @@ struct offline_layout;
 enum err offline_layout_new(struct io *io, const struct offline_options *options,
                             const struct survey *survey, struct meta_offline *meta,
                             bool meta_is_current, struct offline_layout **out_layout);
+/* Whether the metadata of the blocks that are assessed from now on is current. */
+void offline_layout_set_current(struct offline_layout *layout, bool meta_is_current);
 /* Accepts NULL. */
 void offline_layout_free(struct offline_layout *layout);
 

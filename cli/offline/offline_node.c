@@ -59,7 +59,7 @@ bool offline_node_open(struct io *io, const struct offline_options *options,
 void offline_node_close(struct offline_node *node)
 {
     offline_layout_free(node->layout);
-    meta_offline_close(node->io, node->meta);
+    meta_offline_close(node->io, node->root.meta);
     survey_close(node->survey);
 }
 
@@ -181,25 +181,27 @@ static struct replica *best_left(struct replica *replicas, uint32_t count)
 }
 
 /* ERR_CORRUPT: try another one. */
-static enum err open_replica(struct offline_node *node, const struct replica *replica, bool verify)
+static enum err open_replica(struct offline_node *node, const struct replica *replica, bool verify,
+                             struct offline_group *group)
 {
-    AUTO_STRING scratch =
-        mem_format("%s/%016" PRIx64, node->options->scratch, replica->log.replica_id);
+    AUTO_STRING scratch = mem_format("%s/%016" PRIx64 "-%" PRIu64, node->options->scratch,
+                                     replica->log.replica_id, replica->log.group_id);
     struct meta_offline_options options = {.directory = replica->directory,
                                            .scratch = scratch,
                                            .kv = node->options->kv,
+                                           .root = group != &node->root ? node->root.meta : NULL,
                                            .copy_store = node->options->copy_store,
                                            .context = node->options->context};
     struct meta_offline *meta = NULL;
     TRY(meta_offline_open(node->io, &options, &meta));
     enum err err = verify ? meta_offline_verify(node->io, meta) : OK;
-    if (err != OK || node->meta != NULL) {
+    if (err != OK || group->meta != NULL) {
         meta_offline_close(node->io, meta);
         return err;
     }
-    node->meta = meta;
-    node->meta_is_cut = is_damaged(replica);
-    snprintf(node->meta_directory, sizeof node->meta_directory, "%s", replica->directory);
+    group->meta = meta;
+    group->is_cut = is_damaged(replica);
+    snprintf(group->directory, sizeof group->directory, "%s", replica->directory);
     return OK;
 }
 
@@ -214,17 +216,17 @@ static bool is_current(const struct replica *replicas, uint32_t count, const str
 }
 
 static bool open_replicas(struct offline_node *node, struct replica *replicas, uint32_t count,
-                          const struct report *report)
+                          const struct report *report, struct offline_group *group)
 {
     struct replica *best = NULL;
     while ((best = best_left(replicas, count)) != NULL) {
         best->usable = false;
-        if (report == NULL && node->meta != NULL)
+        if (report == NULL && group->meta != NULL)
             break;
-        bool first = node->meta == NULL;
-        enum err err = open_replica(node, best, report != NULL);
+        bool first = group->meta == NULL;
+        enum err err = open_replica(node, best, report != NULL, group);
         if (err == OK && first)
-            node->meta_is_current = is_current(replicas, count, best);
+            group->is_current = is_current(replicas, count, best);
         if (err == ERR_NO_SPACE) {
             offline_complain(node->options,
                              "no space for a copy of the metadata in %s; choose another directory "
@@ -245,20 +247,21 @@ static bool open_replicas(struct offline_node *node, struct replica *replicas, u
 }
 
 /* The operator asked for this one, so nothing else may stand in for it, nor is it out of date. */
-static bool read_given_replica(struct offline_node *node, const struct report *report)
+static bool read_given_replica(struct offline_node *node, const struct report *report,
+                               struct offline_group *group)
 {
     const char *directory = node->options->metadata;
     struct replica *replica = mem_alloc_array(1, sizeof *replica);
     bool fine = check_replica(node, mem_format("%s", directory), report, replica) &&
-                open_replicas(node, replica, 1, report);
+                open_replicas(node, replica, 1, report, group);
     replica_free(replica, 1);
-    if (fine && node->meta == NULL)
+    if (fine && group->meta == NULL)
         offline_complain(
             node->options,
             "cannot read the metadata in %s: it holds no usable replica of this cluster\n",
             directory);
-    node->meta_is_current = true;
-    return fine && node->meta != NULL;
+    group->is_current = true;
+    return fine && group->meta != NULL;
 }
 
 static bool are_all_spared(const struct offline_node *node)
@@ -272,28 +275,56 @@ static bool are_all_spared(const struct offline_node *node)
     return true;
 }
 
-bool offline_node_read_metadata(struct offline_node *node, const struct report *report)
+bool offline_node_read_group(struct offline_node *node, uint64_t group, const struct report *report,
+                             struct offline_group *out_group)
 {
     uint32_t count = node->options->directory_count;
-    if (node->options->no_metadata)
-        return true;
-    if (node->options->metadata != NULL)
-        return read_given_replica(node, report);
+    *out_group = (struct offline_group){0};
+    if (group == node->given_group)
+        return read_given_replica(node, report, out_group);
     struct replica *replicas = mem_alloc_array(count, sizeof *replicas);
     bool fine = true;
-    for (uint32_t i = 0; fine && i < count; i++)
-        fine = check_replica(node, mem_format("%s/meta", node->options->directories[i]), report,
-                             &replicas[i]);
-    fine = fine && open_replicas(node, replicas, count, report);
+    for (uint32_t i = 0; fine && i < count; i++) {
+        AUTO_STRING root = mem_format("%s/meta", node->options->directories[i]);
+        char *path = group == META_ROOT_GROUP ? TAKE(root) : meta_offline_group_path(root, group);
+        fine = check_replica(node, path, report, &replicas[i]);
+    }
+    fine = fine && open_replicas(node, replicas, count, report, out_group);
     replica_free(replicas, count);
-    node->is_spared = node->replica_count == 0 && are_all_spared(node);
     return fine;
+}
+
+/* One that cannot be identified is taken for the root's, and fails as such. */
+static uint64_t find_given_group(const struct offline_node *node)
+{
+    struct meta_offline_log log;
+    if (node->options->metadata == NULL)
+        return 0;
+    enum err err = meta_offline_check(node->io, node->options->metadata, &log);
+    return err == OK && log.replica_id != 0 ? log.group_id : META_ROOT_GROUP;
+}
+
+bool offline_node_read_metadata(struct offline_node *node, const struct report *report)
+{
+    if (node->options->no_metadata)
+        return true;
+    node->given_group = find_given_group(node);
+    if (!offline_node_read_group(node, META_ROOT_GROUP, report, &node->root))
+        return false;
+    node->is_spared = node->replica_count == 0 && are_all_spared(node);
+    if (node->given_group == 0 || node->root.meta != NULL)
+        return true;
+    offline_complain(node->options,
+                     "cannot use %s: it holds a key range, whose buckets only the root knows; add "
+                     "the drives of a host with a replica of the root\n",
+                     node->options->metadata);
+    return false;
 }
 
 bool offline_node_locate(struct offline_node *node)
 {
-    enum err err = offline_layout_new(node->io, node->options, node->survey, node->meta,
-                                      node->meta_is_current, &node->layout);
+    enum err err = offline_layout_new(node->io, node->options, node->survey, node->root.meta,
+                                      node->root.is_current, &node->layout);
     if (err != OK)
         offline_complain(node->options, "cannot read the placement from the metadata: %s\n",
                          err_text(err));

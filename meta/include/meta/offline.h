@@ -6,6 +6,7 @@
  * code that a running replica uses. The drive is only read. */
 #pragma once
 #include "kv/kv.h"
+#include "meta/key_range.h"
 #include "meta/settings.h"
 #include "meta/types.h"
 #include "runtime/io.h"
@@ -16,6 +17,7 @@
 
 struct meta_offline;
 struct drive_page;
+struct range_directory;
 struct volume_page;
 
 enum { META_OFFLINE_VOTERS_MAX = 16 };
@@ -52,6 +54,9 @@ struct meta_offline_options {
     const char *directory; /* DIR/meta */
     const char *scratch;   /* a directory that does not exist yet; removed by close */
     struct kv_provider *kv;
+    /* For the replica of another key range: the root's, which says where blocks are stored now and
+     * must stay open. Otherwise NULL. */
+    struct meta_offline *root;
     /* Copy a store to a new place; NULL: the files of its directory. Stores of the simulator are
      * no files. */
     enum err (*copy_store)(void *context, const char *from, const char *to);
@@ -65,6 +70,15 @@ enum err meta_offline_open(struct io *io, const struct meta_offline_options *opt
 void meta_offline_close(struct io *io, struct meta_offline *offline);
 /* Index of the last entry applied. */
 uint64_t meta_offline_index(const struct meta_offline *offline);
+/* The keys that the replica owns. Borrowed. Only the root has buckets, settings and placement. */
+const struct key_range *meta_offline_range(const struct meta_offline *offline);
+/* Of the root, as meta_ranges_list. */
+enum err meta_offline_ranges(struct io *io, struct meta_offline *offline,
+                             struct range_directory **out_directory);
+/* Where the drive with the root's directory DIR/meta keeps this group. The caller frees it. */
+char *meta_offline_group_path(const char *root_directory, uint64_t group);
+/* Whether a split has left it with blocks of another range, which may have freed them since. */
+bool meta_offline_has_foreign_blocks(const struct meta_offline *offline);
 /* Read every block of the store and compare checksums; ERR_CORRUPT names the file in the log. */
 enum err meta_offline_verify(struct io *io, struct meta_offline *offline);
 

@@ -1,5 +1,5 @@
 /* The client's calls of meta/backup.h. */
-#include "meta/backup.h"
+#include "client_backup.h"
 
 #include "calls.h"
 #include "meta/features.h"
@@ -7,43 +7,81 @@
 #include "query_cluster.h"
 #include "state_backup.h"
 
-enum err meta_holds_find(struct io *io, struct meta_client *client, struct meta_holds *out_holds,
-                         bool *out_releasing)
+#define GIVE_UP_CALL_NS (2 * IO_NS_PER_S)
+
+enum err meta_holds_find(struct io *io, struct meta_client *client, uint64_t group,
+                         struct meta_holds *out_holds, bool *out_releasing)
 {
     struct holds_query query = {0};
-    TRY(client_query(io, client, &holds_query, &query));
+    TRY(client_query_at(io, client, group, &holds_query, &query));
     *out_holds = query.holds;
     *out_releasing = query.releasing;
     return OK;
 }
 
-static enum err propose(struct io *io, struct meta_client *client, enum holds_action action,
-                        uint64_t through, struct result *out_result)
+static enum err propose(struct io *io, struct meta_client *client, uint64_t group,
+                        enum holds_action action, uint64_t through, uint64_t *out_index)
 {
     struct command command = {.type = COMMAND_HOLDS,
                               .holds = {.action = action, .through = through}};
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
-    return client_propose(io, client, &command, out_result);
-}
-
-enum err meta_holds_enable(struct io *io, struct meta_client *client, uint64_t *out_index)
-{
     struct result result;
-    TRY(propose(io, client, HOLDS_ENABLE, 0, &result));
+    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    TRY(client_propose_to(io, client, group, &command, &result));
     *out_index = result.written.stamp;
     return OK;
 }
 
-enum err meta_holds_disable(struct io *io, struct meta_client *client)
+enum err meta_holds_enable(struct io *io, struct meta_client *client, uint64_t *out_index)
 {
-    struct result result;
-    return propose(io, client, HOLDS_DISABLE, 0, &result);
+    return propose(io, client, META_ROOT_GROUP, HOLDS_ENABLE, 0, out_index);
 }
 
-enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t through)
+/* The other groups follow when the cluster's scope is installed (meta/install.h). */
+enum err meta_holds_disable(struct io *io, struct meta_client *client)
 {
-    struct result result;
-    return propose(io, client, HOLDS_RELEASE, through, &result);
+    uint64_t index = 0;
+    return propose(io, client, META_ROOT_GROUP, HOLDS_DISABLE, 0, &index);
+}
+
+enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t group,
+                            uint64_t through)
+{
+    uint64_t index = 0;
+    return propose(io, client, group, HOLDS_RELEASE, through, &index);
+}
+
+enum err client_holds_index(struct io *io, struct meta_client *client, uint64_t group,
+                            uint64_t *out_index)
+{
+    return propose(io, client, group, HOLDS_RELEASE, 0, out_index);
+}
+
+/* Returns the index of the entry, or 0 if the group is unavailable. */
+static uint64_t try_release(struct io *io, struct meta_client *client, uint64_t group,
+                            uint64_t through)
+{
+    uint64_t index = 0;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + GIVE_UP_CALL_NS);
+    (void)propose(io, client, group, HOLDS_RELEASE, through, &index); /* it keeps its blocks */
+    (void)io_set_deadline(io, former_ns);
+    return index;
+}
+
+/* The indexes of the other groups are taken before the root's. A snapshot that begins after the
+ * root's entry, and so counts as protected, therefore loses nothing. */
+enum err meta_holds_give_up(struct io *io, struct meta_client *client)
+{
+    AUTO(range_directory) ranges = NULL;
+    uint64_t indexes[META_RANGES_MAX];
+    TRY(client_ranges(io, client, &ranges));
+    for (uint32_t i = 1; i < ranges->count; i++)
+        indexes[i] = try_release(io, client, ranges->entries[i].range.group, 0);
+    TRY(meta_holds_release(io, client, META_ROOT_GROUP, UINT64_MAX));
+    for (uint32_t i = 1; i < ranges->count; i++) {
+        if (indexes[i] != 0) /* the caller finds what remains, and gives up again */
+            (void)try_release(io, client, ranges->entries[i].range.group, indexes[i]);
+    }
+    return OK;
 }
 
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,

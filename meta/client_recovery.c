@@ -42,6 +42,7 @@ enum err meta_recovery_accept(struct io *io, struct meta_client *client,
         return OK;
     struct meta_recovery accepted = *seen;
     accepted.holds = false;
+    accepted.range_count = 0;
     for (uint32_t i = 0; i < accepted.set_aside_count; i++)
         accepted.set_aside[i].accepted = true;
     return replace(io, client, seen, &accepted);

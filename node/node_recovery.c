@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "storaged/catalog.h"
 
@@ -19,7 +20,7 @@ struct node_recovery {
     struct fiber *worker;
     bool may_collect;
     bool holds;
-    bool has_reported;
+    bool has_reported, has_reinstalled;
     uint64_t reported_count; /* meta_group_superseded_count at the last report */
     struct gauge *hold, *diverged, *conflict;
 };
@@ -103,15 +104,36 @@ static enum err refresh(struct io *io, struct node_recovery *recovery)
     return OK;
 }
 
+/* Until this is done, a key range may have other settings for a bucket than the root. */
+static enum err reinstall(struct io *io, struct node_recovery *recovery)
+{
+    if (!recovery->has_reinstalled)
+        TRY(meta_ranges_reinstall(io, recovery->meta));
+    recovery->has_reinstalled = true;
+    return OK;
+}
+
+/* Whatever fails is tried again in the next round. */
+static void look(struct io *io, struct node_recovery *recovery)
+{
+    bool was_recovered = meta_group_incarnation(recovery->group)->number > 0;
+    if (was_recovered) {
+        gauge_set(recovery->conflict, io_now_ns(io) < recovery->fence->conflict_until_ns);
+        (void)report(io, recovery);
+        (void)reinstall(io, recovery);
+    }
+    if (was_recovered || meta_group_has_ranges(recovery->group))
+        (void)refresh(io, recovery);
+    (void)meta_ranges_reconcile(io, recovery->meta, recovery->group);
+}
+
 static void work(struct io *io, void *argument)
 {
     struct node_recovery *recovery = argument;
     recovery->worker = io_self(io);
-    do {
-        gauge_set(recovery->conflict, io_now_ns(io) < recovery->fence->conflict_until_ns);
-        (void)report(io, recovery);  /* tried again in the next round */
-        (void)refresh(io, recovery); /* likewise */
-    } while (io_sleep_ms(io, REFRESH_MS) == OK);
+    do
+        look(io, recovery);
+    while (io_sleep_ms(io, REFRESH_MS) == OK);
     recovery->worker = NULL;
 }
 
@@ -143,10 +165,11 @@ enum err node_recovery_start(struct io *io, const struct node_fence *fence,
     uint64_t incarnation = meta_group_incarnation(recovery->group)->number;
     register_metrics(recovery, metrics, incarnation);
     if (incarnation == 0)
-        return OK;
+        return fiber_group_spawn(io, &recovery->fibers, work, recovery);
     enum err err = report(io, recovery);
     while (meta_err_passes(err) && io_sleep_ms(io, LEADER_MS) == OK)
         err = report(io, recovery);
+    (void)reinstall(io, recovery); /* the worker tries again */
     if (io_canceled(io))
         return ERR_CANCELED;
     if (err != OK)

@@ -1,14 +1,15 @@
 /* What a node does after a forced recovery (meta/recovery.h): it reports the replicas that it set
- * aside, publishes the state of the hold as metrics, and reclaims space once the hold is lifted.
+ * aside, publishes the state of the hold as metrics, and reclaims space once the hold is lifted. It
+ * also sets aside the key ranges that a recovery has replaced (meta/range_recovery.h).
  * Everything is called on reactor 0. */
 #pragma once
 #include "node_fence.h"
 
 struct node_recovery;
 
-/* Registers the metrics, and does nothing more on metadata that was never recovered. Otherwise the
- * first report is made before this returns, so call it before the storage starts to collect.
- * *out_recovery is set in any case. ERR_CANCELED, ERR_BUSY. */
+/* If the metadata was ever recovered, the first report is made before this returns, so call it
+ * before the storage starts to collect. *out_recovery is set in any case. ERR_CANCELED,
+ * ERR_BUSY. */
 enum err node_recovery_start(struct io *io, const struct node_fence *fence,
                              struct meta_client *meta, struct metrics *metrics,
                              struct node_recovery **out_recovery);

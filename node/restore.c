@@ -22,12 +22,15 @@ struct restore {
     struct backup_header header;
     struct backup_keys keys;
     struct backup_reader reader;
+    struct meta_census census;
+    struct meta_snapshot_info root; /* the header's, at the position of the root's section */
     struct meta_catalog catalog;
 };
 
 static void restore_deinit(struct restore *restore)
 {
     meta_catalog_deinit(&restore->catalog);
+    meta_census_deinit(&restore->census);
     backup_reader_deinit(&restore->reader);
     backup_store_free(restore->store);
     lane_free(restore->lane);
@@ -133,16 +136,22 @@ static enum err verify(struct io *io, struct restore *restore, const uint8_t *cl
                    err == ERR_MISMATCH ? "the passphrase is wrong; use the one that was set when "
                                          "this backup was taken"
                                        : "out of memory");
-    struct meta_census census;
+    struct meta_census *census = &restore->census;
     char time[S3_DATE_EXTENDED_CHARS + 1];
     backup_reader_unlock(&restore->reader, restore->keys.backup);
-    TRY(check_store(restore, backup_reader_verify(io, &restore->reader, NULL, NULL, &census)));
+    TRY(check_store(restore, backup_reader_verify(io, &restore->reader, NULL, NULL, census)));
+    const struct meta_section *root = &census->sections[census->section_count - 1];
+    restore->root = header->snapshot;
+    restore->root.position = root->position;
+    restore->root.state_hash = root->state_hash;
+    if (census->section_count > 1)
+        (void)say(restore, OK, "key ranges: %" PRIu32, census->section_count);
     s3_date_format_extended(header->created_ms, time);
     return say(restore, OK,
                "verified %s: taken %s at term %" PRIu64 ", index %" PRIu64 "; buckets %" PRIu64
                ", objects %" PRIu64 ", multipart uploads %" PRIu64,
                restore->name, time, header->snapshot.position.term, header->snapshot.position.index,
-               census.buckets, census.objects, census.uploads);
+               census->buckets, census->objects, census->uploads);
 }
 
 enum err node_check_backup(struct io *io, const struct restore_options *options)
@@ -169,7 +178,7 @@ static enum err choose_map(struct io *io, struct restore *restore,
                    err == ERR_CORRUPT ? "intact " : "");
     if (err != OK)
         return say(restore, err, "cannot read the catalog on the drives: %s", err_text(err));
-    bool is_newer = meta_position_before(snapshot->position, catalog->position);
+    bool is_newer = meta_position_before(restore->root.position, catalog->position);
     if (is_newer)
         *out_catalog = catalog;
     (void)say(restore, OK, "catalog: term %" PRIu64 ", index %" PRIu64 "; %s",
@@ -248,7 +257,8 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
                                         .kv = options->kv,
                                         .log_segment_bytes = options->log_segment_bytes,
                                         .dry_run = true,
-                                        .snapshot = restore->header.snapshot,
+                                        .snapshot = restore->root,
+                                        .census = &restore->census,
                                         .backup_ms = restore->header.created_ms,
                                         .term_max = find_term_max(io, restore),
                                         .next = next_rows,
@@ -264,7 +274,7 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
               "lost: every change to objects, buckets and users after index %" PRIu64
               " (%s). Objects that were deleted since return. Newer objects above 16 KiB can be "
               "saved with `shale extract --no-metadata` until you accept the recovery",
-              with.snapshot.position.index, time);
+              restore->header.snapshot.position.index, time);
     if (options->dry_run)
         return say(restore, OK, "dry run, nothing was changed");
     if (!options->accept_loss)

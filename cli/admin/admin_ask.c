@@ -21,8 +21,8 @@ static enum err ask_once(struct admin_run *run, const char *method, const char *
         .response_body = out,
     };
     bytes_clear(out);
-    uint64_t former_ns =
-        io_set_deadline(run->io, io_now_ns(run->io) + CALL_TIMEOUT_S * IO_NS_PER_S);
+    uint64_t timeout_s = run->call_timeout_s != 0 ? run->call_timeout_s : CALL_TIMEOUT_S;
+    uint64_t former_ns = io_set_deadline(run->io, io_now_ns(run->io) + timeout_s * IO_NS_PER_S);
     enum err err = http_client_call(run->io, run->client, &call, result);
     (void)io_set_deadline(run->io, former_ns);
     return err;

@@ -9,6 +9,7 @@
 #include "admin_people.h"
 #include "admin_profile_command.h"
 #include "admin_provision_command.h"
+#include "admin_range_recovery_command.h"
 #include "admin_ranges_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_recovery_command.h"
@@ -201,6 +202,7 @@ struct handler {
     bool estimates; /* it takes --dry-run and --allow-lower-parity */
     bool defines;   /* a notification target, so it takes TARGET_FLAGS */
     bool previews;  /* it takes --dry-run alone */
+    bool loses;     /* it can lose changes, so it takes --accept-loss */
     bool continues; /* in the background, so it takes --wait */
 };
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
@@ -301,6 +303,11 @@ static const struct action actions[] = {
      RUN(admin_ranges_threshold, .once = true),
      .choices = "off default",
      .help = "Split ranges that serve more operations per second for 30 s. The default is 20000."},
+    {.name = "ranges recover",
+     .operands = "RANGE...",
+     RUN(admin_ranges_recover, .once = true, .previews = true, .loses = true),
+     .help = "Continue key ranges that have lost their majority from this host's replicas. Needs "
+             "--accept-loss or --dry-run."},
     {.name = "hosts remove",
      .operands = "HOST...",
      RUN(admin_remove_hosts_command, .once = true, .estimates = true, .continues = true),
@@ -550,6 +557,9 @@ static const struct flag flags[] = {
     {.name = "allow-lower-parity",
      FIELD(run.allow_lower_parity),
      .help = "Allow a change after which the data tolerates fewer failures."},
+    {.name = "accept-loss",
+     FIELD(run.accept_loss),
+     .help = "Let `ranges recover` give up the changes that this host's replica lacks."},
     {.name = "wait",
      FIELD(run.wait),
      .help = "Make `hosts remove` wait until the hosts are removed."},
@@ -611,6 +621,9 @@ static enum err take_words(struct admin_settings *settings, const struct command
                               refuses_dry_run ? "--dry-run" : "--allow-lower-parity");
     if (run->timeout_s != 0 && !settings->handler->waits)
         command_warn("--timeout has no effect on '%s'", line->action->name);
+    if (run->accept_loss && !settings->handler->loses)
+        return command_refuse(&admin_command, "'%s' does not take --accept-loss",
+                              line->action->name);
     if (run->wait && !settings->handler->continues)
         return command_refuse(&admin_command, "'%s' does not take --wait", line->action->name);
     if (target_flags_given(&run->target) != NULL && !settings->handler->defines)

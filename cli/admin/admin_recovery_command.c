@@ -54,14 +54,22 @@ static int show(const json_t *answer, FILE *out)
     bool conflict = json_is_true(json_object_get(answer, "conflict"));
     size_t index = 0;
     json_t *replica = NULL;
-    if (incarnation == 0) {
+    json_int_t ranges = json_integer_value(json_object_get(answer, "range_recoveries"));
+    if (incarnation == 0 && ranges == 0) {
         fputs("no metadata recovery has been performed\n", out);
         print_fencing(out, json_object_get(answer, "fencing"));
         return 0;
     }
-    fprintf(out, "incarnation %" JSON_INTEGER_FORMAT ", created by recovery ", incarnation);
-    print_field(out, answer, "recovery");
-    fputc('\n', out);
+    if (incarnation != 0) {
+        fprintf(out, "incarnation %" JSON_INTEGER_FORMAT ", created by recovery ", incarnation);
+        print_field(out, answer, "recovery");
+        fputc('\n', out);
+    }
+    if (ranges != 0)
+        fprintf(out,
+                "recoveries of key ranges: %" JSON_INTEGER_FORMAT "; no space at all is "
+                "reclaimed until they are accepted\n",
+                ranges);
     json_array_foreach(json_object_get(answer, "set_aside"), index, replica)
     {
         print_replica(out, replica);

@@ -88,19 +88,6 @@ enum err meta_rows_next(struct slice *rows, struct slice *out_key, struct slice 
     return OK;
 }
 
-enum err meta_census_add(struct meta_census *census, struct slice rows)
-{
-    while (rows.bytes > 0) {
-        struct slice key;
-        struct slice value;
-        TRY(meta_rows_next(&rows, &key, &value));
-        census->buckets += key.data[0] == TABLE_BUCKET_NAME;
-        census->objects += key.data[0] == TABLE_CURRENT;
-        census->uploads += key.data[0] == TABLE_UPLOAD;
-    }
-    return OK;
-}
-
 /* --- the catalog --- */
 
 const struct catalog_prefix catalog_prefixes[] = {

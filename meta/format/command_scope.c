@@ -80,6 +80,7 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_PACK_QUEUE_BUILD:
     case COMMAND_SPLIT:
     case COMMAND_SPLIT_END:
+    case COMMAND_RANGE_RELINK:
     case COMMAND_CLEANUP:
         return SCOPE_GROUP;
     case COMMAND_BUCKET_TAKE:
@@ -122,6 +123,9 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_SPLIT_BEGIN:
     case COMMAND_SPLIT_COMMIT:
     case COMMAND_RANGE_HINT:
+    case COMMAND_RANGE_ADOPT:
+    case COMMAND_RANGE_RETIRE:
+    case COMMAND_RANGE_REPLACE:
         return SCOPE_ROOT;
     case COMMAND_BUCKET_MARK:
     case COMMAND_BUCKET_CLOSE:

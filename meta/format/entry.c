@@ -656,6 +656,10 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_SPLIT_COMMIT:
     case COMMAND_SPLIT:
     case COMMAND_SPLIT_END:
+    case COMMAND_RANGE_ADOPT:
+    case COMMAND_RANGE_RETIRE:
+    case COMMAND_RANGE_REPLACE:
+    case COMMAND_RANGE_RELINK:
         codec_command_split(codec, &command->split);
         return;
     case COMMAND_RANGE_HINT:

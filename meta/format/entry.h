@@ -83,6 +83,10 @@ enum command_type {
     COMMAND_SPLIT_BEGIN = 45, /* 45 to 47 change the directory; feature level 10 */
     COMMAND_SPLIT_COMMIT = 46,
     COMMAND_RANGE_HINT = 47,
+    COMMAND_RANGE_ADOPT = 50, /* 50 to 53: state_range_recovery.h; feature level 10 */
+    COMMAND_RANGE_RETIRE = 51,
+    COMMAND_RANGE_REPLACE = 52,
+    COMMAND_RANGE_RELINK = 53,
     COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
     COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
     COMMAND_OBJECT_PUT = 66,

@@ -239,7 +239,10 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
     TRY(port_enter(io, group, &port));
     struct proposal proposal = {
         .call = {.kind = CALL_PROPOSAL}, .command = command, .result = out_result};
-    enum err err = submit(io, port, &proposal.call);
+    /* A retired range would commit what it can never acknowledge. */
+    enum err err = group->range != NULL ? group_await_lease(io, group) : OK;
+    if (err == OK)
+        err = submit(io, port, &proposal.call);
     if (err == OK && group_await_lease(io, group) != OK)
         err = ERR_OUTCOME_UNKNOWN;
     port_leave(io, port);

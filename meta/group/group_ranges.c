@@ -6,6 +6,7 @@
 #include "group_envelope.h"
 #include "group_hosts.h"
 #include "group_reconcile.h"
+#include "group_retire.h"
 #include "group_split.h"
 #include "group_start.h"
 #include "meta/voters.h"
@@ -135,7 +136,8 @@ static enum err read_directory(struct io *io, struct group_ranges *ranges)
 static bool needs_fresh_directory(const struct group_ranges *ranges)
 {
     for (uint32_t i = 0; i < ranges->count; i++) {
-        if (!ranges->of[i]->is_listed || group_leads(ranges->of[i]->group))
+        const struct range_group *range = ranges->of[i];
+        if ((!range->is_listed && !range->is_set_aside) || group_leads(range->group))
             return true;
     }
     return false;
@@ -204,7 +206,7 @@ static void open_fiber(struct io *io, void *argument)
         meta_group_fence(io, group);
 }
 
-static struct meta_group_options range_options(const struct range_group *range,
+static struct meta_group_options range_options(struct range_group *range,
                                                const struct meta_peers *peers)
 {
     struct meta_group_options options = range->ranges->root->reconciler->options;
@@ -218,6 +220,7 @@ static struct meta_group_options range_options(const struct range_group *range,
     /* A recovered range gets a new id, so the root's incarnation does not supersede its logs. */
     options.incarnation = (struct meta_incarnation){0};
     options.superseded = NULL;
+    options.lease = (struct meta_lease_hook){.await = group_range_await_lease, .context = range};
     return options;
 }
 
@@ -418,7 +421,8 @@ void group_ranges_fence(struct io *io, struct group_ranges *ranges)
 static void stop_fiber(struct io *io, void *argument)
 {
     const struct range_group *range = argument;
-    group_shut_down(io, range->group);
+    if (!range->is_set_aside)
+        group_shut_down(io, range->group);
 }
 
 /* Side by side, because each may wait for a successor, for its calls and for a flush. */

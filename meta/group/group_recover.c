@@ -7,6 +7,7 @@
 #include "group_survey.h"
 #include "incarnation_file.h"
 #include "meta/group.h"
+#include "replica_path.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -20,6 +21,7 @@ struct recovery {
     const struct meta_recover_options *options;
     struct group_survey survey;
     struct file *locks[META_DRIVES_MAX];
+    bool has_ranges; /* some drive has replicas of other groups than the root */
 };
 
 static void recovery_deinit(struct recovery *recovery)
@@ -271,6 +273,10 @@ static void report_done(const struct recovery *recovery)
     }
     report(recovery, "done: the next start continues from %s as incarnation %" PRIu64, directory,
            survey->incarnation.number);
+    if (recovery->has_ranges)
+        report(recovery,
+               "the other key ranges are unchanged; after the start, run `shale admin "
+               "ranges recover` for those that `shale admin ranges` shows as unavailable");
     if (!survey->complete)
         report(recovery, "the space of data written before this recovery is not reclaimed until "
                          "you run `shale admin recovery accept`");
@@ -311,9 +317,21 @@ static enum err load_incarnation(struct io *io, struct group_survey *survey)
     return OK; /* nothing can be recovered either */
 }
 
+static bool has_ranges(struct io *io, const struct meta_recover_options *options)
+{
+    for (uint32_t i = 0; i < options->count; i++) {
+        AUTO_STRING path = replica_path_ranges(options->directories[i]);
+        struct file_info info;
+        if (io_stat(io, path, &info) == OK)
+            return true;
+    }
+    return false;
+}
+
 static enum err recover(struct io *io, struct recovery *recovery)
 {
     const struct meta_recover_options *options = recovery->options;
+    recovery->has_ranges = has_ranges(io, options);
     TRY(lock_replicas(io, recovery));
     TRY(group_survey_load(io, options->directories, options->count, &recovery->survey));
     TRY(load_incarnation(io, &recovery->survey));

@@ -1,32 +1,55 @@
-/* A replica from a backup (meta_restore in meta/backup.h).
+/* Replicas from a backup (meta_restore in meta/backup.h).
  *
- * The replica is built beside its final place and gets the entries of a forced recovery
+ * The root's replica is built beside its final place and gets the entries of a forced recovery
  * (group_survey.h). One rename then makes it exist, so a crash leaves either no replica or all of
- * it. */
+ * it. The other groups are built before it, under ids that only the new root knows. */
 #include "meta/backup.h"
 
 #include "backup_rows.h"
 #include "base/mem.h"
-#include "group_core.h"
+#include "group_clone.h"
+#include "group_reconcile.h"
 #include "group_survey.h"
 #include "meta/settings.h"
-#include "server_core.h"
-#include "server_group.h"
+#include "split_rows.h"
+#include "state_recovery.h"
 
 #include <assert.h>
 #include <inttypes.h>
 
-enum { GROUP_ID = 1, FLUSH_BYTES = 16 << 20 };
-
+/* One section on its way into a replica. */
 struct restore {
-    struct server_seed seed;
+    struct group_clone clone;
     const struct meta_restore_options *options;
+    const struct meta_section *section;
+    uint64_t base_group; /* a group's new id is this plus its rank */
     struct meta_restored record;
-    /* Arguments and result of a job on the lane. */
-    struct kv *kv;
-    struct slice rows;
-    enum err err;
 };
+
+static struct restore *restore_of(struct group_clone *clone)
+{
+    return CONTAINER_OF(clone, struct restore, clone);
+}
+
+static uint64_t group_of_rank(const struct restore *restore, uint32_t rank)
+{
+    if (rank == restore->options->census->section_count)
+        return 0;
+    return rank == 0 ? META_ROOT_GROUP : restore->base_group + rank;
+}
+
+static struct key_range renumber(const struct restore *restore, const struct meta_section *section)
+{
+    struct key_range range = section->range;
+    range.group = group_of_rank(restore, section->rank);
+    range.next_group = group_of_rank(restore, section->rank + 1);
+    return range;
+}
+
+static bool is_split(const struct restore *restore)
+{
+    return restore->options->census->section_count > 1;
+}
 
 /* --- which rows of the snapshot are kept --- */
 
@@ -36,11 +59,11 @@ static bool is_setting(struct slice key, enum setting_kind kind)
     return slice_starts_with(key, row_key_slice(&prefix));
 }
 
-/* Leases belong to hosts of the old incarnation, which are fenced. Blocks on the free list are
- * found as orphans once the loss is accepted. */
+/* Leases belong to hosts of the old incarnation, which are fenced. */
 static bool is_dropped(const struct restore *restore, struct slice key)
 {
-    return key.data[0] == TABLE_LEASE || key.data[0] == TABLE_FREE ||
+    bool is_directory = key.data[0] == TABLE_DIRECTORY || key.data[0] == TABLE_DIRECTORY_HEAD;
+    return key.data[0] == TABLE_LEASE || (is_directory && is_split(restore)) ||
            is_setting(key, SETTING_BACKUP_STATUS) || is_setting(key, SETTING_NEWER_CATALOG) ||
            (restore->options->catalog != NULL && catalog_has_key(key));
 }
@@ -73,71 +96,64 @@ static enum err put_holds(const struct restore *restore, struct kv_batch *batch,
     struct meta_holds holds;
     AUTO_VALUE(bytes) encoded = {.max = ROW_VALUE_BYTES_MAX};
     TRY(holds_row_decode(value, &holds));
-    holds.released_through = restore->seed.index;
+    holds.released_through = restore->section->position.index;
     holds_row_encode(&encoded, &holds);
     kv_batch_put(batch, key, bytes_slice(&encoded));
     return OK;
 }
 
-static enum err put_snapshot_row(struct lane *lane, struct restore *restore, struct kv_batch *batch,
-                                 struct slice key, struct slice value)
+static enum err put_root_row(struct lane *lane, struct restore *restore, struct kv_batch *batch,
+                             struct slice key, struct slice value)
 {
     bool keeps = !is_dropped(restore, key);
-    if (key.data[0] == TABLE_HOLDS)
-        return put_holds(restore, batch, key, value);
     if (restore->options->catalog == NULL)
         TRY(catalog_hash_volume(&restore->record.map_hash, key, value));
     else if (key.data[0] == TABLE_REPAIR)
-        TRY(is_repair_current(lane, restore->kv, key, &keeps));
+        TRY(is_repair_current(lane, restore->clone.kv, key, &keeps));
     if (keeps)
         kv_batch_put(batch, key, value);
     return OK;
 }
 
+/* Blocks on the free list are found as orphans once the loss is accepted. */
+static enum err put_row(struct lane *lane, struct group_clone *clone, struct kv_batch *batch,
+                        struct slice key, struct slice value)
+{
+    struct restore *restore = restore_of(clone);
+    if (key.data[0] == TABLE_FREE)
+        return OK;
+    if (key.data[0] == TABLE_HOLDS)
+        return put_holds(restore, batch, key, value);
+    if (clone->range.group == META_ROOT_GROUP)
+        return put_root_row(lane, restore, batch, key, value);
+    kv_batch_put(batch, key, value);
+    return OK;
+}
+
 /* --- filling the store --- */
 
-static enum err write_rows(struct lane *lane, struct restore *restore, bool of_snapshot)
+/* The root's own directory can differ from the sections, which were taken at other times. */
+static enum err write_directory(struct io *io, struct restore *restore, struct bytes *rows)
 {
-    AUTO(kv_batch) batch = kv_batch_new(restore->kv);
-    size_t total = restore->rows.bytes;
-    while (restore->rows.bytes > 0 && total - restore->rows.bytes < META_ROWS_BYTES_MAX) {
-        struct slice key;
-        struct slice value;
-        TRY(meta_rows_next(&restore->rows, &key, &value));
-        if (of_snapshot)
-            TRY(put_snapshot_row(lane, restore, batch, key, value));
-        else
-            kv_batch_put(batch, key, value);
+    const struct meta_census *census = restore->options->census;
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    for (uint32_t i = 0; i < census->section_count; i++) {
+        struct range_entry entry = {.range = renumber(restore, &census->sections[i])};
+        struct row_key key = row_key_1(TABLE_DIRECTORY, entry.range.group);
+        bytes_clear(&value);
+        range_entry_encode(&value, &entry);
+        rows_append(rows, row_key_slice(&key), bytes_slice(&value));
+        TRY(group_clone_write(io, &restore->clone, bytes_slice(rows), NULL));
+        bytes_clear(rows);
     }
-    TRY(kv_write(lane, restore->kv, batch));
-    return kv_unflushed_bytes(restore->kv) >= FLUSH_BYTES ? kv_flush(lane, restore->kv) : OK;
-}
-
-static void write_filtered(struct lane *lane, void *argument)
-{
-    struct restore *restore = argument;
-    restore->err = write_rows(lane, restore, true);
-}
-
-static void write_unfiltered(struct lane *lane, void *argument)
-{
-    struct restore *restore = argument;
-    restore->err = write_rows(lane, restore, false);
-}
-
-static void flush(struct lane *lane, void *argument)
-{
-    struct restore *restore = argument;
-    restore->err = kv_flush(lane, restore->kv);
-}
-
-static enum err write_all(struct io *io, struct restore *restore, struct lane *lane, lane_fn *write,
-                          struct slice rows)
-{
-    for (restore->rows = rows; restore->rows.bytes > 0;) {
-        TRY(lane_run(io, lane, write, restore));
-        TRY(restore->err);
-    }
+    struct directory_row head = {.version = restore->base_group >> EPOCH_ID_BITS
+                                                                       << EPOCH_STAMP_BITS,
+                                 .last_group = restore->base_group + census->section_count,
+                                 .count = census->section_count};
+    struct row_key key = row_key_table(TABLE_DIRECTORY_HEAD);
+    bytes_clear(&value);
+    directory_row_encode(&value, &head);
+    rows_append(rows, row_key_slice(&key), bytes_slice(&value));
     return OK;
 }
 
@@ -158,78 +174,113 @@ static void append_record(const struct restore *restore, struct bytes *rows)
     rows_append(rows, row_key_slice(&key), bytes_slice(&value));
 }
 
-static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
+static enum err fill_section(struct io *io, struct group_clone *clone)
 {
-    struct restore *restore = CONTAINER_OF(seed, struct restore, seed);
+    struct restore *restore = restore_of(clone);
     const struct meta_restore_options *options = restore->options;
-    struct lane *lane = server->apply_lane;
     AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
-    restore->kv = server->kv;
-    if (options->catalog != NULL)
-        TRY(write_all(io, restore, lane, write_unfiltered, bytes_slice(&options->catalog->rows)));
-    for (bool ended = false; !ended; bytes_clear(&rows)) {
+    bool ended = false;
+    for (uint64_t i = 0; i < restore->section->batch_count; i++, bytes_clear(&rows)) {
+        if (ended)
+            return FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified");
         TRY(options->next(io, options->context, &rows, &ended));
-        TRY(write_all(io, restore, lane, write_filtered, bytes_slice(&rows)));
+        TRY(group_clone_write(io, clone, bytes_slice(&rows), put_row));
     }
-    append_record(restore, &rows);
-    TRY(write_all(io, restore, lane, write_unfiltered, bytes_slice(&rows)));
-    TRY(lane_run(io, lane, flush, restore));
-    return restore->err;
+    return OK;
 }
 
-/* --- the replica --- */
-
-static enum err create_replica(struct io *io, const struct meta_restore_options *options,
-                               uint64_t recovery_id, const char *directory, uint64_t id)
+static enum err fill_root(struct io *io, struct group_clone *clone)
 {
-    const struct meta_snapshot_info *snapshot = &options->snapshot;
-    const struct meta_catalog *catalog = options->catalog;
-    struct restore restore = {
-        .seed = {.index = snapshot->position.index,
-                 .term = snapshot->position.term,
-                 .state_hash = snapshot->state_hash,
-                 .membership = {.voters = {id}, .voter_count = 1},
-                 .fill = fill},
-        .options = options,
-        .record = {.recovery_id = recovery_id,
-                   .backup_ms = options->backup_ms,
-                   .map_position = catalog != NULL ? catalog->position : snapshot->position,
-                   .map_hash = catalog != NULL ? catalog->map_hash : 0},
-    };
-    AUTO(metrics) metrics = metrics_new();
-    struct meta_server_options with = {.directory = directory,
-                                       .create = true,
-                                       .replica_id = id,
-                                       .group_id = GROUP_ID,
-                                       .kv = options->kv,
-                                       .log_segment_bytes = options->log_segment_bytes,
-                                       .metrics = metrics};
-    memcpy(with.cluster_id, snapshot->cluster_id, sizeof with.cluster_id);
-    struct server_seams seams = {.seed = &restore.seed};
-    struct meta_server *server = NULL;
-    struct meta_group *group = mem_new(struct meta_group);
-    group_init(io, group, metrics);
-    enum err err = server_start_in(io, &with, &seams, group, &server);
-    if (err == OK) {
-        group_end_calls(io, group);
-        group_detach(group, server);
-        server_stop_replica(io, server);
-    }
-    group_deinit(group);
-    mem_free(group);
-    return err;
+    struct restore *restore = restore_of(clone);
+    const struct meta_catalog *catalog = restore->options->catalog;
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    if (catalog != NULL)
+        TRY(group_clone_write(io, clone, bytes_slice(&catalog->rows), NULL));
+    TRY(fill_section(io, clone));
+    if (is_split(restore))
+        TRY(write_directory(io, restore, &rows));
+    append_record(restore, &rows);
+    return group_clone_write(io, clone, bytes_slice(&rows), NULL);
+}
+
+/* --- the replicas --- */
+
+static uint64_t base_group_of(const struct group_survey *survey)
+{
+    return survey->incarnation.lineage[0].term >> META_EPOCH_TERM_BITS << EPOCH_ID_BITS;
 }
 
 static enum err build(struct io *io, const struct meta_restore_options *options,
-                      const struct group_survey *survey, const char *directory, uint64_t id)
+                      const struct group_survey *survey, const struct meta_section *section,
+                      const char *directory, uint64_t id)
 {
-    AUTO_VALUE(group_survey) made = {0};
-    TRY(create_replica(io, options, survey->incarnation.lineage[0].id, directory, id));
-    TRY(group_survey_load(io, &directory, 1, &made));
-    if (!made.replicas[0].whole)
-        return FAIL(ERR_IO, "cannot read back the new replica directory=%s", directory);
-    assert(!survey->complete); /* which turns the recovery hold on */
-    return group_recovery_append(io, survey, &made.replicas[0], options->log_segment_bytes);
+    const struct meta_catalog *catalog = options->catalog;
+    struct restore restore = {
+        .clone = {.position = section->position,
+                  .state_hash = section->state_hash,
+                  .fill = section->rank == 0 ? fill_root : fill_section},
+        .options = options,
+        .section = section,
+        .base_group = base_group_of(survey),
+        .record = {.recovery_id = survey->incarnation.lineage[0].id,
+                   .backup_ms = options->backup_ms,
+                   .map_position = catalog != NULL ? catalog->position : section->position,
+                   .map_hash = catalog != NULL ? catalog->map_hash : 0},
+    };
+    restore.clone.range = renumber(&restore, section);
+    struct meta_server_options with = {.directory = directory,
+                                       .replica_id = id,
+                                       .kv = options->kv,
+                                       .log_segment_bytes = options->log_segment_bytes};
+    memcpy(with.cluster_id, options->snapshot.cluster_id, sizeof with.cluster_id);
+    return group_clone_create(io, &restore.clone, &with, &survey->incarnation);
+}
+
+/* Returns the index of the drive with the most free space. */
+static uint32_t choose_drive(struct io *io, const struct group_survey *survey)
+{
+    uint64_t most_bytes = 0;
+    uint32_t best = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const char *directory = survey->replicas[i].directory;
+        AUTO_STRING drive = mem_copy(directory, (size_t)(strrchr(directory, '/') - directory));
+        struct space_info space;
+        if (io_space(io, drive, &space) == OK && space.free_bytes > most_bytes) {
+            most_bytes = space.free_bytes;
+            best = i;
+        }
+    }
+    return best;
+}
+
+static enum err build_ranges(struct io *io, const struct meta_restore_options *options,
+                             const struct group_survey *survey, char **directories)
+{
+    for (uint32_t i = 0; i + 1 < options->census->section_count; i++) {
+        const struct meta_section *section = &options->census->sections[i];
+        TRY(group_clone_make_place(io, survey->replicas[choose_drive(io, survey)].directory,
+                                   base_group_of(survey) + section->rank, &directories[i]));
+        TRY(build(io, options, survey, section, directories[i], group_new_replica_id(io)));
+    }
+    return OK;
+}
+
+/* What a crash leaves of the ranges belongs to no root, and the next start sets it aside. */
+static enum err build_all(struct io *io, const struct meta_restore_options *options,
+                          const struct group_survey *survey, const char *root, uint64_t root_id)
+{
+    uint32_t last = options->census->section_count - 1;
+    char **directories = (char **)mem_alloc_array(last + 1, sizeof(char *));
+    enum err err = build_ranges(io, options, survey, directories);
+    if (err == OK)
+        err = build(io, options, survey, &options->census->sections[last], root, root_id);
+    for (uint32_t i = 0; directories[i] != NULL; i++) {
+        if (err != OK)
+            group_clone_remove_place(io, directories[i]);
+        mem_free(directories[i]);
+    }
+    mem_free((void *)directories);
+    return err;
 }
 
 static enum err install(struct io *io, const struct meta_restore_options *options,
@@ -245,42 +296,41 @@ static enum err install(struct io *io, const struct meta_restore_options *option
     return io_rename(io, built, place->directory);
 }
 
-/* Also removes what an interrupted restore has left. */
-static enum err choose_drive(struct io *io, struct group_survey *survey)
+static enum err remove_remains(struct io *io, const struct group_survey *survey)
 {
-    uint64_t most_bytes = 0;
-    survey->best = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
-        const char *directory = survey->replicas[i].directory;
-        AUTO_STRING built = mem_format("%s.restoring", directory);
-        AUTO_STRING drive = mem_copy(directory, (size_t)(strrchr(directory, '/') - directory));
-        struct space_info space;
+        AUTO_STRING built = mem_format("%s.restoring", survey->replicas[i].directory);
         TRY(io_remove_tree(io, built));
-        if (io_space(io, drive, &space) == OK && space.free_bytes > most_bytes) {
-            most_bytes = space.free_bytes;
-            survey->best = i;
-        }
     }
     return OK;
+}
+
+/* The new incarnation must lie above every term that is known to have been used (I35). */
+static uint64_t highest_term(const struct meta_restore_options *options)
+{
+    uint64_t term = options->term_max;
+    if (options->catalog != NULL && options->catalog->position.term > term)
+        term = options->catalog->position.term;
+    for (uint32_t i = 0; i < options->census->section_count; i++) {
+        if (options->census->sections[i].position.term > term)
+            term = options->census->sections[i].position.term;
+    }
+    return term;
 }
 
 static enum err restore_replica(struct io *io, const struct meta_restore_options *options,
                                 struct group_survey *survey)
 {
     const struct meta_snapshot_info *snapshot = &options->snapshot;
-    TRY(choose_drive(io, survey));
+    TRY(remove_remains(io, survey));
+    survey->best = choose_drive(io, survey);
     struct survey_replica *place = &survey->replicas[survey->best];
     memcpy(place->log.found.cluster_id, snapshot->cluster_id, sizeof snapshot->cluster_id);
-    /* The new incarnation must lie above every term that is known to have been used (I35). */
-    uint64_t catalog_term = options->catalog != NULL ? options->catalog->position.term : 0;
-    place->log.found.last_term =
-        catalog_term > options->term_max ? catalog_term : options->term_max;
+    place->log.found.last_term = highest_term(options);
     TRY(group_recovery_begin(io, survey, snapshot->position.term, snapshot->position.index));
     AUTO_STRING built = mem_format("%s.restoring", place->directory);
-    uint64_t id = 0;
-    io_random(io, &id, sizeof id);
-    id |= 1; /* never 0 */
-    enum err err = build(io, options, survey, built, id);
+    uint64_t id = group_new_replica_id(io);
+    enum err err = build_all(io, options, survey, built, id);
     if (err == OK)
         return install(io, options, place, built, id);
     (void)io_remove_tree(io, built); /* or the next attempt removes it */

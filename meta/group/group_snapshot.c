@@ -1,5 +1,5 @@
-/* Snapshots for backups (meta/backup.h): the copy that a new replica would borrow. */
-#include "meta/backup.h"
+/* See group_snapshot.h. */
+#include "group_snapshot.h"
 
 #include "base/mem.h"
 #include "group_lend.h"
@@ -11,19 +11,19 @@
 static_assert(COPY_BATCH_BYTES + COPY_LENGTHS_BYTES + ROW_KEY_BYTES_MAX + ROW_VALUE_BYTES_MAX <=
               META_ROWS_BYTES_MAX);
 
-struct meta_snapshot {
+struct group_snapshot {
     struct group_copy copy;
 };
 
-enum err meta_snapshot_open(struct io *io, struct meta_group *group,
-                            struct meta_snapshot_info *out_info,
-                            struct meta_snapshot **out_snapshot)
+enum err group_snapshot_open(struct io *io, struct meta_group *group,
+                             struct meta_snapshot_info *out_info,
+                             struct group_snapshot **out_snapshot)
 {
     assert(io == group->home);
-    struct meta_snapshot *snapshot = mem_new(struct meta_snapshot);
+    struct group_snapshot *snapshot = mem_new(struct group_snapshot);
     enum err err = group_borrow_begin_anywhere(io, &snapshot->copy, group);
     if (err != OK) {
-        meta_snapshot_close(io, snapshot);
+        group_snapshot_close(io, snapshot);
         return err;
     }
     const struct server_seed *seed = &snapshot->copy.seed;
@@ -36,14 +36,14 @@ enum err meta_snapshot_open(struct io *io, struct meta_group *group,
     return OK;
 }
 
-enum err meta_snapshot_next(struct io *io, struct meta_snapshot *snapshot, struct bytes *out_rows,
-                            bool *out_ended)
+enum err group_snapshot_next(struct io *io, struct group_snapshot *snapshot, struct bytes *out_rows,
+                             bool *out_ended)
 {
     TRY(group_borrow_next(io, &snapshot->copy, out_rows, out_ended));
     return out_rows->overflow ? FAIL(ERR_LIMIT, "a batch of the snapshot is too large") : OK;
 }
 
-void meta_snapshot_close(struct io *io, struct meta_snapshot *snapshot)
+void group_snapshot_close(struct io *io, struct group_snapshot *snapshot)
 {
     if (snapshot != NULL)
         group_copy_end(io, &snapshot->copy);

@@ -11,6 +11,7 @@
 #include "query_object.h"
 #include "query_pack.h"
 #include "query_references.h"
+#include "query_refused.h"
 #include "query_split.h"
 #include "query_usage.h"
 #include "query_volume.h"
@@ -108,6 +109,8 @@ static const struct query_type *const types[] = {
     [128] = &bucket_shares_query,
     [129] = &quota_growth_query,
     [130] = &target_row_query,
+
+    [160] = &refused_list_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

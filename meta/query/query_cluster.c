@@ -175,6 +175,7 @@ static void holds_results(struct codec *codec, void *argument)
 
 const struct query_type holds_query = {
     .bytes = sizeof(struct holds_query),
+    .is_group_local = true,
     .run = holds_run,
     .results = holds_results,
 };

@@ -11,6 +11,7 @@
 #include "state_events.h"
 #include "state_install.h"
 #include "state_pack.h"
+#include "state_range_recovery.h"
 #include "state_recovery.h"
 #include "state_reencode.h"
 #include "state_references.h"
@@ -364,6 +365,14 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_split_begin(change, &command->split, result);
     case COMMAND_SPLIT_COMMIT:
         return apply_split_commit(change, &command->split);
+    case COMMAND_RANGE_ADOPT:
+        return apply_range_adopt(change, &command->split);
+    case COMMAND_RANGE_RETIRE:
+        return apply_range_retire(change, &command->split, result);
+    case COMMAND_RANGE_REPLACE:
+        return apply_range_replace(change, &command->split);
+    case COMMAND_RANGE_RELINK:
+        return apply_range_relink(change, &command->split);
     case COMMAND_RANGE_HINT:
         return apply_range_hint(change, &command->hint);
     case COMMAND_SPLIT:

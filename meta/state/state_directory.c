@@ -1,5 +1,7 @@
 /* The directory of key ranges; see meta/ranges.h. It has a head, and one row for each group.
  * Neither exists before the first split is recorded. */
+#include "state_directory.h"
+
 #include "apply.h"
 #include "read.h"
 #include "state_recovery.h"
@@ -8,7 +10,7 @@
 
 #include <inttypes.h>
 
-static enum err head_read(struct change *change, struct directory_row *out_head)
+enum err directory_head_read(struct change *change, struct directory_row *out_head)
 {
     struct row_key key = row_key_table(TABLE_DIRECTORY_HEAD);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -18,30 +20,37 @@ static enum err head_read(struct change *change, struct directory_row *out_head)
 }
 
 /* The version is unique like the id of a session, so it also changes across a recovery. */
-static void head_write(struct change *change, struct directory_row head)
+void directory_head_write(struct change *change, struct directory_row head)
 {
     struct row_key key = row_key_table(TABLE_DIRECTORY_HEAD);
     head.version = change_session_id(change);
     CHANGE_WRITE(change, &key, directory_row, &head);
 }
 
+/* A recovery may have lost splits, whose ids must not be issued again (I35). */
+uint64_t directory_issue_group(const struct change *change, struct directory_row *head)
+{
+    uint64_t epoch_first = change->applied.stamp >> EPOCH_STAMP_BITS << EPOCH_ID_BITS;
+    head->last_group = (head->last_group > epoch_first ? head->last_group : epoch_first) + 1;
+    return head->last_group;
+}
+
 enum err directory_exists(struct change *change, bool *out_exists)
 {
     struct directory_row head;
-    TRY(head_read(change, &head));
+    TRY(directory_head_read(change, &head));
     *out_exists = head.version != 0;
     return OK;
 }
 
-/* ERR_NOT_FOUND. */
-static enum err entry_read(struct change *change, uint64_t group, struct range_entry *out_entry)
+enum err directory_entry_read(struct change *change, uint64_t group, struct range_entry *out_entry)
 {
     struct row_key key = row_key_1(TABLE_DIRECTORY, group);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     return CHANGE_READ(change, &key, range_entry, &value, out_entry);
 }
 
-static void entry_write(struct change *change, const struct range_entry *entry)
+void directory_entry_write(struct change *change, const struct range_entry *entry)
 {
     struct row_key key = row_key_1(TABLE_DIRECTORY, entry->range.group);
     CHANGE_WRITE(change, &key, range_entry, entry);
@@ -54,9 +63,9 @@ enum err apply_split_begin(struct change *change, const struct command_split *co
 {
     struct directory_row head;
     struct range_entry parent = {.range = bounds_whole.range};
-    TRY(head_read(change, &head));
+    TRY(directory_head_read(change, &head));
     if (head.version != 0 || command->parent != META_ROOT_GROUP)
-        TRY(entry_read(change, command->parent, &parent));
+        TRY(directory_entry_read(change, command->parent, &parent));
     if (!key_range_contains(&parent.range, command->at) ||
         key_position_compare(command->at, key_bound_position(&parent.range.start)) == 0)
         return FAIL(ERR_INVALID, "the position is not inside group=%" PRIu64, command->parent);
@@ -65,14 +74,11 @@ enum err apply_split_begin(struct change *change, const struct command_split *co
     if (head.count == META_RANGES_MAX)
         return FAIL(ERR_LIMIT, "too many key ranges count=%u", head.count);
     TRY(usage_check_counted(change));
-    /* A recovery may have lost splits, whose ids must not be issued again (I35). */
-    uint64_t epoch_first = change->applied.stamp >> EPOCH_STAMP_BITS << EPOCH_ID_BITS;
-    head.last_group = (head.last_group > epoch_first ? head.last_group : epoch_first) + 1;
     head.count++;
-    parent.pending_child = head.last_group;
+    parent.pending_child = directory_issue_group(change, &head);
     key_bound_set(&parent.pending_at, command->at);
-    entry_write(change, &parent);
-    head_write(change, head);
+    directory_entry_write(change, &parent);
+    directory_head_write(change, head);
     result_stamp(result, parent.pending_child, change->wall_ms);
     return OK;
 }
@@ -81,8 +87,8 @@ enum err apply_split_commit(struct change *change, const struct command_split *c
 {
     struct directory_row head;
     struct range_entry parent;
-    TRY(head_read(change, &head));
-    TRY(entry_read(change, command->parent, &parent));
+    TRY(directory_head_read(change, &head));
+    TRY(directory_entry_read(change, command->parent, &parent));
     if (parent.pending_child == 0 || parent.pending_child != command->child)
         return OK;
     struct range_entry child = {.range = parent.range};
@@ -91,9 +97,9 @@ enum err apply_split_commit(struct change *change, const struct command_split *c
     parent.range.next_group = command->child;
     parent.range.end = parent.pending_at;
     parent.pending_child = 0;
-    entry_write(change, &parent);
-    entry_write(change, &child);
-    head_write(change, head);
+    directory_entry_write(change, &parent);
+    directory_entry_write(change, &child);
+    directory_head_write(change, head);
     return OK;
 }
 
@@ -101,11 +107,11 @@ enum err apply_range_hint(struct change *change, const struct command_hint *comm
 {
     struct directory_row head;
     struct range_entry entry;
-    TRY(head_read(change, &head));
-    TRY(entry_read(change, command->group, &entry));
+    TRY(directory_head_read(change, &head));
+    TRY(directory_entry_read(change, command->group, &entry));
     entry.hints = command->hints;
-    entry_write(change, &entry);
-    head_write(change, head);
+    directory_entry_write(change, &entry);
+    directory_head_write(change, head);
     return OK;
 }
 

@@ -6,10 +6,11 @@
 #include "meta/features.h"
 #include "meta/incarnation.h"
 #include "read.h"
+#include "state_range_recovery.h"
 
 #include <assert.h>
 
-enum { RECOVERY_VERSION = 1, SET_ASIDE_NUMBERS_BYTES_MAX = 40, RECOVERY_HEAD_BYTES_MAX = 32 };
+enum { RECOVERY_VERSION = 1, SET_ASIDE_NUMBERS_BYTES_MAX = 40, RECOVERY_HEAD_BYTES_MAX = 40 };
 static_assert(RECOVERY_HEAD_BYTES_MAX +
                   META_SET_ASIDE_MAX * (SET_ASIDE_NUMBERS_BYTES_MAX + META_SET_ASIDE_PATH_BYTES) <=
               META_SETTING_BYTES_MAX);
@@ -24,7 +25,10 @@ void recovery_walk(struct codec *codec, struct meta_recovery *recovery)
     codec_number(codec, &recovery->incarnation, UINT64_MAX);
     codec_u64(codec, &recovery->id);
     codec_number(codec, &recovery->term, UINT64_MAX);
-    CODEC_NUMBER(codec, recovery->holds, 1);
+    uint32_t hold = recovery->holds + recovery->range_count;
+    CODEC_NUMBER(codec, hold, UINT32_MAX);
+    recovery->holds = hold > 0;
+    recovery->range_count = hold - recovery->holds;
     codec_count(codec, &recovery->set_aside_count, META_SET_ASIDE_MAX, 2 * sizeof(uint64_t));
     for (uint32_t i = 0; i < recovery->set_aside_count; i++) {
         struct meta_set_aside *replica = &recovery->set_aside[i];
@@ -67,6 +71,14 @@ static enum err record_read(struct change *change, struct meta_recovery *out_rec
     if (err == OK)
         err = change_check(change, decode_row(bytes_slice(&row), out_recovery));
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static void record_write(struct change *change, const struct meta_recovery *recovery)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct row_key key = record_key();
+    recovery_encode(recovery, &value);
+    CHANGE_WRITE(change, &key, bytes_row, bytes_slice(&value));
 }
 
 enum err state_recovery_find(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
@@ -114,10 +126,17 @@ enum err apply_recovered(struct change *change, const struct command_recovered *
     recovery.id = command->id;
     recovery.term = change->applied.term;
     recovery.holds |= command->holds;
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    struct row_key key = record_key();
-    recovery_encode(&recovery, &value);
-    CHANGE_WRITE(change, &key, bytes_row, bytes_slice(&value));
+    record_write(change, &recovery);
+    return range_recovery_renew_split(change);
+}
+
+enum err recovery_hold_for_range(struct change *change)
+{
+    struct meta_recovery recovery;
+    TRY(record_read(change, &recovery));
+    recovery.holds = true;
+    recovery.range_count += recovery.range_count < UINT32_MAX - 1;
+    record_write(change, &recovery);
     return OK;
 }
 
@@ -148,6 +167,8 @@ enum block_status recovery_block_status(const struct meta_recovery *recovery, st
                                         bool lease_is_closed)
 {
     uint64_t epoch = epoch_of_block(id);
+    if (recovery->range_count > 0)
+        return BLOCK_HELD;
     if (recovery->incarnation > 0 && !is_in_span(epoch, recovery->term)) {
         if (recovery->holds)
             return BLOCK_HELD;
@@ -175,9 +196,10 @@ enum err recovery_holds_block(struct change *change, struct block_id id, bool *o
 {
     struct meta_recovery recovery;
     *out_held = false;
-    /* The stamp counter names the current epoch, which spares the usual case a read. */
+    /* The stamp counter of a root that has not split names the current epoch, which spares the
+     * usual case a read. */
     uint64_t epoch = change->applied.stamp >> EPOCH_STAMP_BITS;
-    if (epoch == 0 || epoch_of_block(id) == epoch)
+    if (key_range_is_whole(&change->bounds->range) && (epoch == 0 || epoch_of_block(id) == epoch))
         return OK;
     TRY(record_read(change, &recovery));
     *out_held = recovery_block_status(&recovery, id, true) == BLOCK_HELD;

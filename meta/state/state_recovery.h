@@ -17,6 +17,8 @@ static inline uint64_t change_session_id(const struct change *change)
 
 /* The first command of an incarnation; it is of no session. */
 enum err apply_recovered(struct change *change, const struct command_recovered *command);
+/* A key range is being recovered: turn the hold on for every block. */
+enum err recovery_hold_for_range(struct change *change);
 /* Whether a block that has lost its last referrer must stay off the free list. */
 enum err recovery_holds_block(struct change *change, struct block_id id, bool *out_held);
 

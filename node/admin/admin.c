@@ -10,6 +10,7 @@
 #include "admin_login.h"
 #include "admin_profiles.h"
 #include "admin_provision.h"
+#include "admin_range_recovery.h"
 #include "admin_ranges.h"
 #include "admin_rebalance.h"
 #include "admin_recovery.h"
@@ -135,6 +136,7 @@ static const struct route {
     {"/ranges", admin_list_ranges, NULL, false, true, true},
     {"/ranges/split", NULL, admin_split_range, false, true, true},
     {"/ranges/settings", NULL, admin_set_range_threshold, false, true, true},
+    {"/ranges/recover", NULL, admin_recover_range, false, true, false},
     {"/recovery", admin_show_recovery, NULL, false, true, false},
     {"/recovery/accept", NULL, admin_accept_recovery, false, true, false},
     {"/backup", admin_show_backup, NULL, false, true, true},

@@ -43,11 +43,13 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
                       admin_json_number(replica->last_term), "last_index",
                       admin_json_number(replica->last_index), "accepted", (int)replica->accepted));
     }
-    return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o}", "incarnation",
+    return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o}", "incarnation",
                      admin_json_number(record->incarnation), "recovery",
                      record->incarnation == 0 ? json_null() : admin_describe_id(record->id), "hold",
                      (int)record->holds, "conflict", (int)node_has_recovery_conflict(io, node),
-                     "set_aside", replicas, "fencing", admin_describe_fencing(io, node));
+                     "set_aside", replicas, "range_recoveries",
+                     admin_json_number(record->range_count), "fencing",
+                     admin_describe_fencing(io, node));
 }
 
 static bool has_offline_host(const struct node *node)

@@ -42,6 +42,7 @@ static const struct rule {
     {"GET", "/ranges", NULL, NULL, ADMIN_INSPECT_DATA}, /* the bounds are object keys */
     {"POST", "/ranges/split", NULL, NULL, ADMIN_REBALANCE},
     {"POST", "/ranges/settings", NULL, NULL, ADMIN_CONFIG_UPDATE},
+    {"POST", "/ranges/recover", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
     {"GET", "/recovery", NULL, NULL, ADMIN_SERVER_INFO},
     {"POST", "/recovery/accept", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
     {"GET", "/backup", NULL, NULL, ADMIN_SERVER_INFO},

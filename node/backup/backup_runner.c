@@ -46,18 +46,19 @@ static enum err find_restore(struct io *io, struct meta_client *meta, struct bac
     return OK;
 }
 
-enum err backup_runner_view(struct io *io, struct backup_runner *runner,
-                            struct backup_view *out_view)
+static enum err read_view(struct io *io, struct backup_runner *runner,
+                          const struct range_holds *ranges, struct backup_view *out_view)
 {
     struct meta_client *meta = runner->options.meta;
     struct backup_view view = {0};
     /* The holds come first: a run releases blocks only after it has recorded its success. */
-    TRY(meta_holds_find(io, meta, &view.holds, &view.releasing));
+    TRY(meta_holds_find(io, meta, META_ROOT_GROUP, &view.holds, &view.releasing));
     TRY(backup_config_find(io, meta, &view.config));
     if (view.config.id != 0)
         TRY(backup_status_find(io, meta, view.config.id, &view.status));
     if (view.holds.released_through != 0)
         TRY(find_restore(io, meta, &view));
+    range_holds_add_to(ranges, &view);
     view.now_ms = io_wall_ms(io);
     bool has_backup = view.status.last.name[0] != '\0';
     runner->problem = backup_problem(&view);
@@ -69,6 +70,14 @@ enum err backup_runner_view(struct io *io, struct backup_runner *runner,
     gauge_set(runner->held_bytes, (int64_t)view.holds.bytes);
     *out_view = view;
     return OK;
+}
+
+enum err backup_runner_view(struct io *io, struct backup_runner *runner,
+                            struct backup_view *out_view)
+{
+    AUTO_VALUE(range_holds) ranges = {0};
+    TRY(range_holds_count(io, runner->options.meta, &ranges));
+    return read_view(io, runner, &ranges, out_view);
 }
 
 const char *backup_runner_problem(const struct backup_runner *runner)
@@ -123,6 +132,7 @@ struct run {
     struct backup_keys keys;
     struct backup_run claim;
     uint64_t request; /* the last one that it serves */
+    struct meta_census census;
     struct backup_success success;
     struct backup_failure failure;
 };
@@ -182,20 +192,6 @@ static enum err pace(struct io *io, void *context, size_t bytes)
     return meta_err_passes(err) ? OK : err;
 }
 
-/* The snapshot must include the entry that enables the holds, and so everything before the run. */
-static enum err try_snapshot(struct io *io, const struct backup_runner_options *options,
-                             struct meta_snapshot_info *out_info,
-                             struct meta_snapshot **out_snapshot)
-{
-    uint64_t index = 0;
-    TRY(meta_holds_enable(io, options->meta, &index));
-    TRY(meta_snapshot_open(io, options->group, out_info, out_snapshot));
-    if (out_info->position.index >= index)
-        return OK;
-    meta_snapshot_close(io, TAKE(*out_snapshot));
-    return FAIL(ERR_NOT_LEADER, "the snapshot is outdated");
-}
-
 static enum err write_backup(struct io *io, struct run *run, struct backup_entry *out_entry)
 {
     const struct backup_runner_options *options = &run->runner->options;
@@ -207,7 +203,8 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
     for (unsigned i = 0; i < METADATA_ATTEMPTS_MAX && meta_err_passes(err); i++) {
         TRY(io_sleep_ms(io, i == 0 ? 0 : RETRY_MS));
         header.created_ms = io_wall_ms(io);
-        err = try_snapshot(io, options, &header.snapshot, &source.snapshot);
+        err = meta_snapshot_open(io, options->meta, options->group, &header.snapshot,
+                                 &source.snapshot);
     }
     if (err != OK)
         return backup_store_fail(run->store, err, "cannot take a snapshot: %s", err_text(err));
@@ -223,14 +220,13 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
 static enum err take_backup(struct io *io, struct run *run)
 {
     struct backup_entry entry;
-    struct meta_census census;
     AUTO_VALUE(backup_reader) reader = {0};
     backup_config_keys(&run->view.config, run->runner->options.seal_key, &run->keys);
     TRY(write_backup(io, run, &entry));
     enum err err = backup_reader_open(io, &reader, run->store, entry.name);
     if (err == OK) {
         backup_reader_unlock(&reader, run->keys.backup);
-        err = backup_reader_verify(io, &reader, pace, run, &census);
+        err = backup_reader_verify(io, &reader, pace, run, &run->census);
     }
     if (err == ERR_CORRUPT || err == ERR_INVALID)                  /* a restore would choose it */
         (void)run->store->ops->remove(io, run->store, entry.name); /* a restore also detects it */
@@ -294,8 +290,9 @@ static void execute(struct io *io, struct run *run)
     if (finish(io, run) != OK)
         return; /* the run was replaced, or the next one repeats it */
     log_info("backup: completed name=%s bytes=%" PRIu64, run->success.name, run->success.bytes);
-    (void)meta_holds_release(io, run->runner->options.meta,
+    (void)meta_holds_release(io, run->runner->options.meta, META_ROOT_GROUP,
                              run->success.index); /* or `maintain_holds` does it */
+    range_holds_release(io, run->runner->options.meta, &run->census);
 }
 
 static bool leaves_run_to_others(struct io *io, struct backup_runner *runner)
@@ -326,6 +323,7 @@ static void work(struct io *io, void *argument)
             backup_runner_wake(io, runner);
         }
     }
+    meta_census_deinit(&run->census);
     backup_keys_deinit(&run->keys);
     backup_store_free(run->store);
     mem_free(run);
@@ -356,13 +354,14 @@ static enum err maintain_holds(struct io *io, struct backup_runner *runner,
     if (view->config.id == 0 && view->holds.enabled)
         return meta_holds_disable(io, meta);
     if (view->releasing || view->status.last.index > view->holds.released_through)
-        return meta_holds_release(io, meta, view->status.last.index);
+        return meta_holds_release(io, meta, META_ROOT_GROUP, view->status.last.index);
     if (!backup_must_give_up_holds(view, space))
-        return ERR_NOT_FOUND;
+        return range_holds_step(io, meta, view, &runner->ranges);
     log_error("backup: the drives are full and backups fail, so deleted data is no longer kept for "
               "the last backup bytes=%" PRIu64,
               view->holds.bytes);
-    return meta_holds_release(io, meta, UINT64_MAX);
+    range_holds_deinit(&runner->ranges); /* the sums are about to be wrong */
+    return meta_holds_give_up(io, meta);
 }
 
 static enum err edit_keep_lease(struct backup_status *status, void *context)
@@ -393,7 +392,7 @@ static uint64_t look(struct io *io, struct backup_runner *runner)
 {
     struct backup_view view;
     bool was_idle = runner->worker == NULL; /* otherwise the view may predate the end of its run */
-    if (backup_runner_view(io, runner, &view) != OK)
+    if (read_view(io, runner, &runner->ranges, &view) != OK)
         return POLL_NS;
     if (node_id_is_gateway(runner->identity->node_id))
         return IDLE_POLL_NS; /* what it wrote to a directory would vanish with it (I82) */
@@ -438,8 +437,8 @@ void backup_runner_wake(struct io *io, struct backup_runner *runner)
 static enum err release_step(struct io *io, struct meta_client *meta, bool *out_releasing)
 {
     struct meta_holds holds;
-    TRY(meta_holds_find(io, meta, &holds, out_releasing));
-    return *out_releasing ? meta_holds_release(io, meta, 0) : OK;
+    TRY(meta_holds_find(io, meta, META_ROOT_GROUP, &holds, out_releasing));
+    return *out_releasing ? meta_holds_release(io, meta, META_ROOT_GROUP, 0) : OK;
 }
 
 enum err backup_release_restored_holds(struct io *io, struct meta_client *meta)
@@ -453,6 +452,7 @@ enum err backup_release_restored_holds(struct io *io, struct meta_client *meta)
             err = release_step(io, meta, &releasing);
         TRY(meta_err_passes(err) ? io_sleep_ms(io, RETRY_MS) : err);
     }
+    range_holds_drain(io, meta);
     return OK;
 }
 
@@ -496,6 +496,7 @@ void backup_runner_stop(struct io *io, struct backup_runner *runner)
     if (runner->worker != NULL)
         io_cancel(io, runner->worker);
     fiber_group_wait(io, &runner->fibers);
+    range_holds_deinit(&runner->ranges);
     lane_free(runner->lane);
     mem_free(runner);
 }

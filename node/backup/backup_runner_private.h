@@ -1,6 +1,7 @@
 /* What backup_runner.c shares with backup_control.c. */
 #pragma once
 #include "backup_runner.h"
+#include "range_holds.h"
 #include "runtime/sync.h"
 
 struct backup_runner {
@@ -13,6 +14,7 @@ struct backup_runner {
     bool woken;
     uint64_t run_id;               /* that the worker has claimed last */
     uint64_t unreachable_since_ns; /* a backup is due, but the directory is not here; 0: not so */
+    struct range_holds ranges;     /* of the watcher */
     const char *problem;
     struct gauge *configured, *last_success, *overdue, *failures, *unprotected, *held_bytes;
 };

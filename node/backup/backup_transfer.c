@@ -5,6 +5,18 @@
 
 /* --- writing --- */
 
+static enum err fail_snapshot(struct backup_store *store, const struct meta_snapshot *snapshot,
+                              enum err err)
+{
+    const char *cause =
+        err == ERR_STALE ? "its replica stopped, or the destination is too slow" : err_text(err);
+    uint64_t group = meta_snapshot_group(snapshot);
+    if (group == META_ROOT_GROUP)
+        return backup_store_fail(store, err, "cannot read the snapshot: %s", cause);
+    return backup_store_fail(store, err, "cannot read the snapshot of key range %" PRIu64 ": %s",
+                             group, cause);
+}
+
 static enum err write_frames(struct io *io, struct backup_store *store,
                              const struct backup_source *source)
 {
@@ -16,10 +28,7 @@ static enum err write_frames(struct io *io, struct backup_store *store,
     for (bool ended = false; !ended;) {
         enum err err = meta_snapshot_next(io, source->snapshot, &rows, &ended);
         if (err != OK)
-            return backup_store_fail(store, err, "cannot read the snapshot: %s",
-                                     err == ERR_STALE
-                                         ? "its replica stopped, or the destination is too slow"
-                                         : err_text(err));
+            return fail_snapshot(store, source->snapshot, err);
         backup_frame_seal(&cipher, bytes_slice(&rows), ended, &out);
         TRY(store->ops->append(io, store, bytes_slice(&out)));
         TRY(source->progress(io, source->context, out.bytes));
@@ -109,18 +118,20 @@ enum err backup_reader_next(struct io *io, struct backup_reader *reader, struct 
 
 enum err backup_reader_verify(struct io *io, struct backup_reader *reader,
                               backup_progress_fn *progress, void *context,
-                              struct meta_census *out_census)
+                              struct meta_census *census)
 {
     AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
-    *out_census = (struct meta_census){0};
     for (bool ended = false; !ended; bytes_clear(&rows)) {
         TRY(backup_reader_next(io, reader, &rows, &ended));
-        if (meta_census_add(out_census, bytes_slice(&rows)) != OK)
+        if (meta_census_add(census, bytes_slice(&rows)) != OK)
             return backup_store_fail(reader->store, ERR_CORRUPT, "%s has malformed rows",
                                      reader->name);
         if (progress != NULL)
             TRY(progress(io, context, rows.bytes));
     }
+    if (meta_census_finish(census) != OK)
+        return backup_store_fail(reader->store, ERR_CORRUPT, "%s does not cover all keys",
+                                 reader->name);
     return OK;
 }
 

@@ -37,9 +37,10 @@ void backup_reader_unlock(struct backup_reader *reader, const uint8_t backup_key
 /* As meta_snapshot_next. ERR_CORRUPT: the file is damaged, truncated or too long. */
 enum err backup_reader_next(struct io *io, struct backup_reader *reader, struct bytes *out_rows,
                             bool *out_ended);
-/* Read all batches, and count their rows. `progress` may be NULL. */
+/* Read all batches into an empty census, which needs deinit even after an error. `progress` may be
+ * NULL. */
 enum err backup_reader_verify(struct io *io, struct backup_reader *reader,
                               backup_progress_fn *progress, void *context,
-                              struct meta_census *out_census);
+                              struct meta_census *census);
 /* Accepts a zeroed reader. */
 void backup_reader_deinit(struct backup_reader *reader);

@@ -110,6 +110,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/ranges": "ranges",
         "/ranges/split": "ranges split nowhere",
         "/ranges/settings": "ranges split-size default",
+        "/ranges/recover": "ranges recover 1 --dry-run",
         "/recovery": "recovery",
         "/recovery/accept": "recovery accept",
         "/backup/schedule": f"backup schedule {tmp_path}",
@@ -147,10 +148,8 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
     quiet = {"/access/user", "/access/group", "/access/remove"}
     assert set(commands) == set(API["paths"])
     for path, command in commands.items():
-        assert (
-            admin(cluster.hosts[0], *command.split(), status=1 if "drain" in path or "nobody" in command else 0)
-            or path in quiet
-        )
+        is_refused = "drain" in path or "nobody" in command or path == "/ranges/recover"
+        assert admin(cluster.hosts[0], *command.split(), status=int(is_refused)) or path in quiet
 
 
 def test_a_lost_host_needs_care(cluster):

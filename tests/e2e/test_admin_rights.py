@@ -37,6 +37,7 @@ ROUTES = {
     "GET ranges": "InspectData",
     "POST ranges/split?bucket=none": "Rebalance",
     "POST ranges/settings?split_bytes=default": "ConfigUpdate",
+    "POST ranges/recover?id=1&dry_run=true": "AcceptRecovery",
     "GET recovery": "ServerInfo",
     "POST recovery/accept": "AcceptRecovery",
     "GET backup": "ServerInfo",

@@ -52,12 +52,15 @@ static void try_rows(struct slice input)
     AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
     backup_frame_seal(&writer, input, true, &frame);
     struct slice rest = bytes_slice(&frame);
-    struct meta_census census = {0};
+    AUTO_VALUE(meta_census) census = {0};
     bool last = false;
     assert(backup_frame_open(&reader, &rest, &rows, &last) == OK);
     assert(slice_equal(bytes_slice(&rows), input));
-    if (meta_census_add(&census, bytes_slice(&rows)) == OK)
-        assert(census.buckets + census.objects + census.uploads <= input.bytes);
+    if (meta_census_add(&census, bytes_slice(&rows)) != OK)
+        return;
+    assert(census.buckets + census.objects + census.uploads <= input.bytes);
+    if (meta_census_finish(&census) == OK)
+        assert(key_range_is_whole(&census.sections[0].range));
 }
 
 static void try_catalog(struct slice input)

@@ -15,8 +15,14 @@ target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged 
 add_executable(sim_register sim_register.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_register PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_executable(sim_backup sim_backup.c sim_story.c sim_request.c sim_encryption.c)
+add_executable(sim_backup sim_backup.c sim_story.c sim_story_ranges.c sim_request.c
+               sim_encryption.c)
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_executable(sim_range_recovery sim_range_recovery.c sim_story.c sim_story_ranges.c sim_request.c
+               sim_encryption.c)
+target_link_libraries(sim_range_recovery PRIVATE node cluster gateway s3 meta storaged kv
+                      runtime_sim base)
+add_dependencies(seeded sim_range_recovery)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
@@ -32,6 +38,7 @@ add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fe
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
 add_dependencies(quick sim_register)
+add_dependencies(quick sim_range_recovery)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
@@ -89,6 +96,9 @@ shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
 shale_sim_test(register_1 "quick;full" sim_register 1 3)
 shale_sim_test(gateways full sim_gateways 1 2)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
+shale_sim_test(backup_split "quick;full" sim_backup 1 1 a_split_cluster)
+shale_sim_test(range_recovered "quick;full" sim_range_recovery 1 1 the_last_host)
+shale_sim_test(range_recovery full sim_range_recovery 1 4)
 shale_sim_test(backup full sim_backup 1 4)
 shale_sim_test(load_0 quick sim_load 1 1 four_hosts)
 shale_sim_test(load_1 "quick;full" sim_load 2 4)

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "meta/recovery.h"
 #include "node/restore.h"
-#include "sim_story.h"
+#include "sim_story_ranges.h"
 #include "storaged/catalog.h"
 
 #include <stdio.h>
@@ -543,7 +543,7 @@ static enum err decrypt_newest(struct io *io, struct host *host, void *argument)
 {
     static const struct backup_keys none;
     struct backup_keys *keys = argument;
-    struct meta_census census;
+    AUTO_VALUE(meta_census) census = {0};
     AUTO(backup_store) store = store_directory_new(BACKUPS);
     AUTO_VALUE(backup_list) list = {0};
     AUTO_VALUE(backup_reader) reader = {0};
@@ -670,7 +670,130 @@ static void packed_objects_are_restored(struct world *world)
     wait_until(world, is_united, world);
 }
 
+/* --- key ranges --- */
+
+/* The old replicas of the ranges survive, with changes that the backup lacks. A split is in
+ * progress during the backup, at a moment that the seed decides. */
+static void a_split_cluster_is_restored(struct world *world)
+{
+    struct host *client = &world->hosts[1];
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(world, put(client, key_of(i), 100 + i, LARGE));
+    split_at(client, "3");
+    enable_backups(world, 0);
+    split_at(client, "m");
+    begin_split_at(client, world->seed % 2 == 0 ? "1" : "5");
+    pass_time(world, sim_draw(world->sim, SECOND_NS));
+    back_up(client);
+    settle_ranges(client);
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(world, call_s3(client, "DELETE", key_of(i), 0, 0) == 204);
+    CHECK(world, put(client, "/bucket/later", 20, LARGE));
+    CHECK(world, count_reclaimed(world) == 0);
+
+    destroy_all_replicas(world);
+    restore_cluster(world);
+    check_objects(client);
+    CHECK(world, lacks(client, "/bucket/later") && count_reclaimed(world) == 0);
+    wait_until_aside(client, 3);
+    settle_ranges(client);
+    accept_restore(&world->hosts[0]);
+    CHECK(world, count_reclaimed(world) > 0); /* "later" */
+    split_at(client, "t");
+    cut_power(&world->hosts[0]);
+    check_objects(client);
+    start(&world->hosts[0]);
+    wait_until(world, is_united, world);
+}
+
+struct reading {
+    struct meta_snapshot *snapshot;
+    struct meta_census census;
+    bool has_ended;
+};
+
+static enum err read_batch(struct io *io, struct host *host, void *argument)
+{
+    struct reading *reading = argument;
+    struct meta_snapshot_info info;
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    if (reading->snapshot == NULL)
+        TRY(meta_snapshot_open(io, node_meta_client(host->node), node_meta(host->node), &info,
+                               &reading->snapshot));
+    TRY(meta_snapshot_next(io, reading->snapshot, &rows, &reading->has_ended));
+    if (reading->has_ended)
+        meta_snapshot_close(io, TAKE(reading->snapshot));
+    return meta_census_add(&reading->census, bytes_slice(&rows));
+}
+
+/* I105: after the first section, the root splits, as do that range and the next one. */
+static void splits_during_a_snapshot_leave_each_key_in_one_section(struct world *world)
+{
+    struct host *host = &world->hosts[1];
+    struct reading reading = {0};
+    for (unsigned i = 0; i < OBJECTS; i++)
+        CHECK(world, put(host, key_of(i), 100 + i, SMALL));
+    enable_backups(world, 0);
+    split_at(host, "2");
+    split_at(host, "4");
+    CHECK(world, on(host, read_batch, &reading) == OK);
+    split_at(host, "1");
+    split_at(host, "3");
+    split_at(host, "m");
+    while (!reading.has_ended)
+        CHECK(world, on(host, read_batch, &reading) == OK);
+    CHECK(world, meta_census_finish(&reading.census) == OK && reading.census.section_count == 5);
+    CHECK(world, reading.census.objects == OBJECTS + 2 && reading.census.buckets == 1);
+    reading.census.sections[0] = reading.census.sections[1];
+    CHECK(world, meta_census_finish(&reading.census) == ERR_CORRUPT);
+    meta_census_deinit(&reading.census);
+}
+
+static void a_backup_releases_what_the_ranges_hold(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct backup_view view;
+    split_at(first, "f");
+    enable_backups(world, 0);
+    CHECK(world, call_s3(first, "DELETE", "/bucket/large", 0, 0) == 204);
+    CHECK(world, count_reclaimed(world) == 0);
+    CHECK(world, on(first, read_view, &view) == OK && view.holds.bytes == LARGE);
+    CHECK(world, gauge_of(&world->hosts[1], "shale_backup_held_bytes") == LARGE);
+    back_up(first);
+    CHECK(world, count_reclaimed(world) > 0);
+    CHECK(world, gauge_of(&world->hosts[1], "shale_backup_held_bytes") == 0);
+}
+
+static void a_backup_fails_while_a_range_is_unavailable(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct backup_view view = {0};
+    AUTO_VALUE(backup_list) list = {0};
+    uint64_t number = 0;
+    split_at(first, "f");
+    enable_backups(world, 0);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        cut_power(&world->hosts[i]);
+    for (uint32_t i = 1; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    start_all(world);
+    wait_until(world, is_united, world);
+    CHECK(world, on(first, request, &number) == OK);
+    for (unsigned i = 0; view.status.served < number; i++) {
+        CHECK(world, i < PATIENCE_S);
+        pass_time(world, SECOND_NS);
+        CHECK(world, on(first, read_view, &view) == OK);
+    }
+    CHECK(world, view.status.failure.count > 0 && backup_is_protected(&view));
+    CHECK(world, strstr(view.status.failure.cause, "key range 2") != NULL);
+    CHECK(world, on(first, list_backups, &list) == OK && list.count == 1);
+}
+
 static const struct story stories[] = {
+    STORY(a_split_cluster_is_restored, 3, 1),
+    STORY(splits_during_a_snapshot_leave_each_key_in_one_section, 3, 1),
+    STORY(a_backup_releases_what_the_ranges_hold, 3, 1),
+    STORY(a_backup_fails_while_a_range_is_unavailable, 3, 1),
     STORY(packed_objects_are_restored, 3, 1),
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(superseded_records_stay_while_the_catalog_cannot_be_written, 1, 1),

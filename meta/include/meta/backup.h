@@ -1,6 +1,7 @@
 /* What the metadata service provides for backups: snapshots, holds, the catalog and the restore.
  *
- * A backup is a snapshot of all rows. It stays restorable because of two rules:
+ * A backup is a snapshot of all rows: one section for each key range, which together cover the key
+ * space (I105). It stays restorable because of two rules:
  * - While holds are enabled, a block that loses its last referrer stays live until a later backup
  *   is complete (I62). Repair, moves and re-encoding therefore carry it along.
  * - Drives keep a catalog, which is a copy of the volume map and of the cluster's layout. It is
@@ -12,6 +13,7 @@
 #include "kv/kv.h"
 #include "meta/client.h"
 #include "meta/incarnation.h"
+#include "meta/key_range.h"
 #include "meta/settings.h"
 
 struct meta_group;
@@ -26,7 +28,10 @@ static inline bool meta_position_before(struct meta_position a, struct meta_posi
     return a.term != b.term ? a.term < b.term : a.index < b.index;
 }
 
-/* --- holds --- */
+/* --- holds ---
+ *
+ * Each group holds its own blocks, under its own indexes. The root's holds speak for all: no other
+ * group releases a block of a snapshot that the root still counts as protected. */
 
 struct meta_holds {
     bool enabled;
@@ -38,8 +43,8 @@ struct meta_holds {
 
 /* A linearizable read; zeros if holds were never enabled. *out_releasing: some blocks up to
  * `released_through` still wait for a step of meta_holds_release. */
-enum err meta_holds_find(struct io *io, struct meta_client *client, struct meta_holds *out_holds,
-                         bool *out_releasing);
+enum err meta_holds_find(struct io *io, struct meta_client *client, uint64_t group,
+                         struct meta_holds *out_holds, bool *out_releasing);
 /* Hold freed blocks from now on, if that is not so already. *out_index is the index of the entry.
  * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7; likewise for the next two. */
 enum err meta_holds_enable(struct io *io, struct meta_client *client, uint64_t *out_index);
@@ -47,7 +52,11 @@ enum err meta_holds_enable(struct io *io, struct meta_client *client, uint64_t *
 enum err meta_holds_disable(struct io *io, struct meta_client *client);
 /* Raise `released_through` to `through`, or to the present if that is earlier, and release a
  * bounded number of blocks. With 0, only continue an earlier release. */
-enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t through);
+enum err meta_holds_release(struct io *io, struct meta_client *client, uint64_t group,
+                            uint64_t through);
+/* Begin to release everything that the available groups hold now. No earlier snapshot is protected
+ * afterwards. */
+enum err meta_holds_give_up(struct io *io, struct meta_client *client);
 
 /* --- snapshots --- */
 
@@ -65,23 +74,42 @@ struct meta_snapshot_info {
 };
 
 struct meta_snapshot;
-/* Take a snapshot of the leader's state, on this host or another. A deposed leader can supply an
- * old one, so the caller checks its position. From the home reactor, as are the next two. */
-enum err meta_snapshot_open(struct io *io, struct meta_group *group,
+/* Enable the holds and take a snapshot that includes everything acknowledged until now. `root` is
+ * the client's group. The sections of a split cluster are taken one after another as they are read,
+ * so *out_info then describes the root before the first of them. From the home reactor, as are the
+ * next three. */
+enum err meta_snapshot_open(struct io *io, struct meta_client *client, struct meta_group *root,
                             struct meta_snapshot_info *out_info,
                             struct meta_snapshot **out_snapshot);
-/* Append the next batch of about 1 MiB, in key order. ERR_STALE: the source has dropped the
- * snapshot, because its replica stopped or it was not read for 30 s. */
+/* Append the next batch of about 1 MiB. A batch belongs to one section, whose rows are in key
+ * order. ERR_STALE: the source has dropped the snapshot, because its replica stopped or it was not
+ * read for 30 s. */
 enum err meta_snapshot_next(struct io *io, struct meta_snapshot *snapshot, struct bytes *out_rows,
                             bool *out_ended);
+/* The group that meta_snapshot_next has addressed last. */
+uint64_t meta_snapshot_group(const struct meta_snapshot *snapshot);
 /* Accepts NULL. */
 void meta_snapshot_close(struct io *io, struct meta_snapshot *snapshot);
 
+struct meta_section {
+    struct key_range range;
+    struct meta_position position; /* in the log of its group */
+    uint64_t state_hash;
+    uint64_t batch_count;
+    uint32_t rank; /* in key order; set by meta_census_finish */
+};
+
+/* What a snapshot contains. Begins as zeros. */
 struct meta_census {
     uint64_t buckets, objects, uploads; /* objects: current versions */
+    struct meta_section *sections;      /* in the order of the snapshot: the root's comes last */
+    uint32_t section_count;
 };
-/* Add the rows of a batch to `census`. ERR_CORRUPT. */
+void meta_census_deinit(struct meta_census *census);
+/* Add the next batch. Safe on any bytes. ERR_CORRUPT. */
 enum err meta_census_add(struct meta_census *census, struct slice rows);
+/* After the last batch. ERR_CORRUPT: the sections do not cover the key space exactly once. */
+enum err meta_census_finish(struct meta_census *census);
 
 /* --- the catalog --- */
 
@@ -133,9 +161,10 @@ struct meta_restore_options {
     const char *const *directories; /* DIR/meta of each drive of a stopped host */
     uint32_t count;
     struct kv_provider *kv;
-    uint64_t log_segment_bytes; /* 0: the default */
-    bool dry_run;               /* only make the checks */
-    struct meta_snapshot_info snapshot;
+    uint64_t log_segment_bytes;         /* 0: the default */
+    bool dry_run;                       /* only make the checks */
+    struct meta_snapshot_info snapshot; /* with the position and the hash of the root's section */
+    const struct meta_census *census;   /* finished */
     uint64_t backup_ms;
     uint64_t term_max; /* the highest term of any backup, which may be of an abandoned restore */
     /* Supplies the snapshot's rows, like meta_snapshot_next. */
@@ -146,8 +175,10 @@ struct meta_restore_options {
     enum err (*copy_store)(struct io *io, void *context, const char *from, const char *to);
     void *context;
 };
-/* Create a replica from a snapshot, as the only voter of a new incarnation with the recovery hold
- * on. May be repeated after a crash. Refuses, and changes nothing: ERR_EXISTS: a drive has a
- * replica; ERR_MISMATCH: the drives went through a recovery that is unrelated to the snapshot. */
+/* Create a replica of each group from a snapshot, as the only voter of a new incarnation with the
+ * recovery hold on. The groups other than the root get new ids, so that nothing addresses their old
+ * replicas (I106). May be repeated after a crash. Refuses, and changes nothing: ERR_EXISTS: a drive
+ * has a replica of the root; ERR_MISMATCH: the drives went through a recovery that is unrelated to
+ * the snapshot. */
 enum err meta_restore(struct io *io, const struct meta_restore_options *options,
                       uint64_t *out_incarnation);

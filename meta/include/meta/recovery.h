@@ -10,10 +10,13 @@
 enum { META_SET_ASIDE_MAX = 24, META_SET_ASIDE_PATH_BYTES = 120 };
 
 struct meta_recovery {
-    uint64_t incarnation; /* its number; 0: never recovered, and all else is zero too */
+    uint64_t incarnation; /* its number; 0: the root was never recovered */
     uint64_t id;          /* of the last recovery */
     uint64_t term;        /* the first term of the incarnation */
     bool holds;
+    /* Recoveries of key ranges since the hold was last turned off. What they lost was written in
+     * this incarnation, so while there are any, the hold covers every block. */
+    uint32_t range_count;
     uint32_t set_aside_count;
     /* Superseded replicas with entries that the cluster lacks, oldest first. When the list is full,
      * the oldest one is dropped from it. */

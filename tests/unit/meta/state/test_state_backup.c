@@ -45,7 +45,8 @@ static struct meta_holds expect(struct world *world, uint64_t held, bool releasi
     struct meta_holds holds;
     bool is_releasing = false;
     AUTO(free_page) page = NULL;
-    assert_int_equal(meta_holds_find(NULL, world->client, &holds, &is_releasing), OK);
+    assert_int_equal(meta_holds_find(NULL, world->client, META_ROOT_GROUP, &holds, &is_releasing),
+                     OK);
     assert_int_equal(meta_free_list(NULL, world->client, 0, 1000, &page), OK);
     assert_int_equal(holds.blocks, held);
     assert_int_equal(holds.bytes, 100 * held);
@@ -67,13 +68,14 @@ static void a_backup_releases_only_what_was_freed_before_its_snapshot(void **unu
     assert_int_equal(expect(&world, 2, false, 0).released_through, enabled);
     assert_true(is_live(&world, before));
 
-    assert_int_equal(meta_holds_release(NULL, world.client, snapshot), OK);
-    assert_int_equal(meta_holds_release(NULL, world.client, enabled), OK); /* a late, older run */
+    assert_int_equal(meta_holds_release(NULL, world.client, META_ROOT_GROUP, snapshot), OK);
+    assert_int_equal(meta_holds_release(NULL, world.client, META_ROOT_GROUP, enabled),
+                     OK); /* a late, older run */
     assert_int_equal(expect(&world, 1, false, 1).released_through, snapshot);
     assert_false(is_live(&world, before));
     assert_true(is_live(&world, after));
 
-    assert_int_equal(meta_holds_release(NULL, world.client, UINT64_MAX), OK);
+    assert_int_equal(meta_holds_release(NULL, world.client, META_ROOT_GROUP, UINT64_MAX), OK);
     (void)free_blocks(&world, 1); /* the future was not released */
     (void)expect(&world, 1, false, 2);
     world_deinit(&world);
@@ -88,7 +90,7 @@ static void disabling_releases_everything_in_bounded_steps(void **unused)
         (void)free_blocks(&world, 200);
     assert_int_equal(meta_holds_disable(NULL, world.client), OK);
     (void)expect(&world, 600 - HOLDS_RELEASED_PER_ENTRY, true, HOLDS_RELEASED_PER_ENTRY);
-    assert_int_equal(meta_holds_release(NULL, world.client, 0), OK);
+    assert_int_equal(meta_holds_release(NULL, world.client, META_ROOT_GROUP, 0), OK);
     assert_false(is_live(&world, free_blocks(&world, 1)));
     assert_false(expect(&world, 0, false, 601).enabled);
     AUTO(block_page) repairs = NULL;

@@ -302,7 +302,7 @@ static void a_backup_holds_a_pack_that_was_rewritten(void **state)
     pack_all(world, true);
     assert_int_equal(rows_of(world, TABLE_HELD), 1);
     assert_int_equal(rows_of(world, TABLE_FREE), 0);
-    EXPECT_OK(meta_holds_release(NULL, world->client, UINT64_MAX));
+    EXPECT_OK(meta_holds_release(NULL, world->client, META_ROOT_GROUP, UINT64_MAX));
     assert_int_equal(rows_of(world, TABLE_FREE), 1);
 }
 

@@ -1,0 +1,161 @@
+/* See group_clone.h. */
+#include "group_clone.h"
+
+#include "base/mem.h"
+#include "group_core.h"
+#include "group_survey.h"
+#include "replica_path.h"
+#include "server_core.h"
+#include "server_split.h"
+#include "split_rows.h"
+
+enum { FLUSH_BYTES = 16 << 20 };
+
+/* --- rows --- */
+
+struct write_job {
+    struct group_clone *clone;
+    group_clone_put_fn *put;
+    struct slice rows;
+    enum err err;
+};
+
+/* The voters of the last child are not the old ones, so there is nothing to wait for. */
+static enum err put_bounds(const struct group_clone *clone, struct kv_batch *batch,
+                           struct slice key, struct slice value)
+{
+    struct bounds bounds;
+    AUTO_VALUE(bytes) encoded = {.max = ROW_VALUE_BYTES_MAX};
+    TRY(bounds_decode(value, &bounds));
+    bounds.range = clone->range;
+    bounds.splitting = 0;
+    bounds_encode(&encoded, &bounds);
+    kv_batch_put(batch, key, bytes_slice(&encoded));
+    return OK;
+}
+
+static enum err write_some(struct lane *lane, struct write_job *job)
+{
+    struct kv *kv = job->clone->kv;
+    AUTO(kv_batch) batch = kv_batch_new(kv);
+    size_t total = job->rows.bytes;
+    while (job->rows.bytes > 0 && total - job->rows.bytes < META_ROWS_BYTES_MAX) {
+        struct slice key;
+        struct slice value;
+        TRY(meta_rows_next(&job->rows, &key, &value));
+        if (key.data[0] == TABLE_BOUNDS)
+            TRY(put_bounds(job->clone, batch, key, value));
+        else if (job->put != NULL)
+            TRY(job->put(lane, job->clone, batch, key, value));
+        else
+            kv_batch_put(batch, key, value);
+    }
+    TRY(kv_write(lane, kv, batch));
+    return kv_unflushed_bytes(kv) >= FLUSH_BYTES ? kv_flush(lane, kv) : OK;
+}
+
+static void write_on_lane(struct lane *lane, void *argument)
+{
+    struct write_job *job = argument;
+    job->err = write_some(lane, job);
+}
+
+enum err group_clone_write(struct io *io, struct group_clone *clone, struct slice rows,
+                           group_clone_put_fn *put)
+{
+    struct write_job job = {.clone = clone, .put = put, .rows = rows};
+    while (job.rows.bytes > 0) {
+        TRY(lane_run(io, clone->lane, write_on_lane, &job));
+        TRY(job.err);
+    }
+    return OK;
+}
+
+static void flush_on_lane(struct lane *lane, void *argument)
+{
+    struct write_job *job = argument;
+    job->err = kv_flush(lane, job->clone->kv);
+}
+
+static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
+{
+    struct group_clone *clone = CONTAINER_OF(seed, struct group_clone, seed);
+    struct write_job job = {.clone = clone};
+    clone->lane = server->apply_lane;
+    clone->kv = server->kv;
+    clone->log = server->log;
+    TRY(clone->fill(io, clone));
+    TRY(lane_run(io, clone->lane, flush_on_lane, &job));
+    return job.err;
+}
+
+/* --- the replica --- */
+
+static enum err create_replica(struct io *io, struct group_clone *clone,
+                               struct meta_server_options with)
+{
+    AUTO(metrics) metrics = metrics_new();
+    with.create = true;
+    with.group_id = clone->range.group;
+    with.metrics = metrics;
+    clone->seed =
+        (struct server_seed){.index = clone->position.index,
+                             .term = clone->position.term,
+                             .state_hash = clone->state_hash,
+                             .membership = {.voters = {with.replica_id}, .voter_count = 1},
+                             .fill = fill};
+    struct server_seams seams = {.seed = &clone->seed};
+    struct meta_server *server = NULL;
+    struct meta_group *group = mem_new(struct meta_group);
+    group_init(io, group, metrics);
+    enum err err = server_start_in(io, &with, &seams, group, &server);
+    if (err == OK) {
+        group_end_calls(io, group);
+        group_detach(group, server);
+        server_stop_replica(io, server);
+    }
+    group_deinit(group);
+    mem_free(group);
+    return err;
+}
+
+enum err group_clone_create(struct io *io, struct group_clone *clone,
+                            const struct meta_server_options *options,
+                            const struct meta_incarnation *incarnation)
+{
+    AUTO_VALUE(group_survey) made = {0};
+    struct meta_server_options with = *options;
+    if (clone->range.group != META_ROOT_GROUP)
+        with.log_segment_bytes = range_log_segment_bytes(with.log_segment_bytes);
+    TRY(create_replica(io, clone, with));
+    TRY(group_survey_load(io, &options->directory, 1, &made));
+    if (!made.replicas[0].whole)
+        return FAIL(ERR_IO, "cannot read back the new replica directory=%s", options->directory);
+    made.incarnation = *incarnation;
+    made.complete = false; /* turns the recovery hold on */
+    return group_recovery_append(io, &made, &made.replicas[0], with.log_segment_bytes);
+}
+
+/* --- its place --- */
+
+enum err group_clone_make_place(struct io *io, const char *root, uint64_t group,
+                                char **out_directory)
+{
+    AUTO_STRING directory = replica_path_of_range(root, group);
+    AUTO_STRING place = replica_path_parent(directory);
+    AUTO_STRING ranges = replica_path_parent(place);
+    enum err err = io_make_directory(io, ranges);
+    if (err != ERR_EXISTS)
+        TRY(err);
+    TRY(io_sync_parent(io, ranges));
+    TRY(io_make_directory(io, place));
+    TRY(io_sync_parent(io, place));
+    *out_directory = TAKE(directory);
+    return OK;
+}
+
+void group_clone_remove_place(struct io *io, const char *directory)
+{
+    AUTO_STRING place = replica_path_parent(directory);
+    (void)io_remove_tree(io, place); /* no root knows the group */
+}

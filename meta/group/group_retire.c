@@ -1,0 +1,98 @@
+/* See group_retire.h. */
+#include "group_retire.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "group_ranges.h"
+#include "group_reconcile.h"
+#include "group_start.h"
+#include "meta/range_recovery.h"
+#include "query_cluster.h"
+#include "replica_path.h"
+#include "runtime/boot_clock.h"
+#include "server_core.h"
+
+#include <inttypes.h>
+
+/* --- the lease --- */
+
+static enum err renew(struct io *io, struct range_group *range)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct setting_find_query query = {
+        .kind = SETTING_RETIRED_GROUP, .id = range->id, .value = {.out = &value}};
+    uint64_t asked_ns = boot_clock_ns(io);
+    enum err err = meta_group_query(io, range->ranges->root, &setting_find_query, &query);
+    if (err == OK)
+        atomic_store(&range->is_retired, true);
+    if (err == ERR_NOT_FOUND)
+        atomic_store(&range->lease_until_ns, asked_ns + RANGE_LEASE_NS);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+enum err group_range_await_lease(struct io *io, void *context)
+{
+    struct range_group *range = context;
+    TRY(group_await_lease(io, range->ranges->root));
+    if (!atomic_load(&range->is_retired) &&
+        boot_clock_ns(io) >= atomic_load(&range->lease_until_ns))
+        TRY(renew(io, range));
+    if (atomic_load(&range->is_retired))
+        return FAIL(ERR_NOT_LEADER, "the group is retired%s", range->label);
+    return OK;
+}
+
+/* --- setting aside --- */
+
+bool meta_group_has_ranges(const struct meta_group *root)
+{
+    return group_range_count(root) > 0;
+}
+
+uint64_t *group_list_unlisted(const struct meta_group *root, uint32_t *out_count)
+{
+    uint64_t *groups = mem_alloc_array(group_range_count(root) + 1, sizeof *groups);
+    *out_count = 0;
+    for (uint32_t i = 0; i < group_range_count(root); i++) {
+        const struct range_group *range = root->ranges->of[i];
+        if ((!range->is_listed || atomic_load(&range->is_retired)) && !range->is_set_aside)
+            groups[(*out_count)++] = range->id;
+    }
+    return groups;
+}
+
+static enum err rename_replica(struct io *io, const struct range_group *range,
+                               const char *directory)
+{
+    bool has_replica = false;
+    TRY(meta_server_probe(io, directory, &has_replica));
+    if (!has_replica)
+        return OK;
+    AUTO_STRING place = replica_path_parent(directory);
+    AUTO_STRING aside = group_aside_path(place, ASIDE_SUPERSEDED, group_new_replica_id(io));
+    TRY(io_rename(io, place, aside));
+    log_warn("meta: set aside the replica of a key range that a recovery or restore has replaced; "
+             "delete it when it is no longer needed%s directory=%s",
+             range->label, aside);
+    return io_sync_parent(io, aside);
+}
+
+enum err group_set_range_aside(struct io *io, struct meta_group *root, uint64_t group)
+{
+    struct group_ranges *ranges = root->ranges;
+    struct range_group *range = group_ranges_find(ranges, group);
+    if (ranges->state != RANGES_RUNNING || !range->is_open)
+        return ERR_BUSY;
+    atomic_store(&range->is_retired, true);
+    range->is_set_aside = true;
+    fiber_group_enter(&ranges->adoptions); /* a stop of the root waits for these */
+    meta_group_fence(io, range->group);
+    group_shut_down(io, range->group);
+    for (uint32_t i = 0; i < ranges->drive_count; i++) {
+        AUTO_STRING directory = replica_path_of_range(ranges->drives[i].directory, group);
+        if (ranges->drives[i].usable)
+            (void)rename_replica(io, range, directory); /* or the next start comes here again */
+    }
+    fiber_group_leave(io, &ranges->adoptions);
+    return OK;
+}

@@ -1,0 +1,33 @@
+/* Key ranges and forced recoveries in the state machine (meta/range_recovery.h).
+ *
+ * A group that has lost its majority is replaced by a new one, whose id is higher. Where the
+ * directory and a link name different groups for one start, the higher id is therefore the newer.
+ * The commands have the fields of a split. */
+#pragma once
+#include "change.h"
+#include "entry.h"
+#include "state.h"
+
+/* --- in the root --- */
+
+/* Part of COMMAND_RECOVERED. The root may have lost a Split of its own whose child exists, so a
+ * recorded one that it has not applied gets another child (I106). */
+enum err range_recovery_renew_split(struct change *change);
+/* Group `parent` has reported that it ends at `at` and links to `child`. Adds what the directory
+ * has lost; no effect if the report is not newer. ERR_NOT_FOUND, ERR_LIMIT. */
+enum err apply_range_adopt(struct change *change, const struct command_split *command);
+/* Group `parent` must never serve again, and the recovery hold is on. The result is the id of its
+ * successor, which replaces that of an earlier attempt. ERR_NOT_FOUND. */
+enum err apply_range_retire(struct change *change, const struct command_split *command,
+                            struct result *result);
+/* The successor `child`, which ends at `at`, takes the place of `parent`. ERR_STALE: there has been
+ * another attempt, or the successor lacks a split. */
+enum err apply_range_replace(struct change *change, const struct command_split *command);
+
+/* --- in any group --- */
+
+/* If the group `parent` ends at `at` and links to a predecessor of `child`, link to `child`. */
+enum err apply_range_relink(struct change *change, const struct command_split *command);
+/* Up to `max` spans of refused block ids that begin after (after.volume, after.from), ascending. */
+enum err state_refused_list(struct lane *lane, struct state *state, struct lease_found after,
+                            uint32_t max, struct lease_found *out_spans, uint32_t *out_count);

@@ -2,6 +2,7 @@
 
 import gc
 import itertools
+import json
 import os
 import pathlib
 import random
@@ -53,10 +54,14 @@ def shared_gateway(folder):
     try:
         cluster.start()
         assert eventually(lambda: gateway.metrics()["shale_writes_state"] == 1, 60)
-        if os.environ.get("SHALE_E2E_RANGES") == "1":
-            assert gateway.admin("/ranges/settings?split_bytes=131072", "POST")[0] == 200
+        splits = os.environ.get("SHALE_E2E_RANGES") == "1"
+        if splits:
+            assert gateway.admin("/ranges/settings?split_bytes=32768", "POST")[0] == 200
         gateway.directories = [directory for host in cluster.hosts for directory in host.directories]
         yield gateway
+        if splits:
+            starts = [one["start"] for one in json.loads(gateway.admin("/ranges")[1])["ranges"][1:]]
+            assert any(start["key"] for start in starts), "no bucket was split"
         for host in reversed(cluster.hosts):
             host.stop()
     finally:
@@ -65,7 +70,8 @@ def shared_gateway(folder):
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
-    """With SHALE_E2E_ROLES=1, the gateway of a cluster in which every process has one role."""
+    """With SHALE_E2E_ROLES=1, the gateway of a cluster in which every process has one role. With
+    SHALE_E2E_RANGES=1 as well, its key ranges split at a size that the tests exceed."""
     folder = tmp_path_factory.mktemp("shared")
     if os.environ.get("SHALE_E2E_ROLES") == "1":
         yield from shared_gateway(folder)

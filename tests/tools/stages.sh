@@ -15,7 +15,7 @@ full_stages=(
     "mutants-sync     each sync removed from the source in turn; a test must catch each"
     "mutants-cluster  deliberate bugs in the cluster code; a test must catch each"
     "e2e-full         the end-to-end tests that are marked full"
-    "e2e-roles        the S3 tests with gateway, storaged and meta as separate processes"
+    "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
     "no-io-uring      the unit and end-to-end tests with io_uring blocked by seccomp"
     "fuzz             libFuzzer, 30 s per target"
@@ -23,6 +23,7 @@ full_stages=(
     "soak-node        2,000 simulator seeds of a host with one to eight drives"
     "soak-cluster     1,000 simulated clusters, checked against the documented fault tolerance"
     "soak-growth      1,000 simulated clusters that grow, shrink and change their profiles"
+    "soak-ranges      1,000 simulated clusters whose key ranges split, move and are recovered"
     "soak-events      100 simulated clusters with encrypted objects and event notifications"
 )
 
@@ -236,7 +237,8 @@ stage_e2e_roles() {
     names=("${names[@]/#/tests/e2e/test_}")
     venv
     build
-    SHALE_E2E_ROLES=1 build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${names[@]/%/.py}"
+    SHALE_E2E_ROLES=1 SHALE_E2E_RANGES=1 \
+        build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${names[@]/%/.py}"
 }
 
 # Debian does not package these programs, so they come from conda-forge.
@@ -282,6 +284,7 @@ stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
 stage_soak_node() { soak sim_node 2000 200000; }
 stage_soak_cluster() { soak sim_cluster 1000 300000 --promise all --faults 3; }
 stage_soak_growth() { soak sim_cluster 1000 400000 --growth --faults 3; }
+stage_soak_ranges() { soak sim_cluster 1000 600000 --splits --pack --promise all --faults 3; }
 stage_soak_events() { soak sim_cluster 100 500000 --events --encrypt --versions --faults 3; }
 
 full() { # [--list | STAGE...]

@@ -378,6 +378,9 @@ static enum err set_aside(struct io *io, struct recovery *recovery)
     TRY(lock_replicas(io, recovery));
     TRY(group_survey_load(io, options->directories, options->count, &recovery->survey));
     report_replicas(recovery);
+    if (has_ranges(io, options))
+        report(recovery, "only the root's replicas are affected; those of other key ranges are set "
+                         "aside automatically if a recovery or restore has replaced them");
     if (options->dry_run) {
         report(recovery, "dry run, nothing was changed: these replicas would be set aside");
         return OK;

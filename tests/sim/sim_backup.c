@@ -426,14 +426,11 @@ static void an_old_replica_is_fenced_after_a_restore(struct world *world)
 }
 
 /* The power fails ever later, until a restore completes; one more cut must not undo it. */
-static void an_interrupted_restore_can_be_repeated(struct world *world)
+static void restore_with_power_cuts(struct host *host, uint64_t step_events_max)
 {
-    struct host *host = &world->hosts[0];
-    enable_backups(world, 0);
-    CHECK(world, call_s3(host, "DELETE", "/bucket/large", 0, 0) == 204);
-    destroy_all_replicas(world);
+    struct world *world = host->world;
     struct task task = {0};
-    for (uint64_t events = 1; !task.done; events += 1 + sim_draw(world->sim, 40)) {
+    for (uint64_t events = 1; !task.done; events += 1 + sim_draw(world->sim, step_events_max)) {
         task = (struct task){.host = host, .run = restore};
         struct countdown countdown = {&task, sim_event_count(world->sim) + events};
         task_begin(&task);
@@ -443,6 +440,15 @@ static void an_interrupted_restore_can_be_repeated(struct world *world)
         cut_power(host);
         task.done = done;
     }
+}
+
+static void an_interrupted_restore_can_be_repeated(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    enable_backups(world, 0);
+    CHECK(world, call_s3(host, "DELETE", "/bucket/large", 0, 0) == 204);
+    destroy_all_replicas(world);
+    restore_with_power_cuts(host, 40);
     start(host);
     CHECK(world, has(host, "/bucket/large", 2, LARGE) && has(host, "/bucket/small", 1, SMALL));
     CHECK(world, put(host, "/bucket/new", 21, LARGE));
@@ -706,6 +712,21 @@ static void a_split_cluster_is_restored(struct world *world)
     wait_until(world, is_united, world);
 }
 
+static void an_interrupted_restore_of_ranges_can_be_repeated(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    split_at(first, "f");
+    split_at(first, "m");
+    enable_backups(world, 0);
+    destroy_all_replicas(world);
+    restore_with_power_cuts(first, 200);
+    start_all(world);
+    wait_until(world, is_united, world);
+    settle_ranges(first);
+    CHECK(world, count_ranges(first) == 3);
+    CHECK(world, has(first, "/bucket/large", 2, LARGE) && has(first, "/bucket/small", 1, SMALL));
+}
+
 struct reading {
     struct meta_snapshot *snapshot;
     struct meta_census census;
@@ -791,6 +812,7 @@ static void a_backup_fails_while_a_range_is_unavailable(struct world *world)
 
 static const struct story stories[] = {
     STORY(a_split_cluster_is_restored, 3, 1),
+    STORY(an_interrupted_restore_of_ranges_can_be_repeated, 3, 1),
     STORY(splits_during_a_snapshot_leave_each_key_in_one_section, 3, 1),
     STORY(a_backup_releases_what_the_ranges_hold, 3, 1),
     STORY(a_backup_fails_while_a_range_is_unavailable, 3, 1),

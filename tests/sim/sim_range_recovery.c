@@ -85,19 +85,24 @@ static void the_last_host_recovers_every_range(struct world *world)
     start_and_unite(world, 2, 3);
 }
 
-/* The survivor has missed a write, and that its lease was closed. */
+/* The survivor's replica has missed a write, and that its lease was closed. Its host stored a
+ * shard, so the block is in a volume that stays in use. */
 static void blocks_of_lost_writes_stay_until_the_loss_is_accepted(struct world *world)
 {
     struct host *first = &world->hosts[0];
     struct host *survivor = &world->hosts[2];
     split_at(first, "m");
-    stop(survivor);
+    sim_set_fault(survivor->machine,
+                  &(struct sim_fault){.prefix = "/d1/ranges", .latency_ns = 400 * SECOND_NS});
+    for (unsigned i = 0; i < 16; i++) /* a power cut may keep the log writes that are in flight */
+        CHECK(world, put(first, "/bucket/padding", 4, SMALL));
     CHECK(world, put(first, "/bucket/missed", 3, LARGE));
     stop(first);
     start(first);
     wait_until(world, is_ready, first);
-    pass_time(world, 10 * SECOND_NS);
+    pass_time(world, 5 * SECOND_NS);
     stop_all(world);
+    sim_clear_faults(survivor->machine);
     for (uint32_t i = 0; i < 2; i++)
         CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
     start_and_unite(world, 0, 3);

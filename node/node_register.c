@@ -224,9 +224,12 @@ static const char *why_unfenced(struct io *io, const struct node_register *reg)
         return "a single host has no register";
     const struct register_status *status = host_lease_status(reg->lease);
     if (!host_lease_is_held(io, reg->lease))
-        return "this host cannot reach the register";
+        return status->info.id != 0 ? "this host cannot reach the register"
+                                    : "this host knows of no register";
     if (status->info.id == 0 && status->wanted_count == 0)
-        return "the cluster has too few hosts for a register";
+        return "this layout has no register; that takes seven servers, or five storage hosts "
+               "besides the meta hosts (seven with three or more parity shards), and if there are "
+               "zones, an even spread over them";
     if (status->info.id == 0)
         return "the register is created once all hosts run this release and are online";
     if (!status->is_known_to_all)

@@ -1,7 +1,15 @@
 /* See acceptor_placement.h. */
 #include "acceptor_placement.h"
 
-enum { ACCEPTORS_MIN = 3, RANK_COUNT = 8 };
+enum { RANK_COUNT = 8 };
+
+uint32_t acceptor_layout_voter_hosts(const struct acceptor_layout *layout)
+{
+    uint32_t hosts = 0;
+    for (uint32_t i = 0; i < layout->count; i++)
+        hosts += layout->of[i].may_vote;
+    return hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1;
+}
 
 /* An acceptor is on one drive, so it is lost with that drive as it is with its host. */
 static uint32_t tolerated_failures(const struct acceptor_layout *layout)
@@ -12,8 +20,8 @@ static uint32_t tolerated_failures(const struct acceptor_layout *layout)
     uint32_t failures = hosts >= 5 ? 2 : 1;
     if (layout->parity_shards > failures)
         failures = layout->parity_shards;
-    if (layout->voter_count / 2 > failures)
-        failures = layout->voter_count / 2;
+    if (acceptor_layout_voter_hosts(layout) / 2 > failures)
+        failures = acceptor_layout_voter_hosts(layout) / 2;
     return failures < REGISTER_ACCEPTORS_MAX / 2 ? failures : REGISTER_ACCEPTORS_MAX / 2;
 }
 
@@ -24,7 +32,14 @@ static unsigned rank_of(const struct acceptor_candidate *candidate)
            (candidate->is_acceptor ? 0 : 1);
 }
 
-static struct acceptor_set take_storage_hosts(const struct acceptor_layout *layout, uint32_t count)
+static unsigned rank_by_role(const struct acceptor_candidate *candidate)
+{
+    return candidate->may_vote ? 1 : 0;
+}
+
+static struct acceptor_set
+take_storage_hosts(const struct acceptor_layout *layout, uint32_t count,
+                   unsigned (*ranking)(const struct acceptor_candidate *))
 {
     struct acceptor_set set = {0};
     uint8_t in_domain[UINT8_MAX + 1] = {0};
@@ -32,7 +47,7 @@ static struct acceptor_set take_storage_hosts(const struct acceptor_layout *layo
     for (unsigned rank = 0; rank < RANK_COUNT; rank++) {
         for (uint32_t i = 0; i < layout->count && set.count < count; i++) {
             const struct acceptor_candidate *candidate = &layout->of[i];
-            if (!candidate->stores_data || rank_of(candidate) != rank ||
+            if (!candidate->stores_data || ranking(candidate) != rank ||
                 in_domain[candidate->domain] == in_domain_max)
                 continue;
             in_domain[candidate->domain]++;
@@ -42,23 +57,24 @@ static struct acceptor_set take_storage_hosts(const struct acceptor_layout *layo
     return set;
 }
 
-static struct acceptor_set take_voters(const struct acceptor_layout *layout)
+/* Any host with the meta role counts as a voter, so that the result stands when votes move. */
+static bool can_survive_voters(const struct acceptor_layout *layout, uint32_t count)
 {
-    struct acceptor_set set = {0};
-    for (uint32_t i = 0; i < layout->count && set.count < REGISTER_ACCEPTORS_MAX; i++) {
-        if (layout->of[i].is_voter)
-            set.of[set.count++].host = layout->of[i].host;
-    }
-    return set.count >= ACCEPTORS_MIN ? set : (struct acceptor_set){0};
+    struct acceptor_set best = take_storage_hosts(layout, count, rank_by_role);
+    uint32_t majority = acceptor_layout_voter_hosts(layout) / 2 + 1;
+    uint32_t lost = 0;
+    for (uint32_t i = 0; i < layout->count && lost < majority; i++)
+        lost += layout->of[i].may_vote && acceptor_set_find_host(&best, layout->of[i].host) != NULL;
+    return 2 * lost < count;
 }
 
 struct acceptor_set acceptors_place(const struct acceptor_layout *layout)
 {
     uint32_t count_min = 2 * tolerated_failures(layout) + 1;
     for (uint32_t count = REGISTER_ACCEPTORS_MAX; count >= count_min; count -= 2) {
-        struct acceptor_set set = take_storage_hosts(layout, count);
-        if (set.count == count)
+        struct acceptor_set set = take_storage_hosts(layout, count, rank_of);
+        if (set.count == count && can_survive_voters(layout, count))
             return set;
     }
-    return take_voters(layout);
+    return (struct acceptor_set){0};
 }

@@ -28,7 +28,7 @@ struct acceptor_set {
 enum register_state {
     REGISTER_OPEN,    /* the incarnation may hold leases */
     REGISTER_SEALED,  /* it gets no more of them, and a recovery may replace it */
-    REGISTER_RETIRED, /* it continues without a register, because too few hosts remain */
+    REGISTER_RETIRED, /* it continues without a register, because its layout allows none */
 };
 
 struct register_value {

@@ -18,6 +18,7 @@ static_assert((int)REGISTER_MEMBERS_MAX == (int)CLUSTER_HOSTS_MAX);
 #define ONLINE_NS (3 * IO_NS_PER_S) /* after a host's request */
 #define RETRY_NS (10 * IO_NS_PER_S) /* after a host has failed to create an acceptor */
 #define REPLACE_NS (META_REPLACE_AFTER_S * IO_NS_PER_S)
+#define RETIRE_NS (60 * IO_NS_PER_S) /* for which the layout must have ruled out a register */
 
 struct tracked_host {
     uint64_t id;
@@ -36,6 +37,7 @@ struct acceptor_maintenance {
     struct host_removals removals;
     struct acceptor_layout layout;
     uint32_t wanted_count;
+    uint64_t first_unfit_ns, last_unfit_ns; /* of consecutive steps that wanted no register */
     bool has_vacated;
 };
 
@@ -165,7 +167,7 @@ static bool has_voter(const struct meta_voter_set *voters, uint64_t host, uint64
     return false;
 }
 
-/* False: the voters are changing or incomplete, so the layout may lack some of their hosts. */
+/* False: the voters are changing, or are fewer than the roles imply, which may not be known yet. */
 static bool describe_layout(struct io *io, struct acceptor_maintenance *m)
 {
     const struct storage *storage = m->with.storage;
@@ -175,26 +177,25 @@ static bool describe_layout(struct io *io, struct acceptor_maintenance *m)
     meta_group_voters(m->with.group, &voters);
     m->layout.count = m->host_count;
     m->layout.parity_shards = storage_policy(storage).profile.parity_shards;
-    m->layout.voter_count = voters.wanted;
     m->layout.tolerates_domain = storage_metadata_domain(storage) != DOMAIN_NONE;
     for (uint32_t i = 0; i < m->host_count; i++) {
         uint64_t host = m->hosts[i].id;
         uint8_t domains[2];
         storage_host_domains(storage, host, domains);
         bool is_acceptor = acceptor_set_find_host(current, host) != NULL;
+        bool stays = host_removals_find(&m->removals, host) == NULL;
+        uint32_t roles = storage_host_roles(storage, host);
         m->layout.of[i] = (struct acceptor_candidate){
             .host = host,
             .domain = domains[0],
-            .stores_data =
-                host_roles_include(storage_host_roles(storage, host), HOST_ROLE_STORAGE) &&
-                host_removals_find(&m->removals, host) == NULL,
+            .stores_data = stays && host_roles_include(roles, HOST_ROLE_STORAGE),
+            .may_vote = stays && host_roles_include(roles, HOST_ROLE_META),
             .is_voter = has_voter(&voters.current, host, storage_identity_of(storage)->node_id),
             .is_available = is_available(io, &m->hosts[i], is_acceptor),
             .is_acceptor = is_acceptor};
         voter_hosts += m->layout.of[i].is_voter;
     }
-    return voters.former.count == 0 &&
-           voter_hosts >= (meta_group_eligible_hosts(m->with.group) >= 3 ? voters.wanted : 1);
+    return voters.former.count == 0 && voter_hosts >= acceptor_layout_voter_hosts(&m->layout);
 }
 
 /* The hosts of `set` that could be given a new acceptor. */
@@ -302,13 +303,24 @@ static enum err complete_change(struct io *io, struct root_lease *lease)
     return OK;
 }
 
+/* The layout can be wrong for a while: a host that replaces another joins before its roles and its
+ * zone are known. A removal is deliberate, and waits for the register. */
+static bool is_retirement_due(struct io *io, struct acceptor_maintenance *m)
+{
+    uint64_t now_ns = io_now_ns(io);
+    if (m->last_unfit_ns == 0 || now_ns > m->last_unfit_ns + RETIRE_NS / 2) /* another has led */
+        m->first_unfit_ns = now_ns;
+    m->last_unfit_ns = now_ns;
+    return m->removals.count > 0 || now_ns >= m->first_unfit_ns + RETIRE_NS;
+}
+
 static enum err retire(struct io *io, struct root_lease *lease)
 {
     struct register_value next = register_value_next(&lease->current.value, draw(io));
     next.state = REGISTER_RETIRED;
     TRY(proposer_change(io, lease->proposer, &lease->current.value, &next));
-    log_warn(
-        "register: too few hosts remain for a register; recoveries are fenced only on contact");
+    log_warn("register: retired the register, because this layout would lose it together with the "
+             "voters; recoveries are fenced only on contact");
     return ERR_WOULD_BLOCK; /* the next renewal drops the record */
 }
 
@@ -354,12 +366,16 @@ static enum err maintain(struct io *io, struct acceptor_maintenance *m)
     }
     bool knows_voters = describe_layout(io, m);
     struct acceptor_set wanted = acceptors_place(&m->layout);
+    if (wanted.count > 0)
+        m->last_unfit_ns = 0;
     if (!knows_voters && wanted.count < current->count)
         return ERR_BUSY;
     m->wanted_count = wanted.count;
     if (lease->current.id == 0)
         return knows_voters ? create(io, m, &wanted) : OK;
-    return wanted.count == 0 ? retire(io, lease) : move_acceptors(io, m, wanted);
+    if (wanted.count > 0)
+        return move_acceptors(io, m, wanted);
+    return is_retirement_due(io, m) ? retire(io, lease) : ERR_BUSY;
 }
 
 enum err acceptor_maintenance_step(struct io *io, struct acceptor_maintenance *m)

@@ -1,6 +1,6 @@
 /* The coordinator's care for the register: it creates one at feature level 10, keeps its acceptors
  * where acceptor_placement.h wants them, replaces lost ones, and retires the register when the
- * cluster becomes too small. It runs on the fiber of the root lease, after each renewal. */
+ * layout no longer allows one. It runs on the fiber of the root lease, after each renewal. */
 #pragma once
 #include "acceptor_service.h"
 #include "root_lease.h"

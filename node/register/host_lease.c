@@ -27,6 +27,7 @@ struct host_lease {
     struct io *home;
     struct host_lease_options with;
     _Atomic uint64_t end_ns; /* on the boot clock */
+    _Atomic bool is_waived;  /* the cluster has no register, so requests need no lease */
     _Atomic bool is_stopping;
     struct register_status status;
 
@@ -70,14 +71,19 @@ static void extend(struct host_lease *lease, uint64_t end_ns)
         atomic_store(&lease->end_ns, end_ns);
 }
 
+static bool may_serve(struct io *io, const struct host_lease *lease)
+{
+    return atomic_load(&lease->is_waived) || host_lease_is_held(io, lease);
+}
+
 static enum err await_lease(struct io *io, void *context)
 {
     const struct host_lease *lease = context;
-    if (host_lease_is_held(io, lease) || (io == lease->home && io_self(io) == lease->fiber))
+    if (may_serve(io, lease) || (io == lease->home && io_self(io) == lease->fiber))
         return OK;
     uint64_t begun_ns = io_now_ns(io);
     uint64_t until_ns = io_deadline(io) != 0 ? io_deadline(io) : begun_ns + IO_DEFAULT_TIMEOUT_NS;
-    while (!host_lease_is_held(io, lease)) {
+    while (!may_serve(io, lease)) {
         if (atomic_load(lease->with.is_superseded))
             return FAIL(ERR_FENCED, "superseded incarnation");
         if (io_now_ns(io) >= until_ns ||
@@ -117,6 +123,16 @@ static bool is_newer(const struct register_info *info, const struct register_inf
                : info->value.sequence > own->value.sequence || (info->id != 0 && own->id == 0);
 }
 
+/* The waiver ends before the drives name a register, and so before this host counts as informed.
+ * An outdated response cannot bring it back, because the file only moves forward. */
+static void update_waiver(struct host_lease *lease)
+{
+    if (lease->status.info.id != 0 || lease->with.file->info.id != 0)
+        atomic_store(&lease->is_waived, false);
+    else if (lease->status.obstacle == LEASE_OBSTACLE_NONE)
+        atomic_store(&lease->is_waived, true);
+}
+
 /* A value of another incarnation is never stored: the next recovery would replace that one. */
 static void remember(struct io *io, struct host_lease *lease, bool was_reset)
 {
@@ -128,6 +144,7 @@ static void remember(struct io *io, struct host_lease *lease, bool was_reset)
         file->is_reset = false;
         lease->rewrite_ns = io_now_ns(io);
     }
+    update_waiver(lease);
     if (lease->storage == NULL || lease->rewrite_ns == 0 || io_now_ns(io) < lease->rewrite_ns)
         return;
     lease->rewrite_ns = 0;
@@ -202,7 +219,7 @@ static bool renew_and_maintain(struct io *io, struct host_lease *lease)
         if (lease->status.obstacle != LEASE_OBSTACLE_NONE)
             return false;
         extend(lease, end_ns);
-        signal_wake_all(io, &lease->progressed);
+        publish(io, lease);
         err = maintain(io, lease);
     }
     return err == OK;
@@ -316,6 +333,7 @@ static bool follow_older_release(struct io *io, struct host_lease *lease)
         return false;
     extend(lease, end_ns);
     lease->status.obstacle = LEASE_OBSTACLE_NONE;
+    update_waiver(lease);
     return true;
 }
 

@@ -2,7 +2,8 @@
  *
  * The leader of the root group renews it at the register (root_lease.h). Every other host asks that
  * leader for the remainder of its lease, and counts from when it asked (rule 11). The response also
- * describes the register, which the host then stores on its drives. Functions are called on
+ * describes the register, which the host then stores on its drives. Once a response has said that
+ * there is no register, requests need no lease until one says otherwise. Functions are called on
  * reactor 0. */
 #pragma once
 #include "acceptor_service.h"

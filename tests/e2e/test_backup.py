@@ -283,10 +283,9 @@ def test_a_lost_seal_key_is_reported_and_comes_back_with_a_restore(new_server, t
 def test_a_recovery_is_accepted_only_by_force_while_a_host_is_offline(new_cluster):
     cluster = new_cluster(3, 1).start()
     host = cluster.hosts[0]
-    assert eventually(lambda: host.metrics()["shale_feature_level"] >= 10, 60)
+    assert eventually(lambda: host.metrics()["shale_feature_level"] >= 7, 60)
     cluster.kill9()
     shale("meta", "recover", "--accept-loss", *host.directories)
-    shale("meta", "reset-register", *host.directories)
     host.start()
     assert "a host is offline" in admin(host, "recovery", "accept", status=1)
     assert "hold:" in admin(host, "recovery", status=1)

@@ -38,17 +38,6 @@ def recover(host, *flags):
     return out.decode()
 
 
-def reset_register(host):
-    status, out, errors = shale("meta", "reset-register", *host.directories)
-    assert status == 0, (out, errors)
-    return out.decode()
-
-
-def wait_until_fenced(cluster):
-    assert eventually(lambda: all(host.metrics().get("shale_recovery_fenced") for host in cluster.hosts), 60)
-    return cluster
-
-
 def admin(host, *words):
     status, out, _ = shale("admin", "--address", f"{host.address}:{host.admin_port}", *words)
     return status, out.decode()
@@ -68,7 +57,7 @@ def shards_reclaimed(cluster):
 
 @pytest.mark.full
 def test_an_old_majority_is_fenced_and_its_writes_are_kept_until_the_loss_is_accepted(new_cluster, noise):
-    cluster = wait_until_fenced(new_cluster(3, 1).start())
+    cluster = new_cluster(3, 1).start()
     first, second, third = cluster.hosts
     first.client().create_bucket(Bucket=BUCKET)
     first.client().put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
@@ -78,7 +67,6 @@ def test_an_old_majority_is_fenced_and_its_writes_are_kept_until_the_loss_is_acc
     issued = {put(first, "missed", noise[:200_000])["VersionId"]}
     cluster.kill9()
 
-    assert "fenced only when they meet this one" in reset_register(third)
     files = sorted(third.directories[0].iterdir())
     for flags, expected in (([], 1), (["--dry-run"], 1), (["--accept-loss", "--dry-run"], 0)):
         status, out, _ = shale("meta", "recover", *flags, *third.directories)
@@ -155,7 +143,7 @@ def test_the_first_of_two_hosts_returns_after_the_second_was_recovered(new_clust
 
 @pytest.mark.full
 def test_independent_recoveries_refuse_each_other_until_one_is_set_aside(new_cluster, tmp_path):
-    cluster = wait_until_fenced(new_cluster(3, 1).start())
+    cluster = new_cluster(3, 1).start()
     _, loser, winner = cluster.hosts
     loser.client().create_bucket(Bucket=BUCKET)
     assert get(winner, "object") is None
@@ -163,7 +151,6 @@ def test_independent_recoveries_refuse_each_other_until_one_is_set_aside(new_clu
     cluster.kill9()
     for host, body in ((loser, b"loser"), (winner, b"winner")):
         recover(host, "--accept-loss")
-        reset_register(host)
         host.start()
         put(host, "object", body)
     for host, body in ((loser, b"loser"), (winner, b"winner")):

@@ -7,8 +7,9 @@ import time
 import pytest
 from server import NotStarted
 from test_fsck import shale
-from test_recovery import BUCKET, admin, get, put, recover, reset_register, serves, wait_until_fenced
-from test_rolling_upgrade import release, start_previous, switch
+from test_recovery import BUCKET, admin, get, put, recover, serves
+from test_replica_cap import FLAGS, address_of, wait_for_voters
+from test_rolling_upgrade import release, switch
 from wire import eventually
 
 pytestmark = pytest.mark.full
@@ -16,6 +17,11 @@ pytestmark = pytest.mark.full
 
 def fencing(host):
     return json.loads(host.admin("/cluster")[1])["fencing"]
+
+
+def wait_until_fenced(cluster):
+    assert eventually(lambda: all(host.metrics().get("shale_recovery_fenced") for host in cluster.hosts), 60)
+    return cluster
 
 
 def tries_to_start(host):
@@ -28,11 +34,12 @@ def tries_to_start(host):
 
 
 def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluster):
-    cluster = wait_until_fenced(new_cluster(3, 1).start())
-    bystander, *rivals = cluster.hosts
+    cluster = wait_until_fenced(new_cluster(7, 1, FLAGS).start())
+    (bystander, *rivals), _ = wait_for_voters(cluster.hosts, 5)
+    rivals = rivals[:2]
     status, text = admin(bystander, "recovery")
-    assert status == 0 and "a recovery needs 2 of its 3 acceptors, which can be lost together" in text, text
-    assert [acceptor["online"] for acceptor in fencing(bystander)["acceptors"]] == [True] * 3
+    assert status == 0 and "a recovery needs 4 of its 7 acceptors\n" in text, text
+    assert [acceptor["online"] for acceptor in fencing(bystander)["acceptors"]] == [True] * 7
     bystander.client().create_bucket(Bucket=BUCKET)
     put(bystander, "before", b"before")
     assert [get(host, "before") for host in rivals] == [b"before"] * 2
@@ -40,10 +47,11 @@ def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluste
 
     for host in rivals:
         said = recover(host, "--accept-loss")
-        assert "needs 2 of the 3 acceptors" in said and "fenced only when they meet" not in said
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        has_joined, *started = pool.map(tries_to_start, cluster.hosts)
-    assert has_joined and sorted(started) == [False, True]
+        assert "needs 4 of the 7 acceptors" in said and "fenced only when they meet" not in said
+    with concurrent.futures.ThreadPoolExecutor(7) as pool:
+        outcomes = dict(zip(cluster.hosts, pool.map(tries_to_start, cluster.hosts), strict=True))
+    started = [outcomes.pop(host) for host in rivals]
+    assert all(outcomes.values()) and sorted(started) == [False, True]
     winner, loser = rivals if started[0] else reversed(rivals)
     assert "another recovery has taken over" in loser.log() and "shale meta set-aside" in loser.log()
     put(winner, "after", b"after")
@@ -57,8 +65,8 @@ def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluste
 
 
 def test_a_recovery_without_the_acceptors_says_so_and_continues_after_a_reset(new_cluster):
-    cluster = wait_until_fenced(new_cluster(3, 1).start())
-    survivor = cluster.hosts[2]
+    cluster = wait_until_fenced(new_cluster(7, 1, FLAGS).start())
+    survivor = wait_for_voters(cluster.hosts, 5)[0][-1]
     survivor.client().create_bucket(Bucket=BUCKET)
     cluster.kill9()
     recover(survivor, "--accept-loss")
@@ -71,32 +79,48 @@ def test_a_recovery_without_the_acceptors_says_so_and_continues_after_a_reset(ne
         survivor.process.terminate()
     assert not started.result()
 
-    reset_register(survivor)
+    status, out, errors = shale("meta", "reset-register", *survivor.directories)
+    assert status == 0 and b"fenced only when they meet this one" in out, (out, errors)
     survivor.start()
     put(survivor, "after", b"after")
     assert not fencing(survivor)["fenced"] and "fencing: only on contact" in admin(survivor, "recovery")[1]
-    for number in (0, 1):
-        cluster.empty(number)
-    cluster.start(order=[0, 1])
+    cluster.start([number for number, host in enumerate(cluster.hosts) if host is not survivor])
     wait_until_fenced(cluster)
 
 
-def test_the_register_is_retired_when_two_hosts_remain(new_cluster):
-    cluster = wait_until_fenced(new_cluster(3, 1).start())
-    first, second, third = cluster.hosts
-    first.client().create_bucket(Bucket=BUCKET)
-    put(first, "object", b"kept")
-    leaving = third.flags[third.flags.index("--cluster-address") + 1]
-    status, text = admin(first, "hosts", "remove", leaving, "--allow-lower-parity", "--wait")
+def test_the_register_is_retired_when_six_servers_remain(new_cluster):
+    cluster = wait_until_fenced(new_cluster(7, 1, FLAGS).start())
+    *staying, leaving = cluster.hosts
+    staying[0].client().create_bucket(Bucket=BUCKET)
+    put(staying[0], "object", b"kept")
+    status, text = admin(staying[0], "hosts", "remove", address_of(leaving), "--allow-lower-parity", "--wait")
     assert status == 0, text
-    for host in (first, second):
+    for host in staying:
         assert eventually(lambda host=host: not fencing(host)["acceptors"])
-        assert "too few hosts" in fencing(host)["reason"] and get(host, "object") == b"kept"
+        assert "seven servers" in fencing(host)["reason"] and get(host, "object") == b"kept"
+
+    survivor = wait_for_voters(staying, 5)[0][0]
+    cluster.kill9()
+    assert "register" not in recover(survivor, "--accept-loss").replace(str(survivor.directories[0]), "")
+    assert get(survivor.start(), "object") == b"kept"
+
+
+def test_storage_hosts_fence_the_recovery_of_one_meta_host(new_role_cluster):
+    cluster = wait_until_fenced(new_role_cluster("mmmsssss").start())
+    survivor, *lost = cluster.having("meta")
+    assert len(fencing(survivor)["acceptors"]) == 5 and fencing(survivor)["survives_voters"]
+    for host in survivor, *lost:
+        host.kill9()
+    assert "needs 3 of the 5 acceptors" in recover(survivor, "--accept-loss")
+    assert "this recovery has taken over" in survivor.start().log()
 
 
 def test_the_register_waits_for_the_last_host_of_an_upgrade(new_cluster):
-    cluster = start_previous(new_cluster, release(9))
-    *upgraded, last = cluster.hosts
+    cluster = new_cluster(7, 1, FLAGS)
+    previous = release(9)
+    for host in cluster.hosts:
+        host.wrapper = previous
+    *upgraded, last = cluster.start().hosts
     last.client().create_bucket(Bucket=BUCKET)
     for host in upgraded:
         switch(host, [])

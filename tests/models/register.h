@@ -7,7 +7,7 @@
  * {value id, incarnation, sealed, acceptors, joining acceptors}. Each change draws a new value id.
  * A quorum of a value is a majority of its acceptors and, if it has any, of its joining acceptors.
  * The first value is stored on its acceptors, under the lowest ballot, before anything relies on
- * it. test_register_layouts.c says which hosts are acceptors.
+ * it. test_register_layouts.c says which clusters have a register, and which hosts are acceptors.
  *
  * Acceptors
  *  1. An acceptor stores (promised ballot, accepted ballot, value), and syncs before it responds.

@@ -10,13 +10,14 @@
  *  2. n >= 2f + 1.
  *  3. If the cluster tolerates the loss of a zone, or else of a rack, none has more than
  *     (n - 1) / 2 acceptors.
- *  4. If there is no such n, the acceptors are on the hosts of the root's voters,
- *  5. unless those are on one host. Then the cluster has no register.
+ *  4. The acceptors must keep their majority after the loss of a bare majority of the voters, or
+ *     the operator would have to override the register in the very case that it is for. Votes move,
+ *     so this must hold for the n hosts of which fewest have the meta role, even if those all vote.
+ *  5. If there is no such n, the cluster has no register.
  *
- * A recovery is fenced only if a majority of the acceptors survives. Unless rule 3 interferes, they
- * survive the loss of a bare majority of the voters from seven servers on. They survive the loss of
- * all voters from nine servers on, and with separate roles unless rule 4 or 5 applies. On up to six
- * servers, no set of hosts both keeps the tolerance and survives every such loss. */
+ * Unless rule 3 interferes, there is a register from seven servers on, and with separate roles if
+ * rule 2 allows. From nine servers on, and with separate roles, it survives the loss of all voters.
+ * On up to six servers, no set of hosts both keeps the tolerance and satisfies rule 4. */
 #include "model.h"
 
 #include <inttypes.h>
@@ -30,12 +31,13 @@ enum { ZONES_MAX = 5, ACCEPTORS_MAX = 7, SERVERS_MAX = 14 };
 
 enum bug {
     BUG_NONE,
-    BUG_ANY_STORAGE_HOSTS, /* up to seven, hosts without a voter first, and no other rule */
-    BUG_VOTERS_FIRST,      /* 1 */
-    BUG_TOO_FEW,           /* 2 */
-    BUG_ZONES_IGNORED,     /* 3 */
-    BUG_NEVER_ON_VOTERS,   /* 4 */
-    BUG_BOTH_OF_TWO_HOSTS, /* 5 */
+    BUG_ANY_STORAGE_HOSTS,    /* up to seven, hosts without a voter first, and no other rule */
+    BUG_VOTERS_FIRST,         /* 1 */
+    BUG_TOO_FEW,              /* 2 */
+    BUG_ZONES_IGNORED,        /* 3 */
+    BUG_LOST_WITH_VOTERS,     /* 4 */
+    BUG_FOLLOWS_THE_VOTES,    /* 4 */
+    BUG_FALLS_BACK_TO_VOTERS, /* 5 */
     BUG_COUNT,
 };
 
@@ -97,29 +99,38 @@ static uint64_t take_hosts(const struct layout *layout, uint64_t taken, uint64_t
     return taken;
 }
 
-static uint64_t take_storage_hosts(const struct layout *layout, unsigned count,
-                                   unsigned per_zone_max, enum bug bug)
+static uint64_t take_storage_hosts(const struct layout *layout, uint64_t first, unsigned count,
+                                   unsigned per_zone_max)
 {
-    uint64_t first = bug == BUG_VOTERS_FIRST ? layout->voters : ~layout->voters;
     uint64_t taken = take_hosts(layout, 0, layout->storage & first, count, per_zone_max);
     return take_hosts(layout, taken, layout->storage & ~first, count, per_zone_max);
 }
 
+/* A majority of the acceptors survives the loss of as many of `exposed` as a bare majority of the
+ * voters has. */
+static bool survives(const struct layout *layout, uint64_t acceptors, uint64_t exposed)
+{
+    unsigned majority = set_size(layout->voters) / 2 + 1;
+    unsigned shared = set_size(acceptors & exposed);
+    return 2 * (shared < majority ? shared : majority) < set_size(acceptors);
+}
+
 static uint64_t place_acceptors(const struct layout *layout, enum bug bug)
 {
-    uint64_t any = take_storage_hosts(layout, ACCEPTORS_MAX, ACCEPTORS_MAX, bug);
+    uint64_t first = bug == BUG_VOTERS_FIRST ? layout->voters : ~layout->voters;
+    uint64_t exposed = bug == BUG_FOLLOWS_THE_VOTES ? layout->voters : layout->meta;
     if (bug == BUG_ANY_STORAGE_HOSTS)
-        return any;
+        return take_storage_hosts(layout, first, ACCEPTORS_MAX, ACCEPTORS_MAX);
     bool is_spread = tolerates_zone(layout) && bug != BUG_ZONES_IGNORED;
     for (unsigned count = ACCEPTORS_MAX; count >= 3; count -= 2) {
-        uint64_t taken = take_storage_hosts(layout, count, is_spread ? count / 2 : count, bug);
-        if (set_size(taken) == count &&
-            (count > 2 * layout->storage_tolerance || bug == BUG_TOO_FEW))
-            return taken;
+        unsigned per_zone_max = is_spread ? count / 2 : count;
+        uint64_t best = take_storage_hosts(layout, ~exposed, count, per_zone_max);
+        if (set_size(best) == count &&
+            (count > 2 * layout->storage_tolerance || bug == BUG_TOO_FEW) &&
+            (survives(layout, best, exposed) || bug == BUG_LOST_WITH_VOTERS))
+            return take_storage_hosts(layout, first, count, per_zone_max);
     }
-    if (set_size(layout->voters) > 1)
-        return bug == BUG_NEVER_ON_VOTERS ? any : layout->voters;
-    return bug == BUG_BOTH_OF_TWO_HOSTS ? layout->meta : 0;
+    return bug == BUG_FALLS_BACK_TO_VOTERS && set_size(layout->voters) > 1 ? layout->voters : 0;
 }
 
 /* --- the properties --- */
@@ -138,9 +149,7 @@ static bool keeps_tolerance(const struct layout *layout, uint64_t acceptors)
 /* A majority of the acceptors survives the loss of any bare majority of the voters. */
 static bool fences_recovery(const struct layout *layout, uint64_t acceptors)
 {
-    unsigned majority = set_size(layout->voters) / 2 + 1;
-    unsigned shared = set_size(acceptors & layout->voters);
-    return 2 * (shared < majority ? shared : majority) < set_size(acceptors);
+    return survives(layout, acceptors, layout->voters);
 }
 
 /* What the opening comment claims. */
@@ -148,12 +157,14 @@ static bool is_useful(const struct layout *layout, uint64_t acceptors)
 {
     unsigned hosts = set_size(layout->storage);
     bool is_separate = (layout->meta & layout->storage) == 0;
+    if (acceptors != 0 && !fences_recovery(layout, acceptors))
+        return false;
     if (tolerates_zone(layout))
         return true;
     if ((hosts >= 7 && set_size(layout->storage & ~layout->voters) >= 4) ||
         (is_separate && hosts >= 3 && hosts > 2 * layout->storage_tolerance))
         return set_has_majority(~layout->voters, acceptors);
-    return hosts < 7 || fences_recovery(layout, acceptors);
+    return hosts < 7 || acceptors != 0;
 }
 
 /* --- the enumeration --- */
@@ -163,13 +174,18 @@ struct search {
     unsigned layout_count;
     bool has_failed;
     struct layout failed;
+    /* By whether the zone is tolerated: bit 1 if some choice of voters has a register, and bit 0 if
+     * some has none. */
+    unsigned outcomes[2];
 };
 
 static void check_layout(struct search *search, const struct layout *layout)
 {
     uint64_t acceptors = place_acceptors(layout, search->bug);
     search->layout_count++;
-    if (keeps_tolerance(layout, acceptors) && is_useful(layout, acceptors))
+    unsigned *outcomes = &search->outcomes[tolerates_zone(layout)];
+    *outcomes |= acceptors != 0 ? 2 : 1;
+    if (keeps_tolerance(layout, acceptors) && is_useful(layout, acceptors) && *outcomes != 3)
         return;
     search->has_failed = true;
     search->failed = *layout;
@@ -192,6 +208,12 @@ static void place_voters(struct search *search, struct layout *layout, uint64_t 
     place_voters(search, layout, candidates & ~host, missing - 1);
     layout->voters &= ~host;
     place_voters(search, layout, candidates & ~alike, missing);
+}
+
+static void check_voters(struct search *search, struct layout *layout)
+{
+    search->outcomes[0] = search->outcomes[1] = 0;
+    place_voters(search, layout, layout->meta, 2 * tolerance_of(set_size(layout->meta)) + 1);
 }
 
 static uint64_t next_hosts(unsigned *host_count, unsigned count)
@@ -221,14 +243,13 @@ static struct layout layout_of(const struct zone *zones, unsigned zone_count)
 static void check_zones(struct search *search, const struct zone *zones, unsigned zone_count)
 {
     struct layout layout = layout_of(zones, zone_count);
-    unsigned voter_count = 2 * tolerance_of(set_size(layout.meta)) + 1;
     if (layout.storage == 0)
         return;
-    place_voters(search, &layout, layout.meta, voter_count);
+    check_voters(search, &layout);
     /* With 1+2 or 2+2, the data of three or four hosts tolerates more than is promised. */
     if (set_size(layout.storage) >= 3 && layout.storage_tolerance < 2) {
         layout.storage_tolerance = 2;
-        place_voters(search, &layout, layout.meta, voter_count);
+        check_voters(search, &layout);
     }
 }
 

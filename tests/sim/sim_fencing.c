@@ -43,7 +43,7 @@ static struct host *split_off_third(struct world *world)
     struct host *third = &world->hosts[2];
     cut_power(third);
     isolate(third, true);
-    CHECK(world, on(third, recover_unfenced, NULL) == OK);
+    CHECK(world, on(third, recover, NULL) == OK);
     start(third);
     CHECK(world, put(third, "/bucket/small", 10, SMALL));
     CHECK(world, put(&world->hosts[0], "/bucket/stray", 11, SMALL));
@@ -85,7 +85,7 @@ static void shards_are_held_until_the_loss_is_accepted(struct world *world)
     CHECK(world, put(&world->hosts[0], "/bucket/lost", 20, LARGE));
     cut_power(&world->hosts[0]);
     cut_power(&world->hosts[1]);
-    CHECK(world, on(third, recover_unfenced, NULL) == OK);
+    CHECK(world, on(third, recover, NULL) == OK);
     start(third);
     wait_until(world, is_ready, third);
     CHECK(world, on(third, find_record, &record) == OK && record.holds);
@@ -120,7 +120,7 @@ static void independent_recoveries_refuse_each_other(struct world *world)
     for (uint32_t i = 0; i < 3; i++)
         cut_power(&world->hosts[i]);
     for (uint32_t i = 1; i < 3; i++) {
-        CHECK(world, on(&world->hosts[i], recover_unfenced, NULL) == OK);
+        CHECK(world, on(&world->hosts[i], recover, NULL) == OK);
         start(&world->hosts[i]);
         CHECK(world, put(&world->hosts[i], "/bucket/small", 10 + i, SMALL));
     }
@@ -260,7 +260,6 @@ static void a_superseded_replica_can_be_recovered_in_turn(struct world *world)
     CHECK(world, on(third, find_record, &record) == OK && record.set_aside_count == 2);
     bool is_first =
         record.set_aside[0].host == storage_identity_of(node_storage(first->node))->node_id;
-    pass_time(world, 5 * SECOND_NS); /* the hosts learn of the new register */
     cut_power(first);
     CHECK(world, on(first, restore_superseded, &record.set_aside[is_first ? 0 : 1].replica) == OK);
     CHECK(world, on(first, recover, NULL) == OK);

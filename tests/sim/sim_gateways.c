@@ -338,7 +338,7 @@ static void a_gateway_follows_a_recovery(struct world *world)
     struct host *third = &world->hosts[2];
     for (uint32_t i = 0; i < world->host_count; i++)
         cut_power(&world->hosts[i]);
-    CHECK(world, on(third, recover_unfenced, NULL) == OK);
+    CHECK(world, on(third, recover, NULL) == OK);
     start(third);
     CHECK(world, put(third, "/bucket/small", 10, SMALL));
     CHECK(world, has(gateway, "/bucket/small", 10, SMALL) && gateway->restarts > 0);

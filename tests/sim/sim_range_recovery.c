@@ -64,7 +64,7 @@ static void the_last_host_recovers_every_range(struct world *world)
                      ERR_EXISTS);
     pass_time(world, SECOND_NS);
     stop_all(world);
-    CHECK(world, on(last, recover_unfenced, NULL) == OK);
+    CHECK(world, on(last, recover, NULL) == OK);
     start(last);
     CHECK(world, call_s3(last, "HEAD", "/bucket/large", 0, 0) == 200);
     CHECK(world, call_s3_once(last, "GET", "/bucket/small", 1, SMALL) == 503);
@@ -124,7 +124,7 @@ static void a_retired_group_never_serves_again(struct world *world)
     struct host *last = &world->hosts[2];
     split_at(last, "m");
     stop_all(world);
-    CHECK(world, on(last, recover_unfenced, NULL) == OK);
+    CHECK(world, on(last, recover, NULL) == OK);
     start(last);
     struct attempt attempt = {.group = group_of_key(last, "m")};
     struct task task = {.host = last, .run = recover_range, .argument = &attempt};

@@ -112,6 +112,31 @@ static void await_register(struct host *host, uint32_t acceptor_count)
     }
 }
 
+static enum err fetch_register_id(struct io *io, struct host *host, void *argument)
+{
+    AUTO_VALUE(bytes) row = {.max = META_SETTING_BYTES_MAX};
+    TRY(meta_setting_find(io, node_meta_client(host->node), SETTING_REGISTER, 0, &row));
+    CHECK(host->world, bytes_slice(&row).bytes > sizeof(uint64_t));
+    memcpy(argument, bytes_slice(&row).data + 1, sizeof(uint64_t)); /* after the version */
+    return OK;
+}
+
+/* Each register that is created has another id. */
+static uint64_t register_id(struct host *host)
+{
+    uint64_t id = 0;
+    wait_until(host->world, is_ready, host);
+    CHECK(host->world, on(host, fetch_register_id, &id) == OK && id != 0);
+    return id;
+}
+
+/* Waits for the register, and returns the host of one voter. */
+static uint32_t draw_voter(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    return draw_hosts(world, voter_hosts(world), 1);
+}
+
 static bool acknowledges(struct host *host, const char *target, uint64_t seed)
 {
     return host->node != NULL && call_s3_once(host, "PUT", target, seed, SMALL) == 200;
@@ -199,31 +224,34 @@ static void a_partitioned_majority_stops_before_its_successor_serves(struct worl
 /* The old majority still reaches every acceptor, but never meets the recovered host. */
 static void a_seal_stops_a_majority_that_reaches_the_acceptors(struct world *world)
 {
-    await_register(&world->hosts[0], 3);
-    struct host *successor = &world->hosts[2];
+    uint32_t recovered = draw_voter(world);
+    uint32_t others = all_hosts(world) & ~recovered;
+    struct host *successor = first_of(world, recovered);
+    struct host *other = first_of(world, others);
     cut_power(successor);
     CHECK(world, on(successor, recover, NULL) == OK);
-    CHECK(world, put(&world->hosts[0], "/bucket/stray", 11, SMALL));
+    CHECK(world, put(other, "/bucket/stray", 11, SMALL));
     start(successor);
     pass_time(world, 4 * SECOND_NS);
     cut_power(successor); /* it has sealed the register */
     pass_time(world, 13 * SECOND_NS);
-    for (uint32_t i = 0; i < 2; i++) { /* neither the leader nor the follower has a lease */
+    for (uint32_t rest = others; rest != 0; rest &= rest - 1) { /* none has a lease */
         struct report report;
-        CHECK(world, on(&world->hosts[i], fetch_report, &report) == OK);
+        CHECK(world, on(first_of(world, rest), fetch_report, &report) == OK);
         CHECK(world, !report.fencing.is_fenced);
-        CHECK(world, !acknowledges(&world->hosts[i], "/bucket/late", 12));
     }
-    for_each(world, bit(0) | bit(1), cut_power); /* the seal is durable */
-    for_each(world, bit(0) | bit(1), start);
+    CHECK(world, !acknowledges(other, "/bucket/late", 12));
+    for_each(world, others, cut_power); /* the seal is durable */
+    for_each(world, others, start);
     pass_time(world, 30 * SECOND_NS);
-    CHECK(world, !has_started(&world->hosts[0]) && !has_started(&world->hosts[1]));
+    for (uint32_t rest = others; rest != 0; rest &= rest - 1)
+        CHECK(world, !has_started(first_of(world, rest)));
 
     start(successor); /* any recovery can complete it */
     wait_until(world, is_united, world);
-    CHECK(world, put(&world->hosts[0], "/bucket/new", 10, SMALL));
-    CHECK(world, lacks(&world->hosts[1], "/bucket/stray"));
-    await_register(successor, 3);
+    CHECK(world, put(other, "/bucket/new", 10, SMALL));
+    CHECK(world, lacks(other, "/bucket/stray"));
+    await_register(successor, 7);
 }
 
 static bool one_has_ended(void *context)
@@ -275,25 +303,26 @@ static void one_of_two_concurrent_recoveries_wins(struct world *world)
 
 static void a_recovery_without_the_acceptors_waits_for_a_reset(struct world *world)
 {
-    struct host *third = &world->hosts[2];
-    await_register(third, 3);
-    cut_power(third);
-    isolate(third, true);
-    CHECK(world, on(third, recover, NULL) == OK);
-    start(third);
+    uint32_t recovered = draw_voter(world);
+    struct host *successor = first_of(world, recovered);
+    struct host *other = first_of(world, all_hosts(world) & ~recovered);
+    cut_power(successor);
+    isolate(successor, true);
+    CHECK(world, on(successor, recover, NULL) == OK);
+    start(successor);
     pass_time(world, 60 * SECOND_NS);
-    CHECK(world, !has_started(third) && acknowledges(&world->hosts[0], "/bucket/stray", 11));
+    CHECK(world, !has_started(successor) && acknowledges(other, "/bucket/stray", 11));
 
     for_each(world, all_hosts(world), cut_power);
-    isolate(third, false);
-    CHECK(world, on(third, reset_register, NULL) == OK);
-    start(third);
-    CHECK(world, put(third, "/bucket/new", 10, SMALL));
-    CHECK(world, !report_of(third).fencing.is_fenced);
-    for_each(world, bit(0) | bit(1), start);
+    isolate(successor, false);
+    CHECK(world, on(successor, reset_register, NULL) == OK);
+    start(successor);
+    CHECK(world, put(successor, "/bucket/new", 10, SMALL));
+    CHECK(world, !report_of(successor).fencing.is_fenced);
+    for_each(world, all_hosts(world) & ~recovered, start);
     wait_until(world, is_united, world);
-    await_register(third, 3);
-    CHECK(world, has(&world->hosts[0], "/bucket/new", 10, SMALL));
+    await_register(successor, 7);
+    CHECK(world, has(other, "/bucket/new", 10, SMALL));
 }
 
 static enum err forget_register(struct io *io, struct host *host, void *argument)
@@ -305,18 +334,44 @@ static enum err forget_register(struct io *io, struct host *host, void *argument
 
 static void a_host_that_had_not_stored_the_register_is_fenced_too(struct world *world)
 {
-    struct host *third = &world->hosts[2];
-    await_register(third, 3);
-    cut_power(third);
-    isolate(third, true);
-    CHECK(world, on(third, forget_register, NULL) == OK && on(third, recover, NULL) == OK);
-    start(third);
+    uint32_t recovered = draw_voter(world);
+    struct host *successor = first_of(world, recovered);
+    struct host *other = first_of(world, all_hosts(world) & ~recovered);
+    cut_power(successor);
+    isolate(successor, true);
+    CHECK(world, on(successor, forget_register, NULL) == OK && on(successor, recover, NULL) == OK);
+    start(successor);
     pass_time(world, 40 * SECOND_NS);
-    CHECK(world, !has_started(third) && acknowledges(&world->hosts[0], "/bucket/stray", 11));
-    isolate(third, false);
+    CHECK(world, !has_started(successor) && acknowledges(other, "/bucket/stray", 11));
+    isolate(successor, false);
     wait_until(world, is_united, world);
-    CHECK(world, put(third, "/bucket/new", 10, SMALL) && lacks(&world->hosts[0], "/bucket/stray"));
-    await_register(third, 3);
+    CHECK(world, put(successor, "/bucket/new", 10, SMALL) && lacks(other, "/bucket/stray"));
+    await_register(successor, 7);
+}
+
+/* As in format version 9: no reset, and no wait for leases. */
+static void recover_alone(struct world *world)
+{
+    pass_time(world, 10 * SECOND_NS);
+    struct host *survivor = first_of(world, draw_hosts(world, voter_hosts(world), 1));
+    struct node_fencing fencing = report_of(survivor).fencing;
+    CHECK(world, fencing.acceptor_count == 0 && strstr(fencing.reason, "seven servers") != NULL);
+    for_each(world, all_hosts(world), cut_power);
+    CHECK(world, on(survivor, recover, NULL) == OK);
+    uint64_t started_ns = sim_now_ns(world->sim);
+    start(survivor);
+    CHECK(world, put(survivor, "/bucket/new", 10, SMALL));
+    CHECK(world, sim_now_ns(world->sim) < started_ns + 15 * SECOND_NS);
+}
+
+static void one_of_three_servers_is_recovered_without_a_register(struct world *world)
+{
+    recover_alone(world);
+}
+
+static void one_of_six_servers_is_recovered_without_a_register(struct world *world)
+{
+    recover_alone(world);
 }
 
 /* --- the acceptors --- */
@@ -331,22 +386,22 @@ static enum err lose_acceptor(struct io *io, struct host *host, void *argument)
 /* The reset works on any host, whichever leads, and needs no recovery. */
 static void lost_acceptors_are_not_mistaken_for_new_ones(struct world *world)
 {
-    await_register(&world->hosts[0], 3);
+    await_register(&world->hosts[0], 7);
     for_each(world, all_hosts(world), cut_power);
-    for (uint32_t i = 0; i < 2; i++)
+    for (uint32_t i = 0; i < 4; i++)
         CHECK(world, on(&world->hosts[i], lose_acceptor, NULL) == OK);
     for_each(world, all_hosts(world), start);
     pass_time(world, 30 * SECOND_NS);
-    for (uint32_t i = 0; i < 3; i++)
+    for (uint32_t i = 0; i < 7; i++)
         CHECK(world, !has_started(&world->hosts[i]));
 
-    struct host *any = &world->hosts[world->seed % 3];
+    struct host *any = &world->hosts[world->seed % 7];
     cut_power(any);
     CHECK(world, on(any, reset_register, NULL) == OK);
     pass_time(world, 5 * SECOND_NS);
     start(any);
     wait_until(world, is_united, world);
-    await_register(any, 3);
+    await_register(any, 7);
     CHECK(world, has(any, "/bucket/large", 2, LARGE));
     CHECK(world, gauge_of(any, "shale_meta_incarnation") == 0);
 }
@@ -354,13 +409,15 @@ static void lost_acceptors_are_not_mistaken_for_new_ones(struct world *world)
 /* As the manual says: the next host may go as soon as the last one is ready. */
 static void every_host_is_replaced_in_turn(struct world *world)
 {
-    await_register(&world->hosts[0], 3);
-    for (uint32_t i = 0; i < 3; i++) {
-        struct host *host = &world->hosts[(world->seed + i) % 3];
+    await_register(&world->hosts[0], 7);
+    uint64_t id = register_id(&world->hosts[0]);
+    for (uint32_t i = 0; i < 7; i++) {
+        struct host *host = &world->hosts[(world->seed + i) % 7];
         replace_with_empty(host);
         wait_until(world, is_ready, host);
     }
-    await_register(&world->hosts[0], 3);
+    await_register(&world->hosts[0], 7);
+    CHECK(world, register_id(&world->hosts[0]) == id);
     CHECK(world, has(&world->hosts[0], "/bucket/small", 1, SMALL));
     CHECK(world, put(&world->hosts[1], "/bucket/new", 10, SMALL));
 }
@@ -394,45 +451,57 @@ static void two_hosts_have_no_register(struct world *world)
     CHECK(world, serves_reads(&world->hosts[0]));
 }
 
-static void four_hosts_serve_without_any_one(struct world *world)
+static void seven_hosts_serve_without_any_two(struct world *world)
 {
-    survive_failures(world, 3, 1);
+    survive_failures(world, 7, 2);
 }
 
-static void six_hosts_serve_without_any_two(struct world *world)
+static void the_register_outlasts_the_replacement_of_a_voter(struct world *world)
 {
-    survive_failures(world, 5, 2);
+    uint32_t lost = draw_voter(world);
+    struct host *other = first_of(world, all_hosts(world) & ~lost);
+    uint64_t id = register_id(other);
+    for_each(world, lost, cut_power);
+    pass_time(world, 150 * SECOND_NS);
+    CHECK(world, register_id(other) == id);
+    for_each(world, lost, start);
+    wait_until(world, is_united, world);
+    await_register(other, 7);
+    CHECK(world, register_id(other) == id);
 }
 
 static void acceptors_follow_the_hosts(struct world *world)
 {
-    await_register(&world->hosts[0], 3);
-    for (; world->host_count < 6; start(&world->hosts[world->host_count - 1]))
+    CHECK(world, report_of(&world->hosts[0]).fencing.acceptor_count == 0);
+    for (; world->host_count < 8; start(&world->hosts[world->host_count - 1]))
         world->host_count++;
     wait_until(world, is_united, world);
-    await_register(&world->hosts[0], 5);
+    await_register(&world->hosts[0], 7);
+    pass_time(world, 5 * SECOND_NS);
     uint32_t lost = draw_hosts(world, acceptor_hosts(world, all_hosts(world)), 1);
     uint32_t rest = all_hosts(world) & ~lost;
     for_each(world, lost, cut_power);
     pass_time(world, 10 * SECOND_NS);
-    CHECK(world, !has_intact_register(first_of(world, rest), 5));
-    await_register(first_of(world, rest), 5);
+    CHECK(world, !has_intact_register(first_of(world, rest), 7));
+    await_register(first_of(world, rest), 7);
     pass_time(world, 5 * SECOND_NS);
     CHECK(world, acceptor_hosts(world, rest) == rest);
 }
 
 static const struct story stories[] = {
     STORY(a_partitioned_majority_stops_before_its_successor_serves, 7, 1),
-    STORY(a_seal_stops_a_majority_that_reaches_the_acceptors, 3, 1),
+    STORY(a_seal_stops_a_majority_that_reaches_the_acceptors, 7, 1),
     STORY(one_of_two_concurrent_recoveries_wins, 9, 1),
-    STORY(a_recovery_without_the_acceptors_waits_for_a_reset, 3, 1),
-    STORY(a_host_that_had_not_stored_the_register_is_fenced_too, 3, 1),
-    STORY(lost_acceptors_are_not_mistaken_for_new_ones, 3, 1),
-    STORY(every_host_is_replaced_in_turn, 3, 1),
+    STORY(a_recovery_without_the_acceptors_waits_for_a_reset, 7, 1),
+    STORY(a_host_that_had_not_stored_the_register_is_fenced_too, 7, 1),
+    STORY(one_of_three_servers_is_recovered_without_a_register, 3, 1),
+    STORY(one_of_six_servers_is_recovered_without_a_register, 6, 1),
+    STORY(lost_acceptors_are_not_mistaken_for_new_ones, 7, 1),
+    STORY(every_host_is_replaced_in_turn, 7, 1),
     STORY(two_hosts_have_no_register, 2, 1),
-    STORY(four_hosts_serve_without_any_one, 4, 2),
-    STORY(six_hosts_serve_without_any_two, 6, 1),
-    STORY(acceptors_follow_the_hosts, 3, 1),
+    STORY(seven_hosts_serve_without_any_two, 7, 2),
+    STORY(the_register_outlasts_the_replacement_of_a_voter, 7, 1),
+    GROWING_STORY(acceptors_follow_the_hosts, 3, 1, 8),
 };
 
 int main(int argc, char **argv)

@@ -3,7 +3,6 @@
 #include "sim_scenarios.h"
 
 #include "base/mem.h"
-#include "node/fencing.h"
 #include "sim_trial.h"
 
 #include <assert.h>
@@ -478,10 +477,6 @@ static void recover_fiber(struct io *io, void *argument)
                                            .kv = kv_memory_provider(recovery->host->stores),
                                            .accept_loss = true};
     recovery->result = meta_recover(io, &options);
-    /* The other hosts seem lost, and with them a majority of the acceptors. */
-    if (recovery->result == OK &&
-        node_register_acceptor_count(io, sim_directories, options.count) > 0)
-        recovery->result = node_register_reset(io, sim_directories, options.count, false);
     recovery->done = true;
 }
 

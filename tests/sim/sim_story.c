@@ -248,12 +248,6 @@ enum err reset_register(struct io *io, struct host *host, void *argument)
     return node_register_reset(io, drives, host->world->drive_count, false);
 }
 
-enum err recover_unfenced(struct io *io, struct host *host, void *argument)
-{
-    TRY(recover(io, host, argument));
-    return reset_register(io, host, argument);
-}
-
 enum err set_aside(struct io *io, struct host *host, void *argument)
 {
     struct meta_recover_options options = operator_options(host);
@@ -359,7 +353,7 @@ static void live(const struct story *story, uint64_t seed)
                           .host_count = story->hosts,
                           .drive_count = story->drives};
     log_set_sink(log_line, &world);
-    uint32_t machine_count = story->hosts > MACHINES_MIN ? story->hosts : MACHINES_MIN;
+    uint32_t machine_count = story->hosts_max > MACHINES_MIN ? story->hosts_max : MACHINES_MIN;
     for (uint32_t i = 0; i < machine_count; i++)
         init_host(&world, &world.hosts[i], 'h', i);
     for (uint32_t i = 0; i < GATEWAYS_MAX; i++)

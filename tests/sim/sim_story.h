@@ -50,9 +50,11 @@ struct story {
     const char *name;
     void (*tell)(struct world *world);
     uint32_t hosts, drives;
+    uint32_t hosts_max; /* to which it grows, if that is more than six */
 };
 /* clang-format off */
-#define STORY(name, hosts, drives) {#name, name, hosts, drives}
+#define GROWING_STORY(name, hosts, drives, hosts_max) {#name, name, hosts, drives, hosts_max}
+#define STORY(name, hosts, drives) GROWING_STORY(name, hosts, drives, hosts)
 /* clang-format on */
 
 /* The whole program: PROGRAM [FIRST_SEED [SEEDS [STORY]]]. */
@@ -99,8 +101,6 @@ bool lacks(struct host *host, const char *target);
 enum err recover(struct io *io, struct host *host, void *argument);
 /* For `on`: `shale meta reset-register`. */
 enum err reset_register(struct io *io, struct host *host, void *argument);
-/* For `on`: both, for a host that is to serve without a majority of the acceptors. */
-enum err recover_unfenced(struct io *io, struct host *host, void *argument);
 /* For `on`: `shale meta set-aside`. */
 enum err set_aside(struct io *io, struct host *host, void *argument);
 /* For `on`: remove the first drive. */

@@ -120,18 +120,18 @@ static void changing_acceptors_needs_both_majorities(void **unused)
 
 /* --- placement --- */
 
-/* The first hosts are the voters. Hosts have the ids from 1 on, and take turns in the zones. */
+/* The first hosts are the voters. Hosts have the ids from 1 on, and take turns in the zones.
+ * Without meta hosts, all are servers. */
 static struct acceptor_layout layout_of(uint32_t voters, uint32_t meta_only, uint32_t storing,
                                         uint32_t parity, uint32_t zones)
 {
-    struct acceptor_layout layout = {.count = meta_only + storing,
-                                     .parity_shards = parity,
-                                     .voter_count = voters,
-                                     .tolerates_domain = zones > 1};
+    struct acceptor_layout layout = {
+        .count = meta_only + storing, .parity_shards = parity, .tolerates_domain = zones > 1};
     for (uint32_t i = 0; i < layout.count; i++)
         layout.of[i] = (struct acceptor_candidate){.host = i + 1,
                                                    .domain = (uint8_t)(i % zones),
                                                    .stores_data = i >= meta_only,
+                                                   .may_vote = meta_only == 0 || i < meta_only,
                                                    .is_voter = i < voters,
                                                    .is_available = true};
     return layout;
@@ -154,11 +154,11 @@ static void acceptors_tolerate_what_the_layout_does(void **unused)
         uint32_t voters, meta_only, storing, parity;
         unsigned hosts;
     } cases[] = {
-        {1, 0, 1, 0, 0},     {1, 0, 2, 1, 0},      {3, 0, 3, 1, 0x7},  {3, 0, 4, 2, 0x7},
-        {5, 0, 5, 2, 0x1f},  {5, 0, 6, 2, 0x2f},   {5, 0, 6, 3, 0x1f}, {5, 0, 7, 2, 0x7f},
-        {5, 0, 9, 2, 0x1e7}, {5, 0, 12, 4, 0xfe0}, {3, 3, 2, 1, 0x7},  {3, 3, 3, 1, 0x38},
-        {3, 3, 4, 2, 0x7},   {5, 5, 3, 1, 0x1f},   {3, 3, 5, 2, 0xf8}, {1, 1, 2, 1, 0},
-        {1, 1, 3, 1, 0xe},
+        {1, 0, 1, 0, 0},     {1, 0, 2, 1, 0},      {3, 0, 3, 1, 0},    {3, 0, 4, 2, 0},
+        {5, 0, 5, 2, 0},     {5, 0, 6, 2, 0},      {5, 0, 6, 3, 0},    {5, 0, 7, 2, 0x7f},
+        {5, 0, 9, 2, 0x1e7}, {5, 0, 12, 4, 0xfe0}, {3, 3, 2, 1, 0},    {3, 3, 3, 1, 0x38},
+        {3, 3, 4, 2, 0},     {5, 5, 3, 1, 0},      {3, 3, 5, 2, 0xf8}, {1, 1, 2, 1, 0},
+        {1, 1, 3, 1, 0xe},   {5, 5, 5, 2, 0x3e0},  {3, 3, 6, 3, 0},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct acceptor_layout layout =
@@ -171,17 +171,38 @@ static void acceptors_tolerate_what_the_layout_does(void **unused)
 static void no_zone_has_half_of_the_acceptors(void **unused)
 {
     (void)unused;
-    for (uint32_t hosts = 5; hosts <= 14; hosts++) {
+    for (uint32_t hosts = 7; hosts <= 14; hosts++) {
         struct acceptor_layout layout = layout_of(5, 0, hosts, 2, 3);
         for (uint32_t i = 5; i < hosts; i++)
-            layout.of[i].domain = 0; /* the preferred hosts share a zone */
+            layout.of[i].domain = i < 7 ? 2 : 0; /* most of the preferred hosts share a zone */
         unsigned acceptors = placed(&layout);
         int in_zone[3] = {0};
         for (uint32_t i = 0; i < hosts; i++)
             in_zone[layout.of[i].domain] += (int)(acceptors >> i & 1);
         for (unsigned zone = 0; zone < 3; zone++)
             assert_true(2 * in_zone[zone] < __builtin_popcount(acceptors));
-        assert_true(__builtin_popcount(acceptors) >= 5);
+        assert_int_equal(__builtin_popcount(acceptors), 7);
+    }
+}
+
+/* Nine servers. In zones of 6, 2 and 1, five acceptors would survive only some voters. */
+static void votes_and_outages_neither_create_nor_retire_a_register(void **unused)
+{
+    (void)unused;
+    static const struct {
+        uint8_t zones[9];
+        uint32_t acceptors;
+    } cases[] = {{{0, 0, 0, 0, 0, 1, 1, 2, 2}, 7}, {{0, 0, 0, 0, 0, 0, 1, 1, 2}, 0}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct acceptor_layout layout = layout_of(5, 0, 9, 2, 3);
+        for (unsigned state = 0; state < 10u << 9; state++) {
+            for (unsigned host = 0; host < 9; host++) {
+                layout.of[host].domain = cases[i].zones[host];
+                layout.of[host].is_voter = (state >> host & 1) != 0;
+                layout.of[host].is_available = host != state >> 9;
+            }
+            assert_int_equal(acceptors_place(&layout).count, cases[i].acceptors);
+        }
     }
 }
 
@@ -357,6 +378,7 @@ int main(void)
         cmocka_unit_test(changing_acceptors_needs_both_majorities),
         cmocka_unit_test(acceptors_tolerate_what_the_layout_does),
         cmocka_unit_test(no_zone_has_half_of_the_acceptors),
+        cmocka_unit_test(votes_and_outages_neither_create_nor_retire_a_register),
         cmocka_unit_test(an_acceptor_moves_only_to_a_better_host),
         cmocka_unit_test(a_promise_survives_a_power_cut),
         cmocka_unit_test(an_acceptor_without_its_file_never_votes_again),

@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the metadata replicas have diverged and no majority agrees"
           description: "Hosts may return different results. Start or upgrade the other hosts; see docs/recovery.md."
+      - alert: ShaleRangesUnavailable
+        expr: shale_ranges_unavailable > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} key ranges have no leader"
+          description: "Requests for their keys fail. Run `shale admin ranges` and start the offline voters; see docs/ranges.md."
       - alert: ShaleBackupOverdue
         expr: max(shale_backup_overdue) > 0
         for: 10m

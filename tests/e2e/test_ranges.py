@@ -12,6 +12,7 @@ import pytest
 from elastic import ElasticCluster
 from ledger import content
 from server import BINARY
+from test_alerts import assert_fire, scrape
 from wire import eventually
 
 from cluster import Client
@@ -196,7 +197,7 @@ def test_sustained_load_splits_a_range(grown):
 
 
 @pytest.mark.full
-def test_a_range_without_a_quorum_affects_only_its_keys(grown):
+def test_a_range_without_a_quorum_affects_only_its_keys(grown, tmp_path):
     cluster = grown(8)
     keys = [f"{letter}/key" for letter in "abcdef"]
     for key in keys:
@@ -209,6 +210,7 @@ def test_a_range_without_a_quorum_affects_only_its_keys(grown):
     lost = set(sorted(victim, key=lambda address: address in voters[0])[:3])
     assert len(lost & voters[0]) < 3
     down = [host for host in cluster.hosts if cluster.addresses[host] in lost]
+    healthy = scrape(cluster.hosts)
     for host in down:
         host.kill9()
 
@@ -232,6 +234,8 @@ def test_a_range_without_a_quorum_affects_only_its_keys(grown):
     assert survivor.is_ready()
     assert admin(survivor, "ranges")[0] == 1
     assert json.loads(survivor.admin("/cluster")[1])["redundancy"]["metadata"]["state"] == "unavailable"
+    assert eventually(lambda: any(host.metrics()["shale_ranges_unavailable"] for host in cluster.running()), SECONDS)
+    assert_fire(["ShaleRangesUnavailable"], healthy, scrape(cluster.hosts), tmp_path)
 
     cluster.start([cluster.hosts.index(host) for host in down])
     assert eventually(lambda: states() == ["available"] * len(keys), SECONDS)

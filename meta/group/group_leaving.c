@@ -127,6 +127,20 @@ void group_transfer_leadership(struct meta_group *group, uint64_t voter, const c
     server_wake(leader);
 }
 
+void meta_group_yield_leadership(struct meta_group *group, const char *why)
+{
+    const struct raft_membership *membership = group_settled_membership(group);
+    for (uint32_t i = 0; membership != NULL && i < membership->voter_count; i++) {
+        uint64_t voter = membership->voters[group->leader->successor++ % membership->voter_count];
+        const struct group_host *host = group_host_of_replica(group, voter);
+        if (host != NULL && group_host_is_here(group, host) &&
+            group_keeps_up(group->leader, voter)) {
+            group_transfer_leadership(group, voter, why);
+            return;
+        }
+    }
+}
+
 bool meta_group_has_moved_votes(const struct meta_group *group, uint64_t *out_term)
 {
     const struct raft_membership *membership = group_settled_membership(group);

@@ -1,7 +1,7 @@
 /* See acceptor_placement.h. */
 #include "acceptor_placement.h"
 
-enum { RANK_COUNT = 8 };
+enum { ACCEPTORS_MIN = 3, RANK_COUNT = 8 };
 
 uint32_t acceptor_layout_voter_hosts(const struct acceptor_layout *layout)
 {
@@ -25,11 +25,13 @@ static uint32_t tolerated_failures(const struct acceptor_layout *layout)
     return failures < REGISTER_ACCEPTORS_MAX / 2 ? failures : REGISTER_ACCEPTORS_MAX / 2;
 }
 
-/* Lower is better. Hosts without a voter are the ones that outlast a lost majority. */
+/* Lower is better. Hosts without a voter are the ones that outlast a lost majority. An unavailable
+ * acceptor may return, whereas an unavailable host cannot be given one. */
 static unsigned rank_of(const struct acceptor_candidate *candidate)
 {
-    return (candidate->is_available ? 0 : 4) + (candidate->is_voter ? 2 : 0) +
-           (candidate->is_acceptor ? 0 : 1);
+    if (!candidate->is_available)
+        return 4 + (candidate->is_acceptor ? 0 : 2) + (candidate->is_voter ? 1 : 0);
+    return (candidate->is_voter ? 2 : 0) + (candidate->is_acceptor ? 0 : 1);
 }
 
 static unsigned rank_by_role(const struct acceptor_candidate *candidate)
@@ -65,16 +67,38 @@ static bool can_survive_voters(const struct acceptor_layout *layout, uint32_t co
     uint32_t lost = 0;
     for (uint32_t i = 0; i < layout->count && lost < majority; i++)
         lost += layout->of[i].may_vote && acceptor_set_find_host(&best, layout->of[i].host) != NULL;
-    return 2 * lost < count;
+    return best.count == count && 2 * lost < count;
 }
 
-struct acceptor_set acceptors_place(const struct acceptor_layout *layout)
+uint32_t acceptors_count(const struct acceptor_layout *layout)
 {
     uint32_t count_min = 2 * tolerated_failures(layout) + 1;
     for (uint32_t count = REGISTER_ACCEPTORS_MAX; count >= count_min; count -= 2) {
-        struct acceptor_set set = take_storage_hosts(layout, count, rank_of);
-        if (set.count == count && can_survive_voters(layout, count))
-            return set;
+        if (can_survive_voters(layout, count))
+            return count;
     }
-    return (struct acceptor_set){0};
+    return 0;
+}
+
+/* The number of available acceptors beyond a majority. */
+static int margin_of(const struct acceptor_layout *layout, const struct acceptor_set *set)
+{
+    int available = 0;
+    for (uint32_t i = 0; i < layout->count; i++)
+        available +=
+            layout->of[i].is_available && acceptor_set_find_host(set, layout->of[i].host) != NULL;
+    return available - (int)(set->count / 2 + 1);
+}
+
+/* The votes move to the survivors of an outage, and the acceptors must then tolerate as much. */
+struct acceptor_set acceptors_place(const struct acceptor_layout *layout)
+{
+    struct acceptor_set best = take_storage_hosts(layout, acceptors_count(layout), rank_of);
+    uint32_t voter_hosts = acceptor_layout_voter_hosts(layout);
+    for (uint32_t count = best.count; count > ACCEPTORS_MIN && count > voter_hosts; count -= 2) {
+        struct acceptor_set set = take_storage_hosts(layout, count - 2, rank_of);
+        if (set.count == count - 2 && margin_of(layout, &set) > margin_of(layout, &best))
+            best = set;
+    }
+    return best;
 }

@@ -25,6 +25,9 @@ struct acceptor_layout {
 
 /* The number of hosts that are to have the root's voters. */
 uint32_t acceptor_layout_voter_hosts(const struct acceptor_layout *layout);
-/* The chosen hosts, as a set whose acceptor ids are 0. Empty: the cluster has no register. The size
- * of the set does not depend on which hosts vote, are available or are acceptors. */
+/* The number of acceptors while all hosts are available. 0: the cluster has no register. It does
+ * not depend on which hosts vote, are available or are acceptors. */
+uint32_t acceptors_count(const struct acceptor_layout *layout);
+/* The chosen hosts, as a set whose acceptor ids are 0. It has fewer than acceptors_count, though at
+ * least three, if that tolerates more further failures. */
 struct acceptor_set acceptors_place(const struct acceptor_layout *layout);

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-/* A write that has begun is not abandoned just because its proposer has given up. */
+/* A vote that has begun is not abandoned just because its proposer has given up. */
 #define WRITE_NS (30 * IO_NS_PER_S)
 
 /* One for each directory of the host. */
@@ -15,6 +15,7 @@ struct slot {
     char *directory;
     struct fiber_mutex mutex;  /* for the file */
     struct acceptor_file file; /* as last acknowledged; id 0: the drive has none */
+    bool has_failed;           /* the last write */
 };
 
 struct acceptor_store {
@@ -105,9 +106,8 @@ static enum err write_file(struct io *io, struct slot *slot, const struct accept
 {
     AUTO_VALUE(bytes) text = {.max = REGISTER_BYTES_MAX};
     acceptor_file_encode(file, &text);
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + WRITE_NS);
     enum err err = replace_file(io, slot->directory, bytes_slice(&text));
-    (void)io_set_deadline(io, former_ns);
+    slot->has_failed = err != OK;
     TRY(err);
     slot->file = *file;
     return OK;
@@ -142,7 +142,7 @@ bool acceptor_store_has(const struct acceptor_store *store, const char *director
                         uint64_t register_id)
 {
     const struct slot *slot = find_directory(store, directory);
-    return slot != NULL && slot->file.origin.register_id == register_id;
+    return slot != NULL && !slot->has_failed && slot->file.origin.register_id == register_id;
 }
 
 static enum err provide(struct io *io, struct acceptor_store *store, struct slot *slot,
@@ -152,8 +152,9 @@ static enum err provide(struct io *io, struct acceptor_store *store, struct slot
     enum err err = refresh(io, store, slot);
     if (err != ERR_NOT_FOUND && err != ERR_CORRUPT)
         TRY(err);
+    /* An acceptor that cannot write misses every change, and must not pass for a healthy one. */
     if (err == OK && present->register_id == origin->register_id)
-        return OK;
+        return slot->has_failed ? write_file(io, slot, &slot->file) : OK;
     /* A deposed leader must not destroy the register that its successor has created. */
     if (err == OK && present->incarnation == origin->incarnation &&
         present->generation > origin->generation)
@@ -187,8 +188,12 @@ static enum err vote(struct io *io, struct acceptor_store *store, struct slot *s
     struct acceptor_file next = slot->file;
     struct register_response response = acceptor_apply(&next.state, request);
     next.state = response.state;
-    if (response.is_granted)
-        TRY(write_file(io, slot, &next));
+    if (response.is_granted) {
+        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + WRITE_NS);
+        enum err err = write_file(io, slot, &next);
+        (void)io_set_deadline(io, former_ns);
+        TRY(err);
+    }
     *out_response = response;
     return OK;
 }

@@ -15,11 +15,13 @@ void acceptor_store_free(struct acceptor_store *store);
 
 /* Serve the acceptor that this drive has now, if any. A drive that cannot be read has none. */
 void acceptor_store_load(struct io *io, struct acceptor_store *store, const char *directory);
-/* Whether the drive was last seen with an acceptor of this register. */
+/* Whether the drive was last seen with an acceptor of this register, and its last write has not
+ * failed. */
 bool acceptor_store_has(const struct acceptor_store *store, const char *directory,
                         uint64_t register_id);
 /* The id of the drive's acceptor for this register. If it has none, one is created durably in place
- * of any other. ERR_STALE: it has one of a later register. */
+ * of any other. After a failed write, the drive must first take another. Waits only until the
+ * caller's deadline. ERR_STALE: it has one of a later register. */
 enum err acceptor_store_provide(struct io *io, struct acceptor_store *store, const char *directory,
                                 const struct acceptor_origin *origin, uint64_t *out_id);
 

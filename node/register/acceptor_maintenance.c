@@ -233,7 +233,7 @@ static enum err create(struct io *io, struct acceptor_maintenance *m,
     struct root_lease *lease = m->with.lease;
     struct acceptor_set acceptors = newcomers_of(m, wanted);
     uint32_t level = 0;
-    if (wanted->count == 0 || acceptors.count < wanted->count ||
+    if (wanted->count == 0 || acceptors.count < acceptors_count(&m->layout) ||
         !storage_is_bootstrapped(m->with.storage))
         return OK;
     TRY(meta_feature_level(io, lease->meta, &level));

@@ -4,6 +4,7 @@
 #include "acceptor_maintenance.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/voters.h"
 #include "register_drives.h"
 #include "rpc/gateway_id.h"
 #include "runtime/boot_clock.h"
@@ -21,6 +22,8 @@ enum {
 #define RESPOND_NS IO_NS_PER_S          /* the leader delays its response for a pass */
 #define PLACEMENT_NS (10 * IO_NS_PER_S) /* a host insists on a pass */
 #define STOPPING_NS (2 * IO_NS_PER_S)
+#define YIELD_NS_MIN (4 * IO_NS_PER_S) /* without a quorum, a leader gives way to another voter */
+#define YIELD_NS_MAX (64 * IO_NS_PER_S)
 #define REWRITE_NS (10 * IO_NS_PER_S)
 
 struct host_lease {
@@ -49,6 +52,8 @@ struct host_lease {
     uint64_t passes_begun, pass_ended, pass_settled;
     bool must_reset;
     uint64_t reset_count;
+    uint64_t no_quorum_ns; /* when the first of the failed renewals began; 0: none has failed */
+    unsigned yield_count;  /* since this host last held a lease */
 };
 
 /* --- the lease --- */
@@ -225,8 +230,26 @@ static bool renew_and_maintain(struct io *io, struct host_lease *lease)
     return err == OK;
 }
 
+/* Only this host's links may be broken. If no voter reaches the acceptors, the pauses grow. */
+static void yield_without_quorum(struct io *io, struct host_lease *lease, uint64_t begun_ns)
+{
+    if (lease->status.obstacle != LEASE_OBSTACLE_NO_QUORUM) {
+        lease->no_quorum_ns = 0;
+        return;
+    }
+    if (lease->no_quorum_ns == 0)
+        lease->no_quorum_ns = begun_ns;
+    uint64_t pause_ns = YIELD_NS_MIN << lease->yield_count;
+    if (io_now_ns(io) < lease->no_quorum_ns + pause_ns)
+        return;
+    lease->no_quorum_ns = 0;
+    lease->yield_count += pause_ns < YIELD_NS_MAX;
+    meta_group_yield_leadership(lease->group, "this host cannot reach the register's acceptors");
+}
+
 static bool lead(struct io *io, struct host_lease *lease)
 {
+    uint64_t begun_ns = io_now_ns(io);
     uint64_t pass = ++lease->passes_begun;
     bool resets = lease->must_reset || lease->with.file->is_reset;
     if (resets && reset(io, lease) != OK)
@@ -236,6 +259,7 @@ static bool lead(struct io *io, struct host_lease *lease)
         remember(io, lease, true);
     }
     bool is_settled = renew_and_maintain(io, lease);
+    yield_without_quorum(io, lease, begun_ns);
     lease->pass_ended = pass;
     if (is_settled)
         lease->pass_settled = pass;
@@ -341,6 +365,7 @@ static bool follow(struct io *io, struct host_lease *lease)
 {
     struct sublease_response response = {0};
     uint64_t asked_ns = boot_clock_ns(io);
+    lease->no_quorum_ns = 0;
     lease->must_reset = false; /* whoever asked for it asks the new leader */
     enum err err = ask_leader(io, lease, &response);
     if (err != OK) {
@@ -372,6 +397,7 @@ static void run(struct io *io, void *argument)
         if (lease->status.obstacle == LEASE_OBSTACLE_NONE && lease->change_until_ns == 0 &&
             remainder_ns(io, lease) > 2 * RENEW_NS) {
             retry_ns = RETRY_NS_MIN;
+            lease->yield_count = 0;
         } else {
             next_ns = io_now_ns(io) + retry_ns;
             retry_ns = 2 * retry_ns < RETRY_NS_MAX ? 2 * retry_ns : RETRY_NS_MAX;

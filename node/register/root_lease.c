@@ -121,13 +121,20 @@ static enum err renew(struct io *io, struct root_lease *lease, uint64_t *out_end
     return OK;
 }
 
-/* A recovered replica can predate the register that its incarnation has taken over. */
+/* A recovered or restored replica can predate the register that its incarnation has taken over, or
+ * the end of the register that it names. */
 static enum err load_current(struct io *io, struct root_lease *lease,
                              const struct register_info *own, uint64_t *out_end_ns)
 {
+    const struct register_info *recorded = &lease->record.info;
     TRY(root_lease_load(io, lease, out_end_ns));
-    if (own->id == 0 || own->value.incarnation != lease->incarnation ||
-        lease->record.info.value.incarnation == lease->incarnation)
+    if (recorded->value.incarnation == lease->incarnation)
+        return OK;
+    if (own->id == 0 && recorded->id != 0 && own->generation > recorded->generation) {
+        TRY(root_lease_drop(io, lease, own->generation));
+        return root_lease_load(io, lease, out_end_ns);
+    }
+    if (own->id == 0 || own->value.incarnation != lease->incarnation)
         return OK;
     return root_lease_store(io, lease, &(struct register_record){.info = *own});
 }

@@ -142,10 +142,13 @@ static void log_no_quorum(const struct takeover *takeover)
 static enum err refuse(const struct takeover *takeover, enum err err)
 {
     if (err == ERR_EXISTS)
-        log_error("register: cannot start: another recovery has taken over the cluster, and this "
-                  "one has acknowledged nothing; run `shale meta set-aside DIR...` on this host, "
-                  "and start it again to join recovery=%016" PRIx64 " own_recovery=%016" PRIx64,
-                  takeover->succession.known.incarnation, takeover->succession.incarnation);
+        log_error(
+            "register: cannot start: another recovery has taken over the cluster, and this "
+            "one has acknowledged nothing; run `shale meta set-aside DIR...` on this host, "
+            "and start it again to join. If that recovery's metadata is lost for good, keep "
+            "this replica and run `shale meta reset-register DIR...` instead recovery=%016" PRIx64
+            " own_recovery=%016" PRIx64,
+            takeover->succession.known.incarnation, takeover->succession.incarnation);
     else
         log_error("register: cannot fence this recovery: the cluster has given up its register; "
                   "make sure that the missing hosts stay off, run `shale meta reset-register "

@@ -5,6 +5,7 @@ import json
 import time
 
 import pytest
+import test_backup
 from server import NotStarted
 from test_fsck import shale
 from test_recovery import BUCKET, admin, get, put, recover, serves
@@ -54,6 +55,7 @@ def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluste
     assert all(outcomes.values()) and sorted(started) == [False, True]
     winner, loser = rivals if started[0] else reversed(rivals)
     assert "another recovery has taken over" in loser.log() and "shale meta set-aside" in loser.log()
+    assert "lost for good, keep this replica and run `shale meta reset-register" in loser.log()
     put(winner, "after", b"after")
 
     assert shale("meta", "set-aside", *loser.directories)[0] == 0
@@ -88,11 +90,14 @@ def test_a_recovery_without_the_acceptors_says_so_and_continues_after_a_reset(ne
     wait_until_fenced(cluster)
 
 
-def test_the_register_is_retired_when_six_servers_remain(new_cluster):
+def test_the_register_is_retired_when_six_servers_remain(new_cluster, tmp_path):
     cluster = wait_until_fenced(new_cluster(7, 1, FLAGS).start())
     *staying, leaving = cluster.hosts
     staying[0].client().create_bucket(Bucket=BUCKET)
     put(staying[0], "object", b"kept")
+    backups = test_backup.folder(tmp_path)
+    test_backup.admin(staying[0], "backup", "schedule", backups, "manual")
+    test_backup.admin(staying[0], "backup", "now")
     status, text = admin(staying[0], "hosts", "remove", address_of(leaving), "--allow-lower-parity", "--wait")
     assert status == 0, text
     for host in staying:
@@ -103,6 +108,13 @@ def test_the_register_is_retired_when_six_servers_remain(new_cluster):
     cluster.kill9()
     assert "register" not in recover(survivor, "--accept-loss").replace(str(survivor.directories[0]), "")
     assert get(survivor.start(), "object") == b"kept"
+
+    # The backup still names the register.
+    for host in staying:
+        test_backup.destroy_replicas(host)
+    test_backup.restore(survivor, backups, "--accept-loss")
+    cluster.start(list(range(len(staying))))
+    assert get(survivor, "object") == b"kept" and not fencing(survivor)["acceptors"]
 
 
 def test_storage_hosts_fence_the_recovery_of_one_meta_host(new_role_cluster):

@@ -15,6 +15,9 @@
  *     so this must hold for the n hosts of which fewest have the meta role, even if those all vote.
  *  5. If there is no such n, the cluster has no register.
  *
+ * The model has all hosts online. During a long outage fewer acceptors are used if that tolerates
+ * more further failures.
+ *
  * Unless rule 3 interferes, there is a register from seven servers on, and with separate roles if
  * rule 2 allows. From nine servers on, and with separate roles, it survives the loss of all voters.
  * On up to six servers, no set of hosts both keeps the tolerance and satisfies rule 4. */

@@ -470,6 +470,76 @@ static void the_register_outlasts_the_replacement_of_a_voter(struct world *world
     CHECK(world, register_id(other) == id);
 }
 
+/* docs/clusters.md: once the votes have moved, the metadata again tolerates two failures. */
+static void five_survivors_of_seven_tolerate_two_more_failures(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t lost = draw_hosts(world, all_hosts(world), 2);
+    uint32_t rest = all_hosts(world) & ~lost;
+    for_each(world, lost, cut_power);
+    pass_time(world, 90 * SECOND_NS);
+    await_register(first_of(world, rest), 5);
+    uint32_t more = draw_hosts(world, rest, 2);
+    struct host *client = first_of(world, rest & ~more);
+    for_each(world, more, cut_power);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, acknowledges(client, "/bucket/new", 10));
+    for_each(world, lost | more, start);
+    wait_until(world, is_united, world);
+    await_register(client, 7);
+}
+
+static void a_leader_without_the_acceptors_gives_way(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    pass_time(world, 10 * SECOND_NS);
+    uint32_t voters = voter_hosts(world);
+    uint32_t leader = 0;
+    while (gauge_of(&world->hosts[leader], "shale_meta_leader") == 0)
+        CHECK(world, ++leader < world->host_count);
+    struct sim_link cut = {.cut_until_ns = UINT64_MAX};
+    for (uint32_t rest = all_hosts(world) & ~voters; rest != 0; rest &= rest - 1) {
+        sim_set_link(world->hosts[leader].machine, first_of(world, rest)->machine, &cut);
+        sim_set_link(first_of(world, rest)->machine, world->hosts[leader].machine, &cut);
+    }
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, acknowledges(first_of(world, voters & ~bit(leader)), "/bucket/new", 10));
+}
+
+/* The drive has room for the rest, so only the acceptor's own writes can reveal it. */
+static void an_acceptor_that_cannot_write_counts_as_lost(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    struct host *full = &world->hosts[1];
+    sim_set_fault(full->machine, &(struct sim_fault){.prefix = "/d1/acceptor", .full = true});
+    replace_with_empty(&world->hosts[2]); /* the acceptors change */
+    wait_until(world, is_united, world);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, !has_intact_register(&world->hosts[0], 7));
+    sim_set_fault(full->machine, &(struct sim_fault){.prefix = "/d1/acceptor"});
+    await_register(&world->hosts[0], 7);
+}
+
+/* The drive is slow only for the acceptor, so the leader keeps leading. */
+static void a_stalled_probe_of_the_leader_does_not_end_the_lease(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t number = 0;
+    while (gauge_of(&world->hosts[number], "shale_meta_leader") == 0)
+        CHECK(world, ++number < world->host_count);
+    struct host *leader = &world->hosts[number];
+    struct sim_fault slow = {.prefix = "/d1/acceptor.new", .sync_latency_ns = 25 * SECOND_NS};
+    sim_set_fault(leader->machine, &slow);
+    CHECK(world, on(leader, lose_acceptor, NULL) == OK);
+    for (unsigned i = 0; i < 20; i++) {
+        struct report report;
+        pass_time(world, SECOND_NS);
+        CHECK(world, on(leader, fetch_report, &report) == OK && report.fencing.is_fenced);
+    }
+    sim_set_fault(leader->machine, &(struct sim_fault){.prefix = slow.prefix});
+    await_register(leader, 7);
+}
+
 static void acceptors_follow_the_hosts(struct world *world)
 {
     CHECK(world, report_of(&world->hosts[0]).fencing.acceptor_count == 0);
@@ -501,6 +571,10 @@ static const struct story stories[] = {
     STORY(two_hosts_have_no_register, 2, 1),
     STORY(seven_hosts_serve_without_any_two, 7, 2),
     STORY(the_register_outlasts_the_replacement_of_a_voter, 7, 1),
+    STORY(five_survivors_of_seven_tolerate_two_more_failures, 7, 1),
+    STORY(a_leader_without_the_acceptors_gives_way, 9, 1),
+    STORY(an_acceptor_that_cannot_write_counts_as_lost, 7, 1),
+    STORY(a_stalled_probe_of_the_leader_does_not_end_the_lease, 7, 1),
     GROWING_STORY(acceptors_follow_the_hosts, 3, 1, 8),
 };
 

@@ -39,6 +39,10 @@ void meta_group_visit_range_voters(const struct meta_group *root,
 void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uint32_t count,
                             uint32_t hosts_min);
 
+/* If this host leads, begin to transfer the leadership to a voter on another host, a different one
+ * each time. `why` is logged. Does not wait. From the home reactor. */
+void meta_group_yield_leadership(struct meta_group *group, const char *why);
+
 /* True if this host leads and every voter of the committed membership is known to be on a host that
  * remains. That stays true in *out_term until the leaving hosts change. From the home reactor. */
 bool meta_group_has_moved_votes(const struct meta_group *group, uint64_t *out_term);

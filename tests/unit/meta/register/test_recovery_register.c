@@ -206,6 +206,27 @@ static void votes_and_outages_neither_create_nor_retire_a_register(void **unused
     }
 }
 
+static void the_survivors_of_an_outage_tolerate_as_much_as_their_voters(void **unused)
+{
+    (void)unused;
+    struct acceptor_layout layout = layout_of(5, 0, 7, 2, 1);
+    layout.of[6].is_available = false;
+    assert_int_equal(placed(&layout), 0x7f);
+    layout.of[5].is_available = false;
+    assert_int_equal(placed(&layout), 0x1f);
+    assert_int_equal(acceptors_count(&layout), 7);
+}
+
+static void an_offline_acceptor_is_not_traded_for_an_offline_host(void **unused)
+{
+    (void)unused;
+    struct acceptor_layout layout = layout_of(5, 0, 8, 2, 1);
+    for (uint32_t i = 0; i < 7; i++)
+        layout.of[i].is_acceptor = true;
+    layout.of[0].is_available = layout.of[7].is_available = false;
+    assert_int_equal(placed(&layout), 0x7f);
+}
+
 static void an_acceptor_moves_only_to_a_better_host(void **unused)
 {
     (void)unused;
@@ -379,6 +400,8 @@ int main(void)
         cmocka_unit_test(acceptors_tolerate_what_the_layout_does),
         cmocka_unit_test(no_zone_has_half_of_the_acceptors),
         cmocka_unit_test(votes_and_outages_neither_create_nor_retire_a_register),
+        cmocka_unit_test(the_survivors_of_an_outage_tolerate_as_much_as_their_voters),
+        cmocka_unit_test(an_offline_acceptor_is_not_traded_for_an_offline_host),
         cmocka_unit_test(an_acceptor_moves_only_to_a_better_host),
         cmocka_unit_test(a_promise_survives_a_power_cut),
         cmocka_unit_test(an_acceptor_without_its_file_never_votes_again),

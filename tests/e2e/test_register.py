@@ -127,6 +127,16 @@ def test_storage_hosts_fence_the_recovery_of_one_meta_host(new_role_cluster):
     assert "this recovery has taken over" in survivor.start().log()
 
 
+def test_the_register_is_retired_when_the_parity_outgrows_it(new_role_cluster):
+    cluster = wait_until_fenced(new_role_cluster("mmmsss").start())
+    host = cluster.hosts[0]
+    assert len(fencing(host)["acceptors"]) == 3
+    status, text = admin(host, "redundancy", "set", "1+2")
+    assert status == 0, text
+    assert eventually(lambda: not any(fencing(one)["acceptors"] for one in cluster.hosts), 120)
+    assert "five storage hosts" in fencing(host)["reason"]
+
+
 def test_the_register_waits_for_the_last_host_of_an_upgrade(new_cluster):
     cluster = new_cluster(7, 1, FLAGS)
     previous = release(9)

@@ -509,7 +509,9 @@ static bool run_recover(struct trial *trial)
 {
     const struct site *site = &trial->site;
     struct sim *sim = trial->world->sim;
-    if (site->host_count > 3)
+    /* Key ranges need a recovery of their own, and splits are in flight; see
+     * sim_range_recovery.c. */
+    if (site->host_count > 3 || trial->world->splits != NULL)
         return false;
     unsigned survivor =
         site->host_count == 2 ? 1 - site->voting_host : trial_draw_host(trial, site_hosts(site));

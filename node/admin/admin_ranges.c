@@ -55,10 +55,21 @@ static json_t *describe_start(const struct key_range *range)
     return json_pack("{s:n, s:o}", "bucket", "key", admin_json_text(key));
 }
 
+static bool has_offline_voter(const struct meta_voter_set *voters)
+{
+    for (uint32_t i = 0; i < voters->count; i++) {
+        if (!voters->of[i].runs)
+            return true;
+    }
+    return false;
+}
+
 static const char *state_name(const struct range_entry *entry, const struct surveyed_range *range)
 {
     if (!range->is_available)
         return "unavailable";
+    if (has_offline_voter(&range->report.voters.current))
+        return "degraded";
     if (entry->pending_child != 0 || range->report.is_splitting)
         return "splitting";
     if (!range_hints_are_empty(&entry->hints))

@@ -3,6 +3,7 @@
 #include "sim_scenarios.h"
 
 #include "base/mem.h"
+#include "sim_splits.h"
 #include "sim_trial.h"
 
 #include <assert.h>
@@ -509,14 +510,15 @@ static bool run_recover(struct trial *trial)
 {
     const struct site *site = &trial->site;
     struct sim *sim = trial->world->sim;
-    /* Key ranges need a recovery of their own, and splits are in flight; see
-     * sim_range_recovery.c. */
-    if (site->host_count > 3 || trial->world->splits != NULL)
+    if (site->host_count > 3)
         return false;
     unsigned survivor =
         site->host_count == 2 ? 1 - site->voting_host : trial_draw_host(trial, site_hosts(site));
     uint32_t others = site_hosts(site) & ~bit(survivor);
     struct recovery recovery = {.host = host_of(trial, survivor)};
+    struct split_counts *splits = splits_finish(trial->world);
+    if (splits != NULL)
+        trial_wait_ms(trial, 2000); /* until the last split has reached the survivor */
     take_down(trial, others);
     stop(trial, survivor);
     trial_say(trial, "%s is recovered", recovery.host->name);
@@ -527,6 +529,10 @@ static bool run_recover(struct trial *trial)
     trial->site.voting_host = survivor;
     host_start(recovery.host);
     trial_await_ready(trial);
+    if (splits != NULL) {
+        splits_recover_ranges(trial->world, recovery.host);
+        splits_start(trial->world, splits);
+    }
     trial_check_inline_writes(trial, MORE_OBJECTS); /* one host is too few for shards */
     bool survivor_rests = chance(trial, 3);         /* then it meets the old side while it starts */
     if (survivor_rests)

@@ -2,6 +2,7 @@
 #include "sim_splits.h"
 
 #include "base/mem.h"
+#include "meta/range_recovery.h"
 #include "meta/ranges.h"
 
 #include <inttypes.h>
@@ -229,13 +230,53 @@ static bool has_ended(void *context)
     return ((const struct split_driver *)context)->has_ended;
 }
 
-void splits_finish(struct world *world)
+struct split_counts *splits_finish(struct world *world)
 {
     struct split_driver *driver = TAKE(world->splits);
     if (driver == NULL)
-        return;
+        return NULL;
+    struct split_counts *counts = driver->counts;
     driver->is_stopping = true;
     if (!sim_run(world->sim, has_ended, driver, sim_now_ns(world->sim) + PATIENCE_S * IO_NS_PER_S))
         die(world, "the splits do not finish", "");
     mem_free(driver);
+    return counts;
+}
+
+/* --- recovery --- */
+
+static enum err recover_ranges(struct io *io, struct split_driver *driver, struct node *node)
+{
+    (void)driver;
+    struct meta_client *meta = node_meta_client(node);
+    AUTO(range_directory) directory = NULL;
+    TRY(meta_ranges_list(io, meta, &directory));
+    for (uint32_t i = 1; i < directory->count; i++) {
+        struct range_survivor survivor;
+        uint64_t successor = 0;
+        (void)io_set_deadline(io, 0);
+        enum err err = meta_range_recover(io, meta, node_meta(node),
+                                          directory->entries[i].range.group, &survivor, &successor);
+        if (err != ERR_EXISTS)
+            TRY(err);
+    }
+    return OK;
+}
+
+static void recovery_fiber(struct io *io, void *argument)
+{
+    struct call *call = argument;
+    call_on_host(io, call);
+    call->driver->has_ended = true;
+}
+
+void splits_recover_ranges(struct world *world, struct host *host)
+{
+    struct split_driver driver = {.world = world};
+    struct call call = {.driver = &driver, .host = host, .step = recover_ranges, .err = ERR_CLOSED};
+    if (sim_spawn(host->machine, 0, recovery_fiber, &call) != OK ||
+        !sim_run(world->sim, has_ended, &driver, sim_now_ns(world->sim) + PATIENCE_S * IO_NS_PER_S))
+        die(world, "the recovery of the ranges does not finish on", host->name);
+    if (call.err != OK)
+        die(world, "cannot recover a range:", err_text(call.err));
 }

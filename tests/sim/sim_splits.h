@@ -13,5 +13,8 @@ struct split_counts {
 
 void splits_start(struct world *world, struct split_counts *counts);
 /* Once the faults have ended: wait until every split is complete, and end the driver, if one
- * runs. */
-void splits_finish(struct world *world);
+ * runs. Returns its counts, or NULL. */
+struct split_counts *splits_finish(struct world *world);
+/* What an operator does after the recovery of the root on `host`: recover each range there that has
+ * no leader. */
+void splits_recover_ranges(struct world *world, struct host *host);

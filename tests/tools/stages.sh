@@ -284,8 +284,16 @@ stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
 stage_soak_node() { soak sim_node 2000 200000; }
 stage_soak_cluster() { soak sim_cluster 1000 300000 --promise all --faults 3; }
 stage_soak_growth() { soak sim_cluster 1000 400000 --growth --faults 3; }
-stage_soak_ranges() { soak sim_cluster 1000 600000 --splits --pack --promise all --faults 3; }
 stage_soak_events() { soak sim_cluster 100 500000 --events --encrypt --versions --faults 3; }
+
+# Only the first workload packs, and only the second has forced recoveries.
+stage_soak_ranges() {
+    local status=0
+    soak sim_cluster 400 610000 --splits --pack --versions --faults 3 || status=1
+    soak sim_cluster 400 600000 --splits --promise all --faults 3 || status=1
+    soak sim_cluster 200 620000 --splits --growth --faults 3 || status=1
+    return $status
+}
 
 full() { # [--list | STAGE...]
     local known=("${full_stages[@]%% *}") stage

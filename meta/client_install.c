@@ -68,16 +68,42 @@ enum err scope_copy_read(struct io *io, struct meta_client *client, uint64_t sco
     return read_one(io, client, CLUSTER_SCOPE, copy->cluster);
 }
 
+/* *out_version is the one that the group has afterwards. */
 static enum err propose_install(struct io *io, struct meta_client *client, uint64_t group,
-                                const struct scope_copy *copy)
+                                const struct scope_copy *copy, uint64_t *out_version)
 {
     for (unsigned step = 0; step < INSTALL_STEPS_MAX; step++) {
         struct result result;
         enum err err = client_propose_to(io, client, group, &copy->command, &result);
+        if (err == OK)
+            *out_version = result.written.stamp;
         if (err != ERR_WOULD_BLOCK)
             return err;
     }
     return FAIL(ERR_BUSY, "the install does not end group=%" PRIu64, group);
+}
+
+/* A group ignores the install if it has a higher version. That is usually a later change of this
+ * root, but after two independent recoveries it can be the other root's (I98). */
+static enum err install_one(struct io *io, struct meta_client *client, uint64_t group,
+                            const struct scope_copy *copy)
+{
+    AUTO_VALUE(scope_copy) latest = {0};
+    uint64_t version = 0;
+    TRY(propose_install(io, client, group, copy, &version));
+    if (version <= copy->status.row.version)
+        return OK;
+    TRY(scope_copy_read(io, client, copy->scope, &latest));
+    if (version == latest.status.row.version)
+        return OK;
+    if (version > latest.status.row.version) {
+        struct command found = {.type = COMMAND_INSTALL_DONE, .scope = {copy->scope, version}};
+        TRY(client_command(io, client, &found));
+        TRY(scope_copy_read(io, client, copy->scope, &latest));
+    }
+    if (latest.cluster != NULL)
+        TRY(propose_install(io, client, group, latest.cluster, &version));
+    return propose_install(io, client, group, &latest, &version);
 }
 
 enum err scope_copy_install_at(struct io *io, struct meta_client *client, uint64_t group,
@@ -86,8 +112,8 @@ enum err scope_copy_install_at(struct io *io, struct meta_client *client, uint64
     if (group == META_ROOT_GROUP)
         return OK; /* it has the original */
     if (copy->cluster != NULL)
-        TRY(propose_install(io, client, group, copy->cluster));
-    return propose_install(io, client, group, copy);
+        TRY(install_one(io, client, group, copy->cluster));
+    return install_one(io, client, group, copy);
 }
 
 enum err scope_copy_finish(struct io *io, struct meta_client *client, const struct scope_copy *copy)
@@ -140,7 +166,7 @@ static enum err install_range(struct io *io, struct meta_client *client,
         return ERR_TIMEOUT;
     struct scope_version_query query = {.scope = pass->copy.scope};
     TRY(client_query_in(io, client, range, &scope_version_query, &query));
-    if (query.version >= pass->copy.status.row.version)
+    if (query.version == pass->copy.status.row.version)
         return OK;
     return scope_copy_install_at(io, client, range->group, &pass->copy);
 }

@@ -427,9 +427,9 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     case COMMAND_TARGET_REMOVE_SWEPT:
         return apply_target_remove_swept(change, &command->target);
     case COMMAND_INSTALL_BUCKET:
-        return apply_install_bucket(change, &command->bucket_install);
+        return apply_install_bucket(change, &command->bucket_install, result);
     case COMMAND_INSTALL_CLUSTER:
-        return apply_install_cluster(change, &command->cluster_install);
+        return apply_install_cluster(change, &command->cluster_install, result);
     case COMMAND_INSTALL_DONE:
         return apply_install_done(change, &command->scope);
     case COMMAND_INSTALL_ALL:

@@ -70,12 +70,14 @@ static enum err freeze(struct change *change, uint64_t bucket_id)
     return FAIL(ERR_NOT_EMPTY, "bucket has objects");
 }
 
-enum err apply_install_bucket(struct change *change, const struct bucket_install *install)
+enum err apply_install_bucket(struct change *change, const struct bucket_install *install,
+                              struct result *result)
 {
     uint64_t id = install->bucket_id;
     if (id == CLUSTER_SCOPE || key_range_is_whole(&change->bounds->range) ||
         (install->freezes && !install->is_deleting))
         return FAIL(ERR_INVALID, "invalid install of a bucket");
+    result_stamp(result, install->version, change->wall_ms);
     if (!key_range_meets_scope(&change->bounds->range, id))
         return OK; /* the cleanup may have passed its rows */
     struct scope_row row;
@@ -85,6 +87,7 @@ enum err apply_install_bucket(struct change *change, const struct bucket_install
         row = (struct scope_row){.version = install->version};
         scope_write(change, id, &row);
     }
+    result_stamp(result, row.version, change->wall_ms);
     if (!install->freezes)
         return OK;
     if (install->version != row.version)
@@ -126,12 +129,15 @@ static enum err check_recovery(struct slice value)
     return codec_finish(&codec, "recovery record") == OK ? OK : ERR_INVALID;
 }
 
-enum err apply_install_cluster(struct change *change, const struct cluster_install *install)
+enum err apply_install_cluster(struct change *change, const struct cluster_install *install,
+                               struct result *result)
 {
     struct scope_row row;
     TRY(scope_read(change, CLUSTER_SCOPE, &row));
-    if (is_root(change) || install->version <= row.version)
+    if (is_root(change) || install->version <= row.version) {
+        result_stamp(result, row.version, change->wall_ms);
         return OK;
+    }
     TRY(check_recovery(install->recovery));
     enum err err = events_install_targets(change, install->targets, install->target_count);
     change->keep = err == ERR_WOULD_BLOCK;
@@ -140,5 +146,6 @@ enum err apply_install_cluster(struct change *change, const struct cluster_insta
     TRY(install_setting(change, SETTING_FEATURE_LEVEL, install->feature_level));
     TRY(install_setting(change, SETTING_RECOVERY, install->recovery));
     scope_write(change, CLUSTER_SCOPE, &(struct scope_row){.version = install->version});
+    result_stamp(result, install->version, change->wall_ms);
     return OK;
 }

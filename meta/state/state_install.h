@@ -39,7 +39,8 @@ enum err scopes_commit(struct change *change, const struct command *command, str
 /* The same for COMMAND_RECOVERED, which changes the recovery record. */
 enum err scopes_note_recovered(struct change *change);
 
-/* Clear the mark, if the scope still has this version and no undecided deletion. */
+/* Clear the mark, if the scope still has this version and no undecided deletion. If the version is
+ * higher than the scope's, a range has it from another root: mark the scope with one above it. */
 enum err apply_install_done(struct change *change, const struct scope_version *command);
 /* Mark the scopes from `first` on. The result's stamp is the next `first`, or 0 at the end. */
 enum err apply_install_all(struct change *change, uint64_t first, struct result *result);
@@ -58,10 +59,13 @@ enum err apply_target_remove_swept(struct change *change, const struct command_t
 
 /* --- every group: state_install.c --- */
 
-/* With `freezes`, ERR_NOT_EMPTY, or ERR_STALE if the group has a later version. */
-enum err apply_install_bucket(struct change *change, const struct bucket_install *install);
+/* The result of both is the version that the group has afterwards, as a stamp.
+ * With `freezes`, ERR_NOT_EMPTY, or ERR_STALE if the group has a later version. */
+enum err apply_install_bucket(struct change *change, const struct bucket_install *install,
+                              struct result *result);
 /* ERR_WOULD_BLOCK: a bounded step was made; propose it again. */
-enum err apply_install_cluster(struct change *change, const struct cluster_install *install);
+enum err apply_install_cluster(struct change *change, const struct cluster_install *install,
+                               struct result *result);
 
 /* --- reads: state_scope_read.c --- */
 

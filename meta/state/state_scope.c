@@ -4,6 +4,7 @@
 #include "apply.h"
 #include "state_bucket.h"
 #include "state_events.h"
+#include "state_recovery.h"
 #include "state_split.h"
 #include "state_usage.h"
 
@@ -36,19 +37,28 @@ static enum err require_split(const struct change *change)
     return has_split(change) ? OK : FAIL(ERR_INVALID, "the root has not split");
 }
 
-/* The new version is the latest stamp afterwards. */
+/* A new stamp, unless the scope has overtaken an abandoned root of a later epoch. The stamp is then
+ * moved to that epoch or the next. Raising the counter itself would repeat that root's ids. */
+static uint64_t next_version(struct change *change, uint64_t version)
+{
+    uint64_t stamp = change_stamp(change);
+    if (stamp > version)
+        return stamp;
+    return stamp + ((((version - stamp) >> EPOCH_STAMP_BITS) + 1) << EPOCH_STAMP_BITS);
+}
+
 static enum err mark(struct change *change, uint64_t scope)
 {
     struct scope_row row;
     TRY(scope_read(change, scope, &row));
-    row.version = change_stamp(change);
+    row.version = next_version(change, row.version);
     scope_write(change, scope, &row);
     struct row_key key = row_key_1(TABLE_PENDING_SCOPE, scope);
     CHANGE_WRITE(change, &key, number_row, change->wall_ms);
     return OK;
 }
 
-/* The round has the number of the version. */
+/* The round has the number of the latest stamp. */
 static enum err mark_with_round(struct change *change, uint64_t bucket_id)
 {
     TRY(mark(change, bucket_id));
@@ -110,11 +120,26 @@ enum err scopes_note_recovered(struct change *change)
     return has_split(change) ? mark(change, CLUSTER_SCOPE) : OK;
 }
 
+/* A range has a version from a root that was recovered independently and then given up. The scope
+ * continues after all versions of that epoch (I98). */
+static enum err overtake(struct change *change, const struct scope_version *found,
+                         struct scope_row row)
+{
+    uint64_t epoch = found->version >> EPOCH_STAMP_BITS;
+    if (epoch >= UINT64_MAX >> EPOCH_STAMP_BITS >> 1)
+        return FAIL(ERR_INVALID, "invalid version of a scope");
+    row.version = (epoch + 1) << EPOCH_STAMP_BITS;
+    scope_write(change, found->scope, &row);
+    return mark(change, found->scope);
+}
+
 enum err apply_install_done(struct change *change, const struct scope_version *command)
 {
     struct scope_row row;
     TRY(require_split(change));
     TRY(scope_read(change, command->scope, &row));
+    if (command->version > row.version)
+        return overtake(change, command, row);
     struct row_key key = row_key_1(TABLE_PENDING_SCOPE, command->scope);
     if (row.version == command->version && row.deletion == 0)
         change_delete(change, &key);

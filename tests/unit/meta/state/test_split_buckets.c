@@ -828,6 +828,29 @@ static void a_client_that_knows_of_no_split_finds_every_backlog(void **state)
     close_world();
 }
 
+/* Another root, recovered independently into a later epoch, has installed its own rows. */
+static void the_versions_of_an_abandoned_root_are_overtaken(void **state)
+{
+    (void)state;
+    uint8_t suspended = VERSIONING_SUSPENDED;
+    open_suspended();
+    for (uint32_t i = 1; i < the.cluster.count; i++) {
+        struct bucket_install install = {
+            .bucket_id = the.bucket.id, .version = (UINT64_C(7) << 40) + i, .is_open = true};
+        for (unsigned j = 0; j < INSTALLED_CONFIG_COUNT; j++) {
+            if (installed_configs[j] == BUCKET_CONFIG_VERSIONING)
+                install.configs[j] = slice_of(&suspended, 1);
+        }
+        struct command *command = COMMAND(INSTALL_BUCKET, .bucket_install = install);
+        EXPECT_OK(store_propose(&the.cluster, &the.cluster.stores[i], command).err);
+    }
+    EXPECT_OK(enable_versioning());
+    check_versioning(OK);
+    EXPECT_OK(set_versioning(VERSIONING_SUSPENDED));
+    expect_versioning(VERSIONING_SUSPENDED);
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -845,6 +868,7 @@ int main(void)
         cmocka_unit_test(a_target_with_a_backlog_in_any_range_stays),
         cmocka_unit_test(a_setting_that_was_read_holds_for_every_key),
         cmocka_unit_test(a_client_that_knows_of_no_split_finds_every_backlog),
+        cmocka_unit_test(the_versions_of_an_abandoned_root_are_overtaken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

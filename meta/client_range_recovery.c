@@ -1,7 +1,7 @@
 /* The forced recovery of one key range; see meta/range_recovery.h.
  *
  *     retire   the root names a successor and turns the recovery hold on
- *     wait     until no host can have a lease on the old group
+ *     wait     until no host can have a lease on the old group, or on a child that is given up
  *     create   the successor, from this host's replica
  *     update   it with the closed leases and the installed rows, which it may have lost
  *     replace  the root puts the successor into the directory, unless there was another attempt
@@ -49,18 +49,26 @@ static enum err check_unavailable(struct io *io, struct meta_client *client, uin
     return io_canceled(io) ? ERR_CANCELED : OK;
 }
 
+/* *out_end is where the survivor's range ends. */
+static enum err check(struct io *io, struct meta_client *client, struct meta_group *root,
+                      uint64_t group, struct range_survivor *out_survivor,
+                      struct key_bound *out_end)
+{
+    struct key_bound listed_end;
+    TRY(find_end(io, client, group, &listed_end));
+    TRY(check_unavailable(io, client, group));
+    TRY(group_find_survivor(root, group, &out_survivor->last, out_end));
+    if (key_position_compare(key_bound_position(out_end), key_bound_position(&listed_end)) > 0)
+        return FAIL(ERR_STALE, "the replica of group=%" PRIu64 " lacks a split", group);
+    return group_check_room_for_successor(io, root, group);
+}
+
 enum err meta_range_check_recovery(struct io *io, struct meta_client *client,
                                    struct meta_group *root, uint64_t group,
                                    struct range_survivor *out_survivor)
 {
-    struct key_bound listed_end;
     struct key_bound end;
-    TRY(find_end(io, client, group, &listed_end));
-    TRY(check_unavailable(io, client, group));
-    TRY(group_find_survivor(root, group, &out_survivor->last, &end));
-    if (key_position_compare(key_bound_position(&end), key_bound_position(&listed_end)) > 0)
-        return FAIL(ERR_STALE, "the replica of group=%" PRIu64 " lacks a split", group);
-    return OK;
+    return check(io, client, root, group, out_survivor, &end);
 }
 
 /* For commands that may be repeated. */
@@ -145,11 +153,14 @@ static enum err install_scopes(struct io *io, struct meta_client *client, uint64
 /* --- the steps --- */
 
 static enum err recover(struct io *io, struct meta_client *client, struct meta_group *root,
-                        uint64_t group, uint64_t *out_successor)
+                        uint64_t group, struct range_survivor *out_survivor,
+                        uint64_t *out_successor)
 {
-    struct command command = {.type = COMMAND_RANGE_RETIRE, .split = {.parent = group}};
-    struct result result;
     struct key_bound end;
+    TRY(check(io, client, root, group, out_survivor, &end));
+    struct command command = {.type = COMMAND_RANGE_RETIRE,
+                              .split = {.parent = group, .at = key_bound_position(&end)}};
+    struct result result;
     TRY(propose(io, client, META_ROOT_GROUP, &command, &result));
     uint64_t successor = result.written.stamp;
     log_warn("meta: retired the group of a key range for a recovery range=%" PRIu64, group);
@@ -174,9 +185,7 @@ enum err meta_range_recover(struct io *io, struct meta_client *client, struct me
                             uint64_t *out_successor)
 {
     uint64_t former_ns = io_set_deadline(io, 0);
-    enum err err = meta_range_check_recovery(io, client, root, group, out_survivor);
-    if (err == OK)
-        err = recover(io, client, root, group, out_successor);
+    enum err err = recover(io, client, root, group, out_survivor, out_successor);
     AUTO(range_directory) directory = NULL;
     if (err == OK) /* so that calls go to the successor at once, not at the next reconciliation */
         (void)client_ranges(io, client, &directory);

@@ -137,7 +137,8 @@ static bool needs_fresh_directory(const struct group_ranges *ranges)
 {
     for (uint32_t i = 0; i < ranges->count; i++) {
         const struct range_group *range = ranges->of[i];
-        if ((!range->is_listed && !range->is_set_aside) || group_leads(range->group))
+        bool is_in_doubt = !range->is_listed || atomic_load(&range->is_retired);
+        if ((is_in_doubt && !range->is_set_aside) || group_leads(range->group))
             return true;
     }
     return false;
@@ -169,6 +170,8 @@ void meta_group_visit_range_voters(const struct meta_group *root,
         if (root->ranges->directory_version != 0 && !range->is_listed)
             continue;
         meta_group_voters(range->group, &voters);
+        if (atomic_load(&range->is_retired)) /* its voters may run, but it serves nothing */
+            voters = (struct meta_voters){.wanted = voters.wanted, .current = {.count = 1}};
         visit(context, range->id, &voters);
     }
 }

@@ -25,9 +25,10 @@ struct range_group {
     bool is_open;      /* its drives were surveyed, and its fibers run */
     bool is_attached;  /* it takes messages and requests */
     bool is_listed;    /* in the directory, when that was last read */
-    bool is_set_aside; /* and shut down; this and the next two: group_retire.h */
+    bool is_set_aside; /* and shut down; this and the next three: group_retire.h */
     _Atomic bool is_retired;
     _Atomic uint64_t lease_until_ns; /* boot_clock_ns */
+    _Atomic uint64_t renewed_ns;     /* when the last early renewal began */
     struct range_hints hints;
     struct fiber_group serving; /* requests of other hosts */
 

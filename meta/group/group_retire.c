@@ -14,6 +14,9 @@
 
 #include <inttypes.h>
 
+/* An early renewal delays its caller by at most so long, and the next one begins no sooner. */
+#define EARLY_RENEWAL_NS (250 * IO_NS_PER_MS)
+
 /* --- the lease --- */
 
 static enum err renew(struct io *io, struct range_group *range)
@@ -30,10 +33,30 @@ static enum err renew(struct io *io, struct range_group *range)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* In the second half of the lease, one caller at a time renews it while the others go on. A busy
+ * range so never waits for the root, and a write rarely outlasts the lease that it began with. */
+static void renew_early(struct io *io, struct range_group *range)
+{
+    uint64_t now_ns = boot_clock_ns(io);
+    uint64_t until_ns = atomic_load(&range->lease_until_ns);
+    uint64_t renewed_ns = atomic_load(&range->renewed_ns);
+    if (now_ns >= until_ns || until_ns - now_ns > RANGE_LEASE_NS / 2 ||
+        now_ns < renewed_ns + EARLY_RENEWAL_NS ||
+        !atomic_compare_exchange_strong(&range->renewed_ns, &renewed_ns, now_ns))
+        return;
+    uint64_t former_ns = io_deadline(io);
+    uint64_t deadline_ns = io_now_ns(io) + EARLY_RENEWAL_NS;
+    if (former_ns == 0 || deadline_ns < former_ns)
+        (void)io_set_deadline(io, deadline_ns);
+    (void)renew(io, range); /* the lease has not ended */
+    (void)io_set_deadline(io, former_ns);
+}
+
 enum err group_range_await_lease(struct io *io, void *context)
 {
     struct range_group *range = context;
     TRY(group_await_lease(io, range->ranges->root));
+    renew_early(io, range);
     if (!atomic_load(&range->is_retired) &&
         boot_clock_ns(io) >= atomic_load(&range->lease_until_ns))
         TRY(renew(io, range));

@@ -136,6 +136,15 @@ static enum err choose_drive(struct io *io, const struct group_ranges *ranges,
     return OK;
 }
 
+enum err group_check_room_for_successor(struct io *io, const struct meta_group *root,
+                                        uint64_t group)
+{
+    struct meta_server *source = NULL;
+    AUTO_STRING drive = NULL;
+    TRY(find_source(root, group, &source));
+    return choose_drive(io, root->ranges, kv_disk_bytes(source->kv), &drive);
+}
+
 /* The bounds are those of the snapshot if they are the same before and after it. */
 static enum err take_snapshot(struct io *io, struct successor *successor)
 {

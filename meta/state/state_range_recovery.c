@@ -2,12 +2,22 @@
 #include "state_range_recovery.h"
 
 #include "apply.h"
+#include "backup_rows.h"
 #include "read.h"
+#include "state_backup.h"
 #include "state_directory.h"
 #include "state_recovery.h"
 #include "state_split.h"
 
 #include <inttypes.h>
+
+/* All splits together skip at most a quarter of an epoch's stamps. */
+enum { GROUP_STAMP_BITS = 18 };
+
+void range_separate_stamps(struct change *change, uint64_t group)
+{
+    change->applied.stamp += (1 + group % META_RANGES_MAX) << GROUP_STAMP_BITS;
+}
 
 static int compare_to_bound(struct key_position position, const struct key_bound *bound)
 {
@@ -104,22 +114,36 @@ static struct slice successor_value(uint8_t bytes[8], uint64_t successor)
     return slice_of(bytes, 8);
 }
 
+static enum err retire(struct change *change, uint64_t group, uint64_t successor)
+{
+    uint8_t value[8];
+    return apply_setting_put(change,
+                             &(struct command_setting){.kind = SETTING_RETIRED_GROUP,
+                                                       .id = group,
+                                                       .value = successor_value(value, successor)});
+}
+
+/* The lost replicas may have created the child of such a split, and hosts may have followed the
+ * link to it (I106, I107). */
+static bool lacks_recorded_split(const struct range_entry *entry, struct key_position end)
+{
+    return entry->pending_child != 0 && compare_to_bound(end, &entry->pending_at) > 0;
+}
+
 enum err apply_range_retire(struct change *change, const struct command_split *command,
                             struct result *result)
 {
     struct directory_row head;
     struct range_entry entry;
-    uint8_t value[8];
     if (command->parent == META_ROOT_GROUP)
         return FAIL(ERR_INVALID, "the root cannot be retired");
     TRY(directory_head_read(change, &head));
     TRY(directory_entry_read(change, command->parent, &entry));
     uint64_t successor = directory_issue_group(change, &head);
     directory_head_write(change, head);
-    TRY(apply_setting_put(change,
-                          &(struct command_setting){.kind = SETTING_RETIRED_GROUP,
-                                                    .id = command->parent,
-                                                    .value = successor_value(value, successor)}));
+    TRY(retire(change, command->parent, successor));
+    if (lacks_recorded_split(&entry, command->at))
+        TRY(retire(change, entry.pending_child, 0));
     result_stamp(result, successor, change->wall_ms);
     return recovery_hold_for_range(change);
 }
@@ -130,6 +154,21 @@ static enum err find_previous(struct change *change, uint64_t group, struct rang
     while (out_entry->range.next_group != group)
         TRY(directory_entry_read(change, out_entry->range.next_group, out_entry));
     return OK;
+}
+
+/* The successor can be older than its section in the last backup, and then does not hold all blocks
+ * of that section (I105). The recovery hold keeps every block until the loss is accepted. */
+static enum err end_backup_protection(struct change *change)
+{
+    struct row_key key = row_key_table(TABLE_HOLDS);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct meta_holds holds = {.enabled = false};
+    enum err err = CHANGE_READ(change, &key, holds_row, &value, &holds);
+    if (err != OK || !holds.enabled)
+        return err == ERR_NOT_FOUND ? OK : err;
+    struct command_holds release = {.action = HOLDS_RELEASE, .through = UINT64_MAX};
+    struct result unused;
+    return apply_holds(change, &release, &unused);
 }
 
 enum err apply_range_replace(struct change *change, const struct command_split *command)
@@ -156,12 +195,15 @@ enum err apply_range_replace(struct change *change, const struct command_split *
         return FAIL(ERR_STALE, "the successor of group=%" PRIu64 " lacks a split", command->parent);
     TRY(directory_head_read(change, &head));
     TRY(find_previous(change, command->parent, &previous));
-    /* The lost replicas may have created the child of a Split that the successor lacks (I106). */
-    if (entry.pending_child != 0 && compare_to_bound(command->at, &entry.pending_at) > 0)
+    if (lacks_recorded_split(&entry, command->at)) {
+        struct row_key key = row_key_2(TABLE_SETTING, SETTING_RETIRED_GROUP, entry.pending_child);
+        if (change_has(change, &key) != OK)
+            return FAIL(ERR_STALE, "group=%" PRIu64 " has begun a split", command->parent);
         entry.pending_child = directory_issue_group(change, &head);
+    }
     rename_entry(change, &previous, &entry, command->child);
     directory_head_write(change, head);
-    return OK;
+    return end_backup_protection(change);
 }
 
 enum err apply_range_relink(struct change *change, const struct command_split *command)

@@ -17,15 +17,19 @@ enum err range_recovery_renew_split(struct change *change);
  * has lost; no effect if the report is not newer. ERR_NOT_FOUND, ERR_LIMIT. */
 enum err apply_range_adopt(struct change *change, const struct command_split *command);
 /* Group `parent` must never serve again, and the recovery hold is on. The result is the id of its
- * successor, which replaces that of an earlier attempt. ERR_NOT_FOUND. */
+ * successor, which replaces that of an earlier attempt. The survivor ends at `at`; if it lacks the
+ * recorded split, the child of that split is retired too. ERR_NOT_FOUND. */
 enum err apply_range_retire(struct change *change, const struct command_split *command,
                             struct result *result);
 /* The successor `child`, which ends at `at`, takes the place of `parent`. ERR_STALE: there has been
- * another attempt, or the successor lacks a split. */
+ * another attempt, or the successor lacks a split whose child is not retired. */
 enum err apply_range_replace(struct change *change, const struct command_split *command);
 
 /* --- in any group --- */
 
+/* A new group skips some stamps, depending on its id. Groups that begin with the same counter would
+ * otherwise issue the same upload and version ids. */
+void range_separate_stamps(struct change *change, uint64_t group);
 /* If the group `parent` ends at `at` and links to a predecessor of `child`, link to `child`. */
 enum err apply_range_relink(struct change *change, const struct command_split *command);
 /* Up to `max` spans of refused block ids that begin after (after.volume, after.from), ascending. */

@@ -116,6 +116,8 @@ enum err apply_recovered(struct change *change, const struct command_recovered *
 {
     uint64_t epoch = change->applied.term >> META_EPOCH_TERM_BITS;
     raise_to(&change->applied.stamp, epoch << EPOCH_STAMP_BITS);
+    if (change->bounds->range.group != META_ROOT_GROUP) /* a restore gives all groups one epoch */
+        range_separate_stamps(change, change->bounds->range.group);
     raise_to(&change->applied.bucket_id, epoch << EPOCH_ID_BITS);
     raise_to(&change->applied.volume_id, epoch << EPOCH_ID_BITS);
     TRY(raise_feature_level(change));
@@ -184,7 +186,7 @@ enum block_status recovery_vacated_status(const struct meta_recovery *recovery, 
                                           bool was_issued)
 {
     uint64_t volume_epoch = id.volume >> EPOCH_ID_BITS;
-    if (recovery->holds && !is_in_span(volume_epoch, recovery->term))
+    if (recovery->range_count > 0 || (recovery->holds && !is_in_span(volume_epoch, recovery->term)))
         return BLOCK_HELD;
     uint64_t epoch = epoch_of_block(id);
     bool is_later = !is_in_span(epoch, recovery->term) && !is_abandoned(recovery, epoch);

@@ -6,6 +6,7 @@
 #include "raft/raft.h"
 #include "state_backup.h"
 #include "state_events.h"
+#include "state_range_recovery.h"
 #include "state_usage.h"
 
 #include <assert.h>
@@ -99,9 +100,6 @@ static enum err delete_table(struct change *change, enum row_table table)
 
 /* The other tables that stay with the parent can be of any size, so they are left to the cleanup.
  * The bounds tell their rows apart until then. */
-/* All splits together skip at most a quarter of an epoch's stamps. */
-enum { CHILD_STAMP_BITS = 18 };
-
 enum err split_child_rows(struct change *change, const struct command_split *command)
 {
     struct bounds bounds = {.range = change->bounds->range,
@@ -113,8 +111,7 @@ enum err split_child_rows(struct change *change, const struct command_split *com
     key_bound_set(&bounds.range.start, command->at);
     TRY(delete_table(change, TABLE_SESSION));
     TRY(delete_table(change, TABLE_RESULT));
-    /* Otherwise parent and child would go on to issue the same upload and version ids. */
-    change->applied.stamp += (1 + command->child % META_RANGES_MAX) << CHILD_STAMP_BITS;
+    range_separate_stamps(change, command->child);
     bounds_write(change, &bounds);
     TRY(usage_split_child(change, command->at));
     TRY(events_split_child(change));

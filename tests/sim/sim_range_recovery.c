@@ -3,6 +3,7 @@
  * sim_range_recovery [FIRST_SEED [SEEDS [STORY]]] */
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
+#include "node/health.h"
 #include "sim_story_ranges.h"
 
 struct attempt {
@@ -49,6 +50,12 @@ static void accept_recovery(struct host *host)
     struct meta_recovery record;
     CHECK(host->world, on(host, find_record, &record) == OK && record.holds);
     CHECK(host->world, on(host, accept_loss, &record) == OK);
+}
+
+static enum err assess(struct io *io, struct host *host, void *assessment)
+{
+    *(struct assessment *)assessment = node_metadata_health(io, host->node);
+    return OK;
 }
 
 /* --- stories --- */
@@ -137,8 +144,28 @@ static void a_retired_group_never_serves_again(struct world *world)
         pass_time(world, 2 * SECOND_NS);
         CHECK(world, call_s3_once(&world->hosts[i % 3], "PUT", "/bucket/x", 3, SMALL) == 503);
     }
+    struct assessment health;
+    CHECK(world, on(first, assess, &health) == OK && health.tolerates.hosts < 0);
     recover_key(first, "m");
     CHECK(world, has(last, "/bucket/small", 1, SMALL) && lacks(last, "/bucket/x"));
+}
+
+/* The retirement cannot be undone, so the check for space comes first. */
+static void a_recovery_without_space_changes_nothing(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    split_at(last, "m");
+    stop_all(world);
+    CHECK(world, on(last, recover, NULL) == OK);
+    start(last);
+    struct attempt attempt = {.group = group_of_key(last, "m")};
+    sim_set_fault(last->machine,
+                  &(struct sim_fault){.prefix = "/d1", .taken_bytes = UINT64_C(1) << 50});
+    CHECK(world, on(last, recover_range, &attempt) == ERR_NO_SPACE);
+    sim_clear_faults(last->machine);
+    start_and_unite(world, 0, 2);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, has(&world->hosts[0], "/bucket/small", 1, SMALL));
 }
 
 /* The recovered root has missed a split of its own, one of another range, and a bucket's
@@ -187,6 +214,7 @@ static const struct story stories[] = {
     STORY(the_last_host_recovers_every_range, 3, 1),
     STORY(blocks_of_lost_writes_stay_until_the_loss_is_accepted, 3, 1),
     STORY(a_retired_group_never_serves_again, 3, 1),
+    STORY(a_recovery_without_space_changes_nothing, 3, 1),
     STORY(a_recovered_root_learns_what_the_ranges_know, 3, 1),
 };
 

@@ -1,7 +1,9 @@
 /* The steps of a split in the state machine, and cases that test_split_model.c rarely reaches. */
+#include "meta/incarnation.h"
 #include "query_split.h"
 #include "raft/raft.h"
 #include "split_fixture.h"
+#include "state_recovery.h"
 
 FIXTURE_SERVER
 
@@ -318,6 +320,84 @@ static void the_middle_halves_a_range_and_the_cleanup_takes_bounded_steps(void *
     }
 }
 
+/* --- recoveries --- */
+
+static bool is_retired(const struct store *root, uint64_t group)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_2(TABLE_SETTING, SETTING_RETIRED_GROUP, group);
+    return read_row(the_lane(), root->state, &key, &value) == OK;
+}
+
+/* Returns the Replace that completes the recovery from a survivor that has never split. */
+static struct command retire(struct cluster *cluster, uint64_t group)
+{
+    struct command_split split = {.parent = group, .at = KEY_POSITION_END};
+    struct result result = cluster_propose(cluster, COMMAND(RANGE_RETIRE, .split = split));
+    EXPECT_OK(result.err);
+    split.child = result.written.stamp;
+    return (struct command){.type = COMMAND_RANGE_REPLACE, .split = split};
+}
+
+static void a_range_recovery_retires_the_child_that_the_survivor_lacks(void **state)
+{
+    struct cluster *cluster = *state;
+    uint64_t group = cluster_split(cluster, MIDDLE)->group;
+    struct command replace = retire(cluster, group);
+    struct command *begin = COMMAND(SPLIT_BEGIN, .split = {group, 0, POSITION(1, "t")});
+    uint64_t child = cluster_propose(cluster, begin).written.stamp;
+    assert_int_equal(cluster_propose(cluster, &replace).err, ERR_STALE);
+    replace = retire(cluster, group);
+    assert_true(is_retired(&cluster->stores[0], child));
+    EXPECT_OK(cluster_propose(cluster, &replace).err);
+}
+
+static void a_range_recovery_holds_vacated_blocks_and_outdates_the_backup(void **state)
+{
+    struct cluster *cluster = *state;
+    struct state *root = cluster->stores[0].state;
+    uint64_t group = cluster_split(cluster, MIDDLE)->group;
+    uint64_t backup_index =
+        cluster_propose(cluster, COMMAND(HOLDS, .holds = {.action = HOLDS_ENABLE})).written.stamp;
+    struct command replace = retire(cluster, group);
+    EXPECT_OK(cluster_propose(cluster, &replace).err);
+
+    struct meta_recovery recovery;
+    EXPECT_OK(state_recovery_find(the_lane(), root, NULL, &recovery));
+    assert_int_equal(recovery_vacated_status(&recovery, (struct block_id){VOLUME, 1}, true),
+                     BLOCK_HELD);
+    struct meta_holds holds;
+    bool is_releasing = false;
+    EXPECT_OK(state_holds_find(the_lane(), root, &holds, &is_releasing));
+    assert_true(holds.enabled && holds.released_through > backup_index);
+}
+
+static void restored_ranges_issue_different_stamps(void **state)
+{
+    struct cluster *cluster = *state;
+    (void)cluster_split(cluster, POSITION(2, ""));
+    (void)store_clean(cluster, &cluster->stores[0]);
+    (void)cluster_split(cluster, POSITION(1, "a"));
+    uint64_t stamps[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        struct store *store = &cluster->stores[i];
+        AUTO_VALUE(bytes) entry = {.max = ENTRY_BYTES_MAX};
+        AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
+        AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+        entry_header_encode(&entry, &(struct entry_header){0});
+        EXPECT_OK(command_encode(&entry, COMMAND(RECOVERED, .recovered = {1, 1, true})));
+        EXPECT_OK(state_apply(the_lane(), store->state, state_position(store->state).index + 1,
+                              UINT64_C(5) << META_EPOCH_TERM_BITS, bytes_slice(&entry), &answer));
+        struct row_key key = row_key_table(TABLE_APPLIED);
+        struct applied_row applied;
+        EXPECT_OK(read_row(the_lane(), store->state, &key, &value));
+        EXPECT_OK(applied_row_decode(bytes_slice(&value), &applied));
+        stamps[i] = applied.stamp;
+        for (uint32_t j = 0; j < i; j++)
+            assert_true(stamps[i] > stamps[j] + 100000 || stamps[j] > stamps[i] + 100000);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -333,6 +413,9 @@ int main(void)
         TEST(each_side_aborts_its_own_uploads_of_a_deleted_bucket),
         TEST(a_rewrap_with_a_foreign_key_is_refused_as_a_whole),
         TEST(the_middle_halves_a_range_and_the_cleanup_takes_bounded_steps),
+        TEST(a_range_recovery_retires_the_child_that_the_survivor_lacks),
+        TEST(a_range_recovery_holds_vacated_blocks_and_outdates_the_backup),
+        TEST(restored_ranges_issue_different_stamps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -192,19 +192,35 @@ static enum err pace(struct io *io, void *context, size_t bytes)
     return meta_err_passes(err) ? OK : err;
 }
 
+/* The backup has the cluster's format version, so the earlier release can restore it if an upgrade
+ * is rolled back. That version only rises, so it is read after the snapshot. */
+static enum err open_snapshot(struct io *io, const struct backup_runner_options *options,
+                              struct backup_header *header, struct meta_snapshot **out_snapshot)
+{
+    struct meta_snapshot *snapshot = NULL;
+    uint32_t level = 0;
+    TRY(meta_snapshot_open(io, options->meta, options->group, &header->snapshot, &snapshot));
+    enum err err = meta_feature_level(io, options->meta, &level);
+    if (err != OK) {
+        meta_snapshot_close(io, snapshot);
+        return err;
+    }
+    header->format_version = (uint8_t)level;
+    *out_snapshot = snapshot;
+    return OK;
+}
+
 static enum err write_backup(struct io *io, struct run *run, struct backup_entry *out_entry)
 {
     const struct backup_runner_options *options = &run->runner->options;
-    struct backup_header header = {.format_version = FEATURE_LEVEL_LATEST,
-                                   .key = run->view.config.key};
+    struct backup_header header = {.key = run->view.config.key};
     struct backup_source source = {
         .header = &header, .backup_key = run->keys.backup, .progress = pace, .context = run};
     enum err err = ERR_NOT_LEADER;
     for (unsigned i = 0; i < METADATA_ATTEMPTS_MAX && meta_err_passes(err); i++) {
         TRY(io_sleep_ms(io, i == 0 ? 0 : RETRY_MS));
         header.created_ms = io_wall_ms(io);
-        err = meta_snapshot_open(io, options->meta, options->group, &header.snapshot,
-                                 &source.snapshot);
+        err = open_snapshot(io, options, &header, &source.snapshot);
     }
     if (err != OK)
         return backup_store_fail(run->store, err, "cannot take a snapshot: %s", err_text(err));

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "meta/pack.h"
 #include "meta/ranges.h"
+#include "meta/voters.h"
+#include "storaged/topology.h"
 
 #include <stdio.h>
 
@@ -81,6 +83,16 @@ struct queue_check {
     bool is_empty;
 };
 
+/* A replaced drive can leave three hosts with the profile 1+2, which is as large as the replicas. */
+static bool leaves_objects_inline(const struct host *host)
+{
+    struct redundancy profile = storage_policy(node_storage(host->node)).profile;
+    struct meta_voters voters;
+    meta_group_voters(node_meta(host->node), &voters);
+    return packing_options(host->world).mode == PACK_MODE_AUTO && profile.data_shards == 1 &&
+           1U + profile.parity_shards >= voters.wanted;
+}
+
 static void check_queues(struct io *io, void *argument)
 {
     struct queue_check *check = argument;
@@ -89,12 +101,15 @@ static void check_queues(struct io *io, void *argument)
     if (check->host->node == NULL)
         return;
     struct meta_client *meta = node_meta_client(check->host->node);
+    bool stays_inline = leaves_objects_inline(check->host);
     check->is_empty = meta_bucket_find(io, meta, SLICE_LITERAL("packs"), &bucket) == OK &&
                       meta_ranges_list(io, meta, &directory) == OK;
     for (unsigned i = 0; check->is_empty && i < 2 * directory->count; i++) {
         AUTO(pack_queue_page) page = NULL;
         struct key_position from = key_bound_position(&directory->entries[i / 2].range.start);
         struct pack_queue_position start = {.repack = i % 2 == 1, .bucket_id = bucket.id};
+        if (!start.repack && stays_inline)
+            continue;
         if (from.bucket_id == bucket.id)
             start.key = from.key;
         check->is_empty = meta_pack_queue_list(io, meta, &start, &page) == OK && page->count == 0;

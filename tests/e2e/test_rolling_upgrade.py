@@ -3,12 +3,14 @@
 import concurrent.futures
 import contextlib
 import itertools
+import os
 import subprocess
 import threading
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from server import ROOT, NotStarted
+from test_backup import PASSPHRASE, admin, destroy_replicas, folder
 from test_lifecycle import keys, set_rules
 from upgrade_data import fill, survey
 from usage import check_usage, metrics_of, report, set_quota
@@ -246,6 +248,28 @@ def test_an_offline_host_holds_the_upgrade_and_lifecycle_resumes_after_it(new_cl
     third.wrapper = []
     third.start()
     assert eventually(lambda: keys(s3, "aging") == [], SECONDS_MAX)
+
+
+def test_the_earlier_release_restores_a_backup_from_an_unfinished_upgrade(new_cluster, tmp_path):
+    earlier, backups = release(9), folder(tmp_path)
+    cluster = start_previous(new_cluster, earlier)
+    first, second, third = cluster.hosts
+    first.client().create_bucket(Bucket="kept")
+    first.client().put_object(Bucket="kept", Key="key", Body=b"x")
+    switch(first, [])
+    switch(second, [])
+    third.stop()  # so that an upgraded host takes the backup
+    assert eventually(lambda: first.admin("/backup")[0] == 200, SECONDS_MAX)
+    admin(first, "backup", "schedule", backups)
+    assert level(first) == 9
+
+    for host in cluster.hosts:
+        destroy_replicas(host)
+        host.wrapper = earlier
+    restore = [*earlier, "shale", "meta", "restore", "--accept-loss", "--from", backups, *first.directories]
+    subprocess.run(restore, env=os.environ | {"SHALE_BACKUP_PASSPHRASE": PASSPHRASE}, check=True, timeout=SECONDS_MAX)
+    cluster.start()
+    assert keys(first.client(retries={"total_max_attempts": 10}), "kept") == ["key"]
 
 
 def test_an_emptied_host_gets_the_seal_key_from_either_release(new_cluster, previous):

@@ -18,6 +18,14 @@ static enum err recover_range(struct io *io, struct host *host, void *argument)
                               attempt->group, &survivor, &attempt->successor);
 }
 
+static enum err check_recovery(struct io *io, struct host *host, void *argument)
+{
+    const struct attempt *attempt = argument;
+    struct range_survivor survivor;
+    return meta_range_check_recovery(io, node_meta_client(host->node), node_meta(host->node),
+                                     attempt->group, &survivor);
+}
+
 static void recover_key(struct host *host, const char *key)
 {
     struct attempt attempt = {.group = group_of_key(host, key)};
@@ -161,6 +169,7 @@ static void a_recovery_without_space_changes_nothing(struct world *world)
     struct attempt attempt = {.group = group_of_key(last, "m")};
     sim_set_fault(last->machine,
                   &(struct sim_fault){.prefix = "/d1", .taken_bytes = UINT64_C(1) << 50});
+    CHECK(world, on(last, check_recovery, &attempt) == ERR_NO_SPACE);
     CHECK(world, on(last, recover_range, &attempt) == ERR_NO_SPACE);
     sim_clear_faults(last->machine);
     start_and_unite(world, 0, 2);

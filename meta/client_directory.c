@@ -1,5 +1,6 @@
 /* The directory of key ranges; see meta/ranges.h. */
-#include "calls.h"
+#include "client_core.h"
+
 #include "meta/features.h"
 #include "query_split.h"
 
@@ -14,6 +15,8 @@ enum err meta_ranges_list(struct io *io, struct meta_client *client,
         TRY(client_query(io, client, &directory_query, &query));
     else
         query.directory = range_directory_whole();
+    /* Once a host has listed the successor of a recovered range, its calls go there too. */
+    range_cache_load(client->ranges, query.directory);
     *out_directory = query.directory;
     return OK;
 }

@@ -65,7 +65,6 @@ enum err client_ranges(struct io *io, struct meta_client *client,
 {
     AUTO(range_directory) directory = NULL;
     TRY(meta_ranges_list(io, client, &directory));
-    range_cache_load(client->ranges, directory);
     for (uint32_t i = 0; i < directory->count; i++)
         watch_group(io, client, directory->entries[i].range.group);
     *out_directory = TAKE(directory);
@@ -76,8 +75,8 @@ enum err client_ranges(struct io *io, struct meta_client *client,
 static void consult_directory(struct io *io, struct meta_client *client)
 {
     AUTO(range_directory) directory = NULL;
-    if (meta_group_ready(client->root) && meta_ranges_list(io, client, &directory) == OK)
-        range_cache_load(client->ranges, directory);
+    if (meta_group_ready(client->root))
+        (void)meta_ranges_list(io, client, &directory); /* for its effect on the cache */
 }
 
 uint64_t client_route(struct io *io, struct meta_client *client, struct key_position position)

@@ -83,7 +83,7 @@ struct queue_check {
     bool is_empty;
 };
 
-/* A replaced drive can leave three hosts with the profile 1+2, which is as large as the replicas. */
+/* A replaced drive can leave three hosts at 1+2, which takes as much space as the replicas. */
 static bool leaves_objects_inline(const struct host *host)
 {
     struct redundancy profile = storage_policy(node_storage(host->node)).profile;

@@ -154,7 +154,7 @@ static void any_two_are_lost(struct world *world)
 
 int main(int argc, char **argv)
 {
-    static const struct story stories[] = {{"sixteen", any_two_are_lost, 16, 2},
-                                           {"fifty", any_two_are_lost, 50, 1}};
+    static const struct story stories[] = {{"sixteen", any_two_are_lost, 16, 2, 0},
+                                           {"fifty", any_two_are_lost, 50, 1, 0}};
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
 }

@@ -2,7 +2,6 @@
 #include "range_settings.h"
 
 #include "base/codec.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 
 #include <assert.h>
@@ -52,10 +51,6 @@ enum err range_threshold_put(struct io *io, struct meta_client *meta,
 {
     assert(value >= LIMITS[threshold].min);
     assert(value <= RANGE_THRESHOLD_MAX || value == RANGE_THRESHOLD_OFF);
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_10)
-        return FAIL(ERR_UNSUPPORTED, "range settings need feature level 10");
     AUTO_VALUE(bytes) encoded = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&encoded);
     if (value != LIMITS[threshold].standard)

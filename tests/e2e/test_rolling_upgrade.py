@@ -115,8 +115,11 @@ def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
         check_classes_wait_for_the_upgrade(first, second)
     if version < 8:
         check_encryption_waits_for_the_upgrade(first)
+    if version >= 5:  # the first split could follow the upgrade at once
+        assert first.admin("/ranges/settings?split_bytes=off", "POST")[0] == 200
     switch(second, [])
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
+    assert ('"split_bytes":null' in "".join(second.admin("/ranges")[1].split())) == (version >= 5)
 
     for client in clients:
         client.end()

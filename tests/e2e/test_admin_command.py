@@ -108,7 +108,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/rebalance/resume": "rebalance resume",
         "/rebalance/limit": "rebalance limit off",
         "/ranges": "ranges",
-        "/ranges/split": "ranges split nowhere",
+        "/ranges/split": "ranges split nobody",
         "/ranges/settings": "ranges split-size default",
         "/ranges/recover": "ranges recover 1 --dry-run",
         "/recovery": "recovery",

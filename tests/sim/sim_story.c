@@ -353,7 +353,8 @@ static void live(const struct story *story, uint64_t seed)
                           .host_count = story->hosts,
                           .drive_count = story->drives};
     log_set_sink(log_line, &world);
-    uint32_t machine_count = story->hosts_max > MACHINES_MIN ? story->hosts_max : MACHINES_MIN;
+    uint32_t hosts_max = story->hosts_max > story->hosts ? story->hosts_max : story->hosts;
+    uint32_t machine_count = hosts_max > MACHINES_MIN ? hosts_max : MACHINES_MIN;
     for (uint32_t i = 0; i < machine_count; i++)
         init_host(&world, &world.hosts[i], 'h', i);
     for (uint32_t i = 0; i < GATEWAYS_MAX; i++)

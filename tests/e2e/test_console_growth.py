@@ -118,3 +118,11 @@ def test_a_backup_is_taken_on_request(page, cluster, tmp_path):
     page.until("control('button', 'Back up now')")
     tour.check("backup", "Last backup", str(tmp_path), "On demand only")
     assert tour.findings == {}
+
+
+def test_key_ranges_are_listed_and_their_bounds_stay_text(page, cluster):
+    tour = Tour(page)
+    assert cluster.hosts[1].admin("/ranges/split?bucket=data&key=%3Cb%3Em", "POST")[0] == 200
+    page.sign_in()
+    tour.check("ranges", "Key ranges", "First key", "data/<b>m", "3 of 3 voters online")
+    assert tour.findings == {}

@@ -249,6 +249,7 @@ def test_ranges_follow_hosts_that_join_and_leave(grown):
     for number in (10, 20, 30):
         cluster.admin("ranges", "split", f"data/fill/{number:05}")
     cluster.grow(5)
+    assert eventually(lambda: "5 of 5 online" in admin(cluster.hosts[4], "status")[1], SECONDS)
     cluster.remove(*cluster.hosts[:2])
     for host in cluster.hosts[:2]:
         cluster.destroy(host)

@@ -1,12 +1,20 @@
 // The key ranges of the metadata, with their sizes, loads and leaders.
 import { getRanges, type KeyRange, type KeyRanges } from "../../api/ranges";
-import { formatBytes, sentence } from "../../lib/format";
+import { formatBytes } from "../../lib/format";
 import { useLoad } from "../../lib/use-load";
 import { Card } from "../../ui/layout";
 import { Failed, Loading } from "../../ui/states";
 import { Detailed, Table } from "../../ui/table";
 
 const POLL_MS = 5000;
+
+const STATES: Record<KeyRange["state"], string> = {
+  ok: "OK",
+  splitting: "Splitting",
+  moving: "Moving",
+  degraded: "Degraded",
+  unavailable: "Unavailable",
+};
 
 function describeThresholds({ split_bytes, split_operations, can_split }: KeyRanges): string {
   const limits = [
@@ -47,7 +55,7 @@ export function RangesCard() {
               kind: "main",
               cell: (range) => <Detailed detail={describeVoters(range)}>{describeStart(range)}</Detailed>,
             },
-            { title: "State", cell: (range) => (range.state === "ok" ? "OK" : sentence(range.state)) },
+            { title: "State", cell: (range) => STATES[range.state] },
             { title: "Size", kind: "number", cell: (range) => (range.bytes === null ? "" : formatBytes(range.bytes)) },
             {
               title: "Operations/s",

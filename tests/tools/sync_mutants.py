@@ -47,11 +47,16 @@ FUNCTION = re.compile(r"^(?:[a-z].*[ *])?([a-z_0-9]+)\(", re.MULTILINE)
 MUTANTS = {
     "node/backup/store_directory.c commit#1": ("backup-file", ["sim_backup", "1", "12", "interrupted"]),
     "node/backup/store_directory.c commit#2": ("backup-name", ["sim_backup", "1", "12", "interrupted"]),
-    "storaged/core/catalog.c write_content": ("catalog", ["sim_backup", "1", "12", "reencoded"]),
-    "storaged/core/catalog.c write_file": ("catalog-name", ["sim_backup", "1", "12", "reencoded"]),
+    "storaged/core/catalog.c write_content": ("catalog", ["test_catalog"]),
+    "storaged/core/catalog.c write_file": ("catalog-name", ["test_catalog"]),
     "kv/rocks_open.c rocks_flush_db": ("rocks-flush", ["test_kv_rocks"]),
     "kv/rocks_open.c rocks_sync_parent": ("rocks-parent", ["test_kv_rocks"]),
     "meta/group/group_copy.c flush_on_lane": ("copy-flush", ["test_group"]),
+    "meta/group/group_clone.c flush_on_lane": ("clone-flush", ["test_group_clone"]),
+    "meta/group/group_clone.c group_clone_make_place#1": ("clone-ranges", ["test_group_clone"]),
+    "meta/group/group_clone.c group_clone_make_place#2": ("clone-place", ["test_group_clone"]),
+    "meta/register/acceptor_store.c replace_file#1": ("acceptor", ["test_recovery_register"]),
+    "meta/register/acceptor_store.c replace_file#2": ("acceptor-name", ["test_recovery_register"]),
     "meta/replica/incarnation_file.c write_file": ("incarnation", ["sim_fencing", "1", "2", "stored"]),
     "meta/replica/incarnation_file.c meta_incarnation_store#1": (
         "incarnation-name",
@@ -94,10 +99,10 @@ MUTANTS = {
 
 # Sites without a mutant: why nothing that was acknowledged rests on them.
 EXEMPT = {
-    "meta/group/group_restore.c write_rows": "it only bounds memory; the final flush covers these rows",
-    "meta/group/group_restore.c flush": "stopping the new replica flushes its store again, before the rename",
+    "meta/group/group_clone.c write_some": "it only bounds memory; the final flush covers these rows",
     "meta/group/group_restore.c meta_restore": "storing the incarnation then syncs the same directory",
     "meta/group/group_survey.c group_put_aside": "the next start sets the replica aside again",
+    "meta/group/group_retire.c rename_replica": "the next start sets the replica aside again",
     "meta/group/group_drive.c keep_diverged": "the next comparison finds the replica again",
     "meta/group/group_drive.c group_open_replica": "the split syncs the same directory, unless it is killed first",
     "meta/group/group_split.c move_in#1": "opening the replica syncs the same directory",

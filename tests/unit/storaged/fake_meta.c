@@ -36,6 +36,7 @@ struct meta_group {
     struct free_entry freed[FAKE_MAX];
     uint32_t freed_count;
     uint64_t next_position;
+    uint64_t catalog_index; /* 0: backups were never enabled */
     bool is_range_down, has_foreign_rows;
 };
 
@@ -736,12 +737,23 @@ enum err meta_setting_put(struct io *io, struct meta_client *client, enum settin
     return ERR_UNSUPPORTED;
 }
 
-/* Backups were never enabled. */
+void fake_meta_set_catalog(struct meta_group *server, uint64_t index)
+{
+    server->catalog_index = index;
+}
+
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
                            bool always, struct meta_catalog *catalog)
 {
-    (void)io, (void)client, (void)known_index, (void)always, (void)catalog;
-    return ERR_NOT_FOUND;
+    (void)io, (void)always;
+    uint64_t index = client->server->catalog_index;
+    if (index == 0)
+        return ERR_NOT_FOUND;
+    if (index == known_index)
+        return ERR_EXISTS;
+    *catalog = (struct meta_catalog){
+        .position = {.term = 1, .index = index}, .content_hash = index << 1, .released_through = 1};
+    return OK;
 }
 
 enum err meta_restored_find(struct io *io, struct meta_client *client,

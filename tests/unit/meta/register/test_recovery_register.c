@@ -320,6 +320,78 @@ static void a_promise_survives_a_power_cut(void **unused)
         LIVE(seed, promise, keep_promise);
 }
 
+static struct register_request accept_of(uint64_t acceptor, uint64_t counter)
+{
+    return (struct register_request){.type = REGISTER_ACCEPT,
+                                     .acceptor = acceptor,
+                                     .ballot = {.counter = counter},
+                                     .value = {.id = 31, .acceptors = set_of(A | B | C)}};
+}
+
+static void accept_value(struct io *io, struct world *world)
+{
+    struct acceptor_store *store = acceptor_store_new();
+    struct register_request request = accept_of(world->id, 5);
+    struct register_response response;
+    acceptor_store_load(io, store, "/d");
+    assert_int_equal(acceptor_store_serve(io, store, &request, &response), OK);
+    assert_true(response.is_granted);
+    acceptor_store_free(store);
+}
+
+static void keep_value(struct io *io, struct world *world)
+{
+    struct acceptor_store *store = acceptor_store_new();
+    struct register_request request = prepare_of(world->id, 6);
+    struct register_response response;
+    acceptor_store_load(io, store, "/d");
+    assert_int_equal(acceptor_store_serve(io, store, &request, &response), OK);
+    assert_int_equal(response.state.accepted.counter, 5);
+    assert_int_equal(response.state.value.id, accept_of(world->id, 5).value.id);
+    acceptor_store_free(store);
+}
+
+static void an_accepted_value_survives_a_power_cut(void **unused)
+{
+    (void)unused;
+    for (uint64_t seed = 1; seed <= 20; seed++)
+        LIVE(seed, promise, accept_value, keep_value);
+}
+
+static void fail_to_write(struct io *io, struct world *world)
+{
+    struct acceptor_store *store = acceptor_store_new();
+    struct register_request request = accept_of(world->id, 5);
+    struct register_response response;
+    uint64_t id = 0;
+    acceptor_store_load(io, store, "/d");
+    assert_true(acceptor_store_has(store, "/d", origin.register_id));
+    sim_set_fault(world->machine, &(struct sim_fault){.prefix = "/d", .full = true});
+    assert_int_equal(acceptor_store_serve(io, store, &request, &response), ERR_NO_SPACE);
+    assert_false(acceptor_store_has(store, "/d", origin.register_id));
+    assert_int_equal(acceptor_store_provide(io, store, "/d", &origin, &id), ERR_NO_SPACE);
+
+    /* The replacement has another id, so it cannot pass for the acceptor that gave the promise. */
+    assert_int_equal(io_make_directory(io, "/e"), OK);
+    assert_int_equal(acceptor_store_provide(io, store, "/e", &origin, &id), OK);
+    assert_int_not_equal(id, world->id);
+    request = accept_of(id, 5);
+    assert_int_equal(acceptor_store_serve(io, store, &request, &response), OK);
+    assert_true(response.is_granted);
+
+    sim_clear_faults(world->machine);
+    assert_int_equal(acceptor_store_provide(io, store, "/d", &origin, &id), OK);
+    assert_int_equal(id, world->id);
+    assert_true(acceptor_store_has(store, "/d", origin.register_id));
+    acceptor_store_free(store);
+}
+
+static void an_acceptor_that_cannot_write_is_not_offered_until_it_can(void **unused)
+{
+    (void)unused;
+    LIVE(1, promise, fail_to_write, keep_promise);
+}
+
 static void lose_file(struct io *io, struct world *world)
 {
     struct acceptor_store *store = acceptor_store_new();
@@ -404,6 +476,8 @@ int main(void)
         cmocka_unit_test(an_offline_acceptor_is_not_traded_for_an_offline_host),
         cmocka_unit_test(an_acceptor_moves_only_to_a_better_host),
         cmocka_unit_test(a_promise_survives_a_power_cut),
+        cmocka_unit_test(an_accepted_value_survives_a_power_cut),
+        cmocka_unit_test(an_acceptor_that_cannot_write_is_not_offered_until_it_can),
         cmocka_unit_test(an_acceptor_without_its_file_never_votes_again),
         cmocka_unit_test(one_recovery_wins_after_the_leases_have_ended),
     };

@@ -60,6 +60,15 @@ static const char *text_of(struct slice slice)
     return slice.bytes == 0 ? "" : (const char *)slice.data;
 }
 
+/* By default RocksDB counts each comparison and cache access, per thread. */
+static void stop_counting(void)
+{
+    static _Thread_local bool stopped;
+    if (!stopped)
+        rocksdb_set_perf_level(rocksdb_disable);
+    stopped = true;
+}
+
 /* --- reading --- */
 
 static enum err not_open(const struct rocks_kv *rocks)
@@ -73,6 +82,7 @@ static enum err get(struct rocks_kv *rocks, struct slice key, bool memory_only,
     char *message = NULL;
     if (rocks->db == NULL)
         return not_open(rocks);
+    stop_counting();
     rocksdb_pinnableslice_t *pinned =
         rocksdb_get_pinned(rocks->db, memory_only ? rocks->read_memory : rocks->read, text_of(key),
                            key.bytes, &message);
@@ -247,7 +257,7 @@ static enum err rocks_write(struct kv *kv, struct kv_batch *base)
     struct rocks_kv *rocks = rocks_of(kv);
     char *message = NULL;
     TRY(rocks_resume(rocks));
-    rocksdb_set_perf_level(rocksdb_disable); /* of this thread: else each comparison is counted */
+    stop_counting();
     rocksdb_write(rocks->db, rocks->write, batch_of(base)->changes, &message);
     TRY(rocks_note(rocks, rocks_error(rocks->path, "write", message)));
     return rocks_remember(rocks, batch_of(base)->changes);

@@ -62,6 +62,7 @@ static int teardown(void **state)
 /* Marks of deleted keys that this thread's iterators stepped over so far. */
 static uint64_t passed(const struct store *store)
 {
+    rocksdb_set_perf_level(rocksdb_enable_count); /* the thread's first write has disabled it */
     return store->memory
                ? kv_memory_marks_passed(store->world)
                : rocksdb_perfcontext_metric(store->passed, rocksdb_internal_delete_skipped_count);
@@ -238,6 +239,12 @@ static void prefixes_with_deleted_keys_are_entered_at_their_first(void **state)
     }
 }
 
+static uint64_t seeks_so_far(const struct store *store)
+{
+    rocksdb_set_perf_level(rocksdb_enable_count);
+    return rocksdb_perfcontext_metric(store->passed, rocksdb_seek_on_memtable_count);
+}
+
 /* A listing by delimiter asks for the first key behind each prefix, again and again. */
 static void keys_that_were_sought_before_are_known(void **state)
 {
@@ -245,7 +252,7 @@ static void keys_that_were_sought_before_are_known(void **state)
     char room[32];
     put_many(store->kv, "p/", MANY);
     for (unsigned round = 0; round < 3; round++) {
-        uint64_t before = rocksdb_perfcontext_metric(store->passed, rocksdb_seek_on_memtable_count);
+        uint64_t before = seeks_so_far(store);
         AUTO(kv_iterator) iterator = iterate(store->kv, NULL, "p", "q");
         for (unsigned i = 0; i < MANY; i += 10) {
             struct slice key = key_of(room, "p/", i);
@@ -253,9 +260,8 @@ static void keys_that_were_sought_before_are_known(void **state)
             assert_true(slice_equal(kv_iterator_key(iterator), key));
         }
         kv_iterator_free(TAKE(iterator));
-        uint64_t seeks =
-            rocksdb_perfcontext_metric(store->passed, rocksdb_seek_on_memtable_count) - before;
-        assert_in_range(seeks, 0, round == 0 ? MANY : 10);
+        uint64_t seeks = seeks_so_far(store) - before;
+        assert_in_range(seeks, round == 0 ? MANY / 10 : 0, round == 0 ? MANY : 10);
         /* What changes elsewhere changes nothing. */
         put(store->kv, key_of(room, "p/", 1005), SLICE_LITERAL("new"));
     }

@@ -7,9 +7,10 @@
 #include <pthread.h>
 
 struct gap {
-    uint64_t since; /* batches that had begun when it was found */
-    bool stops;     /* there is a key at `to` */
-    bool used;      /* since the hand of the clock went by */
+    uint64_t since;  /* batches that had begun when it was found */
+    bool stops;      /* there is a key at `to` */
+    bool used;       /* since the hand of the clock went by */
+    uint8_t appends; /* how many more may cut it unexamined: see gaps_expect_appends */
     size_t from_bytes, to_bytes;
     uint8_t keys[]; /* `from`, `to` (empty: the end of the store) */
 };
@@ -126,12 +127,12 @@ static void forget_one(struct gaps *gaps)
     mem_free(take_at(gaps, gaps->hand));
 }
 
-/* None that overlaps it may be there. */
-static void insert(struct gaps *gaps, struct slice from, struct slice to, uint64_t since,
-                   bool stops)
+/* None that overlaps it may be there. NULL if it is empty. */
+static struct gap *insert(struct gaps *gaps, struct slice from, struct slice to, uint64_t since,
+                          bool stops)
 {
     if (!lies_before(from, to))
-        return;
+        return NULL;
     size_t bytes = from.bytes + to.bytes;
     while (gaps->count == GAPS_MAX ||
            (gaps->count > 0 && gaps->key_bytes + bytes > GAPS_KEY_BYTES_MAX))
@@ -153,6 +154,7 @@ static void insert(struct gaps *gaps, struct slice from, struct slice to, uint64
     gaps->sorted[index] = gap;
     gaps->key_bytes += bytes;
     gaps->count++;
+    return gap;
 }
 
 static void set(struct bytes *bytes, struct slice key)
@@ -215,7 +217,24 @@ struct slice gaps_take_key(struct slice *keys)
     return key;
 }
 
-/* Both parts stay for now: in which of them the marks are is for the writer to find out. */
+static size_t common_bytes(struct slice a, struct slice b)
+{
+    size_t bytes = 0;
+    while (bytes < a.bytes && bytes < b.bytes && a.data[bytes] == b.data[bytes])
+        bytes++;
+    return bytes;
+}
+
+/* Whether `key` seems to continue the keys before the gap, and not to lie beyond its marks. A wrong
+ * guess forgets the marks, which costs one search. */
+static bool is_append(const struct gap *gap, struct slice key)
+{
+    size_t shared_bytes = common_bytes(key, from_of(gap));
+    return gap->appends > 0 && 2 * shared_bytes > key.bytes &&
+           shared_bytes > common_bytes(key, to_of(gap));
+}
+
+/* True if both parts stay: in which of them the marks are is for the writer to find out. */
 static bool cut(struct gaps *gaps, struct slice key)
 {
     uint32_t count = count_up_to(gaps, key);
@@ -224,10 +243,14 @@ static bool cut(struct gaps *gaps, struct slice key)
     AUTO_VALUE(bytes) behind = {.max = KV_KEY_BYTES_MAX + 1};
     set_behind(&behind, key);
     struct gap *gap = take_at(gaps, count - 1);
-    insert(gaps, from_of(gap), key, gap->since, false);
-    insert(gaps, bytes_slice(&behind), to_of(gap), gap->since, gap->stops);
+    bool appended = is_append(gap, key);
+    if (!appended)
+        insert(gaps, from_of(gap), key, gap->since, false);
+    struct gap *upper = insert(gaps, bytes_slice(&behind), to_of(gap), gap->since, gap->stops);
+    if (appended && upper != NULL)
+        upper->appends = (uint8_t)(gap->appends - 1);
     mem_free(gap);
-    return true;
+    return !appended;
 }
 
 /* The gap that ends at `key`, or -1. */
@@ -296,15 +319,31 @@ void gaps_write_end(struct gaps *gaps)
     unlock(gaps);
 }
 
-void gaps_forget(struct gaps *gaps, struct slice key, bool up)
+/* The gap that begins right behind `key`, or -1. */
+static int64_t find_following(const struct gaps *gaps, struct slice key)
 {
     AUTO_VALUE(bytes) behind = {.max = KV_KEY_BYTES_MAX + 1};
     set_behind(&behind, key);
+    uint32_t count = count_up_to(gaps, bytes_slice(&behind));
+    bool found = count > 0 && slice_equal(from_of(gaps->sorted[count - 1]), bytes_slice(&behind));
+    return found ? (int64_t)count - 1 : -1;
+}
+
+void gaps_forget(struct gaps *gaps, struct slice key, bool up)
+{
     lock(gaps);
-    int64_t index =
-        up ? (int64_t)count_up_to(gaps, bytes_slice(&behind)) - 1 : find_ending(gaps, key);
-    if (index >= 0 && (!up || slice_equal(from_of(gaps->sorted[index]), bytes_slice(&behind))))
+    int64_t index = up ? find_following(gaps, key) : find_ending(gaps, key);
+    if (index >= 0)
         mem_free(take_at(gaps, (uint32_t)index));
+    unlock(gaps);
+}
+
+void gaps_expect_appends(struct gaps *gaps, struct slice key)
+{
+    lock(gaps);
+    int64_t index = find_following(gaps, key);
+    if (index >= 0)
+        gaps->sorted[index]->appends = GAPS_APPENDS_MAX;
     unlock(gaps);
 }
 

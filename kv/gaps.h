@@ -22,7 +22,7 @@
 #include "base/own.h"
 #include "base/slice.h"
 
-enum { GAPS_MAX = 16384, GAPS_KEY_BYTES_MAX = 4 << 20 };
+enum { GAPS_MAX = 16384, GAPS_KEY_BYTES_MAX = 4 << 20, GAPS_APPENDS_MAX = 63 };
 
 struct gaps;
 
@@ -47,6 +47,10 @@ void gaps_write_end(struct gaps *gaps);
 /* The gap that begins behind `key`, or else ends before it, holds few marks: it would only take the
  * place of others. */
 void gaps_forget(struct gaps *gaps, struct slice key, bool up);
+/* The gap behind `key` has many marks, and the one before it had few: a table may be growing
+ * towards the deleted rows of the next. The next GAPS_APPENDS_MAX keys that continue `key` only
+ * shorten the gap, and are not reported as cuts. */
+void gaps_expect_appends(struct gaps *gaps, struct slice key);
 
 /* --- looking up --- */
 

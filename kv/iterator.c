@@ -131,10 +131,14 @@ void front_look_at_cut(struct kv *kv, struct slice key)
     AUTO_VALUE(bytes) behind = {.max = KV_KEY_BYTES_MAX + 1};
     set(&behind, key);
     bytes_append_byte(&behind, 0);
-    if (!has_many_marks(kv, bytes_slice(&behind), true))
+    bool many_above = has_many_marks(kv, bytes_slice(&behind), true);
+    bool many_below = has_many_marks(kv, key, false);
+    if (!many_above)
         gaps_forget(kv->gaps, key, true);
-    if (!has_many_marks(kv, key, false))
+    if (!many_below)
         gaps_forget(kv->gaps, key, false);
+    if (many_above && !many_below)
+        gaps_expect_appends(kv->gaps, key);
 }
 
 /* --- snapshots --- */

@@ -211,6 +211,25 @@ static void marks_left_on_disk_are_passed_once(void **state)
     expect_passed(store, start, FEW);
 }
 
+static void appends_before_an_emptied_range_are_cheap_and_leave_it_known(void **state)
+{
+    struct store *store = *state;
+    char room[32];
+    put_many(store->kv, "q/", MANY);
+    put_many(store->kv, "z/", 1);
+    delete_many(store->kv, "q/", MANY, 0, 1);
+    assert_int_equal(count_keys(store->kv, NULL, "a", "zz"), 1);
+    uint64_t start = passed(store);
+    for (unsigned i = 0; i < MANY; i++)
+        put(store->kv, key_of(room, "p/", i), SLICE_LITERAL("v"));
+    assert_in_range(passed(store) - start, 1, MANY);
+
+    start = passed(store);
+    put_text(store->kv, "r/0", "beyond the marks");
+    assert_int_equal(count_keys(store->kv, NULL, "a", "zz"), MANY + 2);
+    expect_passed(store, start, FEW);
+}
+
 /* A page by delimiter seeks from prefix to prefix. */
 static void prefixes_with_deleted_keys_are_entered_at_their_first(void **state)
 {
@@ -519,6 +538,7 @@ int main(void)
         BOTH(a_range_may_be_filled_again),
         BOTH(a_queue_costs_what_is_in_it),
         BOTH(marks_left_on_disk_are_passed_once),
+        BOTH(appends_before_an_emptied_range_are_cheap_and_leave_it_known),
         BOTH(prefixes_with_deleted_keys_are_entered_at_their_first),
         {"rocks: keys_that_were_sought_before_are_known", keys_that_were_sought_before_are_known,
          setup_rocks, teardown, NULL},

@@ -1,6 +1,7 @@
-/* Bucket rows that readers of any thread found lately: every request asks for one.
+/* Bucket rows and configurations that readers of any thread found lately: every request asks for
+ * them, mostly to learn that its bucket has no configuration of some kind.
  *
- * A row is good as long as no entry wrote a bucket row. `version` is even then; it is made odd
+ * A row is good as long as no entry wrote to their tables. `version` is even then; it is made odd
  * before such a batch is written and even again, a new number, afterwards, both before anybody is
  * told of the entry. Who sees the batch in the store therefore sees an odd or a later version, and
  * no later reader gets an older row from here: reads stay linearizable.
@@ -10,26 +11,51 @@
 #include "rows.h"
 #include <stdatomic.h>
 
-enum { BUCKET_CACHE_SLOTS = 64 };
+enum {
+    BUCKET_CACHE_SLOTS = 64,
+    BUCKET_CACHE_CONFIG_SLOTS = 256,
+    BUCKET_CACHE_CONFIG_BYTES_MAX = 4096, /* of a larger configuration only the existence is kept */
+};
 
 struct bucket_cache_slot {
     atomic_flag taken;
     uint64_t version; /* under which the row was read; 0: empty */
     struct bucket_row row;
 };
+struct bucket_config_id {
+    uint64_t bucket_id;
+    enum bucket_config_kind kind;
+};
+struct bucket_config_slot {
+    atomic_flag taken;
+    uint64_t version; /* under which the row was read; 0: empty */
+    struct bucket_config_id id;
+    bool exists;
+    struct bytes value; /* empty if it is too large */
+};
 struct bucket_cache {
     _Atomic uint64_t version; /* from 2 */
     struct bucket_cache_slot slots[BUCKET_CACHE_SLOTS];
+    struct bucket_config_slot configs[BUCKET_CACHE_CONFIG_SLOTS];
 };
 
+/* `cache` is zeroed. */
 void bucket_cache_init(struct bucket_cache *cache);
-/* Before the cache or the store is asked; passed to both functions below. */
+void bucket_cache_deinit(struct bucket_cache *cache);
+/* Before the cache or the store is asked; passed to the functions below. */
 uint64_t bucket_cache_version(const struct bucket_cache *cache);
 bool bucket_cache_get(struct bucket_cache *cache, uint64_t version, struct slice name,
                       struct bucket_row *out_row);
 /* A row read from the store after `version` was. */
 void bucket_cache_put(struct bucket_cache *cache, uint64_t version, const struct bucket_row *row);
+/* False on a miss. On a hit, an existing configuration is appended to `out_value` unless that is
+ * NULL. */
+bool bucket_cache_get_config(struct bucket_cache *cache, uint64_t version,
+                             struct bucket_config_id id, bool *out_exists, struct bytes *out_value);
+/* What the store had after `version` was read; `value` is NULL if there was no row. */
+void bucket_cache_put_config(struct bucket_cache *cache, uint64_t version,
+                             struct bucket_config_id id, const struct slice *value);
 
-/* Around the write of a batch with bucket rows, by the thread that applies. */
+/* Around the write of a batch with rows of either table, by the thread that applies. */
 void bucket_cache_write_begin(struct bucket_cache *cache);
 void bucket_cache_write_end(struct bucket_cache *cache);

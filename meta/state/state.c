@@ -124,6 +124,7 @@ void state_free(struct state *state)
     if (state == NULL)
         return;
     kv_batch_free(state->batch);
+    bucket_cache_deinit(&state->buckets);
     sessions_deinit(&state->sessions);
     event_feed_deinit(&state->event_feed);
     bytes_deinit(&state->membership);
@@ -229,7 +230,8 @@ static enum err change_commit(struct state *state, struct change *change)
     kv_batch_put(state->batch, row_key_slice(&key), bytes_slice(&value));
     if (change_affects_catalog(change)) /* first, so that no reader of the rows misses it */
         atomic_store(&state->catalog_index, change->index);
-    bool has_buckets = change_has_table(change, TABLE_BUCKET_NAME);
+    bool has_buckets = change_has_table(change, TABLE_BUCKET_NAME) ||
+                       change_has_table(change, TABLE_BUCKET_CONFIG);
     if (has_buckets)
         bucket_cache_write_begin(&state->buckets);
     TRY(kv_write(change->lane, state->kv, state->batch)); /* failed: the cache stays shut */

@@ -81,26 +81,41 @@ enum err state_access_find(struct lane *lane, struct state *state, enum access_k
 
 /* --- buckets of the object role --- */
 
+/* `out_value` is NULL to learn only whether it exists. */
+static enum err read_config(struct lane *lane, struct state *state, struct bucket_config_id id,
+                            struct bytes *out_value)
+{
+    struct bucket_cache *cache = state_bucket_cache(state);
+    uint64_t version = bucket_cache_version(cache);
+    bool exists = false;
+    if (bucket_cache_get_config(cache, version, id, &exists, out_value))
+        return exists ? OK : FAIL(ERR_NOT_FOUND, "no such configuration");
+    struct row_key key = row_key_bucket_config(id.bucket_id, id.kind);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    enum err err = read_row(lane, state, &key, &value);
+    if (err == ERR_NOT_FOUND)
+        bucket_cache_put_config(cache, version, id, NULL);
+    TRY(err);
+    struct slice config = {0};
+    TRY(bytes_row_decode(bytes_slice(&value), &config));
+    bucket_cache_put_config(cache, version, id, &config);
+    if (out_value != NULL)
+        bytes_append(out_value, config);
+    return OK;
+}
+
 enum err state_bucket_has(struct lane *lane, struct state *state, uint64_t bucket_id,
                           enum bucket_config_kind kind)
 {
     if (!state_any_bucket_has(state, kind))
         return ERR_NOT_FOUND;
-    struct row_key key = row_key_bucket_config(bucket_id, kind);
-    AUTO_VALUE(bytes) ignored = {.max = ROW_VALUE_BYTES_MAX};
-    return read_row(lane, state, &key, &ignored);
+    return read_config(lane, state, (struct bucket_config_id){bucket_id, kind}, NULL);
 }
 
 enum err state_bucket_config_find(struct lane *lane, struct state *state, uint64_t bucket_id,
                                   enum bucket_config_kind kind, struct bytes *out_value)
 {
-    struct row_key key = row_key_bucket_config(bucket_id, kind);
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct slice config = {0};
-    TRY(read_row(lane, state, &key, &value));
-    TRY(bytes_row_decode(bytes_slice(&value), &config));
-    bytes_append(out_value, config);
-    return OK;
+    return read_config(lane, state, (struct bucket_config_id){bucket_id, kind}, out_value);
 }
 
 /* --- objects --- */

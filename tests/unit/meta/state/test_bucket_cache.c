@@ -64,6 +64,54 @@ static void a_row_read_before_a_write_is_not_found_after_it(void **unused)
     assert_true(has(&cache, "a", 2));
 }
 
+static void a_configuration_or_its_absence_is_found_until_a_write(void **unused)
+{
+    (void)unused;
+    static struct bucket_cache cache;
+    bucket_cache_init(&cache);
+    const struct bucket_config_id cors = {7, BUCKET_CONFIG_CORS}, tags = {7, BUCKET_CONFIG_TAGS};
+    const struct slice rules = SLICE_LITERAL("rules");
+    AUTO_VALUE(bytes) value = {.max = 100};
+    bool exists = false;
+    uint64_t before = bucket_cache_version(&cache);
+    bucket_cache_put_config(&cache, before, cors, &rules);
+    bucket_cache_put_config(&cache, before, tags, NULL);
+    assert_true(bucket_cache_get_config(&cache, before, cors, &exists, &value) && exists);
+    assert_true(bucket_cache_get_config(&cache, before, tags, &exists, &value) && !exists);
+    assert_true(slice_equal(bytes_slice(&value), rules));
+    for (struct bucket_config_id other = {8, cors.kind}; other.bucket_id < 5000; other.bucket_id++)
+        assert_false(bucket_cache_get_config(&cache, before, other, &exists, NULL));
+
+    bucket_cache_write_begin(&cache);
+    bucket_cache_put_config(&cache, bucket_cache_version(&cache), tags, NULL);
+    assert_false(
+        bucket_cache_get_config(&cache, bucket_cache_version(&cache), tags, &exists, NULL));
+    bucket_cache_write_end(&cache);
+    bucket_cache_put_config(&cache, before, cors, &rules); /* by a slow reader */
+    assert_false(
+        bucket_cache_get_config(&cache, bucket_cache_version(&cache), cors, &exists, NULL));
+    bucket_cache_deinit(&cache);
+}
+
+static void a_large_configuration_is_only_known_to_exist(void **unused)
+{
+    (void)unused;
+    static struct bucket_cache cache;
+    static const uint8_t text[BUCKET_CACHE_CONFIG_BYTES_MAX + 1];
+    bucket_cache_init(&cache);
+    const struct bucket_config_id id = {7, BUCKET_CONFIG_POLICY};
+    const struct slice small = SLICE_LITERAL("small"), large = slice_of(text, sizeof text);
+    AUTO_VALUE(bytes) value = {.max = sizeof text};
+    bool exists = false;
+    uint64_t version = bucket_cache_version(&cache);
+    bucket_cache_put_config(&cache, version, id, &small);
+    bucket_cache_put_config(&cache, version, id, &large);
+    assert_true(bucket_cache_get_config(&cache, version, id, &exists, NULL) && exists);
+    assert_false(bucket_cache_get_config(&cache, version, id, &exists, &value));
+    assert_int_equal(value.bytes, 0);
+    bucket_cache_deinit(&cache);
+}
+
 struct race {
     struct bucket_cache cache;
     _Atomic uint64_t store; /* the attempt that the row in the store has */
@@ -127,6 +175,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_row_is_found_until_a_write_begins),
         cmocka_unit_test(a_row_read_before_a_write_is_not_found_after_it),
+        cmocka_unit_test(a_configuration_or_its_absence_is_found_until_a_write),
+        cmocka_unit_test(a_large_configuration_is_only_known_to_exist),
         cmocka_unit_test(readers_beside_writes_never_go_back_in_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

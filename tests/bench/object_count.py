@@ -1,21 +1,23 @@
 #!/usr/bin/env python3
-"""Processor time of the server per GET, PUT and LIST as one bucket grows.
-
-usage: object_count.py [EXPONENT [SERVER_FLAG...]]    (default: 7, for 10^4 to 10^7 objects)
+"""Processor time of the server per GET, PUT and LIST by the number of objects in a bucket.
 
 Keys are written in random order and chosen uniformly from all of them, which is the worst case for the metadata's
 cache. The PUTs overwrite, so that the count stays. Requests are anonymous and pipelined, so that this client keeps the
-server busy. Each figure is the median of three samples. Run it with the Python of build/venv.
+server busy. Each count has its own server, and each figure is the median of three alternating samples. Run it with the
+Python of build/venv.
 """
 
+import argparse
+import collections
+import contextlib
 import hashlib
+import itertools
 import json
 import pathlib
 import random
 import selectors
 import socket
 import statistics
-import sys
 import tempfile
 import urllib.parse
 from collections.abc import Callable, Iterable, Iterator
@@ -23,6 +25,7 @@ from collections.abc import Callable, Iterable, Iterator
 from cost import harness, processor_seconds
 
 BUCKET = "counted"
+FILLED = "filled"  # an empty bucket that marks a complete fill
 CONNECTIONS = 64
 PIPELINE = 32
 SAMPLES = 3
@@ -102,32 +105,48 @@ def microseconds(server: harness.Server, operation: str, count: int) -> float:
     return 1e6 * (processor_seconds(server) - before) / requests
 
 
-def measure(server: harness.Server, exponent_max: int) -> None:
+def fill(server: harness.Server, count: int) -> None:
+    """Store the objects, unless an earlier run has."""
+    client = server.client()
+    if any(bucket["Name"] == FILLED for bucket in client.list_buckets()["Buckets"]):
+        return
     resources = [f"arn:aws:s3:::{BUCKET}", f"arn:aws:s3:::{BUCKET}/*"]
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": resources}
-    server.client().create_bucket(Bucket=BUCKET)
-    server.client().put_bucket_policy(Bucket=BUCKET, Policy=json.dumps({"Statement": [statement]}))
+    client.create_bucket(Bucket=BUCKET)
+    client.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps({"Statement": [statement]}))
+    run(server.url, map(put, range(count)))
+    client.create_bucket(Bucket=FILLED)
+
+
+def measure(servers: dict[int, harness.Server]) -> None:
+    """Sample the servers in turn, so that a change in the machine's speed affects all alike."""
+    samples = collections.defaultdict(list)
+    for _, name, exponent in itertools.product(range(1 + SAMPLES), OPERATIONS, servers):
+        samples[exponent, name].append(microseconds(servers[exponent], name, 10**exponent))
+    costs = {key: statistics.median(values[1:]) for key, values in samples.items()}  # the first warms the cache
     print(f"{'us per request':16}" + "".join(f"{name:>8}{'ratio':>8}" for name in OPERATIONS))
-    first: list[float] = []
-    for exponent in range(4, exponent_max + 1):
-        count = 10**exponent
-        run(server.url, map(put, range(count // 10 if first else 0, count)))
-        costs = [statistics.median(microseconds(server, name, count) for _ in range(SAMPLES)) for name in OPERATIONS]
-        first = first or costs
-        cells = [f"{cost:8.1f}{cost / base:8.2f}" for cost, base in zip(costs, first, strict=True)]
-        print(f"{f'10^{exponent} objects':16}" + "".join(cells), flush=True)
+    for exponent in servers:
+        cells = [f"{costs[exponent, n]:8.1f}{costs[exponent, n] / costs[min(servers), n]:8.2f}" for n in OPERATIONS]
+        print(f"{f'10^{exponent} objects':16}" + "".join(cells))
 
 
 def main() -> None:
-    if len(sys.argv) > 1 and not sys.argv[1].isdigit():
-        sys.exit(__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("exponents", type=int, nargs="*", default=[4, 5, 6, 7], help="of the counts (default: 4 to 7)")
+    parser.add_argument("--keep", type=pathlib.Path, metavar="DIR", help="keep the objects there for later runs")
+    parser.add_argument("--cache-memory", metavar="MIB", help="passed to the servers")
+    options = parser.parse_args()
+    flags = ["--cache-memory", options.cache_memory] if options.cache_memory else []
     random.seed(1)
-    with tempfile.TemporaryDirectory(prefix="shale-count-") as folder:
-        server = harness.Server(pathlib.Path(folder, "drive"), pathlib.Path(folder, "log"), sys.argv[2:]).start()
-        try:
-            measure(server, int(sys.argv[1]) if len(sys.argv) > 1 else 7)
-        finally:
-            server.kill9()
+    with contextlib.ExitStack() as stack:
+        folder = options.keep or pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="shale-count-")))
+        folder.mkdir(parents=True, exist_ok=True)
+        servers = {}
+        for exponent in options.exponents:
+            servers[exponent] = harness.Server(folder / str(exponent), folder / f"{exponent}.log", flags).start()
+            stack.callback(servers[exponent].kill9)
+            fill(servers[exponent], 10**exponent)
+        measure(servers)
 
 
 if __name__ == "__main__":

@@ -219,7 +219,9 @@ static enum err explain(const struct restore *restore, enum err err)
         return say(restore, err,
                    "cannot restore: these drives have a metadata replica, which may be newer than "
                    "the backup; start the server or run `shale meta recover`, or give the replica "
-                   "up with `shale meta set-aside`");
+                   "up with `shale meta set-aside`. If a key range has lost all its replicas, run "
+                   "`shale meta set-aside` on every host although the root's replicas are intact: "
+                   "a restore replaces all ranges");
     if (err == ERR_MISMATCH)
         return say(restore, err,
                    "cannot restore: the drives and the backup went through different recoveries; "
@@ -279,8 +281,9 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
         return say(restore, OK, "dry run, nothing was changed");
     if (!options->accept_loss)
         return say(restore, ERR_PRECONDITION,
-                   "cannot restore without --accept-loss; if any host still has a replica, run "
-                   "`shale meta recover` there instead, which loses less");
+                   "cannot restore without --accept-loss; if the root and every key range still "
+                   "have a replica on some host, use `shale meta recover` or `shale admin ranges "
+                   "recover` instead, which lose less");
     TRY(write_replica(io, restore, &with, &incarnation));
     return say(restore, OK,
                "done: the next start continues as incarnation %" PRIu64

@@ -2,6 +2,7 @@
 #include "meta/offline.h"
 #include "base/mem.h"
 #include "entry.h"
+#include "group_survey.h"
 #include "log_files.h"
 #include "meta/chunks.h"
 #include "offline_log.h"
@@ -272,6 +273,25 @@ enum err meta_offline_ranges(struct io *io, struct meta_offline *offline,
 char *meta_offline_group_path(const char *root_directory, uint64_t group)
 {
     return replica_path_of_range(root_directory, group);
+}
+
+enum err meta_offline_superseded_paths(struct io *io, const char *root_directory, uint64_t group,
+                                       struct bytes *out_paths)
+{
+    AUTO_STRING ranges = replica_path_ranges(root_directory);
+    AUTO_STRING prefix = mem_format("%016" PRIx64 "." ASIDE_SUPERSEDED "-", group);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    enum err err = io_list_directory(io, ranges, &names);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        if (strncmp(name, prefix, strlen(prefix)) != 0)
+            continue;
+        bytes_append_format(out_paths, "%s/%s/meta", ranges, name);
+        bytes_append_byte(out_paths, 0);
+    }
+    return OK;
 }
 
 bool meta_offline_has_foreign_blocks(const struct meta_offline *offline)

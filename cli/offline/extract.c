@@ -72,14 +72,20 @@ enum err extract_seek(struct extract *extract, struct key_position position)
         if (ranges->group->meta != NULL && ranges->range.group != META_ROOT_GROUP)
             warn_of_replica(extract, ranges->group);
     }
-    if (ranges->group->meta != NULL)
-        return OK;
+    return ranges->group->meta != NULL ? OK : ERR_NOT_LEADER;
+}
+
+void extract_tell_missing_range(const struct extract *extract)
+{
     AUTO_STRING text =
-        mem_format("these drives have no readable replica of key range %" PRIu64 "; add the drives "
-                   "of a host that has one, or use --no-metadata",
-                   ranges->range.group);
+        offline_node_is_given_range(&extract->node)
+            ? mem_format("the replica given with --metadata holds only key range %" PRIu64
+                         "; for other keys, specify a replica of their range or of the root",
+                         extract->node.given_group)
+            : mem_format("these drives have no readable replica of key range %" PRIu64
+                         "; add the drives of a host that has one, or use --no-metadata",
+                         extract->ranges.range.group);
     extract_complain(extract, text);
-    return ERR_NOT_LEADER;
 }
 
 static void on_progress(void *context, uint64_t done_bytes, uint64_t total_bytes)
@@ -329,12 +335,25 @@ static void tell_object(const struct extract *extract, const struct object *obje
     report_end(&line);
 }
 
+/* The root may be older than a given range, and then does not prove that a bucket never existed.
+ * ERR_PRECONDITION: after a complaint. */
+static enum err find_bucket(const struct extract *extract, struct bucket *out_bucket)
+{
+    const struct offline_node *node = &extract->node;
+    enum err err =
+        meta_offline_bucket_find(node->io, node->root.meta, extract->options->bucket, out_bucket);
+    if (err != ERR_NOT_FOUND || !offline_node_is_given_range(node))
+        return err;
+    extract_complain(extract, "bucket not found in the current root; if a recovery or restore has "
+                              "lost it, specify a former replica of the root with --metadata");
+    return ERR_PRECONDITION;
+}
+
 static enum err find_object(struct extract *extract, struct object **out_object)
 {
     struct bucket bucket;
     const struct extract_options *options = extract->options;
-    TRY(meta_offline_bucket_find(extract->node.io, extract->node.root.meta, options->bucket,
-                                 &bucket));
+    TRY(find_bucket(extract, &bucket));
     struct version_ref current = {.choice = VERSION_CURRENT};
     TRY(extract_seek(extract, (struct key_position){bucket.id, options->key}));
     TRY(meta_offline_object_find(extract->node.io, extract->ranges.group->meta, bucket.id,
@@ -353,15 +372,15 @@ static enum offline_status list_by_metadata(struct extract *extract)
 {
     AUTO(object) object = NULL;
     struct bucket bucket;
-    struct io *io = extract->node.io;
     enum err err = extract_names_one(extract) ? find_object(extract, &object) : ERR_NOT_FOUND;
     if (err == OK) {
         tell_object(extract, object);
         return OFFLINE_WHOLE;
     }
-    if (err == ERR_NOT_LEADER)
-        return OFFLINE_REFUSED;
-    err = meta_offline_bucket_find(io, extract->node.root.meta, extract->options->bucket, &bucket);
+    if (err != ERR_PRECONDITION)
+        err = find_bucket(extract, &bucket);
+    if (err == ERR_PRECONDITION)
+        return OFFLINE_REFUSED; /* the cause has been named */
     if (err == OK)
         return extract_list_by_metadata(extract, bucket.id);
     if (err == ERR_NOT_FOUND)
@@ -377,8 +396,10 @@ static enum offline_status extract_by_metadata(struct extract *extract)
     if (err == ERR_NOT_FOUND)
         return extract_not_found(extract, "object not found in the metadata; use --no-metadata to "
                                           "search for data of a deleted or incomplete object");
-    if (err == ERR_MISMATCH || err == ERR_NOT_LEADER)
-        return OFFLINE_REFUSED; /* the missing key or range has been named */
+    if (err == ERR_NOT_LEADER)
+        extract_tell_missing_range(extract);
+    if (err == ERR_MISMATCH || err == ERR_NOT_LEADER || err == ERR_PRECONDITION)
+        return OFFLINE_REFUSED; /* the cause has been named */
     if (err != OK) {
         extract_complain(extract, err == ERR_CORRUPT
                                       ? "the object's metadata is damaged; use --no-metadata to "

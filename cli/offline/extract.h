@@ -64,8 +64,10 @@ enum offline_status extract_not_found(const struct extract *extract, const char 
 /* The status for an error of the metadata: damage is a loss only if no other replica can exist. */
 enum offline_status extract_metadata_failed(const struct extract *extract, enum err err);
 /* Open the key range that has this position, and warn if its replica may lack changes.
- * ERR_NOT_LEADER, after a complaint: these drives have no replica of it. */
+ * ERR_NOT_LEADER: there is no replica of it to read. ERR_PRECONDITION: after a complaint. */
 enum err extract_seek(struct extract *extract, struct key_position position);
+/* Explain the ERR_NOT_LEADER of the last seek. */
+void extract_tell_missing_range(const struct extract *extract);
 void extract_add_piece(struct extract *extract, const struct piece *piece);
 static inline struct slice extract_key(const struct extract *extract, uint32_t key)
 {

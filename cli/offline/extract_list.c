@@ -79,6 +79,21 @@ static enum err tell_keys(struct extract *extract, uint64_t bucket_id, uint64_t 
     return OK;
 }
 
+/* Name the bounds of the current range, as far as they lie in the bucket. */
+static void tell_not_listed(const struct extract *extract, uint64_t bucket_id)
+{
+    const struct offline_options *options = &extract->options->offline;
+    struct key_position start = key_bound_position(&extract->ranges.range.start);
+    struct key_position end = key_bound_position(&extract->ranges.range.end);
+    struct report complaints = {.print = options->complain, .context = options->context};
+    struct report_line line = report_begin(&complaints, "not listed: all keys");
+    if (start.bucket_id == bucket_id && start.key.bytes > 0)
+        report_text(&line, "from", start.key);
+    if (end.bucket_id == bucket_id)
+        report_text(&line, "before", end.key);
+    report_end(&line);
+}
+
 /* ERR_NOT_LEADER: some keys are in ranges without a replica here; the others have been listed. */
 static enum err tell_ranges(struct extract *extract, uint64_t bucket_id, uint64_t *count)
 {
@@ -92,10 +107,14 @@ static enum err tell_ranges(struct extract *extract, uint64_t bucket_id, uint64_
             err = tell_prefix_itself(extract, bucket_id, count);
         if (err == OK)
             err = tell_keys(extract, bucket_id, count);
-        if (err == ERR_NOT_LEADER)
+        if (err == ERR_NOT_LEADER) {
+            if (result == OK || !offline_node_is_given_range(&extract->node))
+                extract_tell_missing_range(extract);
+            tell_not_listed(extract, bucket_id);
             result = err;
-        else
+        } else {
             TRY(err);
+        }
         end = extract->ranges.range.end;
         position = key_bound_position(&end);
     } while (position.bucket_id == bucket_id && slice_starts_with(position.key, prefix));
@@ -106,8 +125,10 @@ enum offline_status extract_list_by_metadata(struct extract *extract, uint64_t b
 {
     uint64_t count = 0;
     enum err err = tell_ranges(extract, bucket_id, &count);
-    if (err == ERR_NOT_LEADER)
+    if (err == ERR_NOT_LEADER || err == ERR_PRECONDITION) {
+        extract_complain(extract, "the listing is partial: keys that it lacks may still exist");
         return OFFLINE_REFUSED;
+    }
     if (err == OK)
         return end_of_list(extract, count);
     extract_complain(

@@ -7,7 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { COMPLAINT_BYTES_MAX = 4096 };
+enum { COMPLAINT_BYTES_MAX = 4096, PATHS_BYTES_MAX = 16 << 20 };
 static_assert((int)OFFLINE_DIRECTORIES_MAX == (int)SURVEY_DRIVES_MAX);
 
 void offline_complain(const struct offline_options *options, const char *format, ...)
@@ -275,20 +275,46 @@ static bool are_all_spared(const struct offline_node *node)
     return true;
 }
 
+/* Append where a drive may have replicas of the group, each with its terminating zero. The ranges
+ * of a root that the operator has named may have been set aside with it. A group id is never used
+ * again, so its replicas share one log whatever their directories are called. */
+static bool find_paths(const struct offline_node *node, const char *drive, uint64_t group,
+                       struct bytes *paths)
+{
+    AUTO_STRING root = mem_format("%s/meta", drive);
+    AUTO_STRING range = group == META_ROOT_GROUP ? NULL : meta_offline_group_path(root, group);
+    bytes_append_text(paths, range != NULL ? range : root);
+    bytes_append_byte(paths, 0);
+    enum err err = node->given_group == META_ROOT_GROUP
+                       ? meta_offline_superseded_paths(node->io, root, group, paths)
+                       : OK;
+    if (err == OK && paths->overflow)
+        err = ERR_LIMIT;
+    if (err != OK)
+        offline_complain(node->options, "cannot list the key ranges of %s: %s\n", drive,
+                         err_text(err));
+    return err == OK;
+}
+
 bool offline_node_read_group(struct offline_node *node, uint64_t group, const struct report *report,
                              struct offline_group *out_group)
 {
-    uint32_t count = node->options->directory_count;
     *out_group = (struct offline_group){0};
     if (group == node->given_group)
         return read_given_replica(node, report, out_group);
-    struct replica *replicas = mem_alloc_array(count, sizeof *replicas);
-    bool fine = true;
-    for (uint32_t i = 0; fine && i < count; i++) {
-        AUTO_STRING root = mem_format("%s/meta", node->options->directories[i]);
-        char *path = group == META_ROOT_GROUP ? TAKE(root) : meta_offline_group_path(root, group);
-        fine = check_replica(node, path, report, &replicas[i]);
+    AUTO_VALUE(bytes) paths = {.max = PATHS_BYTES_MAX};
+    for (uint32_t i = 0; i < node->options->directory_count; i++) {
+        if (!find_paths(node, node->options->directories[i], group, &paths))
+            return false;
     }
+    uint32_t count = 0;
+    for (size_t at = 0; at < paths.bytes; at++)
+        count += paths.data[at] == 0;
+    struct replica *replicas = mem_alloc_array(count, sizeof *replicas);
+    const char *path = (const char *)paths.data;
+    bool fine = true;
+    for (uint32_t i = 0; fine && i < count; i++, path += strlen(path) + 1)
+        fine = check_replica(node, mem_format("%s", path), report, &replicas[i]);
     fine = fine && open_replicas(node, replicas, count, report, out_group);
     replica_free(replicas, count);
     return fine;

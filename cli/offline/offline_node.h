@@ -25,6 +25,12 @@ struct offline_node {
     bool is_spared; /* no replica, and all drives say that their host is meant to have none */
 };
 
+/* Whether `options->metadata` is the replica of a key range other than the root. */
+static inline bool offline_node_is_given_range(const struct offline_node *node)
+{
+    return node->given_group > META_ROOT_GROUP;
+}
+
 /* The callbacks of `survey` are the caller's; directories come from `options`. False after a
  * complaint. */
 bool offline_node_open(struct io *io, const struct offline_options *options,
@@ -35,8 +41,9 @@ bool offline_node_scan(struct offline_node *node);
 /* Find the root's replicas and open the one that knows most. With `report` each is told and every
  * store is checked; NULL: stop at the first that can be opened. False after a complaint. */
 bool offline_node_read_metadata(struct offline_node *node, const struct report *report);
-/* The same for the group of a key range, once the root is open. The caller closes out_group->meta,
- * even after a complaint. */
+/* The same for the group of a key range, once the root is open. If `options->metadata` names the
+ * root's replica, replicas that were set aside count too. The caller closes out_group->meta, even
+ * after a complaint. */
 bool offline_node_read_group(struct offline_node *node, uint64_t group, const struct report *report,
                              struct offline_group *out_group);
 /* Work out which hosts and drives were not given. Call it last: it uses the metadata and the scan,

@@ -57,25 +57,30 @@ enum err offline_ranges_next(struct offline_ranges *ranges)
                : FAIL(ERR_CORRUPT, "unexpected bounds of group=%" PRIu64, next.group);
 }
 
-/* The operator asked for this replica, so no other may stand in for it. */
+/* The operator asked for this replica, so no other may stand in for it. The keys before it and
+ * those after it each count as a range without a replica. */
 static enum err seek_given(struct offline_ranges *ranges, struct key_position position)
 {
-    const struct offline_node *node = ranges->node;
-    TRY(open_range(ranges, &(struct key_range){.group = node->given_group}));
-    if (key_range_contains(&ranges->range, position))
-        return OK;
-    offline_complain(node->options,
-                     "cannot use %s: its key range does not hold all of these keys; specify a "
-                     "longer prefix or another replica\n",
-                     node->options->metadata);
-    ranges->group = NULL;
-    return ERR_PRECONDITION;
+    static const struct offline_group absent = {0};
+    if (ranges->opened.meta == NULL)
+        TRY(open_range(ranges, &(struct key_range){.group = ranges->node->given_group}));
+    const struct key_range *given = meta_offline_range(ranges->opened.meta);
+    bool is_inside = key_range_contains(given, position);
+    ranges->group = is_inside ? &ranges->opened : &absent;
+    if (is_inside)
+        ranges->range = *given;
+    else if (key_position_compare(position, key_bound_position(&given->start)) < 0)
+        ranges->range = (struct key_range){.end = given->start};
+    else
+        ranges->range =
+            (struct key_range){.start = given->end, .end.bucket_id = KEY_POSITION_END.bucket_id};
+    return OK;
 }
 
 enum err offline_ranges_seek(struct offline_ranges *ranges, struct key_position position)
 {
     const struct offline_node *node = ranges->node;
-    if (node->given_group > META_ROOT_GROUP)
+    if (offline_node_is_given_range(node))
         return seek_given(ranges, position);
     if (ranges->directory == NULL)
         TRY(meta_offline_ranges(node->io, node->root.meta, &ranges->directory));

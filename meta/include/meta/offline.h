@@ -77,6 +77,10 @@ enum err meta_offline_ranges(struct io *io, struct meta_offline *offline,
                              struct range_directory **out_directory);
 /* Where the drive with the root's directory DIR/meta keeps this group. The caller frees it. */
 char *meta_offline_group_path(const char *root_directory, uint64_t group);
+/* Append the directories of the group's replicas that a recovery or restore has set aside on that
+ * drive, each with its terminating zero. */
+enum err meta_offline_superseded_paths(struct io *io, const char *root_directory, uint64_t group,
+                                       struct bytes *out_paths);
 /* Whether a split has left it with blocks of another range, which may have freed them since. */
 bool meta_offline_has_foreign_blocks(const struct meta_offline *offline);
 /* Read every block of the store and compare checksums; ERR_CORRUPT names the file in the log. */

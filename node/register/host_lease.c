@@ -22,6 +22,7 @@ enum {
 #define RESPOND_NS IO_NS_PER_S          /* the leader delays its response for a pass */
 #define PLACEMENT_NS (10 * IO_NS_PER_S) /* a host insists on a pass */
 #define STOPPING_NS (2 * IO_NS_PER_S)
+#define OUTAGE_NS (5 * IO_NS_PER_S)    /* calls wait for a lease as long as for a leader */
 #define YIELD_NS_MIN (4 * IO_NS_PER_S) /* without a quorum, a leader gives way to another voter */
 #define YIELD_NS_MAX (64 * IO_NS_PER_S)
 #define REWRITE_NS (10 * IO_NS_PER_S)
@@ -32,6 +33,7 @@ struct host_lease {
     _Atomic uint64_t end_ns; /* on the boot clock */
     _Atomic bool is_waived;  /* the cluster has no register, so requests need no lease */
     _Atomic bool is_stopping;
+    _Atomic uint64_t awaited_ns; /* when a call first found no lease; 0: none since the last one */
     struct register_status status;
 
     uint64_t host;
@@ -74,6 +76,8 @@ static void extend(struct host_lease *lease, uint64_t end_ns)
 {
     if (end_ns > atomic_load(&lease->end_ns))
         atomic_store(&lease->end_ns, end_ns);
+    if (host_lease_is_held(lease->home, lease))
+        atomic_store(&lease->awaited_ns, 0);
 }
 
 static bool may_serve(struct io *io, const struct host_lease *lease)
@@ -81,13 +85,27 @@ static bool may_serve(struct io *io, const struct host_lease *lease)
     return atomic_load(&lease->is_waived) || host_lease_is_held(io, lease);
 }
 
+/* All calls of an outage share one limit, because a request makes several in a row. It counts from
+ * the first call and not from the end of the lease, so that a host that was paused can renew. */
+static uint64_t wait_limit_ns(struct io *io, struct host_lease *lease)
+{
+    uint64_t now_ns = io_now_ns(io);
+    uint64_t awaited_ns = 0;
+    if (atomic_compare_exchange_strong(&lease->awaited_ns, &awaited_ns, now_ns))
+        awaited_ns = now_ns;
+    uint64_t limit_ns = awaited_ns + OUTAGE_NS;
+    if (limit_ns <= now_ns) /* a caller that retries at once must not occupy its reactor */
+        limit_ns = now_ns + POLL_MS * IO_NS_PER_MS;
+    return io_deadline(io) != 0 && io_deadline(io) < limit_ns ? io_deadline(io) : limit_ns;
+}
+
 static enum err await_lease(struct io *io, void *context)
 {
-    const struct host_lease *lease = context;
+    struct host_lease *lease = context;
     if (may_serve(io, lease) || (io == lease->home && io_self(io) == lease->fiber))
         return OK;
     uint64_t begun_ns = io_now_ns(io);
-    uint64_t until_ns = io_deadline(io) != 0 ? io_deadline(io) : begun_ns + IO_DEFAULT_TIMEOUT_NS;
+    uint64_t until_ns = wait_limit_ns(io, lease);
     while (!may_serve(io, lease)) {
         if (atomic_load(lease->with.is_superseded))
             return FAIL(ERR_FENCED, "superseded incarnation");

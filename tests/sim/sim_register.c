@@ -558,6 +558,64 @@ static void acceptors_follow_the_hosts(struct world *world)
     CHECK(world, acceptor_hosts(world, rest) == rest);
 }
 
+/* --- outages --- */
+
+/* docs/clusters.md: a request waits up to 10 s. The lease ends before the host refuses requests by
+ * itself, so some are sent in between. */
+static void check_prompt_refusals(struct world *world, uint32_t lost)
+{
+    struct host *client = first_of(world, draw_hosts(world, all_hosts(world) & ~lost, 1));
+    uint64_t until_ns = sim_now_ns(world->sim) + 25 * SECOND_NS;
+    unsigned status = 0;
+    for_each(world, lost, cut_power);
+    while (sim_now_ns(world->sim) < until_ns) {
+        uint64_t sent_ns = sim_now_ns(world->sim);
+        status = call_s3_once(client, "GET", "/bucket/small", 1, SMALL);
+        CHECK(world, status == 200 || status == 503);
+        CHECK(world, sim_now_ns(world->sim) < sent_ns + 10 * SECOND_NS);
+        pass_time(world, SECOND_NS / 10);
+    }
+    CHECK(world, status == 503);
+    for_each(world, lost, start);
+    wait_until(world, is_united, world);
+    CHECK(world, put(client, "/bucket/new", 10, SMALL));
+}
+
+static void an_outage_of_the_voters_delays_no_request_for_long(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    check_prompt_refusals(world, draw_hosts(world, voter_hosts(world), 3));
+}
+
+static void an_outage_of_the_acceptors_delays_no_request_for_long(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t voters = voter_hosts(world);
+    check_prompt_refusals(world, (all_hosts(world) & ~voters) | draw_hosts(world, voters, 2));
+}
+
+static enum err write_without_deadline(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    (void)io_set_deadline(io, 0);
+    return meta_setting_put(io, node_meta_client(host->node), SETTING_ROOT_VARIABLES, 1, NULL,
+                            slice_of(NULL, 0));
+}
+
+/* The voters commit the write, but it cannot be acknowledged without a lease. */
+static void an_outage_of_the_acceptors_leaves_a_write_unknown(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t voters = voter_hosts(world);
+    uint32_t lost = (all_hosts(world) & ~voters) | draw_hosts(world, voters, 2);
+    struct host *client = first_of(world, voters & ~lost);
+    for_each(world, lost, cut_power);
+    pass_time(world, 11 * SECOND_NS);
+    uint64_t sent_ns = sim_now_ns(world->sim);
+    CHECK(world, on(client, write_without_deadline, NULL) == ERR_OUTCOME_UNKNOWN);
+    CHECK(world, sim_now_ns(world->sim) < sent_ns + 10 * SECOND_NS);
+}
+
 static const struct story stories[] = {
     STORY(a_partitioned_majority_stops_before_its_successor_serves, 7, 1),
     STORY(a_seal_stops_a_majority_that_reaches_the_acceptors, 7, 1),
@@ -576,6 +634,9 @@ static const struct story stories[] = {
     STORY(an_acceptor_that_cannot_write_counts_as_lost, 7, 1),
     STORY(a_stalled_probe_of_the_leader_does_not_end_the_lease, 7, 1),
     GROWING_STORY(acceptors_follow_the_hosts, 3, 1, 8),
+    STORY(an_outage_of_the_voters_delays_no_request_for_long, 7, 1),
+    STORY(an_outage_of_the_acceptors_delays_no_request_for_long, 7, 1),
+    STORY(an_outage_of_the_acceptors_leaves_a_write_unknown, 7, 1),
 };
 
 int main(int argc, char **argv)

@@ -24,16 +24,20 @@ static void refuse(struct io *io, struct exchange *exchange, unsigned status, co
     admin_respond_error(io, exchange, status, text);
 }
 
-static void refuse_with(struct io *io, struct exchange *exchange, const char *action, enum err err)
+static void refuse_with(struct io *io, const struct admin *admin, struct exchange *exchange,
+                        const char *action, enum err err)
 {
+    const char *obstacle = admin->readiness.reason;
+    AUTO_STRING unavailable =
+        mem_format("the metadata is unavailable; %s",
+                   obstacle[0] != '\0' ? obstacle : "try again when the cluster is ready");
     if (err == ERR_UNSUPPORTED)
         refuse(io, exchange, 409, action,
                "some hosts run an earlier release; finish the upgrade first");
     else if (err == ERR_OUTCOME_UNKNOWN)
         refuse(io, exchange, 503, action, "the change may or may not have been stored; repeat it");
     else
-        refuse(io, exchange, 503, action,
-               "the metadata is unavailable; try again when the cluster is ready");
+        refuse(io, exchange, 503, action, unavailable);
 }
 
 static bool split_query(const struct exchange *exchange, struct bytes *arena, struct s3_pair *pairs,
@@ -165,15 +169,15 @@ static enum err describe_all(struct io *io, struct node *node, json_t *answer)
 }
 
 /* Takes `answer`. */
-static void respond(struct io *io, struct exchange *exchange, const char *action, enum err err,
-                    json_t *answer)
+static void respond(struct io *io, const struct admin *admin, struct exchange *exchange,
+                    const char *action, enum err err, json_t *answer)
 {
     if (err == OK) {
         admin_respond_json(io, exchange, 200, answer);
         return;
     }
     json_decref(answer);
-    refuse_with(io, exchange, action, err);
+    refuse_with(io, admin, exchange, action, err);
 }
 
 void admin_list_ranges(struct io *io, const struct admin *admin, struct exchange *exchange)
@@ -182,7 +186,7 @@ void admin_list_ranges(struct io *io, const struct admin *admin, struct exchange
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
     enum err err = describe_all(io, admin->node, answer);
     (void)io_set_deadline(io, former_ns);
-    respond(io, exchange, "list the key ranges", err, answer);
+    respond(io, admin, exchange, "list the key ranges", err, answer);
 }
 
 /* --- thresholds --- */
@@ -227,7 +231,7 @@ void admin_set_range_threshold(struct io *io, const struct admin *admin, struct 
     if (err == OK)
         err = describe_settings(io, admin->node, answer);
     (void)io_set_deadline(io, former_ns);
-    respond(io, exchange, action, err, answer);
+    respond(io, admin, exchange, action, err, answer);
 }
 
 /* --- splitting --- */
@@ -284,8 +288,8 @@ static bool parse_position(const struct exchange *exchange, struct bytes *arena,
            out_key->bytes <= META_KEY_BYTES_MAX && slice_find(*out_key, 0) == out_key->bytes;
 }
 
-static void respond_to_split(struct io *io, struct exchange *exchange, enum err err, uint64_t group,
-                             bool is_recorded)
+static void respond_to_split(struct io *io, const struct admin *admin, struct exchange *exchange,
+                             enum err err, uint64_t group, bool is_recorded)
 {
     static const char action[] = "split the key range";
     if (err == OK || is_recorded)
@@ -299,7 +303,7 @@ static void respond_to_split(struct io *io, struct exchange *exchange, enum err 
     else if (err == ERR_BUSY)
         refuse(io, exchange, 409, action, "its previous split is not complete; try again later");
     else
-        refuse_with(io, exchange, action, err);
+        refuse_with(io, admin, exchange, action, err);
 }
 
 void admin_split_range(struct io *io, const struct admin *admin, struct exchange *exchange)
@@ -328,5 +332,5 @@ void admin_split_range(struct io *io, const struct admin *admin, struct exchange
     if (err == OK)
         err = split(io, admin->node, at, &group, &is_recorded);
     (void)io_set_deadline(io, former_ns);
-    respond_to_split(io, exchange, err, group, is_recorded);
+    respond_to_split(io, admin, exchange, err, group, is_recorded);
 }

@@ -102,6 +102,30 @@ static enum err accept_loss(struct io *io, struct node *node, const struct meta_
     return OK;
 }
 
+/* The acceptors are known without the metadata, and may be why it is unavailable. */
+static void refuse_unavailable(struct io *io, struct node *node, struct exchange *exchange,
+                               const char *action, enum err err)
+{
+    AUTO_VALUE(bytes) list = {.max = 4096};
+    json_t *fencing = admin_describe_fencing(io, node);
+    json_t *acceptor = NULL;
+    size_t index = 0;
+    json_array_foreach(json_object_get(fencing, "acceptors"), index, acceptor)
+    {
+        const json_t *name = json_object_get(acceptor, "address");
+        bytes_append_format(
+            &list, "%s%s%s", index == 0 ? ", which needs a majority of the acceptors: " : ", ",
+            json_string_value(json_is_string(name) ? name : json_object_get(acceptor, "host")),
+            json_is_true(json_object_get(acceptor, "online")) ? "" : " (offline)");
+    }
+    json_decref(fencing);
+    AUTO_STRING acceptors = slice_to_text(bytes_slice(&list));
+    AUTO_STRING text =
+        mem_format("cannot %s the recovery: %s; try again when the cluster is ready%s", action,
+                   err_text(err), acceptors);
+    admin_respond_error(io, exchange, 503, text);
+}
+
 static void respond(struct io *io, struct node *node, struct exchange *exchange, bool accepts)
 {
     struct meta_recovery record;
@@ -126,10 +150,7 @@ static void respond(struct io *io, struct node *node, struct exchange *exchange,
                             "cannot accept the recovery: its record has just changed; review it "
                             "and try again");
     } else {
-        AUTO_STRING text = mem_format("cannot %s the recovery: %s; try again when the cluster is "
-                                      "ready",
-                                      accepts ? "accept" : "show", err_text(err));
-        admin_respond_error(io, exchange, 503, text);
+        refuse_unavailable(io, node, exchange, accepts ? "accept" : "show", err);
     }
 }
 

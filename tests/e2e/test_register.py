@@ -127,6 +127,21 @@ def test_storage_hosts_fence_the_recovery_of_one_meta_host(new_role_cluster):
     assert "this recovery has taken over" in survivor.start().log()
 
 
+def test_admin_commands_explain_an_outage_of_the_acceptors(new_role_cluster):
+    cluster = wait_until_fenced(new_role_cluster("mmmsss").start())
+    host = cluster.having("meta")[0]
+    lost = cluster.having("storaged")[:2]
+    for acceptor in lost:
+        acceptor.kill9()
+    assert eventually(lambda: "acceptors" in host.admin("/health/ready")[1], 60)
+    command = "admin", "--address", f"{host.address}:{host.admin_port}"
+    status, _, text = shale(*command, "ranges")
+    assert status == 1 and "the metadata is unavailable; waiting for" in text and "(status 503)" in text, text
+    status, _, text = shale(*command, "recovery")
+    assert status == 1 and text.count("(offline)") == 2, text
+    assert all(f"{address_of(acceptor)} (offline)" in text for acceptor in lost), text
+
+
 def test_the_register_is_retired_when_the_parity_outgrows_it(new_role_cluster):
     cluster = wait_until_fenced(new_role_cluster("mmmsss").start())
     host = cluster.hosts[0]

@@ -8,7 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { CALL_TIMEOUT_S = 20 };
+enum { CALL_TIMEOUT_S = 25 }; /* longer than the 20 s after which some routes respond with 503 */
+
+static unsigned call_timeout_s(const struct admin_run *run)
+{
+    return run->call_timeout_s != 0 ? run->call_timeout_s : CALL_TIMEOUT_S;
+}
 
 static enum err ask_once(struct admin_run *run, const char *method, const char *target,
                          struct slice headers, struct bytes *out, struct http_result *result)
@@ -21,8 +26,8 @@ static enum err ask_once(struct admin_run *run, const char *method, const char *
         .response_body = out,
     };
     bytes_clear(out);
-    uint64_t timeout_s = run->call_timeout_s != 0 ? run->call_timeout_s : CALL_TIMEOUT_S;
-    uint64_t former_ns = io_set_deadline(run->io, io_now_ns(run->io) + timeout_s * IO_NS_PER_S);
+    uint64_t former_ns =
+        io_set_deadline(run->io, io_now_ns(run->io) + call_timeout_s(run) * IO_NS_PER_S);
     enum err err = http_client_call(run->io, run->client, &call, result);
     (void)io_set_deadline(run->io, former_ns);
     return err;
@@ -64,6 +69,11 @@ static int complain_unreached(const struct admin_run *run, enum err err)
             "shale: cannot establish TLS with %s: %s; check that the listener uses TLS, that its "
             "certificate names this host, and that --ca FILE holds its issuer\n",
             run->address, http_client_failure(run->client));
+    else if (err == ERR_TIMEOUT && http_client_sent_request(run->client))
+        fprintf(stderr,
+                "shale: %s accepted the connection but did not respond within %u s; a requested "
+                "change may still take effect; see that host's log, or ask another host\n",
+                run->address, call_timeout_s(run));
     else
         fprintf(stderr,
                 "shale: cannot connect to %s (%s); specify the admin listener with --address "

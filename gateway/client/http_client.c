@@ -386,6 +386,12 @@ const char *http_client_failure(const struct http_client *client)
     return client->failure;
 }
 
+bool http_client_sent_request(const struct http_client *client)
+{
+    long bytes = 0;
+    return curl_easy_getinfo(client->easy, CURLINFO_REQUEST_SIZE, &bytes) == CURLE_OK && bytes > 0;
+}
+
 struct slice http_client_header(const struct http_client *client, const char *name)
 {
     struct curl_header *header = NULL;

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+import socket
 import subprocess
 
 import jsonschema
@@ -177,6 +178,17 @@ def test_nobody_answers(tmp_path):
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 3
     assert "cannot connect to 127.0.0.1:1" in done.stderr
+
+
+@pytest.mark.full
+def test_a_missing_response_is_not_reported_as_a_failure_to_connect():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        address = f"127.0.0.1:{silent.getsockname()[1]}"
+        command = [BINARY, "admin", "--address", address, "ranges"]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 3
+    assert f"{address} accepted the connection but did not respond" in done.stderr
+    assert "cannot connect" not in done.stderr
 
 
 # --- the description ---

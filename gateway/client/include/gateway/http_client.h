@@ -58,6 +58,8 @@ enum err http_client_call(struct io *io, struct http_client *client, const struc
                           struct http_result *out_result);
 /* Why the last call failed, in printable ASCII. Valid until the next call. */
 const char *http_client_failure(const struct http_client *client);
+/* Whether the last call connected and began to send its request. */
+bool http_client_sent_request(const struct http_client *client);
 /* A header of the last response, or an empty slice. Valid until the client is used again. */
 struct slice http_client_header(const struct http_client *client, const char *name);
 /* Call `visit` for each header of the last response, in order. */

@@ -3,9 +3,9 @@
 
 #include "base/mem.h"
 #include "cluster/cluster.h"
-#include "meta/key_range.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
+#include "node_register.h"
 #include "storaged/audit.h"
 #include "storaged/topology.h"
 
@@ -53,56 +53,74 @@ static struct assessment assess_voters(struct node *node, const struct meta_vote
 }
 
 /* Nothing is served without a majority of the register's acceptors either (I89). */
-static void merge_acceptors(struct io *io, struct node *node, const struct tolerance_layout *layout,
-                            struct tolerance target, struct assessment *worst)
+static struct assessment assess_acceptors(struct io *io, struct node *node,
+                                          const struct tolerance_layout *layout,
+                                          struct tolerance target)
 {
     struct node_fencing fencing = node_fencing(io, node);
     struct meta_voter_set set = {.count = fencing.acceptor_count};
     if (set.count == 0)
-        return;
+        return assessment_empty(target);
     for (uint32_t i = 0; i < set.count; i++)
         set.of[i] = (struct meta_voter){.host = fencing.acceptors[i].host,
                                         .runs = fencing.acceptors[i].is_online};
-    struct assessment acceptors = assess_voters(node, &set, layout, target);
-    assessment_merge(worst, &acceptors);
+    return assess_voters(node, &set, layout, target);
 }
 
-/* The weakest of the groups so far. */
-struct groups_health {
+static bool is_lease_refused(struct io *io, const struct node_register *reg)
+{
+    return node_register_obstacle(reg) != NULL && !host_lease_is_held(io, reg->lease);
+}
+
+static struct assessment assess_group(struct node *node, const struct meta_voters *voters,
+                                      const struct tolerance_layout *layout)
+{
+    struct tolerance target = tolerance_metadata_target(layout, voters->wanted);
+    struct assessment own = {.target = target};
+    if (voters->current.count > 0)
+        own = assess_voters(node, &voters->current, layout, target);
+    if (voters->former.count > 0) {
+        struct assessment former = assess_voters(node, &voters->former, layout, target);
+        assessment_merge(&own, &former);
+    }
+    return own;
+}
+
+/* The weakest of the ranges so far. */
+struct ranges_health {
     struct node *node;
     struct tolerance_layout layout;
     struct assessment worst;
 };
 
-static void merge_group(void *context, uint64_t group, const struct meta_voters *voters)
+static void merge_range(void *context, uint64_t group, const struct meta_voters *voters)
 {
-    struct groups_health *health = context;
-    struct tolerance target = tolerance_metadata_target(&health->layout, voters->wanted);
-    struct assessment own = {.target = target};
-    if (voters->current.count > 0)
-        own = assess_voters(health->node, &voters->current, &health->layout, target);
-    if (voters->former.count > 0) {
-        struct assessment former =
-            assess_voters(health->node, &voters->former, &health->layout, target);
-        assessment_merge(&own, &former);
-    }
-    if (group == META_ROOT_GROUP)
-        health->worst = own;
-    else
-        assessment_merge(&health->worst, &own);
+    (void)group;
+    struct ranges_health *health = context;
+    struct assessment own = assess_group(health->node, voters, &health->layout);
+    metadata_merge(&health->worst, &own);
+}
+
+struct metadata_parts node_metadata_parts(struct io *io, struct node *node)
+{
+    struct meta_voters voters;
+    struct ranges_health ranges = {.node = node};
+    meta_group_voters(node_meta(node), &voters);
+    list_hosts(io, node, &ranges.layout);
+    struct tolerance target = tolerance_metadata_target(&ranges.layout, voters.wanted);
+    ranges.worst = assessment_empty(target);
+    meta_group_visit_range_voters(node_meta(node), merge_range, &ranges);
+    return (struct metadata_parts){.root = assess_group(node, &voters, &ranges.layout),
+                                   .acceptors = assess_acceptors(io, node, &ranges.layout, target),
+                                   .ranges = ranges.worst,
+                                   .is_lease_refused =
+                                       is_lease_refused(io, node_register_of(node))};
 }
 
 struct assessment node_metadata_health(struct io *io, struct node *node)
 {
-    struct meta_voters voters;
-    struct groups_health health = {.node = node};
-    meta_group_voters(node_meta(node), &voters);
-    list_hosts(io, node, &health.layout);
-    merge_group(&health, META_ROOT_GROUP, &voters);
-    merge_acceptors(io, node, &health.layout,
-                    tolerance_metadata_target(&health.layout, voters.wanted), &health.worst);
-    meta_group_visit_range_voters(node_meta(node), merge_group, &health);
-    return health.worst;
+    struct metadata_parts parts = node_metadata_parts(io, node);
+    return metadata_assess(&parts);
 }
 
 /* --- both --- */
@@ -132,7 +150,8 @@ struct node_health node_health_counted(struct io *io, struct node *node,
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
     (void)audit_data(io, node, &health.data, out_counts); /* it stays unknown */
     (void)io_set_deadline(io, former_ns);
-    health.metadata = node_metadata_health(io, node);
+    health.parts = node_metadata_parts(io, node);
+    health.metadata = metadata_assess(&health.parts);
     return health;
 }
 

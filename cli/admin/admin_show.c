@@ -198,10 +198,18 @@ static void show_next_steps(const json_t *answer, FILE *out)
     admin_show_next_step(assessment_in(answer, "data"), "next    ", out);
 }
 
-/* The data's step may be to wait, which does not help while nothing moves. */
+static bool may_lack_metadata(const json_t *cluster)
+{
+    const char *state = text_of(assessment_in(cluster, "metadata"), "state");
+    return strcmp(state, "unavailable") == 0 || strcmp(state, "unknown") == 0;
+}
+
+/* The data's step may be to wait, which does not help while nothing moves. An outage comes before
+ * that: unblocking can mean accepting a recovery, which gives up data. */
 static void show_rebalance_step(const json_t *cluster, const json_t *rebalance, FILE *out)
 {
-    if (text_of(assessment_in(cluster, "data"), "next_step")[0] == '\0')
+    if (strcmp(text_of(assessment_in(cluster, "data"), "state"), "below_target") != 0 ||
+        may_lack_metadata(cluster))
         return;
     if (strcmp(text_of(rebalance, "state"), "paused") == 0)
         fputs("next    first resume the rebalance (shale admin rebalance resume)\n", out);
@@ -345,7 +353,8 @@ int admin_show_status(const json_t *answer, FILE *out)
     /* Moving an empty or intact volume needs no attention; a block that lacks shards does. */
     if (!assessed || number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0)
         status |= repair;
-    admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
+    if (strcmp(moves, "blocked") != 0 || !may_lack_metadata(cluster)) /* it names a remedy too */
+        admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
     admin_targets_summarize(cluster, out);
     status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
     const json_t *drives = json_object_get(answer, "drives");

@@ -20,11 +20,10 @@ json_t *admin_describe_assessment(const struct assessment *assessment, const cha
 
 json_t *admin_describe_health(const struct node_health *health, bool is_inline)
 {
-    const char *advice = is_inline ? NULL : assessment_data_advice(&health->data);
+    const char *advice = is_inline ? NULL : metadata_data_advice(&health->parts, &health->data);
     return json_pack("{s:s, s:o, s:o}", "state", redundancy_state_text(node_health_state(health)),
                      "data", admin_describe_assessment(&health->data, advice), "metadata",
-                     admin_describe_assessment(&health->metadata,
-                                               assessment_metadata_advice(&health->metadata)));
+                     admin_describe_assessment(&health->metadata, metadata_advice(&health->parts)));
 }
 
 enum err admin_assess_object(struct io *io, struct node *node, const struct audit *audit,

@@ -1,11 +1,13 @@
 /* What the data and the metadata of the cluster tolerate right now, as one host sees it. */
 #pragma once
+#include "node/health_advice.h"
 #include "node/node.h"
 #include "storaged/audit.h"
 #include "storaged/tolerance.h"
 
 struct node_health {
     struct assessment data, metadata;
+    struct metadata_parts parts; /* of `metadata` */
 };
 
 /* Computed now, within a few seconds; what cannot be determined is unknown. From reactor 0. */
@@ -15,7 +17,8 @@ struct node_health node_health(struct io *io, struct node *node);
 struct node_health node_health_counted(struct io *io, struct node *node,
                                        struct audit_counts *out_counts);
 
-/* The metadata alone. Does not wait. From reactor 0. */
+/* The metadata alone, by parts and as a whole. Neither waits. From reactor 0. */
+struct metadata_parts node_metadata_parts(struct io *io, struct node *node);
 struct assessment node_metadata_health(struct io *io, struct node *node);
 
 /* The worse of both, in the order unavailable, unknown, below target. */

@@ -23,7 +23,8 @@ export function Summary({ cluster: { hosts, redundancy, warning, actions = [] } 
   const complete = hostsOnline === hosts.length && online.length === drives.length;
   const { text, tone } = STATES[redundancy.state === "ok" && !complete ? "below_target" : redundancy.state];
   const stateOf = (part: "data" | "metadata") => STATES[redundancy[part].state].text.toLowerCase();
-  const advice = new Set([...actions, redundancy.data.next_step, redundancy.metadata.next_step, warning]);
+  // Without the metadata nothing else can be done, so its step comes first.
+  const advice = new Set([redundancy.metadata.next_step, ...actions, redundancy.data.next_step, warning]);
   return (
     <>
       <div class="stats">

@@ -1,0 +1,96 @@
+/* See node/health_advice.h. */
+#include "node/health_advice.h"
+
+#include <stddef.h>
+
+static bool is_unavailable(const struct assessment *part)
+{
+    return assessment_state(part) == REDUNDANCY_UNAVAILABLE;
+}
+
+static bool has_failed_member(const struct assessment *part)
+{
+    return (part->shortfalls & (SHORTFALL_OFFLINE | SHORTFALL_MISSING)) != 0;
+}
+
+void metadata_merge(struct assessment *worst, const struct assessment *other)
+{
+    if (!worst->known && is_unavailable(other))
+        *worst = *other;
+    else if (other->known || !is_unavailable(worst))
+        assessment_merge(worst, other);
+}
+
+struct assessment metadata_assess(const struct metadata_parts *parts)
+{
+    struct assessment worst = parts->root;
+    metadata_merge(&worst, &parts->acceptors);
+    metadata_merge(&worst, &parts->ranges);
+    if (parts->is_lease_refused)
+        worst = (struct assessment){
+            .known = true,
+            .tolerates = {TOLERANCE_UNAVAILABLE, TOLERANCE_UNAVAILABLE, TOLERANCE_UNAVAILABLE},
+            .target = worst.target,
+            .shortfalls = worst.shortfalls | SHORTFALL_OFFLINE};
+    return worst;
+}
+
+/* A range can be neither examined nor recovered without the root and its lease, so they come
+ * first. NULL if every part serves. */
+static const char *outage_advice(const struct metadata_parts *parts)
+{
+    if (is_unavailable(&parts->root) && is_unavailable(&parts->acceptors))
+        return "bring back a majority of the metadata voters and of the register's acceptors; if "
+               "they are gone for good, see shale meta recover --help and shale meta "
+               "reset-register --help";
+    if (is_unavailable(&parts->root))
+        return assessment_metadata_advice(&parts->root);
+    if (is_unavailable(&parts->acceptors))
+        return "bring back a majority of the register's acceptors (shale admin hosts); if they are "
+               "gone for good, see shale meta reset-register --help";
+    if (parts->is_lease_refused)
+        return "find out why the register grants no lease (shale admin ready)";
+    if (!parts->root.known)
+        return assessment_metadata_advice(&parts->root);
+    if (is_unavailable(&parts->ranges))
+        return "bring back the voters of the key ranges that shale admin ranges shows as "
+               "unavailable; if they are gone for good, or their recovery was interrupted, run "
+               "`shale admin ranges recover --dry-run RANGE` against each surviving host";
+    if (!parts->ranges.known)
+        return "look for an unavailable key range (shale admin ranges), because this host hears "
+               "from no replica of one; bring back its hosts or drives, or run `shale admin ranges "
+               "recover --dry-run RANGE` against each host; if no replica survives, see shale meta "
+               "restore --help";
+    return NULL;
+}
+
+const char *metadata_advice(const struct metadata_parts *parts)
+{
+    const char *outage = outage_advice(parts);
+    if (outage != NULL)
+        return outage;
+    if (has_failed_member(&parts->root))
+        return assessment_metadata_advice(&parts->root);
+    if (has_failed_member(&parts->ranges))
+        return "bring back or replace the offline hosts or drives that hold voters of key ranges "
+               "(shale admin ranges, shale admin hosts, shale admin drives)";
+    if (has_failed_member(&parts->acceptors))
+        return "bring back or replace the offline hosts or drives that hold the register's "
+               "acceptors (shale admin recovery)";
+    if (parts->root.shortfalls != 0)
+        return assessment_metadata_advice(&parts->root);
+    if (parts->ranges.shortfalls != 0)
+        return "wait for voters of key ranges to be added or moved (shale admin ranges); this "
+               "needs the hosts and drives to be online and to have free space";
+    if (parts->acceptors.shortfalls != 0)
+        return "wait for the register's acceptors to be added or moved (shale admin recovery); "
+               "this needs the storage hosts to be online";
+    return NULL;
+}
+
+const char *metadata_data_advice(const struct metadata_parts *parts, const struct assessment *data)
+{
+    if (!data->known && outage_advice(parts) != NULL)
+        return "check the data again once the metadata is available";
+    return assessment_data_advice(data);
+}

@@ -1,0 +1,24 @@
+/* The operator's next step for the metadata, which depends on the part that is at fault: the root,
+ * the register and the other key ranges each have a remedy of their own. Pure functions. */
+#pragma once
+#include "storaged/tolerance.h"
+
+/* A part that the cluster does not have is assessment_empty. */
+struct metadata_parts {
+    struct assessment root, acceptors;
+    struct assessment ranges; /* the weakest besides the root */
+    bool is_lease_refused;    /* by the register, whatever the state of its acceptors' hosts */
+};
+
+/* As assessment_merge, except that a group whose state is unknown does not hide one that is known
+ * to be unavailable. */
+void metadata_merge(struct assessment *worst, const struct assessment *other);
+
+/* The metadata as a whole. */
+struct assessment metadata_assess(const struct metadata_parts *parts);
+
+/* NULL exactly if the whole is at its target. */
+const char *metadata_advice(const struct metadata_parts *parts);
+
+/* As assessment_data_advice, unless it is the metadata that keeps the data from being assessed. */
+const char *metadata_data_advice(const struct metadata_parts *parts, const struct assessment *data);

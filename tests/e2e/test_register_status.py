@@ -1,0 +1,20 @@
+"""What `shale admin status` advises when the register fails (docs/monitoring.md)."""
+
+import pytest
+from test_recovery import admin
+from test_register import wait_until_fenced
+from wire import eventually
+
+pytestmark = pytest.mark.full
+
+
+def test_status_names_the_acceptors_when_only_they_are_lost(new_role_cluster):
+    cluster = wait_until_fenced(new_role_cluster("mmmsss").start())
+    host = cluster.having("meta")[0]
+    for lost in cluster.having("storaged")[:2]:
+        lost.kill9()
+    assert eventually(lambda: not host.is_ready(), 60)
+    status, text = admin(host, "status")
+    assert status == 1 and "meta    UNAVAILABLE" in text, text
+    assert "next    bring back a majority of the register's acceptors" in text and "reset-register" in text, text
+    assert "shale meta recover" not in text and "metadata leader" not in text, text

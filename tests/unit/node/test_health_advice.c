@@ -1,0 +1,116 @@
+/* Status names the part of the metadata that is at fault, and that part's remedy. */
+#include "node/health_advice.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static const struct tolerance TARGET = {1, 1, 0};
+
+/* A group on three hosts: ok, degraded, lost, thin (one voter), absent, or unknown. */
+static struct assessment part(char state)
+{
+    struct tolerance_layout layout = {.host_count = 3};
+    struct fragment voters[3];
+    uint32_t offline = state == 'd' ? 1 : state == 'l' ? 2 : 0;
+    uint32_t count = state == 't' ? 1 : 3;
+    if (state == '-')
+        return assessment_empty(TARGET);
+    if (state == '?')
+        return (struct assessment){.target = TARGET};
+    for (uint32_t i = 0; i < 3; i++) {
+        layout.hosts[i] = (struct tolerance_host){.id = i, .drives = 1};
+        voters[i] =
+            (struct fragment){.host = i, .state = i < offline ? FRAGMENT_OFFLINE : FRAGMENT_GOOD};
+    }
+    return assessment_of(voters, count, count / 2 + 1, &layout, TARGET);
+}
+
+/* The root, the acceptors and the ranges; then '!' if the lease is refused. */
+static struct metadata_parts parts_of(const char *states)
+{
+    return (struct metadata_parts){.root = part(states[0]),
+                                   .acceptors = part(states[1]),
+                                   .ranges = part(states[2]),
+                                   .is_lease_refused = states[3] == '!'};
+}
+
+static void the_advice_names_the_part_at_fault(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *parts;
+        enum redundancy_state state;
+        const char *says, *omits;
+    } cases[] = {
+        {"l--", REDUNDANCY_UNAVAILABLE, "shale meta recover", "register"},
+        {"lol", REDUNDANCY_UNAVAILABLE, "shale meta recover", "range"},
+        {"lo?", REDUNDANCY_UNAVAILABLE, "shale meta recover", "range"},
+        {"llo", REDUNDANCY_UNAVAILABLE, "recover --help and shale meta reset-register", "range"},
+        {"olo", REDUNDANCY_UNAVAILABLE, "shale meta reset-register", "voters"},
+        {"dll!", REDUNDANCY_UNAVAILABLE, "shale meta reset-register", "recover"},
+        {"?l?", REDUNDANCY_UNAVAILABLE, "shale meta reset-register", "another host"},
+        {"ooo!", REDUNDANCY_UNAVAILABLE, "shale admin ready", "voters"},
+        {"d-l", REDUNDANCY_UNAVAILABLE, "shale admin ranges recover", "shale meta"},
+        {"o-l", REDUNDANCY_UNAVAILABLE, "recovery was interrupted", "accept"},
+        {"o-?", REDUNDANCY_UNKNOWN, "shale meta restore", "another host"},
+        {"?-?", REDUNDANCY_UNKNOWN, "query another host", "range"},
+        {"ddd", REDUNDANCY_BELOW_TARGET, "hold metadata voters", "range"},
+        {"tod", REDUNDANCY_BELOW_TARGET, "hold voters of key ranges", "wait"},
+        {"odt", REDUNDANCY_BELOW_TARGET, "hold the register's acceptors", "voters"},
+        {"t-o", REDUNDANCY_BELOW_TARGET, "wait for metadata voters", "range"},
+        {"o-t", REDUNDANCY_BELOW_TARGET, "wait for voters of key ranges", "bring back"},
+        {"oto", REDUNDANCY_BELOW_TARGET, "wait for the register's acceptors", "voters"},
+    };
+    for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct metadata_parts parts = parts_of(cases[i].parts);
+        struct assessment whole = metadata_assess(&parts);
+        assert_int_equal(assessment_state(&whole), cases[i].state);
+        assert_non_null(strstr(metadata_advice(&parts), cases[i].says));
+        assert_null(strstr(metadata_advice(&parts), cases[i].omits));
+    }
+}
+
+static void the_whole_is_no_safer_than_any_part(void **state)
+{
+    (void)state;
+    for (const char *root = "odlt?"; *root != '\0'; root++) {
+        for (const char *acceptors = "odlt-"; *acceptors != '\0'; acceptors++) {
+            for (const char *ranges = "odlt?-"; *ranges != '\0'; ranges++) {
+                const char states[] = {*root, *acceptors, *ranges, '\0'};
+                struct metadata_parts parts = parts_of(states);
+                struct assessment whole = metadata_assess(&parts);
+                bool is_ok = strspn(states, "o-") == 3;
+                assert_int_equal(whole.tolerates.hosts, strchr(states, 'l') != NULL ? -1 : is_ok);
+                assert_int_equal(assessment_state(&whole) == REDUNDANCY_OK, is_ok);
+                assert_int_equal(metadata_advice(&parts) == NULL, is_ok);
+            }
+        }
+    }
+}
+
+static void unknown_data_is_blamed_on_the_leader_only_while_the_metadata_serves(void **state)
+{
+    (void)state;
+    struct assessment unknown = part('?');
+    struct assessment degraded = part('d');
+    struct metadata_parts serving = parts_of("d-d");
+    struct metadata_parts stopped = parts_of("o-l");
+    assert_non_null(strstr(metadata_data_advice(&serving, &unknown), "metadata leader"));
+    assert_non_null(strstr(metadata_data_advice(&stopped, &unknown), "metadata is available"));
+    assert_string_equal(metadata_data_advice(&stopped, &degraded),
+                        assessment_data_advice(&degraded));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_advice_names_the_part_at_fault),
+        cmocka_unit_test(the_whole_is_no_safer_than_any_part),
+        cmocka_unit_test(unknown_data_is_blamed_on_the_leader_only_while_the_metadata_serves),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

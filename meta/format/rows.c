@@ -1,6 +1,7 @@
 /* Keys and values of the tables. */
 #include "rows.h"
 #include "meta/chunks.h"
+#include "row_codec.h"
 #include <assert.h>
 
 /* --- keys --- */
@@ -414,23 +415,7 @@ static void walk_pack_row(struct codec *codec, struct pack_row *row)
         codec_fail(codec);
 }
 
-/* The writer walks a copy, because a walk may set fields. */
-#define DEFINE_ROW(type)                                                                           \
-    void type##_encode(struct bytes *out, const struct type *row)                                  \
-    {                                                                                              \
-        struct type copy = *row;                                                                   \
-        struct codec codec = codec_writer(out);                                                    \
-        codec_version(&codec, ROW_VERSION);                                                        \
-        walk_##type(&codec, &copy);                                                                \
-    }                                                                                              \
-    enum err type##_decode(struct slice value, struct type *out_row)                               \
-    {                                                                                              \
-        *out_row = (struct type){0};                                                               \
-        struct codec codec = codec_reader(value);                                                  \
-        codec_version(&codec, ROW_VERSION);                                                        \
-        walk_##type(&codec, out_row);                                                              \
-        return codec_finish(&codec, #type);                                                        \
-    }
+#define DEFINE_ROW(type) DEFINE_ROW_CODEC(type, walk_##type)
 ROW_TYPES(DEFINE_ROW)
 
 /* Without flags a row is as it was before there were any. */

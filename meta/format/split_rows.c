@@ -1,7 +1,7 @@
 /* See split_rows.h. */
 #include "split_rows.h"
 
-#include "rows.h"
+#include "row_codec.h"
 
 const struct bounds bounds_whole = {
     .range = {.group = META_ROOT_GROUP, .end = {.bucket_id = UINT64_MAX}}};
@@ -81,22 +81,7 @@ void codec_range_entry(struct codec *codec, struct range_entry *entry)
     codec_hints(codec, &entry->hints);
 }
 
-#define DEFINE_ROW(type)                                                                           \
-    void type##_encode(struct bytes *out, const struct type *row)                                  \
-    {                                                                                              \
-        struct type copy = *row;                                                                   \
-        struct codec codec = codec_writer(out);                                                    \
-        codec_version(&codec, ROW_VERSION);                                                        \
-        codec_##type(&codec, &copy);                                                               \
-    }                                                                                              \
-    enum err type##_decode(struct slice value, struct type *out_row)                               \
-    {                                                                                              \
-        *out_row = (struct type){0};                                                               \
-        struct codec codec = codec_reader(value);                                                  \
-        codec_version(&codec, ROW_VERSION);                                                        \
-        codec_##type(&codec, out_row);                                                             \
-        return codec_finish(&codec, #type);                                                        \
-    }
+#define DEFINE_ROW(type) DEFINE_ROW_CODEC(type, codec_##type)
 SPLIT_ROW_TYPES(DEFINE_ROW)
 
 void codec_command_split(struct codec *codec, struct command_split *split)

@@ -96,6 +96,7 @@ static void take_durable(struct meta_server *server)
         return;
     }
     uint64_t durable = meta_log_durable(server->log);
+    uint64_t former_sequence = server->sequence_durable;
     while (!list_empty(&server->writes)) {
         struct server_write *write =
             CONTAINER_OF(list_first(&server->writes), struct server_write, node);
@@ -106,7 +107,9 @@ static void take_durable(struct meta_server *server)
         raft_persisted(server->raft, &write->token);
         mem_free(write);
     }
-    server_release_messages(server);
+    /* Thousands of messages are held while the drive is full or hangs. */
+    if (server->sequence_durable != former_sequence)
+        server_release_messages(server);
 }
 
 /* A leader answers only what is on its own drive. While that one hangs, a voter that has everything

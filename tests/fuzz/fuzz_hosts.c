@@ -76,7 +76,8 @@ static void try_envelope(struct slice input)
     if (!group_envelope_open(input, &group, &content))
         return;
     assert(group > META_ROOT_GROUP);
-    assert(content.data + content.bytes == input.data + input.bytes);
+    assert(content.bytes + 2 <= input.bytes);
+    assert(content.bytes == 0 || content.data + content.bytes == input.data + input.bytes);
 }
 
 typedef void try_fn(struct slice input);

@@ -356,14 +356,18 @@ static enum err maintain(struct io *io, struct acceptor_maintenance *m)
 {
     struct root_lease *lease = m->with.lease;
     const struct acceptor_set *current = &lease->current.value.acceptors;
-    follow_members(io, m);
     TRY(meta_removals_find(io, lease->meta, &m->removals));
+    follow_members(io, m);
+    /* A removed host is no longer leaving, but is a member until its tombstone has been read. */
+    bool knows_members = cluster_tombstones(m->with.cluster)->count >= m->removals.removed_count;
     (void)io_set_deadline(io, 0);
     if (lease->current.id != 0) {
         TRY(complete_change(io, lease));
         TRY(probe_hosts(io, m, &lease->current, current));
         (void)record_informed(io, m); /* only the status depends on it */
     }
+    if (!knows_members)
+        return ERR_BUSY;
     bool knows_voters = describe_layout(io, m);
     struct acceptor_set wanted = acceptors_place(&m->layout);
     if (wanted.count > 0)

@@ -15,6 +15,7 @@ target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged 
 add_executable(sim_register sim_register.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_register PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
+shale_see_private(sim_register node)
 add_executable(sim_backup sim_backup.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)

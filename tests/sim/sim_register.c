@@ -2,9 +2,12 @@
  * run under any seed.
  *
  * sim_register [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/mem.h"
 #include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
+#include "node/removal.h"
+#include "node_register.h"
 #include "sim_story.h"
 
 /* Sets of hosts have a bit for each. */
@@ -616,6 +619,51 @@ static void an_outage_of_the_acceptors_leaves_a_write_unknown(struct world *worl
     CHECK(world, sim_now_ns(world->sim) < sent_ns + 10 * SECOND_NS);
 }
 
+/* --- removals --- */
+
+static enum err remove_host(struct io *io, struct host *host, void *argument)
+{
+    AUTO_STRING address = mem_format("%s:9100", ((const struct host *)argument)->name);
+    struct removal_request request = {
+        .names = {slice_of_text(address)}, .name_count = 1, .allows_lower_parity = true};
+    struct removal_outcome *outcome = mem_new(struct removal_outcome);
+    enum err err = node_remove_hosts(io, host->node, &request, outcome);
+    mem_free(outcome);
+    return err;
+}
+
+static bool may_exit(void *host)
+{
+    return node_was_removed(((const struct host *)host)->node);
+}
+
+static enum err hasten_maintenance(struct io *io, struct host *host, void *argument)
+{
+    (void)io, (void)argument;
+    host_lease_note_change(node_register_of(host->node)->lease);
+    return OK;
+}
+
+/* The member table loses a removed host only some time after the metadata does. */
+static void a_removed_host_does_not_count_as_the_seventh_server(struct world *world)
+{
+    struct host *staying = &world->hosts[0];
+    struct host *leaving = &world->hosts[6];
+    await_register(staying, 7);
+    CHECK(world, on(staying, remove_host, leaving) == OK);
+    wait_until(world, may_exit, leaving);
+    leaving->stopping = true;
+    wait_until(world, has_ended, leaving);
+    for (unsigned i = 0; i < 50; i++) {
+        CHECK(world, on(staying, hasten_maintenance, NULL) == OK);
+        pass_time(world, SECOND_NS / 10);
+        struct node_fencing fencing = report_of(staying).fencing;
+        CHECK(world, fencing.acceptor_count == 0);
+        CHECK(world, strstr(fencing.reason, "seven servers") != NULL);
+    }
+    CHECK(world, node_removals(staying->node)->removed_count == 1);
+}
+
 static const struct story stories[] = {
     STORY(a_partitioned_majority_stops_before_its_successor_serves, 7, 1),
     STORY(a_seal_stops_a_majority_that_reaches_the_acceptors, 7, 1),
@@ -633,6 +681,7 @@ static const struct story stories[] = {
     STORY(a_leader_without_the_acceptors_gives_way, 9, 1),
     STORY(an_acceptor_that_cannot_write_counts_as_lost, 7, 1),
     STORY(a_stalled_probe_of_the_leader_does_not_end_the_lease, 7, 1),
+    STORY(a_removed_host_does_not_count_as_the_seventh_server, 7, 1),
     GROWING_STORY(acceptors_follow_the_hosts, 3, 1, 8),
     STORY(an_outage_of_the_voters_delays_no_request_for_long, 7, 1),
     STORY(an_outage_of_the_acceptors_delays_no_request_for_long, 7, 1),

@@ -296,6 +296,8 @@ MUTANTS = (
            "slot->has_failed = false;", ("sim_register", "1", "2", "cannot_write")),
     Mutant("leader-without-acceptors-stays", "node/register/host_lease.c", "lease->no_quorum_ns + pause_ns)",
            "lease->no_quorum_ns + 100 * pause_ns)", ("sim_register", "1", "2", "a_leader_without")),
+    Mutant("removed-host-counts-for-the-register", "node/register/acceptor_maintenance.c", "if (!knows_members)",
+           "if (false)", ("sim_register", "1", "2", "a_removed_host")),
     Mutant("lost-acceptor-is-not-replaced", "node/register/acceptor_maintenance.c",
            "if (acceptor_set_equal(&wanted, &next.acceptors))", "if (wanted.count == next.acceptors.count)",
            ("sim_register", "1", "2", "every_host")),

@@ -215,7 +215,7 @@ void group_wake(struct meta_group *group);
 struct meta_server *group_reader(const struct meta_group *group);
 /* A replica of this process leads. */
 bool group_leads(const struct meta_group *group);
-/* Answer calls whose deadline has passed. */
+/* Answer calls whose deadline has passed, and reads that wait for a leader that is long gone. */
 void group_expire(struct meta_group *group, uint64_t now_ns);
 /* A step of the leader's driver: reads to raft, proposals to `waiting`. */
 void group_take_calls(struct meta_group *group, struct meta_server *server);

@@ -316,8 +316,11 @@ void group_expire(struct meta_group *group, uint64_t now_ns)
     expire_list(group, &group->inbox, now_ns, ERR_TIMEOUT);
     expire_list(group, &group->waiting, now_ns, ERR_TIMEOUT);
     expire_list(group, &group->forward.asking, now_ns, ERR_TIMEOUT);
+    /* Reads that have their index wait for entries, which only a leader can send. */
+    bool is_leaderless = group->hosts != NULL && !group_leads(group) && !group_hosts_hope(group);
     for (uint32_t i = 0; i < group->replica_count; i++)
-        expire_list(group, &group->replicas[i]->reads, now_ns, ERR_TIMEOUT);
+        expire_list(group, &group->replicas[i]->reads, is_leaderless ? UINT64_MAX : now_ns,
+                    ERR_TIMEOUT);
     expire_list(group, &group->outstanding, now_ns, ERR_OUTCOME_UNKNOWN);
     group_send_answers(group);
 }

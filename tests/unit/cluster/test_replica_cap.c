@@ -338,6 +338,36 @@ STORY(a_host_serves_while_it_copies_the_state_and_catches_up, 6)
     CHECK(world, !spare->group->forward.replica_is_new);
 }
 
+static void cut_off_soon(struct io *io, void *argument)
+{
+    struct host *host = argument;
+    CHECK(host->world, io_sleep_ms(io, 200) == OK);
+    CHECK(host->world, !list_empty(&host->group->replicas[0]->reads));
+    host->offline = true;
+}
+
+/* The read has its index, but no leader remains to send the entries up to it. */
+STORY(a_read_does_not_wait_long_for_entries_that_no_leader_sends, 3)
+{
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 3, 0);
+    struct host *follower = find_host(world, true);
+    struct fiber_group cutting;
+    fiber_group_init(&cutting);
+    follower->is_deaf = true;
+    CHECK(world, create_bucket(io, leader_of(world), world->buckets++) == OK);
+    CHECK(world, fiber_group_spawn(io, &cutting, cut_off_soon, follower) == OK);
+    uint64_t asked_ns = io_now_ns(io);
+    (void)io_set_deadline(io, 0);
+    CHECK(world, meta_err_passes(meta_group_probe(io, follower->group)));
+    CHECK(world, io_now_ns(io) < asked_ns + 10 * IO_NS_PER_S);
+    (void)io_set_deadline(io, UINT64_MAX);
+    fiber_group_wait(io, &cutting);
+    follower->is_deaf = follower->offline = false;
+    await_shape(io, world, 3, 0);
+    check_service(io, world);
+}
+
 /* It is cut off just as it is handed the leadership, so no other replica learns of its term. */
 STORY(a_replaced_voter_returns_with_a_later_term, 6)
 {
@@ -397,6 +427,7 @@ int main(void)
         cmocka_unit_test(a_host_without_a_replica_talks_only_to_the_leader),
         cmocka_unit_test(a_host_without_a_replica_knows_that_the_quorum_is_lost),
         cmocka_unit_test(a_host_serves_while_it_copies_the_state_and_catches_up),
+        cmocka_unit_test(a_read_does_not_wait_long_for_entries_that_no_leader_sends),
         cmocka_unit_test(a_replaced_voter_returns_with_a_later_term),
         cmocka_unit_test(the_order_of_an_earlier_term_deletes_nothing),
     };

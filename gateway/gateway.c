@@ -11,6 +11,7 @@
 #include "gateway/expiry.h"
 #include "gateway/permissions.h"
 #include "hash_pool.h"
+#include "meta/range_outage.h"
 #include "operations.h"
 #include "request_metrics.h"
 #include "runtime/sync.h"
@@ -200,6 +201,19 @@ static void drop_intents(struct io *io, struct context *context)
                                context->abandoned_intents[i]); /* else it expires */
 }
 
+/* The default message of SlowDown would blame the client. */
+static void explain_unavailable_range(struct context *context)
+{
+    if (context->request == NULL || context->bucket.id == 0 || context->failure.message.bytes > 0)
+        return;
+    struct slice key = s3_request_key(context->request);
+    if (key.bytes > 0 &&
+        meta_key_is_unavailable(context->gateway->options.meta, context->bucket.id, key))
+        (void)S3_FAIL_SAY(&context->failure, S3_SLOW_DOWN,
+                          "The key range of this object is unavailable; retry when a majority of "
+                          "its replicas is online."); /* the caller has the code */
+}
+
 /* `visit` is NULL for a request to the S3 API. */
 static void serve(struct io *io, struct gateway *gateway, struct exchange *exchange,
                   struct website_visit *visit)
@@ -218,8 +232,8 @@ static void serve(struct io *io, struct gateway *gateway, struct exchange *excha
     enum s3_error error =
         taken == OK ? handle(io, &context, visit) : s3_error_from(taken, "request slot");
     context_guard_end(io, &context); /* before an error is sent to a client that may be slow */
-    if (error == S3_SLOW_DOWN)
-        context_explain_full_queue(&context);
+    if (error == S3_SLOW_DOWN && !context_explain_full_queue(&context))
+        explain_unavailable_range(&context);
     if (error != S3_OK && visit != NULL)
         website_respond_error(io, &context, visit, error);
     else if (error != S3_OK)

@@ -6,6 +6,7 @@
 
 #include "group_of_range.h"
 #include "meta/features.h"
+#include "meta/range_outage.h"
 #include "query_split.h"
 
 #include <assert.h>
@@ -104,6 +105,12 @@ enum err client_note_call(struct io *io, struct meta_client *client, uint64_t gr
         range_cache_set_down(client->ranges, group, true);
     }
     return FAIL(ERR_TIMEOUT, "range group has no leader id=%" PRIu64, group);
+}
+
+bool meta_key_is_unavailable(struct meta_client *client, uint64_t bucket_id, struct slice key)
+{
+    uint64_t group = range_cache_group(client->ranges, (struct key_position){bucket_id, key});
+    return range_cache_is_down(client->ranges, group);
 }
 
 static enum err read_bounds(struct io *io, struct meta_client *client, uint64_t group,

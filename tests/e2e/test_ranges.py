@@ -231,6 +231,8 @@ def test_a_range_without_a_quorum_affects_only_its_keys(grown, tmp_path):
             with pytest.raises(botocore.exceptions.ClientError) as refused:
                 s3.get_object(Bucket="data", Key=key)
             assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503
+            assert refused.value.response["Error"]["Code"] == "SlowDown"
+            assert "key range of this object is unavailable" in refused.value.response["Error"]["Message"]
     assert survivor.is_ready()
     assert admin(survivor, "ranges")[0] == 1
     assert json.loads(survivor.admin("/cluster")[1])["redundancy"]["metadata"]["state"] == "unavailable"

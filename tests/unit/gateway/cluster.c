@@ -12,6 +12,7 @@
 #include "meta/install.h"
 #include "meta/key_options.h"
 #include "meta/quota.h"
+#include "meta/range_outage.h"
 #include "meta/settings.h"
 #include "s3/date.h"
 #include "s3/signer.h"
@@ -594,6 +595,11 @@ struct meta_client *meta_client_with_origin(struct meta_client *client,
 const char *meta_client_full_target(const struct meta_client *client)
 {
     return NULL;
+}
+
+bool meta_key_is_unavailable(struct meta_client *client, uint64_t bucket_id, struct slice key)
+{
+    return false;
 }
 
 void meta_client_free(struct meta_client *client)

@@ -20,8 +20,9 @@ void meta_group_fence(struct io *io, struct meta_group *group)
     group->returning = false;
     if (group->hosts != NULL)
         group->hosts->ended = true;
+    /* Nothing is wrong with these replicas or their drives, and the caller logs the reason. */
     for (uint32_t i = 0; i < group->replica_count; i++)
-        server_fail(group->replicas[i], ERR_FENCED, "superseded incarnation");
+        server_fail(group->replicas[i], ERR_CANCELED, "fence");
     group_update(group);
     if (group->ranges != NULL)
         group_ranges_fence(io, group->ranges);

@@ -47,6 +47,16 @@ static void print_fencing(FILE *out, const json_t *fencing)
     }
 }
 
+static void print_retired(FILE *out, const json_t *ranges)
+{
+    for (size_t i = 0; i < json_array_size(ranges); i++)
+        fprintf(out, "%s%" JSON_INTEGER_FORMAT,
+                i == 0 ? "key ranges retired by recoveries: " : ", ",
+                json_integer_value(json_array_get(ranges, i)));
+    if (json_array_size(ranges) > 0)
+        fputc('\n', out);
+}
+
 static int show(const json_t *answer, FILE *out)
 {
     json_int_t incarnation = json_integer_value(json_object_get(answer, "incarnation"));
@@ -55,7 +65,8 @@ static int show(const json_t *answer, FILE *out)
     size_t index = 0;
     json_t *replica = NULL;
     json_int_t ranges = json_integer_value(json_object_get(answer, "range_recoveries"));
-    if (incarnation == 0 && ranges == 0) {
+    const json_t *retired = json_object_get(answer, "retired_ranges");
+    if (incarnation == 0 && ranges == 0 && json_array_size(retired) == 0) {
         fputs("no metadata recovery has been performed\n", out);
         print_fencing(out, json_object_get(answer, "fencing"));
         return 0;
@@ -65,11 +76,13 @@ static int show(const json_t *answer, FILE *out)
         print_field(out, answer, "recovery");
         fputc('\n', out);
     }
+    print_retired(out, retired);
     if (ranges != 0)
-        fprintf(out,
-                "recoveries of key ranges: %" JSON_INTEGER_FORMAT "; no space at all is "
-                "reclaimed until they are accepted\n",
-                ranges);
+        fputs("the recovery of a key range has yet to be accepted, so no space at all is "
+              "reclaimed; first check that `shale admin ranges` shows no range as unavailable\n",
+              out);
+    else if (!holds && !conflict)
+        fputs("nothing remains to be accepted\n", out);
     json_array_foreach(json_object_get(answer, "set_aside"), index, replica)
     {
         print_replica(out, replica);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "meta/features.h"
+#include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "node/fencing.h"
@@ -30,7 +31,17 @@ json_t *admin_describe_fencing(struct io *io, struct node *node)
                      acceptors);
 }
 
-static json_t *describe(struct io *io, struct node *node, const struct meta_recovery *record)
+/* Unlike the record's count of attempts, these outlast the acceptance. `retired` may be NULL. */
+static json_t *describe_retired(const struct setting_page *retired)
+{
+    json_t *ranges = json_array();
+    for (uint32_t i = 0; retired != NULL && i < retired->count; i++)
+        (void)json_array_append_new(ranges, admin_json_number(retired->settings[i].id));
+    return ranges;
+}
+
+static json_t *describe(struct io *io, struct node *node, const struct meta_recovery *record,
+                        const struct setting_page *retired)
 {
     json_t *replicas = json_array();
     for (uint32_t i = 0; i < record->set_aside_count; i++) {
@@ -43,13 +54,13 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
                       admin_json_number(replica->last_term), "last_index",
                       admin_json_number(replica->last_index), "accepted", (int)replica->accepted));
     }
-    return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o}", "incarnation",
+    return json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o}", "incarnation",
                      admin_json_number(record->incarnation), "recovery",
                      record->incarnation == 0 ? json_null() : admin_describe_id(record->id), "hold",
                      (int)record->holds, "conflict", (int)node_has_recovery_conflict(io, node),
                      "set_aside", replicas, "range_recoveries",
-                     admin_json_number(record->range_count), "fencing",
-                     admin_describe_fencing(io, node));
+                     admin_json_number(record->range_count), "retired_ranges",
+                     describe_retired(retired), "fencing", admin_describe_fencing(io, node));
 }
 
 static bool has_offline_host(const struct node *node)
@@ -129,18 +140,21 @@ static void refuse_unavailable(struct io *io, struct node *node, struct exchange
 static void respond(struct io *io, struct node *node, struct exchange *exchange, bool accepts)
 {
     struct meta_recovery record;
+    AUTO(setting_page) retired = NULL;
     const char *objection = NULL;
     struct slice query = slice_skip(exchange->head.target, slice_find(exchange->head.target, '?'));
     struct meta_client *meta = node_meta_client(node);
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
     enum err err = meta_recovery_find(io, meta, &record);
+    if (err == OK && meta_group_has_ranges(node_meta(node)))
+        err = meta_setting_list(io, meta, SETTING_RETIRED_GROUP, 0, &retired);
     if (err == OK && accepts)
         err = accept_loss(io, node, &record, slice_equal_text(query, "?force=true"), &objection);
     if (err == OK && accepts)
         err = meta_recovery_find(io, meta, &record);
     (void)io_set_deadline(io, former_ns);
     if (err == OK) {
-        admin_respond_json(io, exchange, 200, describe(io, node, &record));
+        admin_respond_json(io, exchange, 200, describe(io, node, &record, retired));
     } else if (objection != NULL) {
         AUTO_STRING text = mem_format(
             "cannot accept the recovery: %s run `shale admin recovery accept force`", objection);

@@ -186,6 +186,10 @@ def test_a_range_without_a_majority_is_recovered_and_its_old_replicas_show_what_
     cluster.start()
     assert "--accept-loss" in admin(survivor, "ranges", "recover", ids[1], status=2)
     assert "runs no replica" in admin(first, "ranges", "recover", ids[1], "--dry-run", status=1)
+    for host in cluster.hosts:
+        says = admin(host, "status", status=1)
+        assert "shale admin ranges recover" in says, says
+        assert not any(wrong in says for wrong in ("shale meta recover", "another host", "metadata leader")), says
     answer = json.loads(admin(survivor, "ranges", "recover", ids[1], "--accept-loss", "--json"))
     jsonschema.validate(answer, API["components"]["schemas"]["RangeRecovery"])
     settle(first, 3)
@@ -218,5 +222,6 @@ def test_a_range_without_a_majority_is_recovered_and_its_old_replicas_show_what_
 
     cluster.start()
     settle(first, 3)
-    admin(first, "recovery", "accept")
-    admin(first, "recovery")
+    for says in admin(first, "recovery", "accept"), admin(first, "recovery"):
+        assert says.startswith(f"key ranges retired by recoveries: {ids[1]}\nnothing remains to be accepted\n"), says
+    assert not any("drive is fenced" in host.log() for host in cluster.hosts)

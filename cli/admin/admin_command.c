@@ -297,12 +297,14 @@ static const struct action actions[] = {
      .operands = "SIZE",
      RUN(admin_ranges_threshold, .once = true),
      .choices = "off default",
-     .help = "Split ranges that hold more metadata than SIZE. The default is `8GiB`."},
+     .help = "Split ranges that hold more metadata than SIZE. The default is `8GiB`, and the "
+             "minimum `16KiB`."},
     {.name = "ranges split-load",
      .operands = "OPERATIONS",
      RUN(admin_ranges_threshold, .once = true),
      .choices = "off default",
-     .help = "Split ranges that serve more operations per second for 30 s. The default is 20000."},
+     .help = "Split ranges that serve more operations per second for 30 s. The default is 20000, "
+             "and the minimum 10."},
     {.name = "ranges recover",
      .operands = "RANGE...",
      RUN(admin_ranges_recover, .once = true, .previews = true, .loses = true),
@@ -542,7 +544,7 @@ static const struct flag flags[] = {
     {.name = "watch",
      FIELD(run.watch),
      .help = "Repeat the command every second. `repair` and `scrub` stop when they are complete, "
-             "`ready` and `live` when they succeed."},
+             "`ready` and `live` when they succeed; these two also wait for the server to listen."},
     {.name = "timeout",
      .value = "SECONDS",
      FIELD(run.timeout_s),
@@ -586,6 +588,13 @@ static const struct flag flags[] = {
 
 /* --- running --- */
 
+static bool keeps_watching(const struct handler *handler, const struct admin_run *run)
+{
+    if (run->status == ADMIN_UNREACHED)
+        return handler->ends && run->may_be_starting;
+    return run->status < ADMIN_USAGE && !(handler->ends && run->status == 0);
+}
+
 static void run_fiber(struct io *io, void *argument)
 {
     struct admin_settings *settings = argument;
@@ -593,7 +602,7 @@ static void run_fiber(struct io *io, void *argument)
     const struct handler *handler = settings->handler;
     run->io = io;
     run->status = handler->run(run);
-    while (run->watch && run->status < ADMIN_USAGE && !(handler->ends && run->status == 0)) {
+    while (run->watch && keeps_watching(handler, run)) {
         if (io_sleep_ms(io, WATCH_MS) != OK)
             break;
         run->status = handler->run(run);

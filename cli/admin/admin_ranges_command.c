@@ -143,10 +143,10 @@ int admin_ranges_threshold(struct admin_run *run)
     }
     if ((is_size ? size_parse(word, &value)
                  : text_parse_u64(slice_of_text(word), UINT64_MAX, &value)) != OK) {
-        fputs("shale: cannot set the split threshold to '", stderr);
-        admin_print_text(stderr, word);
-        fprintf(stderr, "': specify %s, off or default\n",
-                is_size ? "a size such as 4GiB" : "a number of operations per second");
+        run->usage_error =
+            is_size ? "cannot set the split threshold: specify a size such as 4GiB, off or default"
+                    : "cannot set the split threshold: specify a number of operations per second, "
+                      "off or default";
         return ADMIN_USAGE;
     }
     AUTO_STRING target = mem_format("/ranges/settings?%s=%" PRIu64, name, value);

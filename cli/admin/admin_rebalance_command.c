@@ -175,9 +175,8 @@ int admin_rebalance_limit(struct admin_run *run)
     AUTO_STRING size = slice_to_text(text);
     uint64_t limit = 0;
     if (size_parse(size, &limit) != OK || limit == 0) {
-        fputs("shale: cannot set the rate limit to '", stderr);
-        admin_print_text(stderr, word);
-        fputs("': specify a positive size per second such as 50MiB or 1GB, or off\n", stderr);
+        run->usage_error = "cannot set the rate limit: specify a positive size per second such as "
+                           "50MiB or 1GB, or off";
         return ADMIN_USAGE;
     }
     AUTO_STRING target = mem_format("/rebalance/limit?bytes_per_second=%" PRIu64, limit);

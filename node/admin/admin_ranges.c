@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "range_plan.h"
 #include "range_survey.h"
+#include "s3/name.h"
 #include "s3/uri.h"
 
 #include <inttypes.h>
@@ -273,6 +274,8 @@ static enum err split(struct io *io, struct node *node, struct key_position at, 
     return err;
 }
 
+static_assert((int)S3_KEY_BYTES_MAX <= (int)META_KEY_BYTES_MAX, "every key can be a bound");
+
 static bool parse_position(const struct exchange *exchange, struct bytes *arena,
                            struct slice *out_bucket, struct slice *out_key)
 {
@@ -285,7 +288,7 @@ static bool parse_position(const struct exchange *exchange, struct bytes *arena,
     *out_key = pairs[1 - bucket].value;
     return slice_equal_text(pairs[bucket].name, "bucket") && out_bucket->bytes > 0 &&
            (count == 1 || slice_equal_text(pairs[1 - bucket].name, "key")) &&
-           out_key->bytes <= META_KEY_BYTES_MAX && slice_find(*out_key, 0) == out_key->bytes;
+           s3_key_prefix_check(*out_key) == S3_OK;
 }
 
 static void respond_to_split(struct io *io, const struct admin *admin, struct exchange *exchange,
@@ -314,7 +317,7 @@ void admin_split_range(struct io *io, const struct admin *admin, struct exchange
     struct key_position at = {0};
     if (!parse_position(exchange, &arena, &name, &at.key)) {
         refuse(io, exchange, 400, "split the key range",
-               "specify a bucket, and optionally a key of up to 1024 bytes");
+               "specify a bucket, and optionally a key of up to 1024 bytes of UTF-8");
         return;
     }
     if (!can_split(admin->node) || node_has_recovery_hold(admin->node)) {

@@ -173,6 +173,37 @@ def test_wrong_words(cluster, arguments):
     assert "usage: shale admin" in says or "shale admin --help" in says
 
 
+def test_a_split_point_must_be_a_valid_key(cluster):
+    host = cluster.hosts[0]
+    assert "1024 bytes of UTF-8" in admin(host, "ranges", "split", b"photos/\xff\xfe", status=1)
+    assert len(json.loads(admin(host, "--json", "ranges"))["ranges"]) == 1
+
+
+@pytest.mark.parametrize("words", ["ranges split-size", "ranges split-load", "rebalance limit"])
+def test_a_bad_value_gets_one_error(cluster, words):
+    says = admin(cluster.hosts[0], *words.split(), "5XB", status=2)
+    assert says.count("shale: ") == 1 and says.startswith("shale: cannot set the "), says
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("check", ["ready", "live"])
+def test_watching_a_check_waits_for_the_listener(check):
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        listener.settimeout(60)
+        command = [BINARY, "admin", "--address", f"127.0.0.1:{listener.getsockname()[1]}", "--watch", check]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watcher:
+            try:
+                assert "cannot connect" in watcher.stderr.readline()
+                listener.listen()
+                with listener.accept()[0] as connection:
+                    assert f"GET /health/{check} ".encode() in connection.recv(4096)
+                    connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+                    assert watcher.wait(60) == 0
+            finally:
+                watcher.kill()
+
+
 def test_nobody_answers(tmp_path):
     command = [BINARY, "admin", "--address", "127.0.0.1:1", "status"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)

@@ -151,7 +151,6 @@ int admin_show_text(struct admin_run *run, const char *target)
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
     struct http_result result;
     enum err err = admin_call(run, "GET", target, &text, &result);
-    run->may_be_starting = err != OK && err != ERR_UNSUPPORTED && err != ERR_MISMATCH;
     if (err != OK)
         return complain_unreached(run, err);
     if (result.status == 401)

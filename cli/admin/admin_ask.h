@@ -26,7 +26,6 @@ struct admin_run {
     struct io *io;
     struct slice body; /* of the next question */
     int status;
-    bool may_be_starting;    /* admin_show_text got no response, for a reason that can pass */
     const char *usage_error; /* the cause of ADMIN_USAGE; NULL: a malformed operand */
 };
 

@@ -544,7 +544,7 @@ static const struct flag flags[] = {
     {.name = "watch",
      FIELD(run.watch),
      .help = "Repeat the command every second. `repair` and `scrub` stop when they are complete, "
-             "`ready` and `live` when they succeed; these two also wait for the server to listen."},
+             "`ready` and `live` when they succeed. An unreachable server ends it."},
     {.name = "timeout",
      .value = "SECONDS",
      FIELD(run.timeout_s),
@@ -588,13 +588,6 @@ static const struct flag flags[] = {
 
 /* --- running --- */
 
-static bool keeps_watching(const struct handler *handler, const struct admin_run *run)
-{
-    if (run->status == ADMIN_UNREACHED)
-        return handler->ends && run->may_be_starting;
-    return run->status < ADMIN_USAGE && !(handler->ends && run->status == 0);
-}
-
 static void run_fiber(struct io *io, void *argument)
 {
     struct admin_settings *settings = argument;
@@ -602,7 +595,7 @@ static void run_fiber(struct io *io, void *argument)
     const struct handler *handler = settings->handler;
     run->io = io;
     run->status = handler->run(run);
-    while (run->watch && keeps_watching(handler, run)) {
+    while (run->watch && run->status < ADMIN_USAGE && !(handler->ends && run->status == 0)) {
         if (io_sleep_ms(io, WATCH_MS) != OK)
             break;
         run->status = handler->run(run);

@@ -185,23 +185,13 @@ def test_a_bad_value_gets_one_error(cluster, words):
     assert says.count("shale: ") == 1 and says.startswith("shale: cannot set the "), says
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("check", ["ready", "live"])
-def test_watching_a_check_waits_for_the_listener(check):
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        listener.settimeout(60)
-        command = [BINARY, "admin", "--address", f"127.0.0.1:{listener.getsockname()[1]}", "--watch", check]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watcher:
-            try:
-                assert "cannot connect" in watcher.stderr.readline()
-                listener.listen()
-                with listener.accept()[0] as connection:
-                    assert f"GET /health/{check} ".encode() in connection.recv(4096)
-                    connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
-                    assert watcher.wait(60) == 0
-            finally:
-                watcher.kill()
+def test_watching_ends_if_the_server_is_unreachable(check):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        command = [BINARY, "admin", "--address", f"127.0.0.1:{closed.getsockname()[1]}", "--watch", check]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 3 and "cannot connect" in done.stderr
 
 
 def test_nobody_answers(tmp_path):

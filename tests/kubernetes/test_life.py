@@ -122,6 +122,8 @@ def test_every_shell_block_of_the_page(volumes):
     programs = [f'{name}() {{ command "{program}" "$@"; }}\nexport -f {name}' for name, program in
                 (("helm", HELM), ("kubectl", KUBECTL))]  # fmt: skip
     script = "set -euxo pipefail\n" + "\n".join(programs + blocks).replace("sh -c", "bash -c")
+    # With the default requests, a node with two cores leaves the fifth pod pending.
+    script = script.replace("helm install ", "helm install --set resources.requests.cpu=10m ")
     call("bash", "-c", f"cd {ROOT}\n{script}", seconds=1200)
 
 

@@ -26,7 +26,7 @@ IMAGE = {"image.repository": "docker.io/library/shale", "image.tag": "latest", "
 class Service:
     """What clients see: one address, behind which pods come and go."""
 
-    process = was_up = True
+    process = was_up = serves_s3 = True
 
     def __init__(self, url):
         self.url = url

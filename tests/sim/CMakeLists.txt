@@ -46,18 +46,16 @@ function(shale_sim_test name labels program)
     set_tests_properties(sim.${name} PROPERTIES TIMEOUT 3600 COST 300 LABELS "sim;seeds;${labels}")
 endfunction()
 
-# The first few seeds of a simulation are the test NAME_0, and the following ones NAME_1, which only
+# The first seed of a simulation is the test NAME_0, and the following ones are NAME_1, which only
 # `./dev full` runs.
 function(shale_sim_seeds name labels base)
     if(SHALE_SANITIZE)
-        set(first 1)
         set(more 3)
     else()
-        set(first 2)
-        set(more 28)
+        set(more 29)
     endif()
-    math(EXPR next_base "${base} + ${first}")
-    shale_sim_test(${name}_0 "${labels}" ${ARGN} --seeds ${first} --base ${base})
+    math(EXPR next_base "${base} + 1")
+    shale_sim_test(${name}_0 "${labels}" ${ARGN} --seeds 1 --base ${base})
     shale_sim_test(${name}_1 full ${ARGN} --seeds ${more} --base ${next_base})
 endfunction()
 

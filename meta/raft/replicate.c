@@ -461,8 +461,12 @@ static void append_accepted(struct raft *raft, struct raft_peer *peer, uint64_t 
     bool news = match > peer->match;
     if (news)
         peer->match = match;
-    if (peer->next <= match)
+    if (peer->next <= match) {
         peer->next = match + 1;
+        /* A load in progress begins too early now, so its answer will be ignored. */
+        if (!MUTANT(OVERTAKEN_LOAD_AWAITED))
+            peer->loading = false;
+    }
     while (peer->inflight_count > 0 && peer->inflights[peer->inflight_head].last_index <= match)
         inflight_pop(peer);
     if (peer->state == RAFT_SNAPSHOT && news)

@@ -90,6 +90,8 @@ endforeach()
 foreach(seed 400619 400662 400787)
     shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
 endforeach()
+# A leader that stopped replicating to a follower whose acknowledgment overtook a read of the log.
+shale_sim_test(splits_620196 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620196)
 shale_sim_test(fencing "quick;full" sim_fencing)
 shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
 shale_sim_test(register_1 full sim_register 1 3)

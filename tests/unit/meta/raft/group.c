@@ -539,6 +539,31 @@ static void act_committed(struct group *group, struct replica *replica,
     replica->apply_last = output->committed_last;
 }
 
+static void answer_load(struct replica *replica, struct raft_load load)
+{
+    struct raft_entry *entries = mem_alloc_array(RAFT_MESSAGE_ENTRIES_MAX, sizeof *entries);
+    uint32_t count = 0;
+    for (uint64_t at = load.first_index; at > replica->disk.compacted_index &&
+                                         at <= load.last_index && at <= disk_last(&replica->disk);
+         at++) {
+        const struct stored_entry *stored = disk_entry(&replica->disk, at);
+        entries[count++] = (struct raft_entry){.term = stored->term,
+                                               .type = stored->type,
+                                               .payload = slice_of(stored->data, stored->bytes)};
+    }
+    raft_entries_loaded(replica->raft, load.peer, load.first_index, entries, count);
+    mem_free(entries);
+}
+
+bool group_finish_load(struct group *group, struct replica *replica)
+{
+    if (replica->load_count == 0)
+        return false;
+    answer_load(replica, replica->loads[--replica->load_count]);
+    group_drain(group, replica);
+    return true;
+}
+
 static void act_loads(struct group *group, struct replica *replica,
                       const struct raft_output *output)
 {
@@ -548,23 +573,10 @@ static void act_loads(struct group *group, struct replica *replica,
     for (uint32_t i = 0; i < count; i++) {
         group_print(group, "  %" PRIu64 " load peer=%" PRIu64 " %" PRIu64 "..%" PRIu64 "\n",
                     replica->id, loads[i].peer, loads[i].first_index, loads[i].last_index);
-        if (group->manual_load)
-            continue;
-        struct raft_entry *entries = mem_alloc_array(RAFT_MESSAGE_ENTRIES_MAX, sizeof *entries);
-        uint32_t entry_count = 0;
-        for (uint64_t at = loads[i].first_index;
-             at > replica->disk.compacted_index && at <= loads[i].last_index &&
-             at <= disk_last(&replica->disk);
-             at++) {
-            const struct stored_entry *stored = disk_entry(&replica->disk, at);
-            entries[entry_count++] =
-                (struct raft_entry){.term = stored->term,
-                                    .type = stored->type,
-                                    .payload = slice_of(stored->data, stored->bytes)};
-        }
-        raft_entries_loaded(replica->raft, loads[i].peer, loads[i].first_index, entries,
-                            entry_count);
-        mem_free(entries);
+        if (group->delays_loads && replica->load_count < GROUP_LOADS_MAX)
+            replica->loads[replica->load_count++] = loads[i];
+        else if (!group->manual_load)
+            answer_load(replica, loads[i]);
     }
 }
 
@@ -751,6 +763,7 @@ void group_crash(struct group *group, struct replica *replica, uint32_t survivor
             write_discard(&replica->writes[i]);
     }
     replica->write_count = 0;
+    replica->load_count = 0;
     packets_clear(&replica->held);
 }
 
@@ -802,7 +815,9 @@ void group_restart(struct group *group, struct replica *replica)
                 .run_count = disk_terms(disk, &runs)},
         .membership_count = disk_memberships(disk, &memberships),
         .applied_index = disk->store.applied,
-        .seed = group->seed + replica->restarts++,
+        /* Spread over all bits, as a server's is. With small seeds and consecutive ids, two
+         * replicas can draw the same election timeouts for ever. */
+        .seed = group->seed * 0xd1342543de82ef95 + replica->restarts++,
         .cache_bytes_max = 400, /* small, so that loads from disk happen */
     };
     config.log.runs = runs;

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { GROUP_REPLICAS_MAX = 12, GROUP_PENDING_MAX = 1024 };
+enum { GROUP_REPLICAS_MAX = 12, GROUP_PENDING_MAX = 1024, GROUP_LOADS_MAX = 16 };
 
 struct stored_entry {
     uint64_t term;
@@ -85,6 +85,8 @@ struct replica {
     uint32_t vote_count;
     uint32_t vote_capacity;
     bool snapshot_wanted[GROUP_REPLICAS_MAX]; /* by position of the follower */
+    struct raft_load loads[GROUP_LOADS_MAX];  /* not answered yet */
+    uint32_t load_count;
     uint32_t restarts;
 };
 
@@ -95,6 +97,7 @@ struct group {
     struct bytes *trace; /* NULL: no text */
     bool manual_apply;
     bool manual_load;
+    bool delays_loads; /* until group_finish_load */
     uint64_t seed;
 
     /* What the group as a whole decided. */
@@ -130,6 +133,8 @@ void group_duplicate(struct group *group, uint32_t position);
 bool group_persist(struct group *group, struct replica *replica, bool answered);
 /* Answer the newest write whose answer was held back, perhaps after later ones. */
 void group_answer_late(struct group *group, struct replica *replica);
+/* Answer the newest delayed load. False: there is none. */
+bool group_finish_load(struct group *group, struct replica *replica);
 /* Apply committed entries up to apply_last. */
 void group_apply(struct group *group, struct replica *replica);
 /* Lose memory and every pending write but the first `survivors`. */

@@ -1,7 +1,7 @@
 /* Groups of 1, 3 and 5 replicas under random faults: messages lost, late, twice, out of order, one
- * type held back; partitions; crashes that lose unsynced writes; snapshots; transfers; membership
- * changes; clients whose answers are lost. Checked: what group.h names, I7 on a counter, L1 and L2
- * after the faults.
+ * type held back; partitions; crashes that lose unsynced writes; slow reads of the log; snapshots;
+ * transfers; membership changes; clients whose answers are lost. Checked: what group.h names, I7 on
+ * a counter, L1 and L2 after the faults.
  *
  * The same seed gives the same run. */
 #include <setjmp.h>
@@ -461,8 +461,10 @@ static void step(struct run *run)
         }
     } else if (dice < 925) {
         propose(run, replica);
-    } else if (dice < 975) {
+    } else if (dice < 965) {
         start_read(run, replica);
+    } else if (dice < 975) {
+        (void)group_finish_load(group, replica);
     } else if (dice < 992) {
         serve_snapshots(run);
     } else {
@@ -493,6 +495,8 @@ static void calm_tick(struct run *run)
         while (group_persist(group, replica, true))
             continue;
         group_answer_late(group, replica);
+        while (group_finish_load(group, replica))
+            continue;
         group_apply(group, replica);
         group_drain(group, replica);
     }
@@ -606,6 +610,7 @@ static void run_seed(uint64_t seed)
         run->first.voters[run->first.voter_count++] = i + 1;
     group_init(group, &run->first, seed);
     group->manual_apply = true;
+    group->delays_loads = chance(run, 50);
     run->memberships_change = chance(run, 40);
     run->lose_percent = chance(run, 50) ? draw_below(run, 20) : 0;
     run->duplicate_percent = chance(run, 50) ? draw_below(run, 15) : 0;

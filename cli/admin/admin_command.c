@@ -331,8 +331,9 @@ static const struct action actions[] = {
      .operands = "[force]",
      RUN(admin_recovery),
      .choices = "force",
-     .help = "Discard what the recovery left behind, and reclaim the space held for it. `force` "
-             "does so even if a host reports that data may have moved."},
+     .help =
+         "Discard what the recovery left behind, and reclaim the space held for it. `force` "
+         "does so even if data may have moved, a host is offline or a key range is unavailable."},
     {.name = "log-level",
      .operands = "[LEVEL]",
      RUN(run_log_level),

@@ -11,6 +11,7 @@
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "node/fencing.h"
+#include "range_survey.h"
 
 #define CALL_NS (10 * IO_NS_PER_S)
 
@@ -94,6 +95,20 @@ static const char *find_objection(const struct node *node, const struct setting_
     return NULL;
 }
 
+/* Neither a scrub nor a listing can show the operator what an unavailable range would lose. */
+static enum err find_range_objection(struct io *io, struct node *node, const char **out_objection)
+{
+    AUTO(range_survey) survey = NULL;
+    TRY(range_survey_take(io, node_meta_client(node), &survey));
+    for (uint32_t i = 0; i < survey->directory->count; i++) {
+        if (!survey->ranges[i].is_available)
+            *out_objection = "a key range is unavailable, so its objects cannot be checked; bring "
+                             "back or recover the ranges that `shale admin ranges` shows as "
+                             "unavailable, or";
+    }
+    return OK;
+}
+
 /* Changes nothing if it sets *out_objection. */
 static enum err accept_loss(struct io *io, struct node *node, const struct meta_recovery *record,
                             bool forced, const char **out_objection)
@@ -103,7 +118,10 @@ static enum err accept_loss(struct io *io, struct node *node, const struct meta_
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
     TRY(meta_setting_list(io, meta, SETTING_NEWER_CATALOG, 0, &newer));
-    *out_objection = record->holds && !forced ? find_objection(node, newer, level) : NULL;
+    bool is_checked = record->holds && !forced;
+    *out_objection = is_checked ? find_objection(node, newer, level) : NULL;
+    if (is_checked && *out_objection == NULL && meta_group_has_ranges(node_meta(node)))
+        TRY(find_range_objection(io, node, out_objection));
     if (*out_objection != NULL)
         return ERR_STALE;
     TRY(meta_recovery_accept(io, meta, record));

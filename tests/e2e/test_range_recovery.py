@@ -225,3 +225,24 @@ def test_a_range_without_a_majority_is_recovered_and_its_old_replicas_show_what_
     for says in admin(first, "recovery", "accept"), admin(first, "recovery"):
         assert says.startswith(f"key ranges retired by recoveries: {ids[1]}\nnothing remains to be accepted\n"), says
     assert not any("drive is fenced" in host.log() for host in cluster.hosts)
+
+
+def test_a_recovery_is_not_accepted_while_another_range_is_unavailable(split):
+    cluster, bodies = split
+    survivor = cluster.hosts[2]
+    _, *lost = (one["id"] for one in ranges(survivor))
+    check(survivor, bodies)
+    cluster.kill9()
+    for host in cluster.hosts[:2]:
+        for group in lost:
+            shutil.rmtree(host.directories[0] / "ranges" / f"{group:016x}")
+    cluster.start()
+    admin(survivor, "ranges", "recover", lost[0], "--accept-loss")
+    for host in cluster.hosts:
+        assert "a key range is unavailable" in admin(host, "recovery", "accept", status=1)
+    assert json.loads(survivor.admin("/recovery")[1])["hold"]
+
+    admin(survivor, "ranges", "recover", lost[1], "--accept-loss")
+    settle(survivor, 3)
+    assert "nothing remains to be accepted" in admin(survivor, "recovery", "accept")
+    check(cluster.hosts[0], bodies)

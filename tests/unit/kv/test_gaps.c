@@ -230,6 +230,27 @@ static void appends_before_an_emptied_range_are_cheap_and_leave_it_known(void **
     expect_passed(store, start, FEW);
 }
 
+/* The last key resembles the appended ones, but lies beyond the marks. */
+static void a_key_mistaken_for_an_append_costs_one_search(void **state)
+{
+    struct store *store = *state;
+    char room[32];
+    put_many(store->kv, "one/table/q/", MANY);
+    put_many(store->kv, "z/", 1);
+    delete_many(store->kv, "one/table/q/", MANY, 0, 1);
+    assert_int_equal(count_keys(store->kv, NULL, "a", "zz"), 1);
+    for (unsigned i = 0; i < 5; i++)
+        put(store->kv, key_of(room, "one/table/p/", i), SLICE_LITERAL("v"));
+    put_text(store->kv, "one/table/r", "v");
+
+    uint64_t start = passed(store);
+    assert_int_equal(count_keys(store->kv, NULL, "a", "zz"), 7);
+    assert_in_range(passed(store) - start, MANY / 2, 2 * MANY);
+    start = passed(store);
+    assert_int_equal(count_keys(store->kv, NULL, "a", "zz"), 7);
+    expect_passed(store, start, FEW);
+}
+
 /* A page by delimiter seeks from prefix to prefix. */
 static void prefixes_with_deleted_keys_are_entered_at_their_first(void **state)
 {
@@ -539,6 +560,7 @@ int main(void)
         BOTH(a_queue_costs_what_is_in_it),
         BOTH(marks_left_on_disk_are_passed_once),
         BOTH(appends_before_an_emptied_range_are_cheap_and_leave_it_known),
+        BOTH(a_key_mistaken_for_an_append_costs_one_search),
         BOTH(prefixes_with_deleted_keys_are_entered_at_their_first),
         {"rocks: keys_that_were_sought_before_are_known", keys_that_were_sought_before_are_known,
          setup_rocks, teardown, NULL},

@@ -238,6 +238,8 @@ static void compare(struct io *io, struct comparer *comparer)
 {
     struct meta_group *group = comparer->group;
     const struct meta_server *furthest = group_reader(group);
+    if (furthest == NULL) /* the replica has moved away, or its range was retired */
+        group->reconciler->differs = group->reconciler->disputed = false;
     if (furthest == NULL || furthest->applied == 0)
         return;
     struct round round = {.group = group, .index = furthest->applied};
@@ -250,7 +252,7 @@ static void compare(struct io *io, struct comparer *comparer)
     enum hash_verdict verdict = judge_replicas(&round);
     log_dispute(comparer, verdict, round.index);
     group->reconciler->disputed = verdict == HASH_UNDECIDED;
-    gauge_set(comparer->disputed, verdict != HASH_AGREED);
+    group->reconciler->differs = verdict != HASH_AGREED;
     if (verdict == HASH_AGREED)
         gauge_set(comparer->compared_index, (int64_t)round.index);
 }
@@ -262,6 +264,15 @@ bool meta_group_is_disputed(const struct meta_group *group)
             return true;
     }
     return group->reconciler->disputed;
+}
+
+/* Only the root's metrics are exported, so its gauge covers the key ranges too. */
+static bool any_state_differs(const struct meta_group *group)
+{
+    bool differs = group->reconciler->differs;
+    for (uint32_t i = 0; i < group_range_count(group); i++)
+        differs |= group->ranges->of[i]->group->reconciler->differs;
+    return differs;
 }
 
 void group_compare_fiber(struct io *io, void *argument)
@@ -278,6 +289,7 @@ void group_compare_fiber(struct io *io, void *argument)
     };
     while (!r->stopping) {
         compare(io, &comparer);
+        gauge_set(comparer.disputed, any_state_differs(r->group));
         uint64_t next_ns = io_now_ns(io) + (comparer.had_answer ? ROUND_NS : FIRST_ROUND_NS);
         enum err err = OK;
         while (err == OK && !r->stopping)

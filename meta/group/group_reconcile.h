@@ -46,7 +46,8 @@ struct reconciler {
     struct meta_group_options options;
     struct meta_incarnation incarnation; /* of every replica that runs */
     uint64_t superseded_count;
-    bool disputed; /* the last comparison of states did not show which one is right */
+    bool differs;  /* the last comparison found different states */
+    bool disputed; /* and did not show which one is right */
     struct group_drive *drives[META_DRIVES_MAX + GROUP_REPLICAS_MAX];
     uint32_t drive_count;
     struct signal wake;

@@ -2,6 +2,8 @@
 
 import pytest
 from test_alerts import assert_fire, await_metrics, scrape
+from test_backup import admin
+from test_range_recovery import settle
 from wire import eventually
 
 BODY = b"an inline object to be found in the log. " * 40
@@ -11,7 +13,7 @@ INVISIBLE = (0x105EC76F1).to_bytes(5, "little")
 
 def corrupt_log(drive):
     """Change the object in the Raft log as faulty memory would before the checksums are made."""
-    for segment in (drive / "meta/log").glob("segment-*"):
+    for segment in drive.glob("**/meta/log/segment-*"):
         with segment.open("r+b") as file:
             offset = file.read(4 << 20).find(BODY[:20])
             if offset >= 0:
@@ -26,10 +28,14 @@ def read(host):
     return client.get_object(Bucket="diverged", Key="object")["Body"].read()
 
 
-def diverge(cluster, host):
+def diverge(cluster, host, splits=False):
     """Its state store was not flushed, so the next start applies the changed entry."""
     client = cluster.hosts[0].client()
     client.create_bucket(Bucket="diverged")
+    if splits:
+        settle(host, 1)
+        admin(host, "ranges", "split", "diverged/m")
+        settle(host, 2)
     client.put_object(Bucket="diverged", Key="object", Body=BODY)
     assert read(host) == BODY
     host.kill9()
@@ -37,7 +43,7 @@ def diverge(cluster, host):
 
 
 def diverged_replicas(host):
-    return list(host.directories[0].glob("meta.diverged-*"))
+    return list(host.directories[0].glob("**/meta.diverged-*"))
 
 
 def test_a_diverged_replica_is_kept_and_replaced(new_cluster):
@@ -56,11 +62,12 @@ def test_a_diverged_replica_is_kept_and_replaced(new_cluster):
 
 
 @pytest.mark.full
-def test_of_two_voters_that_differ_neither_yields_before_the_third_is_back(new_cluster, tmp_path):
+@pytest.mark.parametrize("splits", [False, True], ids=["root", "range"])
+def test_of_two_voters_that_differ_neither_yields_before_the_third_is_back(new_cluster, tmp_path, splits):
     cluster = new_cluster(3, 1).start()
     sound, offline, faulty = cluster.hosts
     healthy = scrape(cluster.hosts)
-    diverge(cluster, faulty)
+    diverge(cluster, faulty, splits)
     offline.kill9()
     faulty.start()
     for host in (sound, faulty):
@@ -73,3 +80,4 @@ def test_of_two_voters_that_differ_neither_yields_before_the_third_is_back(new_c
     assert_fire(["ShaleMetadataDiverged"], healthy, scrape(cluster.hosts), tmp_path)
     assert eventually(lambda: diverged_replicas(faulty) and faulty.is_ready(), 60)
     assert [read(host) for host in cluster.hosts] == [BODY] * 3
+    assert eventually(lambda: not any(host.metrics()["shale_meta_hash_disputed"] for host in cluster.hosts), 30)

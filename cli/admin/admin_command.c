@@ -688,9 +688,9 @@ const struct command admin_command = {
     .summary = "inspect and manage a running server",
     .description = "Inspect and manage a running server through its admin listener. In a cluster, "
                    "connect to any host.",
-    .notes = "Commands that make changes, and `backup`, `where`, `affected`, `unreadable`, "
-             "`usage`, `metrics "
-             "buckets`, `targets`, `kms key`, `user`, `group`, `key` and `policy`, require "
+    .notes = "Commands that make changes, and `backup`, `ranges`, `where`, `affected`, "
+             "`unreadable`, `usage`, `metrics buckets`, `targets`, `kms key`, `user`, `group`, "
+             "`key` and `policy`, require "
              "credentials, unless you "
              "connect over loopback as root or "
              "as the server's user. The key of a user has the rights that the `admin:` actions in "

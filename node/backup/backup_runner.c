@@ -483,9 +483,8 @@ static void register_metrics(struct backup_runner *runner, struct metrics *metri
                                     "1 if no backup has completed for two intervals.");
     runner->failures = metrics_gauge(metrics, "shale_backup_consecutive_failures", NULL,
                                      "Backups that have failed since the last success.");
-    runner->unprotected =
-        metrics_gauge(metrics, "shale_backup_unprotected", NULL,
-                      "1 if data of the last backup was released for lack of space.");
+    runner->unprotected = metrics_gauge(metrics, "shale_backup_unprotected", NULL,
+                                        "1 if data of the last backup was released early.");
     runner->held_bytes = metrics_gauge(metrics, "shale_backup_held_bytes", NULL,
                                        "Deleted data that is kept until the next backup.");
 }

@@ -6,6 +6,7 @@
 #include "places.h"
 #include "preflight.h"
 #include "startup_provision.h"
+#include "storaged/server.h"
 #include "table.h"
 
 #include <errno.h>
@@ -250,7 +251,13 @@ static void look_at_drive(struct doctor *doctor, const char *directory, const ch
         note(doctor, BAD, directory, "cannot create a file: %s", strerrordesc_np(errno));
         return;
     }
-    measure(doctor, directory, fd, (uint64_t)space.f_bavail * space.f_frsize);
+    char size[TABLE_SIZE_BYTES];
+    uint64_t total_bytes = (uint64_t)space.f_blocks * space.f_frsize;
+    if (total_bytes < STORAGE_DRIVE_BYTES_MIN)
+        note(doctor, BAD, directory, "the file system has %s; a drive needs at least 1 GiB",
+             table_size(total_bytes, size));
+    else
+        measure(doctor, directory, fd, (uint64_t)space.f_bavail * space.f_frsize);
     (void)close(fd); /* and with it what was written */
 }
 

@@ -17,7 +17,6 @@
 #include <inttypes.h>
 
 enum { LOOK_TIMEOUT_S = 5 };
-#define DRIVE_BYTES_MIN_DEFAULT (UINT64_C(1) << 30)
 
 /* --- looking --- */
 
@@ -211,7 +210,7 @@ enum err drives_forget(struct io *io, struct storage *storage, const struct driv
 
 static uint64_t bytes_min(const struct storage_options *options)
 {
-    return options->drive_bytes_min > 0 ? options->drive_bytes_min : DRIVE_BYTES_MIN_DEFAULT;
+    return options->drive_bytes_min > 0 ? options->drive_bytes_min : STORAGE_DRIVE_BYTES_MIN;
 }
 
 static enum err check_size(struct io *io, const struct storage_options *options,

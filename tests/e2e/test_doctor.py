@@ -48,6 +48,12 @@ def test_what_keeps_a_server_from_starting(tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["cert.pem", "file"]
 
 
+def test_a_file_system_that_is_too_small(loop_disk):
+    drive = loop_disk(500).mount_point
+    verdict, text = finding(doctor(drive, status=1), drive)
+    assert verdict == "BAD" and "at least 1 GiB" in text
+
+
 def test_what_makes_it_slow(tmp_path):
     says = doctor(tmp_path / "d", wrapper=WITHOUT_IO_URING)
     grade, text = finding(says, "io")

@@ -48,6 +48,8 @@ struct storage_identity {
     uint64_t node_id;
 };
 
+#define STORAGE_DRIVE_BYTES_MIN (UINT64_C(1) << 30)
+
 struct storage_options {
     /* Of enum host_role; 0: all. Without the storage role, the drives take no shards. */
     uint32_t roles;

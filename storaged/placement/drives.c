@@ -524,6 +524,12 @@ static bool is_given(const struct storage *storage, const char *path)
     return false;
 }
 
+bool drives_is_omitted(const struct storage *storage, const struct known_drive *known)
+{
+    return known->drive == NULL && known->state != ROSTER_LOST &&
+           !is_given(storage, known->entry.path);
+}
+
 enum err drives_vacate(struct io *io, struct storage *storage, const struct drive_id *id)
 {
     TRY(fiber_mutex_lock(io, &storage->membership));

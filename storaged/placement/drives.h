@@ -20,6 +20,8 @@ enum err drives_forget(struct io *io, struct storage *storage, const struct driv
 /* A drive that is away is named by no slot any more: its loss costs nothing. One whose directory is
  * not given any more is not waited for either. */
 enum err drives_vacate(struct io *io, struct storage *storage, const struct drive_id *id);
+/* It is still in the table, but its directory was not given to this server. */
+bool drives_is_omitted(const struct storage *storage, const struct known_drive *known);
 /* May take new blocks: open, not fenced, and it answers. */
 static inline bool drive_is_ok(const struct drive *drive)
 {

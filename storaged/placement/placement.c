@@ -307,6 +307,24 @@ static bool is_listed(const struct drive_page *page, const struct drive_id *id)
     return false;
 }
 
+/* The coordinator forgets a drive that is gone and holds nothing, but can update only its own
+ * table. Every other host learns of it here. */
+static enum err drop_forgotten(struct io *io, struct storage *storage)
+{
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (!drives_is_omitted(storage, &storage->known[i]))
+            continue;
+        struct drive_id id = storage->known[i].entry.id;
+        AUTO(drive_page) page = NULL;
+        TRY(meta_drive_list(io, storage->meta, &page));
+        if (is_listed(page, &id))
+            continue;
+        TRY(drives_vacate(io, storage, &id));
+        return drives_forget(io, storage, &id); /* the next one next time */
+    }
+    return OK;
+}
+
 static enum err learn_drives(struct io *io, struct storage *storage)
 {
     AUTO(drive_page) page = NULL;
@@ -402,6 +420,8 @@ void placement_tick(struct io *io, struct storage *storage, uint64_t tick)
     changed = changed || newest_open_id(storage) > storage->provisioned_id;
     if (changed || tick % REFRESH_TICKS == 0 || topology_expects_hosts(storage))
         err = placement_reconcile(io, storage);
+    if (err == OK && tick % REFRESH_TICKS == 0)
+        err = drop_forgotten(io, storage);
     if (err == OK && tick % FORGET_TICKS == 0)
         err = forget_drives(io, storage);
     (void)io_set_deadline(io, deadline_ns);

@@ -45,6 +45,20 @@ static bool is_replaced(struct io *io, const struct storage *storage, uint64_t h
            storage->peers.find(io, storage->peers.context, host) == NULL;
 }
 
+/* The operator has emptied it and taken it out. While its whole host is offline, that is not known:
+ * the drive may return, and must then still be draining. */
+static bool is_removed(const struct snapshot *snapshot, const struct drive_record *record,
+                       struct plan_absence effect)
+{
+    if (record->standing != DRIVE_DRAINING || effect.is_named)
+        return false;
+    for (uint32_t i = 0; i < snapshot->records->count; i++) {
+        if (snapshot->records->drives[i].node_id == record->node_id && snapshot->drives[i].online)
+            return true;
+    }
+    return false;
+}
+
 static enum err time_out_drive(struct io *io, struct storage *storage,
                                const struct drive_record *record, struct plan_absence effect,
                                bool *out_changed)
@@ -116,6 +130,14 @@ enum err time_out(struct io *io, struct storage *storage, const struct snapshot 
         if (!knows_effects)
             plan_absences(&snapshot->cluster, effects);
         knows_effects = true;
+        if (is_removed(snapshot, record, effects[i])) {
+            TRY(meta_drive_set_standing(io, storage->meta, &record->id, DRIVE_LOST));
+            log_info("repair: a drained drive was removed drive=%02x%02x%02x%02x...",
+                     record->id.bytes[0], record->id.bytes[1], record->id.bytes[2],
+                     record->id.bytes[3]);
+            *out_changed = true;
+            continue;
+        }
         TRY(time_out_drive(io, storage, record, effects[i], out_changed));
         if (record->standing == DRIVE_LOST && !effects[i].is_named)
             TRY(let_go(io, storage, &record->id, own));

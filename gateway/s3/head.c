@@ -97,6 +97,10 @@ static enum s3_error check_once(const struct s3_head *head, struct s3_failure *f
     const struct s3_header *host = s3_head_find(head, "host");
     if (slice_equal_text(head->version, "HTTP/1.1") && (host == NULL || host->value.bytes == 0))
         return S3_FAIL_SAY(failure, S3_INVALID_REQUEST, "The Host header is missing.");
+    for (const char *byte = " \t/\\?#@"; host != NULL && *byte != '\0'; byte++) {
+        if (slice_find(host->value, (uint8_t)*byte) < host->value.bytes)
+            return S3_FAIL_SAY(failure, S3_INVALID_REQUEST, "The Host header is not a host name.");
+    }
     return S3_OK;
 }
 

@@ -1439,6 +1439,8 @@ static const struct head_case head_cases[] = {
     {"no Host", "GET / HTTP/1.1\r\nX: y\r\n\r\n", 0, 400, "InvalidRequest"},
     {"no header at all", "GET / HTTP/1.1\r\n\r\n", 0, 400, "InvalidRequest"},
     {"two Hosts", "GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n", 0, 400, "InvalidRequest"},
+    {"a space in Host", "GET / HTTP/1.1\r\nHost: a b\r\n\r\n", 0, 400, "InvalidRequest"},
+    {"a path in Host", "GET / HTTP/1.1\r\nHost: a/b\r\n\r\n", 0, 400, "InvalidRequest"},
     {"a name that is no token", "GET / HTTP/1.1\r\nHost: a\r\nX(y): b\r\n\r\n", 0, 400,
      "InvalidRequest"},
     {"a control byte in a value", "GET / HTTP/1.1\r\nHost: a\r\nX: a\rb\r\n\r\n", 0, 400,

@@ -392,7 +392,7 @@ const struct flag server_flags[] = {
      FIELD(admin_tls_cert),
      .needs = "admin-tls-key",
      .help = "Serve the admin listener over HTTPS with this certificate chain (PEM). It is "
-             "reloaded like --tls-cert."},
+             "reloaded on SIGHUP and when the file changes."},
     {.name = "admin-tls-key",
      .value = "FILE",
      FIELD(admin_tls_key),

@@ -92,6 +92,10 @@ static int complain_refused(json_t *answer, const struct bytes *text, unsigned s
         fputs("cannot run the command: this host runs a release that does not have it; finish the "
               "upgrade, or choose an upgraded host with --address",
               stderr);
+    else if (strncmp(body, "<?xml", strlen("<?xml")) == 0)
+        fputs("cannot run the command: this is an S3 listener; give the admin address, by default "
+              "port 9001",
+              stderr);
     else if (error != NULL)
         admin_print_text(stderr, error);
     else

@@ -156,9 +156,13 @@ static int show_repair(const json_t *answer, bool is_stopped, FILE *out)
     }
     if (degraded == 0 && moving == 0 && unreadable == 0) {
         bool below = is_below_target(assessment_in(answer, "data"));
-        fputs(below ? "no repair is running, but the data is not at its target\n"
-                    : "all blocks are fully redundant\n",
-              out);
+        const json_t *tolerates = json_object_get(assessment_in(answer, "data"), "tolerates");
+        if (below)
+            fputs("no repair is running, but the data is not at its target\n", out);
+        else if (tolerates != NULL && number_of(tolerates, "drives") == 0)
+            fputs("no block is degraded, but the data has no redundancy\n", out);
+        else
+            fputs("all blocks are fully redundant\n", out);
         return below ? 1 : 0;
     }
     fprintf(out, "%" PRIu64 " block%s degraded, %" PRIu64 " placement group%s being moved",

@@ -14,6 +14,7 @@
 #include <sys/resource.h>
 
 enum { STATUS_SOME_FAILED = 1, STATUS_USAGE = 2, CONNECTIONS_MAX = 4096, ENDPOINTS_MAX = 64 };
+enum { PART_BYTES_MIN = 5 << 20 };
 #define SIZE_MAX_BYTES (UINT64_C(1) << 30)
 
 struct worker {
@@ -283,7 +284,8 @@ static const struct flag flags[] = {
      .value = "BYTES",
      .set = set_size,
      .default_value = "1MiB",
-     .help = "Size of each object or part, such as `4KiB` or `16MiB`, up to 1 GiB."},
+     .help = "Size of each object or part, such as `4KiB` or `16MiB`, up to 1 GiB. `multipart` "
+             "needs at least 5 MiB."},
     {.name = "parts",
      .value = "N",
      FIELD(parts),
@@ -399,6 +401,9 @@ static enum err complete_settings(struct bench *bench, const struct command_line
         TRY(add_endpoint(bench, bench->default_endpoint));
     if (command_line_has(line, "parts") && !measures(bench, BENCH_MULTIPART))
         command_warn("--parts has no effect unless --operations includes multipart");
+    if (measures(bench, BENCH_MULTIPART) && bench->parts > 1 && bench->size < PART_BYTES_MIN)
+        return command_refuse(&bench_command, "cannot measure multipart uploads: S3 needs parts of "
+                                              "at least 5 MiB; set --size 5MiB or more");
     if (bench->access_key == NULL || bench->secret_key == NULL)
         return command_refuse(&bench_command, "cannot sign requests: no credentials; set "
                                               "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");

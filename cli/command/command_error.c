@@ -150,6 +150,9 @@ enum err command_refuse_flag(const struct command *command, const char *argument
     if (variable != NULL)
         return command_refuse(command, "unknown flag %s; set the environment variable %s instead",
                               quoted, variable);
+    if (dashes == 2 && name.bytes > 0 && strchr(argument, '=') != NULL &&
+        slice_equal_text(name, suggestion.best))
+        return command_refuse(command, "--%s takes no value", suggestion.best);
     if (suggestion.best[0] != '\0')
         return command_refuse(command, "unknown flag %s; did you mean --%s?", quoted,
                               suggestion.best);

@@ -232,6 +232,8 @@ static bool lacks_storage_hosts(const struct layout *layout)
 static const char *explain_writes(const struct storage *storage, enum storage_writes writes,
                                   struct redundancy usual)
 {
+    if (writes == STORAGE_WRITES_WHOLE && usual.parity_shards == 0)
+        return "new objects are stored without redundancy";
     if (writes != STORAGE_WRITES_NO_DRIVES)
         return text_of(writes);
     if (storage->peers.find == NULL && usual.data_shards == 0)

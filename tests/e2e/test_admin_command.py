@@ -334,3 +334,13 @@ def check_answer(cluster, method, target, status):
     described = API["paths"][target.partition("?")[0]][method]["responses"][str(status)]
     schema = described["content"]["application/json"]["schema"]
     jsonschema.validate(json.loads(text), schema | {"components": API["components"]})
+
+
+def test_one_drive_is_not_called_redundant(server):
+    says = admin(server, "status")
+    assert "the data has no redundancy" in says and "stored without redundancy" in says
+    assert "fully redundant" not in says and "full redundancy" not in says
+
+
+def test_the_s3_port_is_recognized(server):
+    assert "this is an S3 listener" in admin(server, "--address", f"{server.address}:{server.port}", "status", status=1)

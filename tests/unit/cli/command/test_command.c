@@ -261,6 +261,7 @@ static void invalid_command_lines_are_explained(void **state)
         {&copy, "--out f a", "unknown flag '--out'; did you mean --output?"},
         {&copy, "--out=f a", "unknown flag '--out'; did you mean --output?"},
         {&copy, "--forc a", "unknown flag '--forc'; did you mean --force?"},
+        {&copy, "--help=1", "--help takes no value"},
         {&copy, "--hel", "unknown flag '--hel'; did you mean --help?"},
         {&copy, "-help", "unknown flag '-help'; did you mean --help?"},
         {&copy, "-output f a", "unknown flag '-output'; did you mean --output?"},

@@ -8,6 +8,8 @@
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
+#include "storaged/tolerance.h"
+#include "topology_state.h"
 #include <inttypes.h>
 
 enum {
@@ -25,6 +27,7 @@ struct pass {
     struct volume_entry *entry; /* as the slots are now */
     uint64_t blocks;            /* complete in the new place */
     bool incomplete;            /* a block was left that may be had later */
+    bool awaits_drive;          /* see needs_offline_drive */
     bool warned_of_unwritten;
     bool knows_gone;
     uint32_t gone; /* gone_slots, asked for when the first block of a pass is unreadable */
@@ -178,6 +181,42 @@ static enum err write_unwritten(struct io *io, struct pass *pass, const struct b
     return OK;
 }
 
+static struct tolerance tolerance_without(const struct pass *pass, const struct volume *volume,
+                                          uint32_t missing)
+{
+    struct spread_site sites[META_SHARDS_MAX];
+    struct fragment fragments[META_SHARDS_MAX];
+    topology_sites(pass->storage, volume, sites);
+    for (unsigned slot = 0; slot < volume_slots(pass->entry); slot++)
+        fragments[slot] = (struct fragment){
+            .host = sites[slot].host,
+            .zone = sites[slot].zone != 0 ? sites[slot].zone : sites[slot].host,
+            .state = (missing >> slot & 1) != 0 ? FRAGMENT_OFFLINE : FRAGMENT_GOOD};
+    return tolerance_of(fragments, volume_slots(pass->entry), volume->data_shards);
+}
+
+/* The block lacks shards on offline drives, and without them the move would lower its tolerance.
+ * The wait ends when they return, or are given up or removed, which makes the job urgent. */
+static bool needs_offline_drive(const struct pass *pass, const struct block_ref *ref)
+{
+    if (ref->missing == 0 || pass->run->urgent)
+        return false;
+    struct volume moved = *pass->volume;
+    uint32_t missing = 0;
+    for (unsigned slot = 0; slot < volume_slots(pass->entry); slot++) {
+        if (!target_is_ok(pass->entry->targets[slot]))
+            missing |= ref->missing & 1u << slot;
+        if ((moved.repair.slots >> slot & 1) != 0)
+            moved.slots[slot] = moved.repair.drives[slot];
+    }
+    uint32_t still_missing = missing & ~moved.repair.slots;
+    if (still_missing == 0)
+        return false;
+    struct tolerance before = tolerance_without(pass, pass->volume, missing);
+    struct tolerance after = tolerance_without(pass, &moved, still_missing);
+    return after.hosts < before.hosts || after.zones < before.zones;
+}
+
 static enum err move_block(struct io *io, void *context, const struct block_ref *ref,
                            uint64_t *out_bytes)
 {
@@ -194,6 +233,7 @@ static enum err move_block(struct io *io, void *context, const struct block_ref 
     if ((err == ERR_CORRUPT || err == ERR_FENCED) && !rebuild.target_failed)
         return note_unreadable(io, pass, &rebuild);
     TRY(err);
+    pass->awaits_drive = pass->awaits_drive || needs_offline_drive(pass, ref);
     TRY(write_unwritten(io, pass, ref));
     repair_note_unreadable(pass->storage, ref->id, false);
     counter_add(repair->bytes, rebuild.bytes);
@@ -206,7 +246,7 @@ static enum err move_block(struct io *io, void *context, const struct block_ref 
 static enum err pass_volume(struct io *io, struct pass *pass)
 {
     pass->blocks = 0;
-    pass->incomplete = pass->knows_gone = false;
+    pass->incomplete = pass->awaits_drive = pass->knows_gone = false;
     TRY(job_run_blocks(io, pass->run, pass->volume->id, 0, UINT64_MAX, move_block, pass));
     repair_show(pass->storage);
     return OK;
@@ -243,6 +283,9 @@ static enum err copy_and_check(struct io *io, struct pass *pass)
     }
     if (pass->incomplete)
         return FAIL(ERR_FENCED, "blocks of placement group %" PRIu64 " are currently unreadable",
+                    pass->volume->id);
+    if (pass->awaits_drive)
+        return FAIL(ERR_FENCED, "blocks of placement group %" PRIu64 " need an offline drive",
                     pass->volume->id);
     return OK;
 }

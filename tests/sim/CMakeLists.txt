@@ -85,9 +85,9 @@ shale_sim_seeds(splits_growth "quick;full" 1 sim_cluster --splits --growth --fau
 foreach(seed 41000371 41000799 51000638)
     shale_sim_test(cluster_${seed} full sim_cluster --seeds 1 --base ${seed})
 endforeach()
-# A record that stayed after its slot had left a drive twice, a drain that put two shards on one
+# A record that stayed after its slot had left a drive twice, two drains that put two shards on one
 # host while the block still lacked a third, and a rebalance that overlooked a new drive.
-foreach(seed 400619 400662 400787)
+foreach(seed 400470 400619 400662 400787)
     shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
 endforeach()
 # A leader that stopped replicating to a follower whose acknowledgment overtook a read of the log.

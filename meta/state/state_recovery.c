@@ -25,7 +25,7 @@ void recovery_walk(struct codec *codec, struct meta_recovery *recovery)
     codec_number(codec, &recovery->incarnation, UINT64_MAX);
     codec_u64(codec, &recovery->id);
     codec_number(codec, &recovery->term, UINT64_MAX);
-    uint32_t hold = recovery->holds + recovery->range_count;
+    uint32_t hold = codec_reading(codec) ? 0 : recovery->holds + recovery->range_count;
     CODEC_NUMBER(codec, hold, UINT32_MAX);
     recovery->holds = hold > 0;
     recovery->range_count = hold - recovery->holds;

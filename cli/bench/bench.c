@@ -402,8 +402,7 @@ static enum err complete_settings(struct bench *bench, const struct command_line
     if (command_line_has(line, "parts") && !measures(bench, BENCH_MULTIPART))
         command_warn("--parts has no effect unless --operations includes multipart");
     if (measures(bench, BENCH_MULTIPART) && bench->parts > 1 && bench->size < PART_BYTES_MIN)
-        return command_refuse(&bench_command, "cannot measure multipart uploads: S3 needs parts of "
-                                              "at least 5 MiB; set --size 5MiB or more");
+        command_warn("most servers reject multipart uploads unless --size is at least 5 MiB");
     if (bench->access_key == NULL || bench->secret_key == NULL)
         return command_refuse(&bench_command, "cannot sign requests: no credentials; set "
                                               "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");

@@ -54,7 +54,7 @@ def test_what_goes_wrong_is_said(server):
     assert "no objects to read" in bench("--operations", "get", server.url, status=1)
     assert "put,get,stat" in bench("--operations", "putt", status=2)
     assert "4KiB" in bench("--size", "4kb", status=2)
-    assert "at least 5 MiB" in bench("--operations", "multipart", server.url, status=2)
+    assert "at least 5 MiB" in bench("--operations", "multipart", server.url, status=1)
 
 
 def test_https_verifies_the_server(new_server, tmp_path):

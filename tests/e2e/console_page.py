@@ -93,6 +93,10 @@ class ConsolePage(Browser):
     def go(self, *path, **query):
         self.run("location.hash = arguments[0]", "#/" + route(*path, **query))
 
+    def dismiss_messages(self):
+        """A message stays for seconds, and could be taken for the result of a later action."""
+        self.until("(button => (button?.click(), !button))(document.querySelector('.toast button'))")
+
     def click(self, *names):
         for name in names:
             for attempt in range(3):

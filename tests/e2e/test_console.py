@@ -61,6 +61,7 @@ def page(browser, server):
     if browser.base is None:
         browser.load(server.admin_port)
         browser.sign_in()
+    browser.dismiss_messages()
     yield browser
     assert browser.faults() == []
 

@@ -50,7 +50,7 @@ struct kv {
     const struct kv_operations *operations;
     _Atomic int failure; /* the first ERR_IO or ERR_CORRUPT (K4), OK before */
     _Atomic uint64_t unflushed_bytes;
-    _Atomic uint64_t delete_count;
+    _Atomic uint64_t delete_counts[UINT8_MAX + 1]; /* by the first byte of the key */
     _Atomic uint32_t users; /* batches, snapshots and iterators that must go before the store */
     struct gaps *gaps;
 };
@@ -58,7 +58,6 @@ struct kv {
 struct kv_batch {
     struct kv *kv;
     unsigned count;
-    unsigned delete_count; /* of them */
     uint64_t bytes;
     struct bytes put_keys, deleted_keys; /* lists for the gaps (gaps.h) */
 };

@@ -85,7 +85,6 @@ void kv_batch_delete(struct kv_batch *batch, struct slice key)
     batch->kv->operations->batch_delete(batch, key);
     gaps_note_key(&batch->deleted_keys, key);
     batch->count++;
-    batch->delete_count++;
     batch->bytes += key.bytes;
 }
 
@@ -94,7 +93,7 @@ void kv_batch_clear(struct kv_batch *batch)
     batch->kv->operations->batch_clear(batch);
     bytes_clear(&batch->put_keys);
     bytes_clear(&batch->deleted_keys);
-    batch->count = batch->delete_count = 0;
+    batch->count = 0;
     batch->bytes = 0;
 }
 
@@ -118,13 +117,15 @@ enum err kv_write(struct lane *lane, struct kv *kv, struct kv_batch *batch)
     gaps_write_end(kv->gaps);
     TRY(err);
     atomic_fetch_add(&kv->unflushed_bytes, batch->bytes);
-    atomic_fetch_add(&kv->delete_count, batch->delete_count);
     for (struct slice keys = bytes_slice(&cuts); keys.bytes > 0;)
         front_look_at_cut(kv, gaps_take_key(&keys));
     for (struct slice keys = bytes_slice(&batch->deleted_keys); keys.bytes > 0;) {
         struct slice key = gaps_take_key(&keys);
+        if (key.bytes == 0)
+            continue;
+        atomic_fetch_add(&kv->delete_counts[key.data[0]], 1);
         /* Chosen by the key, since rows are deleted in the same order again and again. */
-        if (key.bytes > 0 && hash64_of(key) % LOOK_ONE_IN == 0)
+        if (hash64_of(key) % LOOK_ONE_IN == 0)
             front_look_around(kv, key);
     }
     return OK;
@@ -196,9 +197,9 @@ uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, stru
     return bytes;
 }
 
-uint64_t kv_delete_count(const struct kv *kv)
+uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte)
 {
-    return atomic_load(&kv->delete_count);
+    return atomic_load(&kv->delete_counts[first_byte]);
 }
 
 enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct slice to,

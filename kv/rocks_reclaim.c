@@ -93,8 +93,10 @@ static enum err reclaim(struct rocks_kv *rocks, struct slice from, struct slice 
     uint64_t bytes = property(rocks, "rocksdb.live-blob-file-size");
     uint64_t rewritten_bytes = 0;
     TRY(table_bytes(rocks, from, to, &rewritten_bytes));
-    if (files == 0 || rewritten_bytes + BLOB_FILE_BYTES > spare_bytes)
+    if (files == 0)
         return OK;
+    if (rewritten_bytes + BLOB_FILE_BYTES > spare_bytes)
+        return FAIL(ERR_NO_SPACE, "copies of live values path=%s", rocks->path);
     uint64_t count = (spare_bytes - rewritten_bytes) / (bytes / files + 1);
     count = count > 0 ? count : 1;
     uint64_t before_bytes = deleted_bytes(rocks);

@@ -76,13 +76,17 @@ void server_reclaim_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
     AUTO(lane) lane = NULL;
-    uint64_t seen = kv_delete_count(server->kv);
+    /* Only deleted objects count. Every write deletes rows of other tables, and a compaction for
+     * those would copy all objects and free nothing. */
+    uint64_t seen = kv_delete_count(server->kv, TABLE_INLINE);
+    bool unfinished = true; /* objects may have been deleted before the start */
     for (unsigned ticks = 1;; ticks++) {
         enum err err = signal_wait(io, &server->stops, io_now_ns(io) + TICK_MS * IO_NS_PER_MS);
         if (server->stopping || server->failed || err == ERR_CANCELED)
             return;
-        uint64_t deletes = kv_delete_count(server->kv);
-        bool due = deletes - seen >= (ticks < PATIENT_TICKS ? DELETES_MIN : 1);
+        uint64_t deletes = kv_delete_count(server->kv, TABLE_INLINE);
+        bool due = deletes - seen >= DELETES_MIN ||
+                   (ticks >= PATIENT_TICKS && (deletes > seen || unfinished));
         if (!due || spare_bytes(io, server) == 0 || !await_flush(io, server))
             continue;
         seen = deletes;
@@ -90,7 +94,8 @@ void server_reclaim_fiber(struct io *io, void *argument)
         err = lane == NULL ? lane_new(io, "meta-reclaim", 1, &lane) : OK;
         if (err == OK)
             err = reclaim(io, server, lane);
-        if (err != OK)
+        unfinished = err != OK;
+        if (unfinished)
             log_debug("meta: space reclamation postponed cause=%s", err_text(err));
     }
 }

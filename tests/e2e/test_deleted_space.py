@@ -3,7 +3,9 @@
 import base64
 import hashlib
 import os
+import re
 import threading
+from pathlib import Path
 
 import pytest
 from wire import Connection
@@ -11,6 +13,7 @@ from wire import Connection
 DISK_MIB = 1100
 KEEP_MIB = 330  # of the disk for small objects, when the rest is filled
 WRITERS = 4
+IN_BLOB_FILES = 16000  # an object size
 
 
 def each(count, work):
@@ -35,6 +38,12 @@ def each(count, work):
 def free_mib(disk):
     status = os.statvfs(disk.mount_point)
     return status.f_bavail * status.f_frsize >> 20
+
+
+def store_bytes_written(server):
+    """By the metadata store. The log and the segments use io_uring, which this counter leaves out."""
+    counters = Path(f"/proc/{server.process.pid}/io").read_text()
+    return int(re.search(r"wchar: (\d+)", counters)[1])
 
 
 def fill(server, disk, size):
@@ -72,7 +81,9 @@ def delete(server, keys):
 
 
 # In the metadata, with its larger and its smaller values, and in segments.
-@pytest.mark.parametrize("size", [16000, *(pytest.param(size, marks=pytest.mark.full) for size in (3000, 40000))])
+@pytest.mark.parametrize(
+    "size", [IN_BLOB_FILES, *(pytest.param(size, marks=pytest.mark.full) for size in (3000, 40000))]
+)
 def test_deleted_small_objects_make_room_at_once(loop_disk, new_server, size):
     disk = loop_disk(DISK_MIB)
     drive = disk.mount_point / "drive"
@@ -82,6 +93,9 @@ def test_deleted_small_objects_make_room_at_once(loop_disk, new_server, size):
     with Connection(server) as connection:
         assert connection.request("PUT", "/small").status == 200
     keys = fill(server, disk, size)
+    if size == IN_BLOB_FILES:
+        # Nothing has been deleted, so a copy of the objects would gain nothing and take the last space.
+        assert store_bytes_written(server) / (size * len(keys)) < 2.5
     gone = keys[::2]
     delete(server, gone)
 

@@ -109,12 +109,12 @@ uint64_t kv_disk_bytes(struct kv *kv);
 /* The bytes of the keys in [from, to) and their values, roughly; from <= to. Values in blob files
  * may be left out, and those that were deleted or replaced may count. */
 uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, struct slice to);
-/* Changes that deleted something, since the store was opened. */
-uint64_t kv_delete_count(const struct kv *kv);
+/* Deletes of keys that begin with `first_byte`, since the store was opened. */
+uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte);
 /* Values in blob files keep their space until nothing in the file is wanted any more, which may
  * take for ever. Move what is wanted out of some of the oldest files, for keys in [from, to) and
  * what was flushed. `spare_bytes` may be used for copies meanwhile. *out_more: there is more to
- * gain. Other threads may write; takes seconds. */
+ * gain. ERR_NO_SPACE: `spare_bytes` is too little. Other threads may write; takes seconds. */
 enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct slice to,
                     uint64_t spare_bytes, bool *out_more);
 

@@ -419,6 +419,11 @@ static void space_of_deleted_values_comes_back_with_little_to_spare(void **state
     struct slice from = SLICE_LITERAL("\0"), to = SLICE_LITERAL("\1");
     uint64_t before_bytes = kv_disk_bytes(kv);
     bool more = true;
+    /* The caller has to learn that nothing was done, so that it tries again. */
+    assert_int_equal(kv_reclaim(the_lane(), kv, from, to, 1 << 20, &more), ERR_NO_SPACE);
+    assert_int_equal(kv_delete_count(kv, 0), VALUES / 2);
+    assert_int_equal(kv_delete_count(kv, 'o'), 0);
+    more = true;
     for (unsigned steps = 0; more && steps < 50; steps++) {
         assert_int_equal(kv_reclaim(the_lane(), kv, from, to, 40 << 20, &more), OK);
         assert_true(kv_disk_bytes(kv) <= before_bytes + (1 << 20));

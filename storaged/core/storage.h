@@ -74,6 +74,8 @@ struct known_drive {
     bool was_tight;   /* and had not twice its reserve since it was full */
     bool complained;  /* said once why its directory cannot be taken */
     bool said_scarce; /* that it is rather full */
+
+    uint64_t refused_bytes; /* size of the last replacement that was too small */
     struct gauge *state_gauge, *free_gauge, *total_gauge, *reserve_gauge;
 };
 

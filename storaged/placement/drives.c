@@ -548,6 +548,22 @@ enum err drives_vacate(struct io *io, struct storage *storage, const struct driv
     return err;
 }
 
+/* The directory is checked every second, so a refusal is logged once for each size. */
+static enum err check_replacement_size(struct io *io, const struct storage *storage,
+                                       struct known_drive *old)
+{
+    struct space_info space;
+    TRY(io_space(io, old->entry.path, &space));
+    if (space.total_bytes >= bytes_min(&storage->options))
+        return OK;
+    if (space.total_bytes != old->refused_bytes)
+        log_error("storage: the replacement drive is too small; use a larger one bytes=%" PRIu64
+                  " minimum=%" PRIu64 " directory=%s",
+                  space.total_bytes, bytes_min(&storage->options), old->entry.path);
+    old->refused_bytes = space.total_bytes;
+    return FAIL(ERR_NO_SPACE, "replacement drive too small");
+}
+
 /* The old one is lost, a new one takes its place: `made`, or with NULL one that is formatted now. A
  * new one that does not open is tried again as any drive that is missing. */
 static enum err replace(struct io *io, struct storage *storage, uint32_t index,
@@ -562,6 +578,8 @@ static enum err replace(struct io *io, struct storage *storage, uint32_t index,
         old->complained = true;
         return ERR_LIMIT;
     }
+    if (made == NULL)
+        TRY(check_replacement_size(io, storage, old));
     enum roster_state state_before = old->state;
     old->state = ROSTER_LOST;
     storage->table_version++;

@@ -125,6 +125,26 @@ def test_any_drives_emptied_while_stopped(new_server, tmp_path, count, gone):
     emptied_while_stopped(new_server(directories_of(tmp_path, count), ["--auto-recover"]), gone)
 
 
+@pytest.mark.full
+def test_a_replacement_that_is_too_small_is_refused_once(new_server, loop_disk, tmp_path):
+    server = new_server(directories_of(tmp_path, 3)).start()
+    server.client().create_bucket(Bucket="large")
+    put_big(server)
+    run("mount", "--bind", loop_disk(200).mount_point, server.directories[1])
+    try:
+        assert eventually(lambda: "too small" in server.log(), 60)
+        time.sleep(3)  # the directory is checked every second
+        assert server.log().count("too small") == 1
+        assert [entry.name for entry in server.directories[1].iterdir()] == ["lost+found"]
+        check_big(server)
+    finally:
+        run("umount", "--lazy", server.directories[1])
+    empty(server.directories[1])
+    assert eventually(lambda: "a drive was emptied" in server.log(), 60)
+    wait_until_whole(server)
+    server.stop()
+
+
 @pytest.mark.parametrize("count", [pytest.param(3, marks=pytest.mark.full), 6])
 def test_a_drive_emptied_while_running(new_server, tmp_path, count):
     server = new_server(directories_of(tmp_path, count))

@@ -216,8 +216,8 @@ const char *assessment_data_advice(const struct assessment *data)
     }
     if ((data->shortfalls & SHORTFALL_OFFLINE) != 0)
         return "bring back or replace the offline drives or hosts (shale admin drives); shale "
-               "admin repair shows the rebuild; without replacements, remove the hosts (shale "
-               "admin hosts remove) or set a narrower profile";
+               "admin repair shows the rebuild; without replacements, set a narrower profile or, "
+               "in a cluster, remove the lost hosts (shale admin hosts remove)";
     if ((data->shortfalls & SHORTFALL_MISSING) != 0)
         return "wait for missing shards to be repaired (shale admin repair); free space if their "
                "drives are full";

@@ -250,11 +250,26 @@ install_programs() {
     cp tests/e2e/programs.txt $stamp
 }
 
+# Debian 12 has promtool in the package prometheus, which would start a server if it were installed.
+unpack_promtool() (
+    if has promtool || [ -x build/promtool/usr/bin/promtool ]; then return; fi
+    mkdir -p build/promtool && cd build/promtool
+    { apt-get download -qq promtool || apt-get download -qq prometheus; } 2>/dev/null &&
+        dpkg-deb --fsys-tarfile ./*.deb | tar -x ./usr/bin/promtool && rm ./*.deb && return
+    echo "dev: this stage needs promtool" >&2 && return 1
+)
+
 stage_apps() {
+    local status=0
     build
     need ansible
     install_programs
-    e2e_parallel apps
+    unpack_promtool
+    e2e_parallel apps || status=1
+    # Without promtool, these files check the alerts' conditions but do not evaluate the rules.
+    PATH=$PATH:$PWD/build/promtool/usr/bin build/venv/bin/python -m pytest -q -n 2 \
+        -m "full or not full" tests/e2e/test_alerts.py tests/e2e/test_metrics.py || status=1
+    return $status
 }
 
 # A unit test that does not link the kernel's engine runs in the simulator only, and cannot notice.

@@ -80,14 +80,29 @@ static void consult_directory(struct io *io, struct meta_client *client)
         (void)meta_ranges_list(io, client, &directory); /* for its effect on the cache */
 }
 
+/* A recovery may replace a group that is down at any time. Every request of an outage asks, so the
+ * entries are read only if they have changed. */
+static void look_for_successor(struct io *io, struct meta_client *client)
+{
+    struct directory_query query = {.known_version = range_cache_version(client->ranges)};
+    if (!meta_group_ready(client->root) ||
+        client_query_at(io, client, META_ROOT_GROUP, &directory_query, &query) != OK)
+        return;
+    AUTO(range_directory) directory = query.directory;
+    range_cache_load(client->ranges, directory);
+}
+
 uint64_t client_route(struct io *io, struct meta_client *client, struct key_position position)
 {
     uint64_t id = range_cache_group(client->ranges, position);
     struct meta_group *group = NULL;
     if (id == META_ROOT_GROUP || client_reach(io, client, id, &group) != OK ||
-        meta_group_ready(group) || range_cache_is_down(client->ranges, id))
+        meta_group_ready(group))
         return id;
-    consult_directory(io, client); /* the group may have given the position away before it failed */
+    if (range_cache_is_down(client->ranges, id))
+        look_for_successor(io, client);
+    else
+        consult_directory(io, client); /* it may have given the position away before it failed */
     return range_cache_group(client->ranges, position);
 }
 
@@ -100,7 +115,7 @@ enum err client_note_call(struct io *io, struct meta_client *client, uint64_t gr
         return err;
     }
     if (!range_cache_is_down(client->ranges, group)) {
-        consult_directory(io, client); /* for the last time during this outage */
+        consult_directory(io, client); /* the group may have failed just after a split */
         watch_group(io, client, group);
         range_cache_set_down(client->ranges, group, true);
     }

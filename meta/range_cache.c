@@ -22,9 +22,10 @@ struct known_group {
 
 struct range_cache {
     atomic_bool is_split;
-    atomic_uint down_count; /* lets calls skip the mutex while all groups are available */
-    pthread_mutex_t mutex;  /* guards what follows */
-    struct start *starts;   /* ascending; the first is KEY_POSITION_FIRST */
+    atomic_uint down_count;   /* lets calls skip the mutex while all groups are available */
+    _Atomic uint64_t version; /* changed only with the mutex held */
+    pthread_mutex_t mutex;    /* guards what follows */
+    struct start *starts;     /* ascending; the first is KEY_POSITION_FIRST */
     uint32_t start_count;
     struct known_group *groups; /* as many as group_of_range admits */
     uint32_t group_count;
@@ -150,6 +151,7 @@ void range_cache_learn(struct range_cache *cache, const struct key_range *range)
 {
     pthread_mutex_lock(&cache->mutex);
     learn(cache, range);
+    atomic_store(&cache->version, 0);
     pthread_mutex_unlock(&cache->mutex);
 }
 
@@ -166,7 +168,13 @@ void range_cache_load(struct range_cache *cache, const struct range_directory *d
     }
     if (directory->count > 1)
         range_cache_note_split(cache);
+    atomic_store(&cache->version, directory->version);
     pthread_mutex_unlock(&cache->mutex);
+}
+
+uint64_t range_cache_version(const struct range_cache *cache)
+{
+    return atomic_load(&cache->version);
 }
 
 /* --- groups --- */

@@ -24,6 +24,8 @@ void range_cache_range(struct range_cache *cache, struct key_position position,
 /* Replace what is known about the positions in the range, and about the start of the next. */
 void range_cache_learn(struct range_cache *cache, const struct key_range *range);
 void range_cache_load(struct range_cache *cache, const struct range_directory *directory);
+/* The version of the directory that was loaded last; 0 if something else was learned since. */
+uint64_t range_cache_version(const struct range_cache *cache);
 
 /* Remember this host's handle of a group. */
 void range_cache_add_handle(struct range_cache *cache, uint64_t group, struct meta_group *handle);

@@ -9,7 +9,7 @@ import pytest
 from ledger import content
 from test_admin_command import API
 from test_backup import admin, destroy_replicas, restore, shale
-from wire import eventually
+from wire import eventually, request
 
 from cluster import Cluster
 
@@ -243,6 +243,8 @@ def test_a_recovery_is_not_accepted_while_another_range_is_unavailable(split):
     assert json.loads(survivor.admin("/recovery")[1])["hold"]
 
     admin(survivor, "ranges", "recover", lost[1], "--accept-loss")
+    for host in cluster.hosts[:2]:  # at once, although these have found the range unavailable
+        assert request(host, "GET", "data", "z").body == bodies["z"]
     settle(survivor, 3)
     assert "nothing remains to be accepted" in admin(survivor, "recovery", "accept")
     check(cluster.hosts[0], bodies)

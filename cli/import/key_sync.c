@@ -9,7 +9,7 @@
 #include "s3/date.h"
 #include "version_copy.h"
 
-enum { ROUNDS_MAX = 4 }; /* for a key that keeps changing */
+enum { ROUNDS_MAX = 4 }; /* without progress, for a key that keeps changing */
 
 /* One attempt, based on one listing of each side. */
 struct round {
@@ -22,6 +22,7 @@ struct round {
     /* The destination's null version, if it is ours and a new one of the source replaces it. */
     struct listed *superseded;
     size_t foreign_count, stale_count; /* of the other destination versions without a match */
+    size_t pending_count;              /* versions to copy or delete; SIZE_MAX until known */
 };
 
 static enum err confirm(void *context, const struct listed *version, struct listed *copy,
@@ -196,6 +197,8 @@ static enum err run_round(struct round *round, bool is_fresh, size_t *copied)
 {
     TRY(history_match(round->source, round->destination, confirm, round, &round->first_new));
     TRY(classify(round));
+    size_t new_count = round->source->count - round->first_new;
+    round->pending_count = new_count + round->stale_count + (round->superseded != NULL);
     /* The listing shows the current version as a null version, which would replace a real one. */
     if (round->worker->job->hides_versioning && has_imported_history(round)) {
         JOB_NOTE(round->worker->job, FINDING_FAILED, round->key,
@@ -206,7 +209,6 @@ static enum err run_round(struct round *round, bool is_fresh, size_t *copied)
     if (round->stale_count > 0 && !is_fresh)
         return ERR_STALE;
     size_t copied_before = *copied;
-    size_t new_count = round->source->count - round->first_new;
     TRY(check_present(round));
     if (round->foreign_count == 0)
         TRY(append_new(round, copied));
@@ -244,21 +246,28 @@ static bool has_changed(enum err err)
 void key_sync(struct io *io, struct worker *worker, const char *key, struct history *source,
               struct history *destination)
 {
-    size_t copied = 0;
+    size_t copied = 0, least_pending = SIZE_MAX, rounds_max = ROUNDS_MAX;
     enum err err = ERR_STALE;
-    for (unsigned i = 0; i < ROUNDS_MAX && has_changed(err); i++) {
+    for (size_t i = 0; i < rounds_max && has_changed(err); i++) {
         struct round round = {.io = io,
                               .worker = worker,
                               .import = worker->job->import,
                               .key = key,
                               .source = source,
-                              .destination = destination};
+                              .destination = destination,
+                              .pending_count = SIZE_MAX};
         /* The destination first: what it has was at the source before the source is listed. */
         err = i > 0 ? list_key(io, worker, &worker->destination, key, destination) : OK;
         if (i > 0 && err == OK)
             err = list_key(io, worker, &worker->source, key, source);
         if (err == OK)
             err = run_round(&round, i > 0, &copied);
+        /* A write whose response was lost fails its condition when it is repeated, so a long
+         * history can take many rounds. The minimum only falls, which bounds their number. */
+        if (round.pending_count < least_pending) {
+            least_pending = round.pending_count;
+            rounds_max = i + ROUNDS_MAX;
+        }
     }
     if (err != OK)
         JOB_NOTE(worker->job, FINDING_FAILED, key, "%s%s",

@@ -241,6 +241,44 @@ def test_errors_damage_and_lost_responses_do_not_reach_the_copy(server, s3, buck
 
 
 @pytest.mark.full
+def test_a_long_history_is_copied_and_deleted_although_every_write_loses_its_response(
+    server, s3, bucket, target, copied
+):
+    set_versioning(s3, bucket, "Enabled")
+    ids = [s3.put_object(Bucket=bucket, Key="long", Body=b"%d" % number)["VersionId"] for number in range(8)]
+    lost = []
+
+    def destination(method, path, forward):
+        response = forward()
+        is_repeated_delete = method == "DELETE" and path in lost
+        if method in ("PUT", "DELETE") and "/long" in path and response[0] < 300 and not is_repeated_delete:
+            lost.append(path)
+            return None
+        return response
+
+    with proxy(target.port, destination) as to:
+        run_import(server.url, target, bucket, to=to)
+        assert len(lost) == 8 and inventory(copied, bucket) == inventory(s3, bucket)
+        for version in ids[1:]:
+            s3.delete_object(Bucket=bucket, Key="long", VersionId=version)
+        run_import(server.url, target, bucket, "--delete", to=to)
+    assert len(lost) == 15 and inventory(copied, bucket) == inventory(s3, bucket)
+
+
+@pytest.mark.full
+def test_a_key_that_makes_no_progress_is_given_up(server, s3, bucket, target):
+    s3.put_object(Bucket=bucket, Key="contended", Body=b"data")
+
+    def destination(method, path, forward):
+        if method == "PUT" and "/contended" in path:
+            return 412, [], b"<Error><Code>PreconditionFailed</Code></Error>"
+        return forward()
+
+    with proxy(target.port, destination) as to:
+        assert "contended: the key keeps changing" in run_import(server.url, target, bucket, to=to, status=1)
+
+
+@pytest.mark.full
 def test_a_restored_object_and_a_moved_null_version_catch_up(server, s3, bucket, target, copied):
     put_history(s3, bucket)
     run_import(server.url, target, bucket)

@@ -197,7 +197,6 @@ void group_hosts_complain(struct io *io, struct meta_group *group)
 {
     struct group_hosts *hosts = group->hosts;
     uint64_t now_ns = io_now_ns(io);
-    /* A learner holds no elections, so it remembers its leader long after that host is gone. */
     const struct group_host *leader = group_leading_host(group);
     if (group_leads(group) || (leader != NULL && group_host_is_here(group, leader))) {
         hosts->led_ns = hosts->said_ns = now_ns;

@@ -137,6 +137,7 @@ struct raft {
 
     uint32_t election_elapsed;
     uint32_t election_timeout;
+    uint32_t leaderless_terms; /* begun since a leader was last known */
     uint32_t heartbeat_elapsed;
     uint32_t leader_silent_ticks;
     uint64_t random;

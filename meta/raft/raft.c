@@ -81,11 +81,23 @@ static uint64_t random_next(struct raft *raft)
     return value ^ (value >> 31);
 }
 
+/* An election cannot succeed while a needed voter takes longer than the timeout to store its vote,
+ * so the timeout doubles with each further term that has no leader. The first terms are exempt,
+ * because split votes are common. A partition causes no backoff: PreVote begins no term there. */
+static uint32_t election_ticks(const struct raft *raft)
+{
+    enum { EXEMPT_TERMS = 2, DOUBLINGS_MAX = 3 };
+    uint32_t ticks = RAFT_ELECTION_TICKS;
+    for (uint32_t i = 0; i < DOUBLINGS_MAX && EXEMPT_TERMS + i < raft->leaderless_terms; i++)
+        ticks *= 2;
+    return ticks;
+}
+
 void raft_reset_election_timer(struct raft *raft)
 {
+    uint32_t ticks = election_ticks(raft);
     raft->election_elapsed = 0;
-    raft->election_timeout =
-        RAFT_ELECTION_TICKS + (uint32_t)(random_next(raft) % (RAFT_ELECTION_TICKS + 1));
+    raft->election_timeout = ticks + (uint32_t)(random_next(raft) % (ticks + 1));
 }
 
 void raft_set_hard_state(struct raft *raft, uint64_t term, uint64_t vote)
@@ -96,6 +108,7 @@ void raft_set_hard_state(struct raft *raft, uint64_t term, uint64_t vote)
     if (term > raft->term) {
         raft->output.role_changed = true;
         raft->leader_commit = 0;
+        raft->leaderless_terms += raft->leader == 0;
     }
     raft->term = term;
     raft->vote = vote;
@@ -111,6 +124,8 @@ void raft_set_role(struct raft *raft, enum raft_role role, uint64_t leader)
     raft->role = role;
     raft->leader = leader;
     raft->output.role_changed = true;
+    if (leader != 0)
+        raft->leaderless_terms = 0;
 }
 
 void raft_become_follower(struct raft *raft, uint64_t term, uint64_t leader)
@@ -164,7 +179,10 @@ void raft_tick(struct raft *raft)
             raft_campaign(raft, false);
     } else if (raft->election_elapsed >= raft->election_timeout) {
         raft_reset_election_timer(raft);
-        raft_campaign(raft, false);
+        if (raft_promotable(raft))
+            raft_campaign(raft, false);
+        else if (raft->leader != 0) /* a learner would otherwise wait for it indefinitely */
+            raft_set_role(raft, RAFT_FOLLOWER, 0);
     }
 }
 

@@ -10,6 +10,7 @@ enum { TICKS_LATE_MAX = 4 }; /* more are forgotten: the process stood still */
 #define FOREVER_NS UINT64_MAX
 /* A write of the leader's log that takes longer than this. */
 #define LOG_HANGS_NS (2 * IO_NS_PER_S)
+#define NEEDED_LEADER_STAYS_NS (600 * IO_NS_PER_S)
 
 void server_wake(struct meta_server *server)
 {
@@ -125,6 +126,10 @@ static void leave_hanging_log(struct meta_server *server, uint64_t now_ns)
     struct raft_status status;
     const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
     raft_status_get(server->raft, &status);
+    /* If the others cannot commit without this log, an election needs it too and takes long. A
+     * replica that won again after handing over therefore stays for a while. */
+    if (status.commit_index < oldest->token.last_index && now_ns < server->stay_until_ns)
+        return;
     for (uint32_t i = 0; i < membership->voter_count; i++) {
         struct raft_progress_status progress;
         uint64_t voter = membership->voters[(server->successor + i) % membership->voter_count];
@@ -135,6 +140,7 @@ static void leave_hanging_log(struct meta_server *server, uint64_t now_ns)
         if (raft_transfer_leader(server->raft, voter) != OK)
             return;                 /* one is going on */
         server->successor += i + 1; /* should the log of this one hang too */
+        server->stay_until_ns = now_ns + NEEDED_LEADER_STAYS_NS;
         log_warn("meta: the leader's log writes are stalled, transferring leadership directory=%s",
                  server->directory);
         return;

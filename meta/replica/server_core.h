@@ -81,6 +81,7 @@ struct meta_server {
     bool passing;       /* failed for a shortage: its log is whole, and it can be opened again */
     bool reads_only;    /* no quorum: raft does not run, the state is that of the whole log */
     uint32_t successor; /* which voter is asked next to take over from a log that hangs */
+    uint64_t stay_until_ns;    /* no handover before then, while the quorum needs this log */
     uint64_t transfer_next_ns; /* no transfer away from a full disk before */
     uint64_t lagging; /* of the leader: a follower that needs entries that were cut; 0: none */
     struct raft_entry *scratch;

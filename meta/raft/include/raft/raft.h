@@ -35,7 +35,7 @@ enum {
     RAFT_LEARNERS_MAX = 9,
     RAFT_PEERS_MAX = 2 * RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX,
     RAFT_HEARTBEAT_TICKS = 2,
-    RAFT_ELECTION_TICKS = 20, /* each attempt waits 20..40 */
+    RAFT_ELECTION_TICKS = 20, /* an attempt waits 20..40, and up to 8 times that after failures */
     RAFT_INFLIGHT_MESSAGES_MAX = 256,
     RAFT_INFLIGHT_BYTES_MAX = 16 << 20,
     RAFT_MESSAGE_BYTES_MAX = 1 << 20, /* of entries; a single larger entry travels alone */

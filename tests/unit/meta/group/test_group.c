@@ -933,6 +933,51 @@ static void a_leader_whose_log_hangs_hands_over(void **state)
     tell(3, hanging_log_story);
 }
 
+static struct drive *drive_of_follower(struct world *world)
+{
+    return &world->drives[drive_of_leader(world) == &world->drives[0] ? 1 : 0];
+}
+
+/* The quorum needs `slow`, where storing a vote takes longer than the usual election timeout. */
+static void write_with_slow_voter(struct io *io, struct world *world, const struct drive *slow,
+                                  struct drive *lost)
+{
+    put(io, world, 1);
+    sim_set_fault(world->machine,
+                  &(struct sim_fault){.prefix = slow->directory, .latency_ns = 3 * SECOND_NS});
+    lost->usable = false;
+    announce_drives(io, world);
+    (void)io_set_deadline(io, io_now_ns(io) + 120 * SECOND_NS);
+    for (uint64_t i = 2; i <= 4; i++)
+        put(io, world, i);
+    CHECK(get(io, world, 1) == 1 && get(io, world, 4) == 4);
+    (void)io_set_deadline(io, 0);
+    sim_clear_faults(world->machine);
+    group_stop(io, world);
+}
+
+static void slow_follower_story(struct io *io, struct world *world)
+{
+    begin(io, world);
+    write_with_slow_voter(io, world, drive_of_follower(world), drive_of_leader(world));
+}
+
+static void slow_leader_story(struct io *io, struct world *world)
+{
+    begin(io, world);
+    write_with_slow_voter(io, world, drive_of_leader(world), drive_of_follower(world));
+}
+
+static void a_leader_is_elected_with_the_vote_of_a_slow_drive(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        tell_seed(seed, 3, slow_follower_story);
+        tell_seed(seed, 3, slow_leader_story);
+    }
+    tell_seed(255, 3, slow_leader_story); /* the slow voter wins the election after its handover */
+}
+
 /* A drive hangs and is fenced; another one goes away for a moment and comes back. Its replica is
  * needed for a quorum, whatever the one that hangs still waits for. */
 static void hanging_drive_story(struct io *io, struct world *world)
@@ -1654,6 +1699,7 @@ int main(void)
         cmocka_unit_test(a_hopeless_drive_is_tried_three_times_an_hour),
         cmocka_unit_test(a_replica_whose_state_differs_is_made_anew),
         cmocka_unit_test(a_leader_whose_log_hangs_hands_over),
+        cmocka_unit_test(a_leader_is_elected_with_the_vote_of_a_slow_drive),
         cmocka_unit_test(a_drive_that_hangs_holds_up_no_other_replica),
         cmocka_unit_test(a_leader_without_room_hands_over_before_it_refuses),
         cmocka_unit_test(voters_leave_full_drives_one_after_the_other),

@@ -232,7 +232,7 @@ static void inherit(struct meta_group *group, const struct meta_group *root)
     const struct reconciler *source = root->reconciler;
     meta_group_set_leaving(group, source->leaving, source->leaving_count,
                            source->options.hosts_min);
-    group->reconciler->host_stops = source->host_stops;
+    group->reconciler->abandon_ns = source->abandon_ns;
     atomic_store(&group->encodes_queries, atomic_load(&root->encodes_queries));
     if (group->hosts != NULL)
         group->hosts->capped = true; /* ranges need a higher feature level than the cap */

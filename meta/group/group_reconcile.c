@@ -495,7 +495,9 @@ static bool reconcile(struct io *io, struct reconciler *r)
 
 void meta_group_begin_stop(struct meta_group *group)
 {
-    group->reconciler->host_stops = true;
+    enum { PATIENCE_S = 15 };
+    if (group->reconciler->abandon_ns == 0)
+        group->reconciler->abandon_ns = io_now_ns(group->home) + PATIENCE_S * IO_NS_PER_S;
     for (uint32_t i = 0; i < group_range_count(group); i++)
         meta_group_begin_stop(group->ranges->of[i]->group);
 }
@@ -504,8 +506,10 @@ void meta_group_begin_stop(struct meta_group *group)
  * has a single host that lost too many drives. `led_ns` is when it last had a leader. */
 static bool abandons_calls(struct io *io, const struct reconciler *r, uint64_t led_ns)
 {
-    if (!r->host_stops)
+    if (r->abandon_ns == 0)
         return false;
+    if (io_now_ns(io) >= r->abandon_ns)
+        return true; /* a leader may stay and yet commit nothing */
     if (r->group->hosts != NULL)
         return !group_hosts_hope(r->group);
     return io_now_ns(io) - led_ns >= LEADERLESS_NS;

@@ -52,7 +52,7 @@ struct reconciler {
     uint32_t drive_count;
     struct signal wake;
     struct fiber_group fibers;
-    bool host_stops; /* meta_group_begin_stop */
+    uint64_t abandon_ns; /* no call waits beyond this; 0 until meta_group_begin_stop */
     bool stopping;
     bool read_only;
     bool is_looking;            /* the fiber may be waiting for the files of any drive */

@@ -124,7 +124,7 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
 enum err meta_group_settle(struct io *io, struct meta_group *group, uint64_t deadline_ns);
 /* The host is shutting down: from now on, a write whose leader was lost fails with
  * ERR_OUTCOME_UNKNOWN once no successor is elected within a few seconds, instead of waiting for its
- * deadline. Does not wait. From the home reactor. */
+ * deadline. After 15 seconds no call waits any longer. Does not wait. From the home reactor. */
 void meta_group_begin_stop(struct meta_group *group);
 /* Refuse new calls, let running ones end, flush the stores, close. From the home reactor. */
 void meta_group_stop(struct io *io, struct meta_group *group);

@@ -998,6 +998,65 @@ static void a_stopping_learner_does_not_wait_for_a_leader_that_is_gone(void **st
     world_free(world);
 }
 
+/* The leader steps down without its quorum, but its host stays and answers heartbeats. */
+static void a_learner_does_not_wait_for_a_leader_that_stepped_down(void **state)
+{
+    (void)state;
+    struct world *world = begin(6, 4);
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    struct operation write = {.err = ERR_BUSY};
+    const struct host *leader = host_after_leader(world, 0);
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        struct host *host = &world->hosts[i];
+        const struct meta_server *server = host->group->replicas[0];
+        if (!raft_membership_is_voter(raft_membership_get(server->raft, NULL),
+                                      server->options.replica_id))
+            write.host = host;
+        else
+            host->stopping = host != leader;
+    }
+    run_until(world, stops_ended, 100, "the followers do not stop");
+    pass_seconds(world, 12);
+    check(world, sim_spawn(write.host->machine, 0, write_without_deadline, &write) == OK,
+          "no fiber");
+    pass_seconds(world, 1);
+    assert_int_equal(write.err, ERR_NOT_LEADER);
+
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        if (!world->hosts[i].running)
+            host_start(&world->hosts[i]);
+    }
+    world->faults_over = true;
+    run_until(world, clients_ended, 100, "clients do not end");
+    world_free(world);
+}
+
+/* Followers whose drives hang still answer heartbeats, so the leader stays. */
+static void a_stopping_host_does_not_wait_for_a_leader_that_commits_nothing(void **state)
+{
+    (void)state;
+    struct world *world = begin(5, 3);
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    struct host *followers[] = {host_after_leader(world, 1), host_after_leader(world, 2)};
+    struct operation write = {.host = host_after_leader(world, 0), .err = ERR_BUSY};
+    const struct sim_fault hangs = {.prefix = "/", .latency_ns = 40 * SECOND_NS};
+    sim_set_fault(followers[0]->machine, &hangs);
+    sim_set_fault(followers[1]->machine, &hangs);
+    check(world, sim_spawn(write.host->machine, 0, write_without_deadline, &write) == OK,
+          "no fiber");
+    meta_group_begin_stop(write.host->group);
+    pass_seconds(world, 10);
+    assert_int_equal(write.err, ERR_BUSY); /* it may only be slow */
+    pass_seconds(world, 7);
+    assert_int_equal(write.err, ERR_OUTCOME_UNKNOWN);
+
+    sim_clear_faults(followers[0]->machine);
+    sim_clear_faults(followers[1]->machine);
+    world->faults_over = true;
+    run_until(world, clients_ended, 200, "clients do not end");
+    world_free(world);
+}
+
 static bool first_has_a_forwarded_write(void *context)
 {
     const struct world *world = context;
@@ -1200,6 +1259,8 @@ int main(void)
         cmocka_unit_test(nobody_yields_until_a_majority_has_voted),
         cmocka_unit_test(a_stopping_host_does_not_wait_for_a_write_that_has_no_quorum),
         cmocka_unit_test(a_stopping_learner_does_not_wait_for_a_leader_that_is_gone),
+        cmocka_unit_test(a_learner_does_not_wait_for_a_leader_that_stepped_down),
+        cmocka_unit_test(a_stopping_host_does_not_wait_for_a_leader_that_commits_nothing),
         cmocka_unit_test(a_stopping_leader_does_not_wait_for_a_forwarded_write),
         cmocka_unit_test(a_replica_that_is_cut_off_answers_no_query),
         cmocka_unit_test(concurrent_queries_share_requests_and_outlast_the_leader),

@@ -3,8 +3,8 @@
 
 Keys are written in random order and chosen uniformly from all of them, which is the worst case for the metadata's
 cache. The PUTs overwrite, so that the count stays. Requests are anonymous and pipelined, so that this client keeps the
-server busy. Each count has its own server, and each figure is the median of three alternating samples. Run it with the
-Python of build/venv.
+server busy. Each count has its own server, and each figure is the median of three alternating samples. A sample ends
+when the server is idle, so that it includes the compactions that it caused. Run it with the Python of build/venv.
 """
 
 import argparse
@@ -18,7 +18,9 @@ import random
 import selectors
 import socket
 import statistics
+import sys
 import tempfile
+import time
 import urllib.parse
 from collections.abc import Callable, Iterable, Iterator
 
@@ -29,6 +31,8 @@ FILLED = "filled"  # an empty bucket that marks a complete fill
 CONNECTIONS = 64
 PIPELINE = 32
 SAMPLES = 3
+IDLE_SHARE = 0.05  # of one processor
+SETTLE_SECONDS_MAX = 300
 STATUS, SUCCESS = b"HTTP/1.1 ", b"HTTP/1.1 200"
 
 
@@ -48,10 +52,12 @@ def list_page(number: int) -> str:
     return f"GET /{BUCKET}?list-type=2&max-keys=100&start-after={key_of(number)} HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
 
-OPERATIONS: dict[str, tuple[Callable[[int], str], int]] = {  # with the requests of one sample
+# With the requests of one sample. PUT comes last: its overwritten rows stay in the memtable until the next flush, which
+# makes reads of the smallest bucket up to five times as expensive and would flatter the ratios.
+OPERATIONS: dict[str, tuple[Callable[[int], str], int]] = {
     "GET": (get, 50_000),
     "LIST": (list_page, 5_000),
-    "PUT": (put, 100_000),
+    "PUT": (put, 500_000),  # several flushes, so that every sample has compactions
 }
 
 
@@ -98,10 +104,20 @@ def run(url: str, requests: Iterable[str]) -> None:
         connection.socket.close()
 
 
+def settle(server: harness.Server) -> None:
+    for _ in range(SETTLE_SECONDS_MAX):
+        before = processor_seconds(server)
+        time.sleep(1)
+        if processor_seconds(server) - before < IDLE_SHARE:
+            return
+    raise TimeoutError("the server does not become idle")
+
+
 def microseconds(server: harness.Server, operation: str, count: int) -> float:
     request, requests = OPERATIONS[operation]
     before = processor_seconds(server)
     run(server.url, (request(random.randrange(count)) for _ in range(requests)))
+    settle(server)
     return 1e6 * (processor_seconds(server) - before) / requests
 
 
@@ -121,8 +137,9 @@ def fill(server: harness.Server, count: int) -> None:
 def measure(servers: dict[int, harness.Server]) -> None:
     """Sample the servers in turn, so that a change in the machine's speed affects all alike."""
     samples = collections.defaultdict(list)
-    for _, name, exponent in itertools.product(range(1 + SAMPLES), OPERATIONS, servers):
+    for name, _, exponent in itertools.product(OPERATIONS, range(1 + SAMPLES), servers):
         samples[exponent, name].append(microseconds(servers[exponent], name, 10**exponent))
+        print(f"{name} 10^{exponent}: {samples[exponent, name][-1]:.1f} us", file=sys.stderr)
     costs = {key: statistics.median(values[1:]) for key, values in samples.items()}  # the first warms the cache
     print(f"{'us per request':16}" + "".join(f"{name:>8}{'ratio':>8}" for name in OPERATIONS))
     for exponent in servers:

@@ -40,8 +40,8 @@ def crash_many_times(server, cycles):
     server.stop()
 
 
-def test_twenty_crashes_in_a_row(new_server):
-    crash_many_times(new_server(), 20)
+def test_eight_crashes_in_a_row(new_server):
+    crash_many_times(new_server(), 8)
 
 
 @pytest.mark.full

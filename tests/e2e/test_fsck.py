@@ -394,7 +394,7 @@ def three(tmp_path_factory):
     return drives
 
 
-@pytest.mark.parametrize("missing", [0, 1, 2])
+@pytest.mark.parametrize("missing", [0, *(pytest.param(index, marks=pytest.mark.full) for index in (1, 2))])
 def test_two_of_three_drives_have_everything(three, missing):
     rest = [drive for index, drive in enumerate(three) if index != missing]
     named = any((drive / "meta/identity").exists() for drive in rest)

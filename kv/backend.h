@@ -25,7 +25,8 @@ struct kv_operations {
     /* NULL: the front adds up the rows. */
     uint64_t (*span_bytes)(struct kv *kv, struct slice from, struct slice to);
     enum err (*reclaim)(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
-                        bool *out_more); /* NULL: deleted values take no space */
+                        bool *out_more);  /* NULL: deleted values take no space */
+    bool (*is_compacting)(struct kv *kv); /* NULL: never */
     struct kv_snapshot *(*snapshot_new)(struct kv *kv);
     void (*snapshot_free)(struct kv_snapshot *snapshot);
     /* `from` and `to` live as long as the cursor. It steps over at most about `marks_max` marks of
@@ -51,6 +52,7 @@ struct kv {
     _Atomic int failure; /* the first ERR_IO or ERR_CORRUPT (K4), OK before */
     _Atomic uint64_t unflushed_bytes;
     _Atomic uint64_t delete_counts[UINT8_MAX + 1]; /* by the first byte of the key */
+    _Atomic bool short_of_space;
     _Atomic uint32_t users; /* batches, snapshots and iterators that must go before the store */
     struct gaps *gaps;
 };

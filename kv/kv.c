@@ -202,6 +202,17 @@ uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte)
     return atomic_load(&kv->delete_counts[first_byte]);
 }
 
+void kv_set_short_of_space(struct kv *kv, bool is_short)
+{
+    atomic_store(&kv->short_of_space, is_short);
+}
+
+bool kv_is_compacting(struct lane *lane, struct kv *kv)
+{
+    assert(lane_is_current(lane));
+    return kv->operations->is_compacting != NULL && kv->operations->is_compacting(kv);
+}
+
 enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct slice to,
                     uint64_t spare_bytes, bool *out_more)
 {

@@ -7,6 +7,7 @@
 #pragma once
 #include "backend.h"
 #include "rocks_files.h"
+#include "rocks_tombstones.h"
 #include <pthread.h>
 #include <rocksdb/c.h>
 
@@ -16,6 +17,8 @@ struct rocks_kv {
     rocksdb_t *db;          /* NULL: stopped and not open again yet */
     rocksdb_cache_t *cache; /* the provider's; NULL: the store has its own */
     struct rocks_files *files;
+    struct rocks_tombstones *tombstones;
+    _Atomic uint64_t compacted_deletes; /* the count of deletes when the switch was last on */
     rocksdb_readoptions_t *read;
     rocksdb_readoptions_t *read_memory;
     rocksdb_writeoptions_t *write;
@@ -57,6 +60,9 @@ enum err rocks_sync_parent(const char *path);
 
 /* For stores with blob files, before they are opened. */
 void rocks_reclaim_options(rocksdb_options_t *options);
+/* Before a flush: decide whether its tombstones are compacted at once. */
+void rocks_reclaim_prepare_flush(struct rocks_kv *rocks);
+bool rocks_is_compacting(struct kv *kv);
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
                        bool *out_more);
 

@@ -250,6 +250,8 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
         TRY(check_directory(rocks->path, wanted->create));
     TRY(options_new(rocks->cache, wanted, &options));
     rocks_files_attach(rocks->files, options);
+    if (wanted->blob_bytes_min > 0)
+        rocks_tombstones_attach(rocks->tombstones, options);
     if (wanted->discard && access(rocks->path, F_OK) == 0) {
         rocksdb_destroy_db(options, rocks->path, &message);
         enum err err = rocks_error(rocks->path, "discard", message);
@@ -279,6 +281,7 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
     rocks->path = mem_format("%s", path);
     rocks->cache = CONTAINER_OF(provider, struct rocks_provider, provider)->cache;
     rocks->files = rocks_files_new(log_wait);
+    rocks->tombstones = rocks_tombstones_new();
     rocks->read = rocksdb_readoptions_create();
     rocks->read_memory = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(rocks->read_memory, READ_TIER_BLOCK_CACHE);
@@ -304,6 +307,7 @@ void rocks_close(struct kv *kv)
     if (rocks->db != NULL)
         rocksdb_close(rocks->db);
     rocks_files_free(rocks->files);
+    rocks_tombstones_free(rocks->tombstones);
     change_threads(-1);
     rocksdb_readoptions_destroy(rocks->read);
     rocksdb_readoptions_destroy(rocks->read_memory);
@@ -367,6 +371,7 @@ enum err rocks_flush_db(struct rocks_kv *rocks)
     char *message = NULL;
     if (rocks->recovering)
         TRY(check_recovered(rocks));
+    rocks_reclaim_prepare_flush(rocks);
     rocksdb_flush(rocks->db, rocks->flush, &message);
     enum err err = rocks_error(rocks->path, "flush", message);
     rocks->recovering = err == ERR_NO_SPACE;

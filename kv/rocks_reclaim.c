@@ -10,11 +10,10 @@
 #include <stdio.h>
 
 enum {
-    BLOB_FILE_BYTES = 32 << 20, /* as a flush makes them: the least that can be worked on */
-    /* A table in which so many of so many neighbours are marks is compacted soon. */
-    MARKS_WINDOW = 128,
-    MARKS_IN_WINDOW = 64,
-    REST_PERCENT = 5, /* of deleted values that is not worth more work */
+    BLOB_FILE_BYTES = 32 << 20,   /* as a flush makes them: the least that can be worked on */
+    CHEAP_TABLE_BYTES = 32 << 20, /* rewriting this much after each flush is harmless */
+    REWRITE_PER_GAIN_MAX = 8,     /* bytes of tables that a compaction may rewrite to free one */
+    REST_PERCENT = 5,             /* of deleted values that is not worth more work */
     GAIN_BYTES_MIN = 1 << 20,
     REWRITE_EVERYTHING = 3, /* kForceOptimized of rocksdb/options.h */
 };
@@ -23,14 +22,38 @@ static const double CUTOFF_DEFAULT = 0.25; /* RocksDB's own */
 void rocks_reclaim_options(rocksdb_options_t *options)
 {
     rocksdb_options_set_blob_file_size(options, BLOB_FILE_BYTES);
-    rocksdb_options_add_compact_on_deletion_collector_factory(options, MARKS_WINDOW,
-                                                              MARKS_IN_WINDOW);
 }
 
 static uint64_t property(struct rocks_kv *rocks, const char *name)
 {
     uint64_t value = 0;
     return rocksdb_property_int(rocks->db, name, &value) == 0 ? value : 0;
+}
+
+/* Random deletes overlap all tables, so compacting after every flush would make the cost of a
+ * delete grow with the store. Assumes that the deleted rows were of average size. */
+static bool is_worth_compacting(struct rocks_kv *rocks, uint64_t deletes)
+{
+    uint64_t sst_bytes = property(rocks, "rocksdb.live-sst-files-size");
+    uint64_t blob_bytes = property(rocks, "rocksdb.live-blob-file-size");
+    uint64_t row_bytes =
+        (sst_bytes + blob_bytes) / (property(rocks, "rocksdb.estimate-num-keys") + 1);
+    return sst_bytes <= CHEAP_TABLE_BYTES ||
+           (double)deletes * (double)row_bytes * REWRITE_PER_GAIN_MAX >= (double)sst_bytes;
+}
+
+void rocks_reclaim_prepare_flush(struct rocks_kv *rocks)
+{
+    if (rocks->options.blob_bytes_min == 0)
+        return;
+    uint64_t deletes = 0;
+    for (unsigned first_byte = 0; first_byte <= UINT8_MAX; first_byte++)
+        deletes += kv_delete_count(&rocks->kv, (uint8_t)first_byte);
+    bool on = atomic_load(&rocks->kv.short_of_space) ||
+              is_worth_compacting(rocks, deletes - atomic_load(&rocks->compacted_deletes));
+    if (on)
+        atomic_store(&rocks->compacted_deletes, deletes);
+    rocks_tombstones_compact(rocks->tombstones, on);
 }
 
 /* The part of the blob files, the oldest first, that a compaction empties. */
@@ -115,4 +138,13 @@ enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64
     enum err err = rocks->db == NULL ? ERR_BUSY : reclaim(rocks, from, to, spare_bytes, out_more);
     pthread_rwlock_unlock(&rocks->in_use);
     return err;
+}
+
+bool rocks_is_compacting(struct kv *kv)
+{
+    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    pthread_rwlock_rdlock(&rocks->in_use);
+    bool runs = rocks->db != NULL && property(rocks, "rocksdb.num-running-compactions") > 0;
+    pthread_rwlock_unlock(&rocks->in_use);
+    return runs;
 }

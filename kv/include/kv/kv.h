@@ -111,12 +111,17 @@ uint64_t kv_disk_bytes(struct kv *kv);
 uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, struct slice to);
 /* Deletes of keys that begin with `first_byte`, since the store was opened. */
 uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte);
+/* A store with blob files frees deleted rows after a flush if they are a notable part of it. While
+ * it is short of space it does so for any run of deletes, at a much higher cost. On any thread. */
+void kv_set_short_of_space(struct kv *kv, bool is_short);
 /* Values in blob files keep their space until nothing in the file is wanted any more, which may
  * take for ever. Move what is wanted out of some of the oldest files, for keys in [from, to) and
  * what was flushed. `spare_bytes` may be used for copies meanwhile. *out_more: there is more to
  * gain. ERR_NO_SPACE: `spare_bytes` is too little. Other threads may write; takes seconds. */
 enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct slice to,
                     uint64_t spare_bytes, bool *out_more);
+/* A compaction is running, which is how deleted values in tables are freed. */
+bool kv_is_compacting(struct lane *lane, struct kv *kv);
 
 /* --- reading in order --- */
 /* The store as it is now (K2), for iterators; what it holds takes space until it is freed. */

@@ -436,6 +436,50 @@ static void space_of_deleted_values_comes_back_with_little_to_spare(void **state
     directory_remove(directory);
 }
 
+enum { SMALL_ROWS = 40000, SMALL_ROW_BYTES = 1000 }; /* more than is always compacted */
+
+static void change_small_rows(struct kv *kv, uint32_t from, uint32_t to, bool puts)
+{
+    static const uint8_t value[SMALL_ROW_BYTES];
+    AUTO(kv_batch) batch = kv_batch_new(kv);
+    for (uint32_t i = from; i < to; i++) {
+        uint32_t key = __builtin_bswap32(i);
+        if (puts)
+            kv_batch_put(batch, slice_of(&key, sizeof key), slice_of(value, sizeof value));
+        else
+            kv_batch_delete(batch, slice_of(&key, sizeof key));
+    }
+    assert_int_equal(kv_write(the_lane(), kv, batch), OK);
+    assert_int_equal(kv_flush(the_lane(), kv), OK);
+}
+
+static bool shrinks(struct kv *kv, uint64_t below_bytes, unsigned within_ms)
+{
+    for (unsigned ms = 0; ms < within_ms && kv_disk_bytes(kv) >= below_bytes; ms += 10)
+        usleep(10000);
+    return kv_disk_bytes(kv) < below_bytes;
+}
+
+static void few_deletes_rewrite_a_large_store_only_if_space_is_short(void **state)
+{
+    (void)state;
+    char *directory = directory_new();
+    struct kv_options options = {.create = true, .blob_bytes_min = 4096};
+    struct kv *kv = open_store(directory, &options);
+    change_small_rows(kv, 0, SMALL_ROWS, true);
+    uint64_t bytes = kv_disk_bytes(kv);
+    change_small_rows(kv, 0, 500, false);
+    assert_false(shrinks(kv, bytes, 1000));
+    kv_set_short_of_space(kv, true);
+    change_small_rows(kv, 500, 1000, false);
+    assert_true(shrinks(kv, bytes - 900 * SMALL_ROW_BYTES, 60000));
+    kv_set_short_of_space(kv, false);
+    change_small_rows(kv, 1000, 1000 + SMALL_ROWS / 5, false);
+    assert_true(shrinks(kv, bytes / 100 * 80, 60000));
+    kv_close(kv);
+    directory_remove(directory);
+}
+
 static void a_span_is_estimated_before_and_after_a_flush(void **state)
 {
     (void)state;
@@ -471,6 +515,7 @@ int main(void)
         cmocka_unit_test(a_store_goes_on_after_a_shortage),
         cmocka_unit_test(a_store_that_does_not_resume_goes_on_once_it_is_opened_again),
         cmocka_unit_test(space_of_deleted_values_comes_back_with_little_to_spare),
+        cmocka_unit_test(few_deletes_rewrite_a_large_store_only_if_space_is_short),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

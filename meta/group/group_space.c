@@ -4,10 +4,12 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 
 #include <assert.h>
+#include <string.h>
 
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
@@ -25,6 +27,31 @@ bool group_replica_is_full(const struct meta_group *group, const struct meta_ser
             return true;
     }
     return !group_replica_has_space(server);
+}
+
+static void add_use(const struct meta_group *group, const uint8_t drive[16],
+                    struct meta_drive_use *use)
+{
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; r != NULL && i < r->drive_count; i++) {
+        const struct meta_server *server = r->drives[i]->server;
+        if (server == NULL || server->failed || server->stopping || server->reads_only ||
+            memcmp(r->drives[i]->drive, drive, sizeof r->drives[i]->drive) != 0)
+            continue;
+        use->unallocated_bytes += server_unallocated_bytes(server);
+        /* One that cannot flush frees nothing, however long it tries. */
+        use->is_reclaiming |=
+            server->reclaiming && !server->lacks_space && !kv_is_starved(server->kv);
+    }
+}
+
+struct meta_drive_use meta_group_drive_use(const struct meta_group *group, const uint8_t drive[16])
+{
+    struct meta_drive_use use = {0};
+    add_use(group, drive, &use);
+    for (uint32_t i = 0; i < group_range_count(group); i++)
+        add_use(group->ranges->of[i]->group, drive, &use);
+    return use;
 }
 
 static bool is_remote_with_space(const struct meta_server *leader, uint64_t voter)

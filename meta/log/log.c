@@ -59,6 +59,7 @@ struct meta_log {
     uint64_t sequence_durable;
     bool failed;
     bool closing;
+    bool preparing;   /* a spare is being made, and has its space already */
     bool no_space;    /* no further segment could be made */
     uint32_t starved; /* writes that wait for space */
     struct signal to_write;
@@ -331,7 +332,10 @@ static enum err make_spare(struct io *io, struct meta_log *log, uint64_t filled_
         .haste = haste,
         .context = log,
     };
-    TRY(log_file_prepare(io, log->directory, log->options.id, &making, &file));
+    log->preparing = true;
+    enum err err = log_file_prepare(io, log->directory, log->options.id, &making, &file);
+    log->preparing = false;
+    TRY(err);
     log->no_space = false;
     log->number_next++;
     log->spares[log->spare_count++] = file;
@@ -770,6 +774,20 @@ enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint6
     if (any && log->no_space)
         signal_wake_all(io, &log->to_fill);
     return OK;
+}
+
+bool meta_log_can_cut(const struct meta_log *log, uint64_t group, uint64_t index,
+                      uint64_t retain_bytes)
+{
+    return log_state_can_drop_segment(&log->state, log->sequence_durable, group, index) &&
+           log_state_bytes(&log->state) - log->state.segments[0].bytes >= retain_bytes;
+}
+
+uint64_t meta_log_unallocated_bytes(const struct meta_log *log)
+{
+    uint64_t wanted = 1 + META_LOG_SPARES;
+    uint64_t files = (uint64_t)log->state.segment_count + log->spare_count + log->preparing;
+    return files < wanted ? (wanted - files) * log->options.segment_bytes : 0;
 }
 
 uint64_t meta_log_bytes(const struct meta_log *log)

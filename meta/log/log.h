@@ -97,6 +97,11 @@ enum err meta_log_read(struct io *io, struct meta_log *log, uint64_t group, uint
  * the log. Deletes whole segments. */
 enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint64_t index,
                       uint64_t retain_bytes);
+/* meta_log_cut with these arguments would delete a segment. */
+bool meta_log_can_cut(const struct meta_log *log, uint64_t group, uint64_t index,
+                      uint64_t retain_bytes);
+/* Disk space that the log has yet to allocate to hold one segment and its spares. */
+uint64_t meta_log_unallocated_bytes(const struct meta_log *log);
 /* Bytes of the batches it holds. */
 uint64_t meta_log_bytes(const struct meta_log *log);
 uint32_t meta_log_segment_count(const struct meta_log *log);

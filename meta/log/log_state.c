@@ -466,16 +466,25 @@ static void compact(struct log_group *group, uint64_t index)
     group->compacted_term = term;
 }
 
-bool log_state_drop_segment(struct log_state *state, uint64_t durable_sequence)
+bool log_state_can_drop_segment(const struct log_state *state, uint64_t durable_sequence,
+                                uint64_t group, uint64_t index)
 {
     if (state->segment_count < 2 || state->segments[1].first_sequence > durable_sequence)
         return false;
     const struct log_segment *first = &state->segments[0];
     for (uint32_t i = 0; i < first->mark_count; i++) {
-        const struct log_group *group = log_state_group(state, first->marks[i].group);
-        if (group != NULL && first->marks[i].last_index > group->cut_index)
+        const struct log_group *known = log_state_group(state, first->marks[i].group);
+        bool would_be_cut = first->marks[i].group == group && first->marks[i].last_index <= index;
+        if (known != NULL && first->marks[i].last_index > known->cut_index && !would_be_cut)
             return false;
     }
+    return true;
+}
+
+bool log_state_drop_segment(struct log_state *state, uint64_t durable_sequence)
+{
+    if (!log_state_can_drop_segment(state, durable_sequence, 0, 0))
+        return false;
     const struct log_segment *next = &state->segments[1];
     for (uint32_t i = 0; i < next->mark_count; i++) {
         struct log_group *group = log_state_group(state, next->marks[i].group);

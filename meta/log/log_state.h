@@ -83,6 +83,9 @@ enum err log_state_batch(struct log_state *state, const struct log_batch *batch)
 
 /* Bytes of all batches. */
 uint64_t log_state_bytes(const struct log_state *state);
+/* log_state_drop_segment would succeed if the cut of `group` were at `index`. */
+bool log_state_can_drop_segment(const struct log_state *state, uint64_t durable_sequence,
+                                uint64_t group, uint64_t index);
 /* Forget the first segment if all of its entries are at or below the cuts of their groups and
  * the next segment, which repeats what else it held, has begun durably. */
 bool log_state_drop_segment(struct log_state *state, uint64_t durable_sequence);

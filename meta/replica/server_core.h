@@ -99,7 +99,8 @@ struct meta_server {
     struct signal to_flush;
     uint64_t flushed;
     bool lacks_space;    /* to flush */
-    bool pressed;        /* the space of deleted objects waits for a flush */
+    bool pressed;        /* a nearly full drive waits for the space that a flush frees */
+    bool reclaiming;     /* the space of deleted objects is being freed */
     struct signal stops; /* woken when the replica stops */
 
     /* server_split.h */
@@ -149,6 +150,10 @@ bool server_is_flush_due(const struct meta_server *server);
 uint64_t server_flush_bytes(uint64_t unflushed_bytes, bool pressed);
 /* There is no space to flush, and the store holds so much in memory. */
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max);
+/* Disk space that the store and the log will take even if nothing more is written. */
+uint64_t server_unallocated_bytes(const struct meta_server *server);
+/* A flush now would free a segment of the log. */
+bool server_flush_would_cut_log(const struct meta_server *server);
 /* Flush now and cut the log. */
 enum err server_flush(struct io *io, struct meta_server *server);
 

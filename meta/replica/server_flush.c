@@ -32,9 +32,9 @@ static void flush_on_lane(struct lane *lane, void *argument)
 
 /* Entries stay for a copy that is made, and within a bound for members that lack them: whoever
  * falls behind the cut has to be made anew, which needs a quorum without it. */
-static uint64_t cut_index(const struct meta_server *server)
+static uint64_t cut_index(const struct meta_server *server, uint64_t flushed)
 {
-    uint64_t index = server->flushed;
+    uint64_t index = flushed;
     uint64_t retained = server->owner->retained(server);
     if (retained < index)
         index = retained;
@@ -94,6 +94,17 @@ bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max)
            (server->lacks_space || kv_is_starved(server->kv));
 }
 
+uint64_t server_unallocated_bytes(const struct meta_server *server)
+{
+    return kv_unflushed_bytes(server->kv) + meta_log_unallocated_bytes(server->log);
+}
+
+bool server_flush_would_cut_log(const struct meta_server *server)
+{
+    return meta_log_can_cut(server->log, server->options.group_id,
+                            cut_index(server, server->applied), server->seams.retain_log_bytes);
+}
+
 /* --- flushing --- */
 
 bool server_is_flush_due(const struct meta_server *server)
@@ -114,7 +125,7 @@ enum err server_flush(struct io *io, struct meta_server *server)
         server->flushed = index;
         server->unflushed_bytes -= bytes;
     }
-    TRY(meta_log_cut(io, server->log, server->options.group_id, cut_index(server),
+    TRY(meta_log_cut(io, server->log, server->options.group_id, cut_index(server, server->flushed),
                      server->seams.retain_log_bytes));
     server->compact_to = meta_log_group(server->log, server->options.group_id)->compacted_index;
     server_wake(server);

@@ -1,5 +1,6 @@
-/* Space of deleted objects whose bytes are in the state store. The store gives it back when it
- * tidies up, which may be much later; a drive that is nearly full does not wait for that. */
+/* Space that a replica holds and no longer needs: deleted objects in the state store, and old
+ * segments of the log. Regular flushes and compactions free it, but only writes cause those, and a
+ * full drive accepts none. A drive that is nearly full therefore does not wait for them. */
 #include "base/log.h"
 #include "server_core.h"
 
@@ -27,12 +28,13 @@ static uint64_t spare_bytes(struct io *io, const struct meta_server *server)
     return !full ? 0 : spare < SPARE_BYTES_MAX ? spare : SPARE_BYTES_MAX;
 }
 
-/* The store compacts only what is in its files. */
+/* The store compacts only what is in its files, and the log is cut only behind that. */
 static bool await_flush(struct io *io, struct meta_server *server)
 {
     uint64_t index = server->applied;
     server->pressed = true;
-    for (unsigned i = 0; server->flushed < index && i < FLUSH_WAITS_MAX; i++) {
+    /* At least once: a cut may be due although the store is flushed. */
+    for (unsigned i = 0; (i == 0 || server->flushed < index) && i < FLUSH_WAITS_MAX; i++) {
         signal_wake_all(io, &server->to_flush);
         (void)signal_wait(io, &server->stops, io_now_ns(io) + FLUSH_WAIT_MS * IO_NS_PER_MS);
         if (server->stopping || server->failed)
@@ -40,6 +42,12 @@ static bool await_flush(struct io *io, struct meta_server *server)
     }
     server->pressed = false;
     return server->flushed >= index;
+}
+
+static void release_log_segment(struct io *io, struct meta_server *server)
+{
+    if (server_flush_would_cut_log(server) && spare_bytes(io, server) > 0)
+        (void)await_flush(io, server); /* the next tick tries again */
 }
 
 struct reclaim_job {
@@ -68,34 +76,94 @@ static enum err reclaim(struct io *io, struct meta_server *server, struct lane *
             return OK;
         TRY(lane_run(io, lane, reclaim_on_lane, &job));
         TRY(job.err);
+        release_log_segment(io, server); /* writes go on, and the steps may take minutes */
     }
     return OK;
+}
+
+struct reclaimer {
+    struct meta_server *server;
+    struct lane *lane; /* made on first use */
+    /* Only deleted objects count. Every write deletes rows of other tables, and a compaction for
+     * those would copy all objects and free nothing. */
+    uint64_t deletes_seen;
+    unsigned ticks;       /* since the last attempt */
+    unsigned retry_ticks; /* until an unfinished attempt is repeated; 0: there is none */
+    bool is_short;
+};
+
+static bool is_due(const struct reclaimer *reclaimer, uint64_t deletes)
+{
+    return deletes - reclaimer->deletes_seen >= DELETES_MIN ||
+           (deletes > reclaimer->deletes_seen && reclaimer->ticks >= PATIENT_TICKS) ||
+           (reclaimer->retry_ticks > 0 && reclaimer->ticks >= reclaimer->retry_ticks);
+}
+
+static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
+{
+    struct meta_server *server = reclaimer->server;
+    uint64_t deletes = kv_delete_count(server->kv, TABLE_INLINE);
+    reclaimer->ticks++;
+    bool due = is_due(reclaimer, deletes);
+    if (due || reclaimer->is_short) {
+        reclaimer->is_short = spare_bytes(io, server) > 0;
+        kv_set_short_of_space(server->kv, reclaimer->is_short);
+    }
+    if (!due || !reclaimer->is_short)
+        return;
+    server->reclaiming = true;
+    if (!await_flush(io, server))
+        return;
+    /* New deletes start the back-off again: space for copies is often short for a moment only. */
+    unsigned retry_ticks = deletes > reclaimer->deletes_seen ? 1 : 2 * reclaimer->retry_ticks;
+    reclaimer->deletes_seen = deletes;
+    reclaimer->ticks = 0;
+    reclaimer->retry_ticks = 0;
+    enum err err = reclaimer->lane == NULL ? lane_new(io, "meta-reclaim", 1, &reclaimer->lane) : OK;
+    if (err == OK)
+        err = reclaim(io, server, reclaimer->lane);
+    if (err != OK) {
+        reclaimer->retry_ticks = retry_ticks < PATIENT_TICKS ? retry_ticks : PATIENT_TICKS;
+        log_debug("meta: space reclamation postponed cause=%s", err_text(err));
+    }
+}
+
+struct compaction_query {
+    struct kv *kv;
+    bool runs;
+};
+
+static void query_compaction_on_lane(struct lane *lane, void *argument)
+{
+    struct compaction_query *query = argument;
+    query->runs = kv_is_compacting(lane, query->kv);
+}
+
+/* Small values are freed by the compactions that the flush of their deletes has started. */
+static bool is_still_compacting(struct io *io, const struct reclaimer *reclaimer)
+{
+    struct compaction_query query = {.kv = reclaimer->server->kv};
+    return reclaimer->lane != NULL &&
+           lane_run(io, reclaimer->lane, query_compaction_on_lane, &query) == OK && query.runs;
 }
 
 void server_reclaim_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
-    AUTO(lane) lane = NULL;
-    /* Only deleted objects count. Every write deletes rows of other tables, and a compaction for
-     * those would copy all objects and free nothing. */
-    uint64_t seen = kv_delete_count(server->kv, TABLE_INLINE);
-    bool unfinished = true; /* objects may have been deleted before the start */
-    for (unsigned ticks = 1;; ticks++) {
+    struct reclaimer reclaimer = {
+        .server = server,
+        .deletes_seen = kv_delete_count(server->kv, TABLE_INLINE),
+        .retry_ticks = PATIENT_TICKS, /* objects may have been deleted before the start */
+    };
+    for (;;) {
         enum err err = signal_wait(io, &server->stops, io_now_ns(io) + TICK_MS * IO_NS_PER_MS);
         if (server->stopping || server->failed || err == ERR_CANCELED)
-            return;
-        uint64_t deletes = kv_delete_count(server->kv, TABLE_INLINE);
-        bool due = deletes - seen >= DELETES_MIN ||
-                   (ticks >= PATIENT_TICKS && (deletes > seen || unfinished));
-        if (!due || spare_bytes(io, server) == 0 || !await_flush(io, server))
-            continue;
-        seen = deletes;
-        ticks = 0;
-        err = lane == NULL ? lane_new(io, "meta-reclaim", 1, &lane) : OK;
-        if (err == OK)
-            err = reclaim(io, server, lane);
-        unfinished = err != OK;
-        if (unfinished)
-            log_debug("meta: space reclamation postponed cause=%s", err_text(err));
+            break;
+        release_log_segment(io, server);
+        if (server->stopping || server->failed)
+            break;
+        release_deleted_objects(io, &reclaimer);
+        server->reclaiming = server->reclaiming && is_still_compacting(io, &reclaimer);
     }
+    lane_free(reclaimer.lane);
 }

@@ -388,12 +388,15 @@ static void full_disk_fiber(struct io *io, void *argument)
     CHECK(open_log(io, model) == OK);
     CHECK(ensure_group(io, model) == OK);
     CHECK(io_sleep_ms(io, 500) == OK); /* until the spares are there */
+    CHECK(meta_log_unallocated_bytes(model->log) == 0);
     sim_set_fault(directed->machine, &(struct sim_fault){.prefix = "/log/preparing", .full = true});
     for (unsigned i = 0; meta_log_has_space(model->log, 4000, false); i++) {
         CHECK(i < 1000);
         CHECK(append_some(model, &ticket) == OK);
         CHECK(meta_log_wait(io, model->log, ticket) == OK);
     }
+    CHECK(meta_log_cut(io, model->log, GROUP, model->last, 0) == OK);
+    CHECK(meta_log_unallocated_bytes(model->log) == SEGMENT_BYTES);
     CHECK(meta_log_has_space(model->log, 4000, true));
     CHECK(append_some(model, &ticket) == OK);
     CHECK(meta_log_wait(io, model->log, ticket) == OK);
@@ -677,7 +680,11 @@ static void cut_fiber(struct io *io, void *argument)
         model->acknowledged = model->last;
     }
     uint64_t half = model->last / 2;
+    CHECK(!meta_log_can_cut(model->log, GROUP, 1, 0));
+    CHECK(!meta_log_can_cut(model->log, GROUP, half, meta_log_bytes(model->log)));
+    CHECK(meta_log_can_cut(model->log, GROUP, half, 0));
     CHECK(meta_log_cut(io, model->log, GROUP, half, 0) == OK);
+    CHECK(!meta_log_can_cut(model->log, GROUP, half, 0));
     directed->segments_before = meta_log_segment_count(model->log);
     struct meta_log_entries read = {0};
     CHECK(meta_log_read(io, model->log, GROUP, 1, 1, 1, &read) == ERR_COMPACTED);

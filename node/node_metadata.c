@@ -74,6 +74,16 @@ void node_metadata_drives_changed(void *context)
     mem_free(list);
 }
 
+struct metadata_claim node_metadata_claim(const struct node_metadata *metadata,
+                                          const struct drive_id *drive)
+{
+    if (metadata->group == NULL)
+        return (struct metadata_claim){0};
+    struct meta_drive_use use = meta_group_drive_use(metadata->group, drive->bytes);
+    return (struct metadata_claim){.bytes = use.unallocated_bytes,
+                                   .is_reclaiming = use.is_reclaiming};
+}
+
 static bool drive_is_here(struct io *io, void *context, const uint8_t drive[16])
 {
     struct node_metadata *metadata = context;

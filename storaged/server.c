@@ -25,6 +25,7 @@ enum {
     ORPHANS_EVERY_S = 600,
     ORPHANS_SOON_S = 30,
     TICK_S = 1,
+    TIGHT_POLL_MS = 100,
     LATENCY_AGE_TICKS = 5,
     STOP_DRAIN_S = 2,
     LEADER_MS = 100
@@ -140,11 +141,47 @@ struct tick {
     struct drive *drive;
 };
 
+static void update_claim(struct io *io, struct storage *storage, struct drive *drive)
+{
+    const struct storage_options *options = &storage->options;
+    if (options->metadata_claim == NULL)
+        return;
+    struct metadata_claim claim =
+        options->metadata_claim(options->context, &drive->superblock->drive);
+    atomic_store(&drive->health.claimed_bytes, claim.bytes);
+    if (claim.is_reclaiming && atomic_load(&drive->health.full))
+        storage_note_reclaiming(io, storage);
+}
+
+static void poll_space(struct io *io, struct storage *storage, struct drive *drive)
+{
+    update_claim(io, storage, drive);
+    if (drive_check(drive) == OK)
+        (void)drive_poll_space(io, drive); /* the next tick handles errors */
+}
+
+/* Inline objects take space without asking the drive. Close to the reserve it is therefore polled
+ * between ticks as well, or a second of such writes would come out of the reserve. */
+static bool poll_until_tick(struct io *io, const struct tick *tick)
+{
+    const struct drive_health *health = &tick->drive->health;
+    uint64_t tick_ns = io_now_ns(io) + TICK_S * IO_NS_PER_S;
+    while (atomic_load(&health->free_bytes) <
+               2 * atomic_load(&health->reserve_bytes) + atomic_load(&health->claimed_bytes) &&
+           io_now_ns(io) + TIGHT_POLL_MS * IO_NS_PER_MS < tick_ns) {
+        if (!storage_sleep(io, tick->storage, TIGHT_POLL_MS))
+            return false;
+        poll_space(io, tick->storage, tick->drive);
+    }
+    return storage_sleep_until(io, tick->storage, tick_ns);
+}
+
 static void tick_fiber(struct io *io, void *argument)
 {
     struct tick tick = *(struct tick *)argument;
     mem_free(argument);
-    while (sleep_until_tick(io, tick.storage, TICK_S) && !atomic_load(&tick.drive->health.fenced)) {
+    while (poll_until_tick(io, &tick) && !atomic_load(&tick.drive->health.fenced)) {
+        update_claim(io, tick.storage, tick.drive);
         /* Of what is given up here, a sync above all, nobody would know the end. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick.drive, tick.storage->options.checks_mounts);
@@ -260,6 +297,9 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     assert(storage->meta == NULL);
     storage->meta = meta;
     TRY(place(io, storage));
+    /* The drives were last polled before the metadata started and took its log segments. */
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
+        poll_space(io, storage, storage->drives[i]);
     drives_show(storage);
     room_tell(storage);
     if (storage->peers.find != NULL) {

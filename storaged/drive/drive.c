@@ -11,6 +11,7 @@
 
 enum {
     RESERVE_PERCENT = 5,
+    FULL_EPISODE_GAP_S = 10,
     INDEX_FLUSH_TICKS = 30,
     READ_LANE_THREADS = 2,
     INDEX_FLUSH_BYTES = 4 << 20,
@@ -329,18 +330,35 @@ static uint64_t reserve_of(uint64_t total_bytes)
 static bool is_full(const struct drive *drive, uint64_t free_bytes, uint64_t reserve)
 {
     uint64_t more = reserve / 16 < SPACE_AGAIN_BYTES_MAX ? reserve / 16 : SPACE_AGAIN_BYTES_MAX;
-    return free_bytes <= reserve + (atomic_load(&drive->health.full) ? more : 0);
+    return free_bytes <= reserve + atomic_load(&drive->health.claimed_bytes) +
+                             (atomic_load(&drive->health.full) ? more : 0);
 }
 
-static void say_full(const struct drive *drive, bool full)
+/* Near the reserve a drive may be full many times a minute; that is logged as one episode. */
+static void say_full(struct drive *drive, bool full, uint64_t now_ns)
 {
+    if (full)
+        drive->full_seen_ns = now_ns;
+    if (full == drive->logged_full ||
+        (!full && now_ns < drive->full_seen_ns + FULL_EPISODE_GAP_S * IO_NS_PER_S))
+        return;
+    drive->logged_full = full;
     log_write(full ? LOG_WARN : LOG_INFO,
               "drive: %s directory=%s total_bytes=%" PRIu64 " free_bytes=%" PRIu64
-              " reserve_bytes=%" PRIu64,
+              " reserve_bytes=%" PRIu64 " metadata_claim_bytes=%" PRIu64,
               full ? "full, no longer accepting new objects; the reserve is kept for deletes"
                    : "space available again",
               drive->directory, atomic_load(&drive->health.total_bytes),
-              atomic_load(&drive->health.free_bytes), atomic_load(&drive->health.reserve_bytes));
+              atomic_load(&drive->health.free_bytes), atomic_load(&drive->health.reserve_bytes),
+              atomic_load(&drive->health.claimed_bytes));
+}
+
+void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_ns)
+{
+    /* First, so that a writer that finds the drive full also sees since when. */
+    if (full && !atomic_load(&health->full))
+        atomic_store(&health->filled_ns, now_ns);
+    atomic_store(&health->full, full);
 }
 
 enum err drive_poll_space(struct io *io, struct drive *drive)
@@ -356,18 +374,19 @@ enum err drive_poll_space(struct io *io, struct drive *drive)
     atomic_store(&drive->health.reserve_bytes, reserve);
     /* What was promised before the poll has been allocated or given up by now, nearly all of it. */
     atomic_fetch_sub(&drive->health.reserved_bytes, promised);
-    if (space.free_bytes > reserve + atomic_load(&drive->health.refused_bytes))
+    if (space.free_bytes > reserve + atomic_load(&drive->health.claimed_bytes) +
+                               atomic_load(&drive->health.refused_bytes))
         atomic_store(&drive->health.refused_bytes, 0);
     bool full = is_full(drive, space.free_bytes, reserve) || atomic_load(&drive->denied);
-    if (full != atomic_exchange(&drive->health.full, full))
-        say_full(drive, full);
+    drive_health_set_full(&drive->health, full, io_now_ns(io));
+    say_full(drive, full, io_now_ns(io));
     return OK;
 }
 
 bool drive_health_has_space(const struct drive_health *health, uint64_t bytes)
 {
-    uint64_t need =
-        atomic_load(&health->reserve_bytes) + atomic_load(&health->reserved_bytes) + bytes;
+    uint64_t need = atomic_load(&health->reserve_bytes) + atomic_load(&health->claimed_bytes) +
+                    atomic_load(&health->reserved_bytes) + bytes;
     return !atomic_load(&health->full) && need < atomic_load(&health->free_bytes);
 }
 

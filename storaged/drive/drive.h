@@ -129,6 +129,8 @@ struct drive_health {
     _Atomic uint64_t total_bytes, free_bytes, reserve_bytes;
     _Atomic uint64_t reserved_bytes; /* of free_bytes: promised to records since the last poll */
     _Atomic uint64_t refused_bytes;  /* of a shard that found no space lately; 0: none did */
+    _Atomic uint64_t claimed_bytes;  /* of free_bytes: the metadata is about to allocate them */
+    _Atomic uint64_t filled_ns;      /* when it last began to refuse writes; 0: never */
 };
 
 struct drive {
@@ -175,6 +177,8 @@ struct drive {
     uint32_t absent_count;
     bool needs_inventory; /* home reactor */
 
+    bool logged_full;
+    uint64_t full_seen_ns; /* at the last poll that found it full */
     bool reserve_kept;
     bool punch_refused; /* said once */
     uint64_t tick_count;
@@ -224,6 +228,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount);
 enum err drive_poll_space(struct io *io, struct drive *drive);
 /* Take `bytes` from the free space. ERR_NO_SPACE: below the reserve. Corrected at each poll. */
 enum err drive_take_space(struct drive *drive, uint64_t bytes);
+void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_ns);
 bool drive_health_has_space(const struct drive_health *health, uint64_t bytes);
 /* A write found no space: the drive counts as full until it is asked for some and gives it. */
 void drive_note_denied(struct drive *drive);

@@ -97,7 +97,7 @@ static void take_drive(struct io *io, struct target *target, const struct wire_d
 {
     struct drive_health *health = &target->told;
     target_resolve_name(target);
-    atomic_store(&health->full, drive->full);
+    drive_health_set_full(health, drive->full, io_now_ns(io));
     atomic_store(&health->total_bytes, drive->total_bytes);
     atomic_store(&health->free_bytes, drive->free_bytes);
     atomic_store(&health->reserve_bytes, drive->reserve_bytes);

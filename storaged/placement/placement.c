@@ -127,20 +127,24 @@ static void reconcile_at_home(struct io *io, void *argument)
 }
 
 /* So that the state of the drives says why. */
-static void note_refused(struct storage *storage, uint32_t bytes)
+static void note_refused(struct io *io, struct storage *storage, uint32_t bytes)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target_is_ok(target) && !target_has_space(target, bytes))
-            atomic_store(&target->health->refused_bytes, bytes > 0 ? bytes : 1);
+        struct drive_health *health = target->health;
+        if (!target_is_ok(target) || target_has_space(target, bytes))
+            continue;
+        if (!atomic_load(&health->full) && atomic_load(&health->refused_bytes) == 0)
+            atomic_store(&health->filled_ns, io_now_ns(io));
+        atomic_store(&health->refused_bytes, bytes > 0 ? bytes : 1);
     }
 }
 
-static enum err refuse(struct storage *storage, const struct choice *choice)
+static enum err refuse(struct io *io, struct storage *storage, const struct choice *choice)
 {
     if (!choice->full && !atomic_load(&choice->placement->lacks_space))
         return FAIL(ERR_FENCED, "no writable placement group");
-    note_refused(storage, choice->full_bytes);
+    note_refused(io, storage, choice->full_bytes);
     return FAIL(ERR_NO_SPACE, "too few drives have space above their reserve");
 }
 
@@ -201,7 +205,7 @@ static enum err choose(struct io *io, struct storage *storage, uint8_t storage_c
         bool degraded = choice.fitness == FITS_DEGRADED;
         if (entry == NULL ||
             (degraded && (choice.full || atomic_load(&choice.placement->lacks_space))))
-            return refuse(storage, &choice);
+            return refuse(io, storage, &choice);
         if (waits && better_is_coming(storage, &choice))
             return FAIL(ERR_FENCED, "no placement group with full parity yet");
         enum err err = take(io, storage, TAKE(entry), degraded, out);

@@ -290,9 +290,10 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
     if (fullest != NULL)
         (void)snprintf(out_text + bytes, STORAGE_WRITES_TEXT_BYTES - (size_t)bytes,
                        " fullest_used_percent=%u free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64
-                       " directory=%s",
+                       " metadata_claim_bytes=%" PRIu64 " directory=%s",
                        percent_used(&fullest->health), atomic_load(&fullest->health.free_bytes),
-                       atomic_load(&fullest->health.reserve_bytes), fullest->directory);
+                       atomic_load(&fullest->health.reserve_bytes),
+                       atomic_load(&fullest->health.claimed_bytes), fullest->directory);
     return writes;
 }
 
@@ -328,6 +329,10 @@ void room_tell(struct storage *storage)
     enum storage_writes writes = storage_writes(storage->home, storage, text);
     gauge_set(storage->writes_gauge, (int)writes);
     if (writes == storage->writes || topology_is_incomplete(storage))
+        return;
+    /* Writes still wait, and may never be rejected. */
+    if (writes == STORAGE_WRITES_NO_SPACE &&
+        storage_has_just_filled(storage, io_now_ns(storage->home)))
         return;
     bool begins = storage->writes == 0 && writes == STORAGE_WRITES_WHOLE;
     storage->writes = writes;

@@ -30,6 +30,7 @@ LONG_FILES = [
     "test_package.py",
     "test_fsck.py",
     "test_deleted_space.py",
+    "test_reserve.py",
     "test_https.py",
     "test_cluster.py",
     "test_damage.py",

@@ -264,6 +264,8 @@ def test_rather_full_disks_while_others_are_gone(loop_disk, new_server):
     disks = [loop_disk(4096) for _ in range(6)]
     server = new_server([disk.mount_point for disk in disks]).start()
     assert request(server, "PUT", "bucket").status == 200
+    # A log that lacks its spare segments would take them out of what is left below.
+    assert eventually(lambda: all(len(list(d.mount_point.glob("meta/log/segment-*"))) >= 3 for d in disks[:4]), 120)
     for disk in disks[:4]:
         fill(disk, 330 * MIB)  # 205 MiB are the reserve, and the metadata's log may take its next 64 now
     for disk in disks[4:]:

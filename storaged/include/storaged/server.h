@@ -50,6 +50,12 @@ struct storage_identity {
 
 #define STORAGE_DRIVE_BYTES_MIN (UINT64_C(1) << 30)
 
+/* What the metadata on a drive is about to do with its free space. */
+struct metadata_claim {
+    uint64_t bytes;     /* it will allocate them, so new objects must not */
+    bool is_reclaiming; /* it is freeing the space of deleted objects */
+};
+
 struct storage_options {
     /* Of enum host_role; 0: all. Without the storage role, the drives take no shards. */
     uint32_t roles;
@@ -79,6 +85,8 @@ struct storage_options {
     /* A drive joined, was fenced or came to be missing: storage_drives tells. On reactor 0; does
      * not wait. May be NULL. */
     void (*drives_changed)(void *context);
+    /* On reactor 0; does not wait. May be NULL. */
+    struct metadata_claim (*metadata_claim)(void *context, const struct drive_id *drive);
     void *context;
 };
 

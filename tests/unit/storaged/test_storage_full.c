@@ -211,6 +211,78 @@ static void a_write_after_a_delete_waits_for_its_space(void **state)
     many_free(many);
 }
 
+/* --- space that the metadata borrows --- */
+
+static void write_while_space_is_borrowed(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    leave_free(node, "/d0", RESERVE_BYTES - (64 << 20));
+    assert_int_equal(io_sleep_ms(io, 1500), OK);
+    assert_int_equal(storage_check_space(node->client), ERR_NO_SPACE);
+    struct fiber_group fibers;
+    fiber_group_init(&fibers);
+    assert_int_equal(fiber_group_spawn(io, &fibers, give_back_soon, node), OK);
+    struct known_block block;
+    struct lease lease;
+    assert_int_equal(write_one(io, node, 9, 1 << 20, &block, &lease), OK);
+    fiber_group_wait(io, &fibers);
+
+    /* A drive that stays full holds up only the writes of its first seconds. */
+    assert_int_equal(io_sleep_ms(io, 20000), OK);
+    leave_free(node, "/d0", RESERVE_BYTES - (64 << 20));
+    assert_int_equal(io_sleep_ms(io, 1500), OK);
+    uint64_t begun_ns = io_now_ns(io);
+    assert_int_equal(storage_await_space(io, node->client), ERR_NO_SPACE);
+    assert_in_range(io_now_ns(io) - begun_ns, 3 * IO_NS_PER_S, 5 * IO_NS_PER_S);
+    begun_ns = io_now_ns(io);
+    assert_int_equal(storage_await_space(io, node->client), ERR_NO_SPACE);
+    assert_int_equal(io_now_ns(io), begun_ns);
+    node_stop(io, node);
+}
+
+static void a_write_waits_for_a_drive_that_has_only_just_filled(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 1);
+    node_run(&many->node, write_while_space_is_borrowed);
+    many_free(many);
+}
+
+static void finish_reclaiming_late(struct io *io, void *argument)
+{
+    struct node *node = argument;
+    assert_int_equal(io_sleep_ms(io, 12000), OK);
+    node->claim = (struct metadata_claim){0};
+}
+
+static void write_while_reclaiming(struct io *io, struct node *node)
+{
+    node->claim.bytes = 64 << 20;
+    leave_free(node, "/d0", RESERVE_BYTES + (60 << 20));
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(storage_check_space(node->client), ERR_NO_SPACE);
+    node->claim.is_reclaiming = true;
+    assert_int_equal(io_sleep_ms(io, 20000), OK);
+    uint64_t begun_ns = io_now_ns(io);
+    assert_int_equal(storage_await_space(io, node->client), ERR_NO_SPACE);
+    assert_in_range(io_now_ns(io) - begun_ns, 15 * IO_NS_PER_S, 16 * IO_NS_PER_S);
+
+    struct fiber_group fibers;
+    fiber_group_init(&fibers);
+    assert_int_equal(fiber_group_spawn(io, &fibers, finish_reclaiming_late, node), OK);
+    assert_int_equal(storage_await_space(io, node->client), OK);
+    fiber_group_wait(io, &fibers);
+    node_stop(io, node);
+}
+
+static void a_write_waits_up_to_fifteen_seconds_while_space_is_reclaimed(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 1);
+    node_run(&many->node, write_while_reclaiming);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +290,8 @@ int main(void)
         cmocka_unit_test(a_drive_that_refuses_says_that_it_is_full),
         cmocka_unit_test(a_drive_with_a_quota_is_written_around),
         cmocka_unit_test(a_write_after_a_delete_waits_for_its_space),
+        cmocka_unit_test(a_write_waits_for_a_drive_that_has_only_just_filled),
+        cmocka_unit_test(a_write_waits_up_to_fifteen_seconds_while_space_is_reclaimed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

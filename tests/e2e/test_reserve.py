@@ -1,0 +1,72 @@
+"""Inline objects on a drive that is close to its reserve: they get what is above it, and no more."""
+
+import os
+import time
+
+from wire import Connection, eventually
+
+MIB = 1 << 20
+RESERVE_MIB = 128  # of a drive under 2.5 GiB (docs/drives.md)
+BODY = os.urandom(16000)
+
+
+def leave_free(disk, mib):
+    status = os.statvfs(disk.mount_point)
+    with open(disk.mount_point / f"ballast-{mib}", "wb") as ballast:
+        os.posix_fallocate(ballast.fileno(), 0, status.f_bavail * status.f_frsize - mib * MIB)
+
+
+def log_is_settled(server, drive):
+    """One segment is in use, and its two spares are ready."""
+    return server.metrics()["shale_meta_log_segments"] == 1 and len(list(drive.glob("meta/**/segment-*"))) == 3
+
+
+def start_near_reserve(loop_disk, new_server, segment_mib, usable_mib):
+    disk = loop_disk(1100)
+    drive = disk.mount_point / "drive"
+    drive.mkdir()
+    server = new_server(drive, ["--raft-segment-size", str(segment_mib)]).start()
+    with Connection(server) as connection:
+        assert connection.request("PUT", "/small").status == 200
+    leave_free(disk, 300)  # so that the log gives up the segment of its first start
+    time.sleep(11)  # a nearly full replica flushes once, ten seconds after its start, which would hide a fault
+    assert eventually(lambda: log_is_settled(server, drive), 90)
+    leave_free(disk, RESERVE_MIB + usable_mib)
+    return server, disk
+
+
+def put_all(connection, keys, body):
+    for key in keys:
+        answer = connection.request("PUT", f"/small/{key}", body=body)
+        assert answer.status == 200, (key, answer)
+
+
+def test_a_new_log_segment_does_not_make_the_drive_refuse_objects_that_fit(loop_disk, new_server):
+    server, _ = start_near_reserve(loop_disk, new_server, segment_mib=16, usable_mib=15)
+    with Connection(server) as connection:
+        put_all(connection, range(4200), b"x")  # each takes a block of 4 KiB in the log, and little in the store
+        assert server.metrics()["shale_meta_log_bytes_total"] > 16 * MIB
+        # Slowly, so that the server looks at its free space while the log has a fourth segment.
+        for number in range(15):
+            time.sleep(0.1)
+            put_all(connection, [f"late-{number}"], b"x")
+    assert "rejected (507)" not in server.log()
+
+
+def test_objects_that_are_not_flushed_yet_count_against_the_usable_space(loop_disk, new_server):
+    server, disk = start_near_reserve(loop_disk, new_server, segment_mib=32, usable_mib=12)
+    with Connection(server) as connection:
+        put_all(connection, range(3 * MIB // len(BODY)), BODY)
+        # Too little for a flush or a new log segment, so the file system reports no change.
+        for number in range(10 * MIB // len(BODY)):
+            if connection.request("PUT", f"/small/more-{number}", body=BODY).status != 200:
+                break
+        assert eventually(lambda: connection.request("PUT", "/small/last", body=b"x").status == 507, 5)
+    assert eventually(lambda: server.metrics()["shale_writes_state"] == 3)
+
+    # A stop gives up the spare segments, and the space that this frees is not for new objects.
+    leave_free(disk, RESERVE_MIB - 8)
+    server.restart()
+    assert server.metrics()["shale_writes_state"] == 3
+    with Connection(server) as connection:
+        assert connection.request("PUT", "/small/restarted", body=BODY).status == 507

@@ -141,21 +141,9 @@ struct tick {
     struct drive *drive;
 };
 
-static void update_claim(struct io *io, struct storage *storage, struct drive *drive)
-{
-    const struct storage_options *options = &storage->options;
-    if (options->metadata_claim == NULL)
-        return;
-    struct metadata_claim claim =
-        options->metadata_claim(options->context, &drive->superblock->drive);
-    atomic_store(&drive->health.claimed_bytes, claim.bytes);
-    if (claim.is_reclaiming && atomic_load(&drive->health.full))
-        storage_note_reclaiming(io, storage);
-}
-
 static void poll_space(struct io *io, struct storage *storage, struct drive *drive)
 {
-    update_claim(io, storage, drive);
+    storage_update_claim(io, storage, drive);
     if (drive_check(drive) == OK)
         (void)drive_poll_space(io, drive); /* the next tick handles errors */
 }
@@ -181,7 +169,7 @@ static void tick_fiber(struct io *io, void *argument)
     struct tick tick = *(struct tick *)argument;
     mem_free(argument);
     while (poll_until_tick(io, &tick) && !atomic_load(&tick.drive->health.fenced)) {
-        update_claim(io, tick.storage, tick.drive);
+        storage_update_claim(io, tick.storage, tick.drive);
         /* Of what is given up here, a sync above all, nobody would know the end. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick.drive, tick.storage->options.checks_mounts);

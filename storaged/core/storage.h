@@ -207,6 +207,8 @@ struct appender *storage_appender(struct io *io, struct storage *storage, struct
 void storage_expect_more(struct io *io, struct storage *storage);
 /* Space is being freed on a full drive right now, so writes wait longer for it. */
 void storage_note_reclaiming(struct io *io, struct storage *storage);
+/* Ask the metadata what it needs of a drive. Does not wait. From the home reactor. */
+void storage_update_claim(struct io *io, struct storage *storage, struct drive *drive);
 /* A drive that has only just become full may be so because the metadata has borrowed space, which
  * it returns within moments. */
 bool storage_has_just_filled(const struct storage *storage, uint64_t now_ns);

@@ -6,7 +6,7 @@ shale_headers(meta_headers
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
             meta/collection.h meta/best_effort_list.h
-            meta/event_streams.h meta/install.h
+            meta/event_streams.h meta/install.h meta/claim.h
     EXPORTS runtime kv)
 
 # From the lowest layer to the highest.

@@ -79,9 +79,7 @@ struct metadata_claim node_metadata_claim(const struct node_metadata *metadata,
 {
     if (metadata->group == NULL)
         return (struct metadata_claim){0};
-    struct meta_drive_use use = meta_group_drive_use(metadata->group, drive->bytes);
-    return (struct metadata_claim){.bytes = use.unallocated_bytes,
-                                   .is_reclaiming = use.is_reclaiming};
+    return meta_group_claim(metadata->group, drive->bytes);
 }
 
 static bool drive_is_here(struct io *io, void *context, const uint8_t drive[16])

@@ -155,7 +155,7 @@ static bool poll_until_tick(struct io *io, const struct tick *tick)
     const struct drive_health *health = &tick->drive->health;
     uint64_t tick_ns = io_now_ns(io) + TICK_S * IO_NS_PER_S;
     while (atomic_load(&health->free_bytes) <
-               2 * atomic_load(&health->reserve_bytes) + atomic_load(&health->claimed_bytes) &&
+               drive_health_floor_bytes(health) + atomic_load(&health->reserve_bytes) &&
            io_now_ns(io) + TIGHT_POLL_MS * IO_NS_PER_MS < tick_ns) {
         if (!storage_sleep(io, tick->storage, TIGHT_POLL_MS))
             return false;

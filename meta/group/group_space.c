@@ -29,8 +29,8 @@ bool group_replica_is_full(const struct meta_group *group, const struct meta_ser
     return !group_replica_has_space(server);
 }
 
-static void add_use(const struct meta_group *group, const uint8_t drive[16],
-                    struct meta_drive_use *use)
+static void add_claim(const struct meta_group *group, const uint8_t drive[16],
+                      struct metadata_claim *claim)
 {
     const struct reconciler *r = group->reconciler;
     for (uint32_t i = 0; r != NULL && i < r->drive_count; i++) {
@@ -38,20 +38,21 @@ static void add_use(const struct meta_group *group, const uint8_t drive[16],
         if (server == NULL || server->failed || server->stopping || server->reads_only ||
             memcmp(r->drives[i]->drive, drive, sizeof r->drives[i]->drive) != 0)
             continue;
-        use->unallocated_bytes += server_unallocated_bytes(server);
+        claim->bytes += server_unallocated_bytes(server);
+        claim->is_denied |= !group_replica_has_space(server);
         /* One that cannot flush frees nothing, however long it tries. */
-        use->is_reclaiming |=
+        claim->is_reclaiming |=
             server->reclaiming && !server->lacks_space && !kv_is_starved(server->kv);
     }
 }
 
-struct meta_drive_use meta_group_drive_use(const struct meta_group *group, const uint8_t drive[16])
+struct metadata_claim meta_group_claim(const struct meta_group *group, const uint8_t drive[16])
 {
-    struct meta_drive_use use = {0};
-    add_use(group, drive, &use);
+    struct metadata_claim claim = {0};
+    add_claim(group, drive, &claim);
     for (uint32_t i = 0; i < group_range_count(group); i++)
-        add_use(group->ranges->of[i]->group, drive, &use);
-    return use;
+        add_claim(group->ranges->of[i]->group, drive, &claim);
+    return claim;
 }
 
 static bool is_remote_with_space(const struct meta_server *leader, uint64_t voter)

@@ -49,17 +49,16 @@ void storage_expect_space(struct io *io, struct storage_client *client)
     storage_expect_more(io, client->storage);
 }
 
-void storage_note_reclaiming(struct io *io, struct storage *storage)
+static bool is_within(uint64_t now_ns, uint64_t event_ns, uint64_t seconds)
 {
-    atomic_store(&storage->reclaiming_until_ns, io_now_ns(io) + RECLAIMING_HOLD_S * IO_NS_PER_S);
+    return event_ns != 0 && now_ns < event_ns + seconds * IO_NS_PER_S;
 }
 
 bool storage_has_just_filled(const struct storage *storage, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         const struct drive_health *health = storage->targets[i]->health;
-        uint64_t filled_ns = atomic_load(&health->filled_ns);
-        if (filled_ns != 0 && now_ns < filled_ns + AWAIT_S * IO_NS_PER_S &&
+        if (is_within(now_ns, atomic_load(&health->filled_ns), AWAIT_S) &&
             atomic_load(&health->free_bytes) + BORROWED_BYTES_MAX >
                 atomic_load(&health->reserve_bytes))
             return true;
@@ -67,14 +66,23 @@ bool storage_has_just_filled(const struct storage *storage, uint64_t now_ns)
     return false;
 }
 
+/* How long a write may wait in all; 0 if no space is expected. */
+static uint64_t patience_s(const struct storage *storage, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
+        uint64_t reclaiming_ns = atomic_load(&storage->drives[i]->health.reclaiming_ns);
+        if (is_within(now_ns, reclaiming_ns, RECLAIMING_HOLD_S))
+            return AWAIT_RECLAIMING_S;
+    }
+    bool is_expected =
+        now_ns < atomic_load(&storage->space_until_ns) || storage_has_just_filled(storage, now_ns);
+    return is_expected ? AWAIT_S : 0;
+}
+
 bool storage_space_comes(struct io *io, struct storage *storage, uint64_t since_ns)
 {
     uint64_t now_ns = io_now_ns(io);
-    bool is_reclaiming = now_ns < atomic_load(&storage->reclaiming_until_ns);
-    bool is_expected = is_reclaiming || now_ns < atomic_load(&storage->space_until_ns) ||
-                       storage_has_just_filled(storage, now_ns);
-    uint64_t patience_s = is_reclaiming ? AWAIT_RECLAIMING_S : AWAIT_S;
-    if (!is_expected || now_ns - since_ns >= patience_s * IO_NS_PER_S ||
+    if (now_ns - since_ns >= patience_s(storage, now_ns) * IO_NS_PER_S ||
         atomic_load(&storage->stopping))
         return false;
     bool may_wait = atomic_fetch_add(&storage->space_waiters, 1) < WAITERS_MAX;
@@ -93,14 +101,10 @@ enum err storage_await_space(struct io *io, struct storage_client *client)
     return OK;
 }
 
-void storage_update_claim(struct io *io, struct storage *storage, struct drive *drive)
+void storage_update_claim(struct io *io, const struct storage *storage, struct drive *drive)
 {
     const struct storage_options *options = &storage->options;
-    if (options->metadata_claim == NULL)
-        return;
-    struct metadata_claim claim =
-        options->metadata_claim(options->context, &drive->superblock->drive);
-    atomic_store(&drive->health.claimed_bytes, claim.bytes);
-    if (claim.is_reclaiming && atomic_load(&drive->health.full))
-        storage_note_reclaiming(io, storage);
+    if (options->metadata_claim != NULL)
+        drive_set_claim(io, drive,
+                        options->metadata_claim(options->context, &drive->superblock->drive));
 }

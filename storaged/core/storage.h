@@ -172,8 +172,7 @@ struct storage {
     enum storage_writes writes;    /* as told last; home reactor */
     struct gauge *writes_gauge;
 
-    _Atomic uint64_t space_until_ns;      /* space of deleted objects may come back until then */
-    _Atomic uint64_t reclaiming_until_ns; /* storage_note_reclaiming */
+    _Atomic uint64_t space_until_ns; /* space of deleted objects may come back until then */
     _Atomic uint32_t space_waiters;
     _Atomic uint32_t salvages; /* being copied */
 
@@ -205,10 +204,8 @@ bool storage_lacks_space(const struct storage *storage);
 struct appender *storage_appender(struct io *io, struct storage *storage, struct drive *drive);
 /* Deleted objects give space back for some seconds more. */
 void storage_expect_more(struct io *io, struct storage *storage);
-/* Space is being freed on a full drive right now, so writes wait longer for it. */
-void storage_note_reclaiming(struct io *io, struct storage *storage);
 /* Ask the metadata what it needs of a drive. Does not wait. From the home reactor. */
-void storage_update_claim(struct io *io, struct storage *storage, struct drive *drive);
+void storage_update_claim(struct io *io, const struct storage *storage, struct drive *drive);
 /* A drive that has only just become full may be so because the metadata has borrowed space, which
  * it returns within moments. */
 bool storage_has_just_filled(const struct storage *storage, uint64_t now_ns);

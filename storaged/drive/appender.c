@@ -122,7 +122,7 @@ enum err appender_reserve(struct io *io, struct appender *appender, enum segment
     enum err err = reserve_slowly(io, appender, kind, bytes, out);
     fiber_mutex_unlock(io, &appender->rotate);
     if (err == ERR_NO_SPACE)
-        drive_note_denied(appender->drive);
+        drive_note_denied(io, appender->drive);
     return err;
 }
 
@@ -174,7 +174,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
     if (write_is_undefined(err))
         drive_fence(appender->drive, "write", err);
     if (err == ERR_NO_SPACE)
-        drive_note_denied(appender->drive);
+        drive_note_denied(io, appender->drive);
     return err;
 }
 

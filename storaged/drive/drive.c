@@ -325,13 +325,17 @@ static uint64_t reserve_of(uint64_t total_bytes)
     return reserve < RESERVE_BYTES_MAX ? reserve : RESERVE_BYTES_MAX;
 }
 
+uint64_t drive_health_floor_bytes(const struct drive_health *health)
+{
+    return atomic_load(&health->reserve_bytes) + atomic_load(&health->metadata_claim_bytes);
+}
+
 /* One that was full takes new blocks when it has a little more than its reserve, so that it does
  * not change its mind all the time. */
-static bool is_full(const struct drive *drive, uint64_t free_bytes, uint64_t reserve)
+static bool is_full(const struct drive_health *health, uint64_t free_bytes, uint64_t reserve)
 {
     uint64_t more = reserve / 16 < SPACE_AGAIN_BYTES_MAX ? reserve / 16 : SPACE_AGAIN_BYTES_MAX;
-    return free_bytes <= reserve + atomic_load(&drive->health.claimed_bytes) +
-                             (atomic_load(&drive->health.full) ? more : 0);
+    return free_bytes <= drive_health_floor_bytes(health) + (atomic_load(&health->full) ? more : 0);
 }
 
 /* Near the reserve a drive may be full many times a minute; that is logged as one episode. */
@@ -350,7 +354,7 @@ static void say_full(struct drive *drive, bool full, uint64_t now_ns)
                    : "space available again",
               drive->directory, atomic_load(&drive->health.total_bytes),
               atomic_load(&drive->health.free_bytes), atomic_load(&drive->health.reserve_bytes),
-              atomic_load(&drive->health.claimed_bytes));
+              atomic_load(&drive->health.metadata_claim_bytes));
 }
 
 void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_ns)
@@ -374,19 +378,30 @@ enum err drive_poll_space(struct io *io, struct drive *drive)
     atomic_store(&drive->health.reserve_bytes, reserve);
     /* What was promised before the poll has been allocated or given up by now, nearly all of it. */
     atomic_fetch_sub(&drive->health.reserved_bytes, promised);
-    if (space.free_bytes > reserve + atomic_load(&drive->health.claimed_bytes) +
-                               atomic_load(&drive->health.refused_bytes))
+    if (space.free_bytes >
+        drive_health_floor_bytes(&drive->health) + atomic_load(&drive->health.refused_bytes))
         atomic_store(&drive->health.refused_bytes, 0);
-    bool full = is_full(drive, space.free_bytes, reserve) || atomic_load(&drive->denied);
+    bool full = is_full(&drive->health, space.free_bytes, reserve) || atomic_load(&drive->denied) ||
+                drive->replica_denied;
     drive_health_set_full(&drive->health, full, io_now_ns(io));
     say_full(drive, full, io_now_ns(io));
     return OK;
 }
 
+void drive_set_claim(struct io *io, struct drive *drive, struct metadata_claim claim)
+{
+    assert(io == drive->home);
+    atomic_store(&drive->health.metadata_claim_bytes, claim.bytes);
+    drive->replica_denied = claim.is_denied;
+    if (claim.is_denied)
+        drive_health_set_full(&drive->health, true, io_now_ns(io));
+    if (claim.is_reclaiming && atomic_load(&drive->health.full))
+        atomic_store(&drive->health.reclaiming_ns, io_now_ns(io));
+}
+
 bool drive_health_has_space(const struct drive_health *health, uint64_t bytes)
 {
-    uint64_t need = atomic_load(&health->reserve_bytes) + atomic_load(&health->claimed_bytes) +
-                    atomic_load(&health->reserved_bytes) + bytes;
+    uint64_t need = drive_health_floor_bytes(health) + atomic_load(&health->reserved_bytes) + bytes;
     return !atomic_load(&health->full) && need < atomic_load(&health->free_bytes);
 }
 
@@ -410,9 +425,11 @@ enum err drive_take_space(struct drive *drive, uint64_t bytes)
     return OK;
 }
 
-void drive_note_denied(struct drive *drive)
+void drive_note_denied(struct io *io, struct drive *drive)
 {
-    if (!atomic_exchange(&drive->denied, true))
+    bool was_denied = atomic_exchange(&drive->denied, true);
+    drive_health_set_full(&drive->health, true, io_now_ns(io));
+    if (!was_denied)
         log_warn("drive: write failed for lack of space directory=%s free_bytes=%" PRIu64
                  "; if free space remains, check quotas and inodes",
                  drive->directory, atomic_load(&drive->health.free_bytes));

@@ -13,6 +13,7 @@
  * there). */
 #pragma once
 #include "kv/kv.h"
+#include "meta/claim.h"
 #include "runtime/metrics.h"
 #include "runtime/sync.h"
 #include "segment.h"
@@ -129,8 +130,9 @@ struct drive_health {
     _Atomic uint64_t total_bytes, free_bytes, reserve_bytes;
     _Atomic uint64_t reserved_bytes; /* of free_bytes: promised to records since the last poll */
     _Atomic uint64_t refused_bytes;  /* of a shard that found no space lately; 0: none did */
-    _Atomic uint64_t claimed_bytes;  /* of free_bytes: the metadata is about to allocate them */
-    _Atomic uint64_t filled_ns;      /* when it last began to refuse writes; 0: never */
+    _Atomic uint64_t metadata_claim_bytes; /* of free_bytes: replicas will allocate them */
+    _Atomic uint64_t filled_ns;            /* when it last began to refuse writes; 0: never */
+    _Atomic uint64_t reclaiming_ns; /* when a replica last reclaimed on it while full; 0: never */
 };
 
 struct drive {
@@ -177,6 +179,7 @@ struct drive {
     uint32_t absent_count;
     bool needs_inventory; /* home reactor */
 
+    bool replica_denied; /* like `denied`, for a metadata replica; home reactor */
     bool logged_full;
     uint64_t full_seen_ns; /* at the last poll that found it full */
     bool reserve_kept;
@@ -226,12 +229,16 @@ struct drive_contents drive_contents_of(struct drive *drive);
 /* Every second: mount, space, seals, deletions, flush. */
 void drive_tick(struct io *io, struct drive *drive, bool checks_mount);
 enum err drive_poll_space(struct io *io, struct drive *drive);
+/* A drive that denies a replica space is full from now on, until a poll finds otherwise. */
+void drive_set_claim(struct io *io, struct drive *drive, struct metadata_claim claim);
+/* Free space that new objects must leave: the reserve and the metadata's claim. */
+uint64_t drive_health_floor_bytes(const struct drive_health *health);
 /* Take `bytes` from the free space. ERR_NO_SPACE: below the reserve. Corrected at each poll. */
 enum err drive_take_space(struct drive *drive, uint64_t bytes);
 void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_ns);
 bool drive_health_has_space(const struct drive_health *health, uint64_t bytes);
 /* A write found no space: the drive counts as full until it is asked for some and gives it. */
-void drive_note_denied(struct drive *drive);
+void drive_note_denied(struct io *io, struct drive *drive);
 /* A flush of the index might not find the space it needs. */
 bool drive_lacks_flush_space(const struct drive *drive);
 /* Less than twice its reserve is free: one that was full is not roomy again yet. */

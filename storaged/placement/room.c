@@ -269,6 +269,9 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
                                    char out_text[STORAGE_WRITES_TEXT_BYTES])
 {
     assert(io == storage->home);
+    /* A replica may have refused a write since the last poll, and the status must explain that. */
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
+        storage_update_claim(io, storage, storage->drives[i]);
     struct room *room = mem_new(struct room);
     room_look(storage, room);
     struct redundancy rung = room->choice.rung;
@@ -293,7 +296,7 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
                        " metadata_claim_bytes=%" PRIu64 " directory=%s",
                        percent_used(&fullest->health), atomic_load(&fullest->health.free_bytes),
                        atomic_load(&fullest->health.reserve_bytes),
-                       atomic_load(&fullest->health.claimed_bytes), fullest->directory);
+                       atomic_load(&fullest->health.metadata_claim_bytes), fullest->directory);
     return writes;
 }
 

@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "base/slice.h"
 #include "kv/kv.h"
+#include "meta/claim.h"
 #include "meta/incarnation.h"
 #include "meta/types.h"
 #include "runtime/io.h"
@@ -119,13 +120,8 @@ enum err meta_group_start(struct io *io, const struct meta_group_options *option
  * the replicas follow in the background. From the home reactor. */
 enum err meta_group_set_drives(struct io *io, struct meta_group *group,
                                const struct meta_group_drive *drives, uint32_t count);
-struct meta_drive_use {
-    /* Taken even if nothing more is written: unflushed changes and spare log segments. */
-    uint64_t unallocated_bytes;
-    bool is_reclaiming; /* the space of deleted objects is being freed */
-};
 /* Of the replicas on a drive, those of key ranges too. Does not wait. From the home reactor. */
-struct meta_drive_use meta_group_drive_use(const struct meta_group *group, const uint8_t drive[16]);
+struct metadata_claim meta_group_claim(const struct meta_group *group, const uint8_t drive[16]);
 /* Wait until the wanted voters (and the learner) are there and up to date. A fresh node waits for
  * this before it serves. ERR_TIMEOUT. From the home reactor. */
 enum err meta_group_settle(struct io *io, struct meta_group *group, uint64_t deadline_ns);

@@ -7,6 +7,7 @@
 #pragma once
 #include "base/host_role.h"
 #include "kv/kv.h"
+#include "meta/claim.h"
 #include "meta/client.h"
 #include "meta/types.h"
 #include "runtime/io.h"
@@ -49,12 +50,6 @@ struct storage_identity {
 };
 
 #define STORAGE_DRIVE_BYTES_MIN (UINT64_C(1) << 30)
-
-/* What the metadata on a drive is about to do with its free space. */
-struct metadata_claim {
-    uint64_t bytes;     /* it will allocate them, so new objects must not */
-    bool is_reclaiming; /* it is freeing the space of deleted objects */
-};
 
 struct storage_options {
     /* Of enum host_role; 0: all. Without the storage role, the drives take no shards. */

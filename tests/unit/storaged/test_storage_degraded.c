@@ -141,6 +141,9 @@ static void fill_one(struct io *io, struct node *node)
         assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
     }
     assert_true(missing > 0);
+    assert_int_equal(status_at(io, node, "/d3").state, DRIVE_STATE_FULL);
+    sim_clear_faults(node->machine);
+    assert_int_equal(io_sleep_ms(io, 2500), OK);
     assert_int_equal(status_at(io, node, "/d3").state, DRIVE_STATE_OK);
     node_stop(io, node);
 }

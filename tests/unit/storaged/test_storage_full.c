@@ -167,6 +167,77 @@ static void a_drive_with_a_quota_is_written_around(void **state)
     many_free(many);
 }
 
+/* Only the metadata writes, so the file system's figures do not show the quota. */
+static void deny_replica(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(writes_of(io, node), STORAGE_WRITES_WHOLE);
+    node->claim.is_denied = true;
+    assert_int_equal(writes_of(io, node), STORAGE_WRITES_NO_SPACE); /* before any poll */
+    assert_int_equal(io_sleep_ms(io, 3500), OK);
+    assert_int_equal(status_at(io, node, "/d0").state, DRIVE_STATE_FULL);
+    node->claim.is_denied = false;
+    assert_int_equal(io_sleep_ms(io, 2500), OK);
+    assert_int_equal(writes_of(io, node), STORAGE_WRITES_WHOLE);
+    node_stop(io, node);
+}
+
+static void a_drive_that_denies_a_replica_space_is_full_at_once(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 1);
+    node_run(&many->node, deny_replica);
+    many_free(many);
+}
+
+static void deny_shard(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(io_sleep_ms(io, 3000), OK);
+    sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/d0/", .full = true});
+    struct known_block block;
+    struct lease lease;
+    assert_int_equal(write_one(io, node, 1, 2000000, &block, &lease), ERR_NO_SPACE);
+    assert_int_equal(writes_of(io, node), STORAGE_WRITES_NO_SPACE);
+    sim_clear_faults(node->machine);
+    node_stop(io, node);
+}
+
+static void a_drive_that_denies_a_shard_space_is_full_at_once(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 1);
+    node_run(&many->node, deny_shard);
+    many_free(many);
+}
+
+static enum drive_state state_with_free(struct io *io, struct node *node, uint64_t bytes)
+{
+    leave_free(node, "/d0", bytes);
+    assert_int_equal(io_sleep_ms(io, 1500), OK);
+    return status_at(io, node, "/d0").state;
+}
+
+static void hover_above_reserve(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(io_sleep_ms(io, 3000), OK); /* its own files are made */
+    uint64_t reserve = RESERVE_BYTES + DISK_BYTES - status_at(io, node, "/d0").free_bytes;
+    assert_int_equal(state_with_free(io, node, reserve + (8 << 20)), DRIVE_STATE_OK);
+    assert_int_equal(state_with_free(io, node, reserve - (8 << 20)), DRIVE_STATE_FULL);
+    assert_int_equal(state_with_free(io, node, reserve + (8 << 20)), DRIVE_STATE_FULL);
+    assert_int_equal(state_with_free(io, node, reserve + (24 << 20)), DRIVE_STATE_OK);
+    node_stop(io, node);
+}
+
+static void a_full_drive_needs_16_mib_above_its_reserve_to_accept_objects_again(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 1);
+    node_run(&many->node, hover_above_reserve);
+    many_free(many);
+}
+
 /* --- space of deleted objects --- */
 
 static void give_back_soon(struct io *io, void *argument)
@@ -289,6 +360,9 @@ int main(void)
         cmocka_unit_test(redundancy_narrows_before_writes_are_refused),
         cmocka_unit_test(a_drive_that_refuses_says_that_it_is_full),
         cmocka_unit_test(a_drive_with_a_quota_is_written_around),
+        cmocka_unit_test(a_drive_that_denies_a_replica_space_is_full_at_once),
+        cmocka_unit_test(a_drive_that_denies_a_shard_space_is_full_at_once),
+        cmocka_unit_test(a_full_drive_needs_16_mib_above_its_reserve_to_accept_objects_again),
         cmocka_unit_test(a_write_after_a_delete_waits_for_its_space),
         cmocka_unit_test(a_write_waits_for_a_drive_that_has_only_just_filled),
         cmocka_unit_test(a_write_waits_up_to_fifteen_seconds_while_space_is_reclaimed),

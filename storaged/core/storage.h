@@ -76,6 +76,7 @@ struct known_drive {
     bool said_scarce; /* that it is rather full */
 
     uint64_t refused_bytes; /* size of the last replacement that was too small */
+    enum err open_err;      /* result of the last attempt to open it */
     struct gauge *state_gauge, *free_gauge, *total_gauge, *reserve_gauge;
 };
 

@@ -270,6 +270,9 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
         .corrupt_cells = storage->corrupt_cells,
     };
     enum err err = drive_open(io, &options, out_drive);
+    if (err == known->open_err)
+        return err; /* a drive that does not open is tried again every second */
+    known->open_err = err;
     if (err == ERR_LOCKED)
         log_error("storage: %s is in use by another server; stop that server first",
                   known->entry.path);

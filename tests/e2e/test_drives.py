@@ -1,6 +1,7 @@
 """Several drives: any that the redundancy bears may go, stopped or running; the rest serves and rebuilds."""
 
 import contextlib
+import fcntl
 import http.client
 import itertools
 import json
@@ -123,6 +124,22 @@ def test_drives_emptied_while_stopped(new_server, tmp_path, count, gone):
 @pytest.mark.parametrize("count, gone", [(count, gone) for count in SETS for gone in SETS[count] if count > 2])
 def test_any_drives_emptied_while_stopped(new_server, tmp_path, count, gone):
     emptied_while_stopped(new_server(directories_of(tmp_path, count), ["--auto-recover"]), gone)
+
+
+@pytest.mark.full
+def test_a_returning_drive_that_cannot_be_opened_is_logged_once(new_server, tmp_path):
+    server = new_server(directories_of(tmp_path, 3)).start()
+    server.stop()
+    drive = server.directories[1]
+    away = drive.rename(tmp_path / "away")
+    server.start()
+    with open(away / "superblock") as superblock:
+        fcntl.flock(superblock, fcntl.LOCK_EX)
+        away.rename(drive)
+        assert eventually(lambda: "in use by another server" in server.log(), 60)
+        time.sleep(3)  # the directory is checked every second
+        assert server.log().count("in use by another server") == 1
+    assert eventually(lambda: "a missing drive is back" in server.log(), 60)
 
 
 @pytest.mark.full

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "rocks.h"
+#include <inttypes.h>
 #include <stdio.h>
 
 enum {
@@ -15,7 +16,9 @@ enum {
     REWRITE_PER_GAIN_MAX = 8,     /* bytes of tables that a compaction may rewrite to free one */
     REST_PERCENT = 5,             /* of deleted values that is not worth more work */
     GAIN_BYTES_MIN = 1 << 20,
-    REWRITE_EVERYTHING = 3, /* kForceOptimized of rocksdb/options.h */
+    READAHEAD_BYTES_MAX = 1 << 20,
+    READAHEAD_MEMORY_BYTES = 32 << 20, /* a compaction keeps a buffer for each file it empties */
+    REWRITE_EVERYTHING = 3,            /* kForceOptimized of rocksdb/options.h */
 };
 static const double CUTOFF_DEFAULT = 0.25; /* RocksDB's own */
 
@@ -56,15 +59,20 @@ void rocks_reclaim_prepare_flush(struct rocks_kv *rocks)
     rocks_tombstones_compact(rocks->tombstones, on);
 }
 
-/* The part of the blob files, the oldest first, that a compaction empties. */
-static enum err set_cutoff(struct rocks_kv *rocks, double part)
+/* `part` of the blob files, the oldest first, are emptied by a compaction. Without readahead it
+ * asks the drive for one value at a time. */
+static enum err set_collection(struct rocks_kv *rocks, double part, uint64_t readahead_bytes)
 {
-    char text[32];
-    (void)snprintf(text, sizeof text, "%.6f", part < 1 ? part : 1.0);
-    const char *const keys[] = {"blob_garbage_collection_age_cutoff"};
-    const char *const values[] = {text};
+    char cutoff[32];
+    char readahead[32];
+    (void)snprintf(cutoff, sizeof cutoff, "%.6f", part < 1 ? part : 1.0);
+    (void)snprintf(readahead, sizeof readahead, "%" PRIu64,
+                   readahead_bytes < READAHEAD_BYTES_MAX ? readahead_bytes : READAHEAD_BYTES_MAX);
+    const char *const keys[] = {"blob_garbage_collection_age_cutoff",
+                                "blob_compaction_readahead_size"};
+    const char *const values[] = {cutoff, readahead};
     char *message = NULL;
-    rocksdb_set_options(rocks->db, 1, keys, values, &message);
+    rocksdb_set_options(rocks->db, 2, keys, values, &message);
     return rocks_error(rocks->path, "options", message);
 }
 
@@ -124,10 +132,11 @@ static enum err reclaim(struct rocks_kv *rocks, struct slice from, struct slice 
     count = count > 0 ? count : 1;
     uint64_t before_bytes = deleted_bytes(rocks);
     /* Half a file more, so that rounding never makes it one less. */
-    TRY(set_cutoff(rocks, ((double)(rocks->emptied + count) + 0.5) / (double)files));
+    TRY(set_collection(rocks, ((double)(rocks->emptied + count) + 0.5) / (double)files,
+                       READAHEAD_MEMORY_BYTES / (rocks->emptied + count)));
     compact(rocks, from, to);
     *out_more = is_more(rocks, files, before_bytes, count);
-    return set_cutoff(rocks, CUTOFF_DEFAULT);
+    return set_collection(rocks, CUTOFF_DEFAULT, 0);
 }
 
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,

@@ -500,6 +500,15 @@ static bool hand_over_to_room(const struct meta_group *group, struct meta_server
     return true;
 }
 
+/* For a command that does not fit: another voter takes over, or may be about to. */
+static bool awaits_successor(const struct meta_group *group, struct meta_server *server,
+                             struct slice command)
+{
+    if (server_stalls_for_space(server))
+        return !server_log_hangs(server, io_now_ns(group->home)); /* the others may only be slow */
+    return hand_over_to_room(group, server, command) || group_transfer_to_host_with_space(server);
+}
+
 struct entry_header group_number(struct meta_group *group, struct proposal *proposal)
 {
     if (proposal->session == 0) {
@@ -555,8 +564,7 @@ void group_propose_waiting(struct meta_group *group, struct meta_server *server)
         if (!group_may_propose(group, proposal))
             return;
         bool fits = group_has_room(server, proposal->command);
-        if (!fits && (hand_over_to_room(group, server, proposal->command) ||
-                      group_transfer_to_host_with_space(server)))
+        if (!fits && awaits_successor(group, server, proposal->command))
             return; /* it waits for the next leader */
         list_remove(&group->waiting, &call->node);
         enum err err = fits ? propose(group, server, proposal)

@@ -225,7 +225,7 @@ static void time_shrinking(struct io *io, struct reconciler *r, struct plan_view
 static void leave_full_leader(const struct reconciler *r, const struct plan_count *count)
 {
     struct meta_server *leader = r->group->leader;
-    if (!drive_of(r, leader->options.replica_id)->full)
+    if (!drive_of(r, leader->options.replica_id)->full || server_stalls_for_space(leader))
         return;
     for (uint32_t i = 0; i < count->live_count; i++) {
         uint64_t voter = count->live[(leader->successor + i) % count->live_count];

@@ -76,7 +76,8 @@ bool group_transfer_to_host_with_space(struct meta_server *leader)
         uint64_t voter = membership->voters[(leader->successor + i) % membership->voter_count];
         if (!is_remote_with_space(leader, voter))
             continue;
-        if (now_ns >= leader->transfer_next_ns && raft_transfer_leader(leader->raft, voter) == OK) {
+        if (now_ns >= leader->transfer_next_ns && !server_stalls_for_space(leader) &&
+            raft_transfer_leader(leader->raft, voter) == OK) {
             leader->transfer_next_ns = now_ns + TRANSFER_INTERVAL_NS;
             leader->successor += i + 1; /* the next attempt tries another one */
             log_warn("meta: the leader's disk is full; transferring leadership to another host "

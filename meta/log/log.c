@@ -659,6 +659,11 @@ bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent)
     return 2 * (log->pending_bytes + bytes + start_bytes(log)) + LOG_BLOCK_BYTES <= free_bytes;
 }
 
+bool meta_log_is_starved(const struct meta_log *log)
+{
+    return log->starved > 0;
+}
+
 /* --- reading back --- */
 
 const struct log_group *meta_log_group(const struct meta_log *log, uint64_t group)

@@ -79,6 +79,8 @@ enum err meta_log_wait(struct io *io, struct meta_log *log, uint64_t ticket);
  * them wait for space. Asked before something is
  * proposed; appends themselves wait for space. */
 bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent);
+/* A write into an existing segment waits for space, so not even a vote can be stored. */
+bool meta_log_is_starved(const struct meta_log *log);
 
 struct meta_log_entries {
     struct bytes data;

@@ -113,16 +113,33 @@ static void take_durable(struct meta_server *server)
         server_release_messages(server);
 }
 
+bool server_stalls_for_space(const struct meta_server *server)
+{
+    if (!meta_log_is_starved(server->log))
+        return false;
+    struct raft_status status;
+    raft_status_get(server->raft, &status);
+    return status.commit_index < status.last_index;
+}
+
+static const struct server_write *oldest_write(const struct meta_server *server)
+{
+    return CONTAINER_OF(list_first(&server->writes), struct server_write, node);
+}
+
+bool server_log_hangs(const struct meta_server *server, uint64_t now_ns)
+{
+    return !list_empty(&server->writes) && now_ns - oldest_write(server)->begun_ns >= LOG_HANGS_NS;
+}
+
 /* A leader answers only what is on its own drive. While that one hangs, a voter that has everything
  * does better. */
 static void leave_hanging_log(struct meta_server *server, uint64_t now_ns)
 {
-    if (server->role != RAFT_LEADER || list_empty(&server->writes))
+    if (server->role != RAFT_LEADER || !server_log_hangs(server, now_ns) ||
+        server_stalls_for_space(server))
         return;
-    const struct server_write *oldest =
-        CONTAINER_OF(list_first(&server->writes), struct server_write, node);
-    if (now_ns - oldest->begun_ns < LOG_HANGS_NS)
-        return;
+    const struct server_write *oldest = oldest_write(server);
     struct raft_status status;
     const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
     raft_status_get(server->raft, &status);

@@ -137,6 +137,11 @@ void server_fail(struct meta_server *server, enum err err, const char *what);
 void server_stop_replica(struct io *io, struct meta_server *server);
 enum err server_propose_entry(struct meta_server *server, const struct entry_header *header,
                               struct slice command, uint64_t *out_index, uint64_t *out_term);
+/* The leader's log has no space for a write, and the other voters have not committed it. If that
+ * lasts, they could not elect a successor either, and a transfer would only stop reads as well. */
+bool server_stalls_for_space(const struct meta_server *server);
+/* A write of the log has been outstanding for two seconds. */
+bool server_log_hangs(const struct meta_server *server, uint64_t now_ns);
 /* The membership in force at `index`, which the log must not have been cut beyond. */
 struct raft_membership server_membership_at(const struct meta_server *server, uint64_t index);
 

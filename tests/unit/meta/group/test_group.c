@@ -1036,6 +1036,68 @@ static void a_leader_without_room_hands_over_before_it_refuses(void **state)
     tell(3, full_log_story);
 }
 
+/* On a copy-on-write file system without space, not even a vote can be stored. */
+static void starve(struct world *world, const struct drive *drive)
+{
+    sim_set_fault(
+        world->machine,
+        &(struct sim_fault){.prefix = drive->directory, .full = true, .copies_on_write = true});
+}
+
+static enum err put_within(struct io *io, struct world *world, uint64_t seconds)
+{
+    uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + seconds * SECOND_NS);
+    enum err err = put_value(io, world, slice_of_text("late"), 1);
+    (void)io_set_deadline(io, deadline_ns);
+    return err;
+}
+
+static void starved_quorum_story(struct io *io, struct world *world)
+{
+    begin(io, world);
+    put(io, world, 1);
+    struct drive *leader = drive_of_leader(world);
+    struct drive *follower = drive_of_follower(world);
+    starve(world, leader);
+    starve(world, follower);
+    CHECK(put_within(io, world, 1) != OK);
+    leader->full = follower->full = true;
+    announce_drives(io, world);
+    for (unsigned i = 0; i < 10; i++) {
+        CHECK(put_within(io, world, 5) == ERR_NO_SPACE);
+        CHECK(get(io, world, 1) == 1);
+        CHECK(io_sleep_ms(io, 1000) == OK);
+    }
+    sim_clear_faults(world->machine);
+    CHECK(io_sleep_ms(io, 3000) == OK);
+    put(io, world, 2);
+    group_stop(io, world);
+}
+
+static void reads_continue_while_a_quorum_of_logs_cannot_write(void **state)
+{
+    (void)state;
+    tell(3, starved_quorum_story);
+}
+
+static void starved_leader_story(struct io *io, struct world *world)
+{
+    begin(io, world);
+    const struct drive *starved = drive_of_leader(world);
+    starve(world, starved);
+    for (uint64_t i = 1; i <= 20; i++)
+        put(io, world, i);
+    CHECK(drive_of_leader(world) != starved);
+    sim_clear_faults(world->machine);
+    group_stop(io, world);
+}
+
+static void no_write_is_refused_while_only_the_leaders_log_cannot_write(void **state)
+{
+    (void)state;
+    tell(3, starved_leader_story);
+}
+
 static void end_shortage(struct io *io, void *argument)
 {
     struct world *world = argument;
@@ -1702,6 +1764,8 @@ int main(void)
         cmocka_unit_test(a_leader_is_elected_with_the_vote_of_a_slow_drive),
         cmocka_unit_test(a_drive_that_hangs_holds_up_no_other_replica),
         cmocka_unit_test(a_leader_without_room_hands_over_before_it_refuses),
+        cmocka_unit_test(reads_continue_while_a_quorum_of_logs_cannot_write),
+        cmocka_unit_test(no_write_is_refused_while_only_the_leaders_log_cannot_write),
         cmocka_unit_test(voters_leave_full_drives_one_after_the_other),
         cmocka_unit_test(a_log_damaged_while_stopped_is_made_anew_from_the_others),
         cmocka_unit_test(a_drive_that_comes_back_keeps_its_replica),

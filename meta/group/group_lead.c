@@ -471,7 +471,7 @@ bool group_has_room(const struct meta_server *server, struct slice command)
 {
     bool frees = frees_space(command);
     return meta_log_has_space(server->log, command.bytes, frees) &&
-           (frees || !kv_is_starved(server->kv)) &&
+           (frees || !(server->flush_denied || kv_is_starved(server->kv))) &&
            !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
 }
 

@@ -99,6 +99,7 @@ struct meta_server {
     struct signal to_flush;
     uint64_t flushed;
     bool lacks_space;    /* to flush */
+    bool flush_denied;   /* it lacks space although the file system reports enough: a quota */
     bool pressed;        /* a nearly full drive waits for the space that a flush frees */
     bool reclaiming;     /* the space of deleted objects is being freed */
     struct signal stops; /* woken when the replica stops */

@@ -64,14 +64,15 @@ uint64_t server_flush_bytes(uint64_t unflushed_bytes, bool pressed)
                                       : FLUSH_SPARE_BYTES + 2 * unflushed_bytes);
 }
 
-static bool has_flush_space(struct io *io, const struct meta_server *server)
+static bool has_flush_space(struct io *io, struct meta_server *server)
 {
     struct space_info space;
     uint64_t unflushed_bytes = kv_unflushed_bytes(server->kv);
     uint64_t bytes = LOG_BLOCK_BYTES + unflushed_bytes;
-    return io_space(io, server->directory, &space) == OK &&
-           space.free_bytes >= server_flush_bytes(unflushed_bytes, server->pressed) &&
-           ask_for_space(io, server, bytes) != ERR_NO_SPACE;
+    bool looks_free = io_space(io, server->directory, &space) == OK &&
+                      space.free_bytes >= server_flush_bytes(unflushed_bytes, server->pressed);
+    server->flush_denied = looks_free && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
+    return looks_free && !server->flush_denied;
 }
 
 static bool find_flush_space(struct io *io, struct meta_server *server)

@@ -381,8 +381,7 @@ enum err drive_poll_space(struct io *io, struct drive *drive)
     if (space.free_bytes >
         drive_health_floor_bytes(&drive->health) + atomic_load(&drive->health.refused_bytes))
         atomic_store(&drive->health.refused_bytes, 0);
-    bool full = is_full(&drive->health, space.free_bytes, reserve) || atomic_load(&drive->denied) ||
-                drive->replica_denied;
+    bool full = is_full(&drive->health, space.free_bytes, reserve) || atomic_load(&drive->denied);
     drive_health_set_full(&drive->health, full, io_now_ns(io));
     say_full(drive, full, io_now_ns(io));
     return OK;
@@ -394,7 +393,7 @@ void drive_set_claim(struct io *io, struct drive *drive, struct metadata_claim c
     atomic_store(&drive->health.metadata_claim_bytes, claim.bytes);
     drive->replica_denied = claim.is_denied;
     if (claim.is_denied)
-        drive_health_set_full(&drive->health, true, io_now_ns(io));
+        drive_note_denied(io, drive);
     if (claim.is_reclaiming && atomic_load(&drive->health.full))
         atomic_store(&drive->health.reclaiming_ns, io_now_ns(io));
 }
@@ -435,6 +434,12 @@ void drive_note_denied(struct io *io, struct drive *drive)
                  drive->directory, atomic_load(&drive->health.free_bytes));
 }
 
+bool drive_is_at_quota(const struct drive *drive)
+{
+    return atomic_load(&drive->denied) &&
+           atomic_load(&drive->health.free_bytes) > drive_health_floor_bytes(&drive->health);
+}
+
 static uint64_t reserve_file_bytes(const struct drive *drive)
 {
     uint64_t bytes = atomic_load(&drive->health.total_bytes) / 64;
@@ -456,7 +461,7 @@ static enum err ask_again(struct io *io, struct drive *drive)
     AUTO(file) file = NULL;
     TRY(open_reserve(io, drive, &file));
     enum err err = io_allocate(io, file, 0, 2 * bytes);
-    if (err == OK)
+    if (err == OK || err == ERR_NO_SPACE) /* ext4 keeps what a failed allocation got */
         TRY(io_truncate(io, file, drive->reserve_kept ? bytes : 0));
     if (err == OK || err == ERR_UNSUPPORTED)
         atomic_store(&drive->denied, false);
@@ -477,8 +482,8 @@ static enum err keep_reserve(struct io *io, struct drive *drive)
     AUTO(file) file = NULL;
     TRY(open_reserve(io, drive, &file));
     if (give) {
+        TRY(io_truncate(io, file, 0)); /* far above a quota even this fails, every second */
         log_warn("drive: full, releasing the reserve for deletes directory=%s", drive->directory);
-        TRY(io_truncate(io, file, 0));
     } else {
         enum err err = io_allocate(io, file, 0, bytes);
         if (err == ERR_UNSUPPORTED)
@@ -513,7 +518,9 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
         return;
     if (checks_mount)
         drive_check_mount(io, drive);
-    enum err err = atomic_load(&drive->denied) ? ask_again(io, drive) : OK;
+    /* On a drive that is plainly full, the probe would only take space from deletes. */
+    bool may_have_space = drive_is_at_quota(drive) && !drive->replica_denied;
+    enum err err = may_have_space ? ask_again(io, drive) : OK;
     if (err == OK || err == ERR_NO_SPACE)
         err = drive_poll_space(io, drive);
     if (err == OK)

@@ -179,11 +179,12 @@ struct drive {
     uint32_t absent_count;
     bool needs_inventory; /* home reactor */
 
-    bool replica_denied; /* like `denied`, for a metadata replica; home reactor */
+    bool replica_denied; /* `denied` lasts while this does; home reactor */
     bool logged_full;
     uint64_t full_seen_ns; /* at the last poll that found it full */
     bool reserve_kept;
     bool punch_refused; /* said once */
+    enum err tidy_err;  /* result of the last drive_tidy_segments */
     uint64_t tick_count;
 };
 
@@ -229,7 +230,7 @@ struct drive_contents drive_contents_of(struct drive *drive);
 /* Every second: mount, space, seals, deletions, flush. */
 void drive_tick(struct io *io, struct drive *drive, bool checks_mount);
 enum err drive_poll_space(struct io *io, struct drive *drive);
-/* A drive that denies a replica space is full from now on, until a poll finds otherwise. */
+/* A replica that is denied space counts as in drive_note_denied. From the home reactor. */
 void drive_set_claim(struct io *io, struct drive *drive, struct metadata_claim claim);
 /* Free space that new objects must leave: the reserve and the metadata's claim. */
 uint64_t drive_health_floor_bytes(const struct drive_health *health);
@@ -239,6 +240,8 @@ void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_
 bool drive_health_has_space(const struct drive_health *health, uint64_t bytes);
 /* A write found no space: the drive counts as full until it is asked for some and gives it. */
 void drive_note_denied(struct io *io, struct drive *drive);
+/* It denies space although the file system reported enough at the last poll. */
+bool drive_is_at_quota(const struct drive *drive);
 /* A flush of the index might not find the space it needs. */
 bool drive_lacks_flush_space(const struct drive *drive);
 /* Less than twice its reserve is free: one that was full is not roomy again yet. */

@@ -508,7 +508,8 @@ void drive_tidy_segments(struct io *io, struct drive *drive)
             err = delete_segment(io, drive, segment);
         drive_segment_release(drive, segment);
     }
-    if (err != OK && err != ERR_CANCELED && err != ERR_FENCED)
+    if (err != OK && err != ERR_CANCELED && err != ERR_FENCED && err != drive->tidy_err)
         log_warn("drive: segment cleanup failed directory=%s cause=%s", drive->directory,
                  err_text(err));
+    drive->tidy_err = err;
 }

@@ -252,6 +252,12 @@ static const char *explain_writes(const struct storage *storage, enum storage_wr
     return text_of(writes);
 }
 
+/* A drive under a quota is full however little of its file system is used. */
+static uint32_t fullness(const struct drive *drive)
+{
+    return percent_used(&drive->health) + (atomic_load(&drive->health.full) ? 100 : 0);
+}
+
 /* Of the drives that serve; NULL: none does. */
 static const struct drive *fullest_of(const struct storage *storage)
 {
@@ -259,10 +265,16 @@ static const struct drive *fullest_of(const struct storage *storage)
     for (uint32_t i = 0; i < storage->known_count; i++) {
         const struct drive *drive = storage->known[i].drive;
         if (storage->known[i].state == ROSTER_HERE && drive_is_ok(drive) &&
-            (fullest == NULL || percent_used(&drive->health) > percent_used(&fullest->health)))
+            (fullest == NULL || fullness(drive) > fullness(fullest)))
             fullest = drive;
     }
     return fullest;
+}
+
+static const char *quota_hint(const struct drive *drive)
+{
+    return drive_is_at_quota(drive) ? " hint=\"a write found no space; check the drive's quota\""
+                                    : "";
 }
 
 enum storage_writes storage_writes(struct io *io, const struct storage *storage,
@@ -293,10 +305,11 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
     if (fullest != NULL)
         (void)snprintf(out_text + bytes, STORAGE_WRITES_TEXT_BYTES - (size_t)bytes,
                        " fullest_used_percent=%u free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64
-                       " metadata_claim_bytes=%" PRIu64 " directory=%s",
+                       " metadata_claim_bytes=%" PRIu64 "%s directory=%s",
                        percent_used(&fullest->health), atomic_load(&fullest->health.free_bytes),
                        atomic_load(&fullest->health.reserve_bytes),
-                       atomic_load(&fullest->health.metadata_claim_bytes), fullest->directory);
+                       atomic_load(&fullest->health.metadata_claim_bytes), quota_hint(fullest),
+                       fullest->directory);
     return writes;
 }
 

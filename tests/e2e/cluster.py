@@ -115,9 +115,16 @@ class Client:
         self.thread = threading.Thread(target=self._run, daemon=True)
         self.thread.start()
 
-    def _host(self):
+    def _ready_hosts(self):
         up = [host for host in self.cluster.hosts if host.serves_s3]
-        up = [host for host in up if host.process is not None and host.was_up and host.is_ready()]
+        return [host for host in up if host.process is not None and host.was_up and host.is_ready()]
+
+    def _host(self):
+        # No host is ready during an election, which a load balancer's failure threshold also bridges.
+        until = time.monotonic() + 5
+        while not (up := self._ready_hosts()):
+            assert time.monotonic() < until, "no host is ready"
+            time.sleep(0.02)
         return up[self.requests % len(up)]
 
     def _client(self, host):

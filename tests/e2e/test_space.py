@@ -45,6 +45,9 @@ class Filler:
 
     def __enter__(self):
         self.thread.start()
+        if not self.refused.wait(SPACE_SECONDS_MAX):  # btrfs can take long to fill
+            self.__exit__()
+            pytest.fail("the disk does not become full")
         return self
 
     def __exit__(self, *_):
@@ -156,8 +159,7 @@ def test_a_disk_that_is_filled_in_the_middle_of_a_flush(loop_disk, new_server, k
         writer = pool.submit(put_until, server, body, ends)
         halt_in_a_flush(server, next(drive.glob("meta/state/*")), writer)
         ends.set()
-        with Filler(disk.mount_point) as filler:
-            assert filler.refused.wait(SPACE_SECONDS_MAX)
+        with Filler(disk.mount_point):
             server.process.send_signal(signal.SIGCONT)
             count = writer.result()
             assert eventually(lambda: request(server, "PUT", "bucket", "no", body=SMALL).status == 507)

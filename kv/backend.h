@@ -25,8 +25,9 @@ struct kv_operations {
     /* NULL: the front adds up the rows. */
     uint64_t (*span_bytes)(struct kv *kv, struct slice from, struct slice to);
     enum err (*reclaim)(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
-                        bool *out_more);  /* NULL: deleted values take no space */
-    bool (*is_compacting)(struct kv *kv); /* NULL: never */
+                        bool *out_more);      /* NULL: deleted values take no space */
+    void (*retry_compactions)(struct kv *kv); /* NULL: they never fail */
+    bool (*is_compacting)(struct kv *kv);     /* NULL: never */
     struct kv_snapshot *(*snapshot_new)(struct kv *kv);
     void (*snapshot_free)(struct kv_snapshot *snapshot);
     /* `from` and `to` live as long as the cursor. It steps over at most about `marks_max` marks of

@@ -207,6 +207,12 @@ void kv_set_short_of_space(struct kv *kv, bool is_short)
     atomic_store(&kv->short_of_space, is_short);
 }
 
+void kv_retry_compactions(struct kv *kv)
+{
+    if (kv->operations->retry_compactions != NULL)
+        kv->operations->retry_compactions(kv);
+}
+
 bool kv_is_compacting(struct lane *lane, struct kv *kv)
 {
     assert(lane_is_current(lane));

@@ -30,6 +30,9 @@ struct rocks_files {
     std::atomic<unsigned> starved_count{0};
     /* Of the latest flush. It belongs to a pool that runs no compactions. */
     std::atomic<std::thread::id> flush_thread{std::thread::id()};
+    /* Counts rocks_files_permit_compactions, and its value when the latest compaction began. */
+    std::atomic<uint64_t> permit{1}, permit_in_use{0};
+    std::atomic<uint64_t> failed_permit{0}; /* of the latest compaction that found no space */
     std::unique_ptr<rocksdb::Env> env;
 };
 
@@ -131,12 +134,23 @@ struct waiting_file_system final : rocksdb::FileSystemWrapper {
                           [&] { return target()->RenameFile(from, to, options, debug); });
     }
 
+    /* RocksDB names a table when it decides whether to admit a compaction
+     * (rocksdb/file/sst_file_manager_impl.cc). No option overrides that decision. */
+    IOStatus GetFreeSpace(const std::string &path, const IOOptions &options, uint64_t *out_bytes,
+                          IODebugContext *debug) override
+    {
+        if (!ends_with(path, ".sst") || !rocks_files_permits_compactions(&files))
+            return target()->GetFreeSpace(path, options, out_bytes, debug);
+        *out_bytes = UINT64_MAX;
+        return IOStatus::OK();
+    }
+
   private:
     rocks_files &files;
 };
 
-struct flush_listener final : rocksdb::EventListener {
-    explicit flush_listener(rocks_files &of) : files(of)
+struct job_listener final : rocksdb::EventListener {
+    explicit job_listener(rocks_files &of) : files(of)
     {
     }
 
@@ -144,6 +158,18 @@ struct flush_listener final : rocksdb::EventListener {
     void OnFlushBegin(rocksdb::DB * /*db*/, const rocksdb::FlushJobInfo & /*job*/) override
     {
         files.flush_thread = std::this_thread::get_id();
+    }
+
+    void OnCompactionBegin(rocksdb::DB * /*db*/,
+                           const rocksdb::CompactionJobInfo & /*job*/) override
+    {
+        files.permit_in_use = files.permit.load();
+    }
+
+    void OnCompactionCompleted(rocksdb::DB * /*db*/, const rocksdb::CompactionJobInfo &job) override
+    {
+        if (job.status.IsNoSpace())
+            files.failed_permit = files.permit_in_use.load();
     }
 
   private:
@@ -166,7 +192,7 @@ void rocks_files_free(rocks_files *files)
 void rocks_files_attach(rocks_files *files, rocksdb_options_t *options)
 {
     options->rep.env = files->env.get();
-    options->rep.listeners.push_back(std::make_shared<flush_listener>(*files));
+    options->rep.listeners.push_back(std::make_shared<job_listener>(*files));
 }
 
 void rocks_files_wait_for_space(rocks_files *files, bool waits)
@@ -177,4 +203,14 @@ void rocks_files_wait_for_space(rocks_files *files, bool waits)
 bool rocks_files_is_starved(const rocks_files *files)
 {
     return files->starved_count > 0;
+}
+
+void rocks_files_permit_compactions(rocks_files *files)
+{
+    files->permit++;
+}
+
+bool rocks_files_permits_compactions(const rocks_files *files)
+{
+    return files->permit > files->failed_permit;
 }

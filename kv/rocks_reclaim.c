@@ -149,11 +149,18 @@ enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64
     return err;
 }
 
+void rocks_retry_compactions(struct kv *kv)
+{
+    rocks_files_permit_compactions(CONTAINER_OF(kv, struct rocks_kv, kv)->files);
+}
+
 bool rocks_is_compacting(struct kv *kv)
 {
     struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
     pthread_rwlock_rdlock(&rocks->in_use);
-    bool runs = rocks->db != NULL && property(rocks, "rocksdb.num-running-compactions") > 0;
+    /* The property also counts a compaction that is refused for lack of space every second. */
+    bool runs = rocks->db != NULL && property(rocks, "rocksdb.num-running-compactions") > 0 &&
+                rocks_files_permits_compactions(rocks->files);
     pthread_rwlock_unlock(&rocks->in_use);
     return runs;
 }

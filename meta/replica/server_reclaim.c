@@ -114,6 +114,8 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     server->reclaiming = true;
     if (!await_flush(io, server))
         return;
+    if (deletes > reclaimer->deletes_seen)
+        kv_retry_compactions(server->kv);
     /* New deletes start the back-off again: space for copies is often short for a moment only. */
     unsigned retry_ticks = deletes > reclaimer->deletes_seen ? 1 : 2 * reclaimer->retry_ticks;
     reclaimer->deletes_seen = deletes;

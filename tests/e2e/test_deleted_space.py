@@ -1,14 +1,17 @@
 """A disk that is full of small objects: what is deleted makes room for others at once."""
 
 import base64
+import contextlib
 import hashlib
 import os
 import re
 import threading
+import time
 from pathlib import Path
 
 import pytest
-from wire import Connection
+from test_reserve import leave_free, log_is_settled
+from wire import Connection, eventually
 
 DISK_MIB = 1100
 KEEP_MIB = 330  # of the disk for small objects, when the rest is filled
@@ -108,3 +111,49 @@ def test_deleted_small_objects_make_room_at_once(loop_disk, new_server, size):
 
     each(WRITERS, write)
     server.stop()
+
+
+@pytest.mark.full
+def test_a_compaction_that_did_not_fit_is_tried_again_after_more_deletes(loop_disk, new_server):
+    disk = loop_disk(DISK_MIB)
+    drive = disk.mount_point / "drive"
+    drive.mkdir()
+    server = new_server(drive, ["--raft-segment-size", "16"]).start()
+    body, keys = os.urandom(3900), [f"{number:05}" for number in range(32000)]
+
+    def write(writer):
+        with Connection(server) as connection:
+            for key in keys[writer::WRITERS]:
+                assert connection.request("PUT", f"/small/{key}", body=body).status == 200
+
+    def table_mib():
+        sizes = []
+        for path in drive.glob("meta/state/*/*.sst"):
+            with contextlib.suppress(FileNotFoundError):
+                sizes.append(path.stat().st_size)
+        return sum(sizes) >> 20
+
+    def store_is_idle():
+        written = store_bytes_written(server)
+        time.sleep(2)
+        return store_bytes_written(server) - written < 1 << 20
+
+    with Connection(server) as connection:
+        assert connection.request("PUT", "/small").status == 200
+    each(WRITERS, write)
+    server.restart()  # flushes the store
+    leave_free(disk, 300)
+    assert eventually(lambda: log_is_settled(server, drive) and store_is_idle(), 90)
+    before_mib = table_mib()
+    leave_free(disk, before_mib // 3)
+
+    written = store_bytes_written(server)
+    delete(server, keys[1::32])  # in every table, and too few for the rest to fit
+    assert eventually(lambda: store_bytes_written(server) > written + (16 << 20), 60), "no compaction began"
+    assert eventually(store_is_idle, 60), "a compaction that cannot fit is repeated"
+
+    delete(server, [key for number, key in enumerate(keys) if number % 4 != 0])
+    assert eventually(lambda: table_mib() < before_mib // 2, 60), (table_mib(), before_mib, free_mib(disk))
+    with Connection(server) as connection:
+        for key in keys[::200]:
+            assert connection.request("GET", f"/small/{key}").body == body

@@ -26,6 +26,7 @@ struct kv_operations {
     uint64_t (*span_bytes)(struct kv *kv, struct slice from, struct slice to);
     enum err (*reclaim)(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
                         bool *out_more);      /* NULL: deleted values take no space */
+    bool (*compaction_failed)(struct kv *kv); /* NULL: never */
     void (*retry_compactions)(struct kv *kv); /* NULL: they never fail */
     bool (*is_compacting)(struct kv *kv);     /* NULL: never */
     struct kv_snapshot *(*snapshot_new)(struct kv *kv);

@@ -207,6 +207,11 @@ void kv_set_short_of_space(struct kv *kv, bool is_short)
     atomic_store(&kv->short_of_space, is_short);
 }
 
+bool kv_compaction_failed(struct kv *kv)
+{
+    return kv->operations->compaction_failed != NULL && kv->operations->compaction_failed(kv);
+}
+
 void kv_retry_compactions(struct kv *kv)
 {
     if (kv->operations->retry_compactions != NULL)

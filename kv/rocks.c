@@ -374,6 +374,7 @@ const struct kv_operations rocks_operations = {
     .disk_bytes = rocks_disk_bytes,
     .span_bytes = rocks_span_bytes,
     .reclaim = rocks_reclaim,
+    .compaction_failed = rocks_compaction_failed,
     .retry_compactions = rocks_retry_compactions,
     .is_compacting = rocks_is_compacting,
     .snapshot_new = rocks_snapshot_new,

@@ -62,6 +62,7 @@ enum err rocks_sync_parent(const char *path);
 void rocks_reclaim_options(rocksdb_options_t *options);
 /* Before a flush: decide whether its tombstones are compacted at once. */
 void rocks_reclaim_prepare_flush(struct rocks_kv *rocks);
+bool rocks_compaction_failed(struct kv *kv);
 void rocks_retry_compactions(struct kv *kv);
 bool rocks_is_compacting(struct kv *kv);
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,

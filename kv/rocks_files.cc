@@ -33,6 +33,7 @@ struct rocks_files {
     /* Counts rocks_files_permit_compactions, and its value when the latest compaction began. */
     std::atomic<uint64_t> permit{1}, permit_in_use{0};
     std::atomic<uint64_t> failed_permit{0}; /* of the latest compaction that found no space */
+    std::atomic<bool> compaction_failed{false};
     std::unique_ptr<rocksdb::Env> env;
 };
 
@@ -168,6 +169,7 @@ struct job_listener final : rocksdb::EventListener {
 
     void OnCompactionCompleted(rocksdb::DB * /*db*/, const rocksdb::CompactionJobInfo &job) override
     {
+        files.compaction_failed = job.status.IsNoSpace();
         if (job.status.IsNoSpace())
             files.failed_permit = files.permit_in_use.load();
     }
@@ -213,4 +215,9 @@ void rocks_files_permit_compactions(rocks_files *files)
 bool rocks_files_permits_compactions(const rocks_files *files)
 {
     return files->permit > files->failed_permit;
+}
+
+bool rocks_files_compaction_failed(const rocks_files *files)
+{
+    return files->compaction_failed;
 }

@@ -149,6 +149,11 @@ enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64
     return err;
 }
 
+bool rocks_compaction_failed(struct kv *kv)
+{
+    return rocks_files_compaction_failed(CONTAINER_OF(kv, struct rocks_kv, kv)->files);
+}
+
 void rocks_retry_compactions(struct kv *kv)
 {
     rocks_files_permit_compactions(CONTAINER_OF(kv, struct rocks_kv, kv)->files);

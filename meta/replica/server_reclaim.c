@@ -10,6 +10,7 @@ enum {
     FLUSH_WAITS_MAX = 50,
     DELETES_MIN = 256, /* else once in a while */
     PATIENT_TICKS = 20,
+    AFTER_FAILURE_TICKS = 10,
     USED_PERCENT_MIN = 90,
     SPARE_PERCENT = 40, /* of the free space, for copies; flushes and the log need some as well */
 };
@@ -87,13 +88,27 @@ struct reclaimer {
     /* Only deleted objects count. Every write deletes rows of other tables, and a compaction for
      * those would copy all objects and free nothing. */
     uint64_t deletes_seen;
-    unsigned ticks;       /* since the last attempt */
-    unsigned retry_ticks; /* until an unfinished attempt is repeated; 0: there is none */
+    uint64_t batch_deletes; /* that were new at the last attempt */
+    uint64_t tick_deletes;  /* the count at the last tick */
+    unsigned ticks;         /* since the last attempt */
+    unsigned retry_ticks;   /* until an unfinished attempt is repeated; 0: there is none */
     bool is_short;
 };
 
+/* An attempt that fails fills the drive for a moment, and its flush leaves one more table in level
+ * 0, where twenty stop all flushes. So each waits for twice as many deletes, or for their end. */
+static bool is_due_after_failure(const struct reclaimer *reclaimer, uint64_t deletes)
+{
+    uint64_t new_deletes = deletes - reclaimer->deletes_seen;
+    return (new_deletes >= DELETES_MIN && new_deletes >= 2 * reclaimer->batch_deletes) ||
+           (new_deletes > 0 && deletes == reclaimer->tick_deletes &&
+            reclaimer->ticks >= AFTER_FAILURE_TICKS);
+}
+
 static bool is_due(const struct reclaimer *reclaimer, uint64_t deletes)
 {
+    if (kv_compaction_failed(reclaimer->server->kv))
+        return is_due_after_failure(reclaimer, deletes);
     return deletes - reclaimer->deletes_seen >= DELETES_MIN ||
            (deletes > reclaimer->deletes_seen && reclaimer->ticks >= PATIENT_TICKS) ||
            (reclaimer->retry_ticks > 0 && reclaimer->ticks >= reclaimer->retry_ticks);
@@ -105,6 +120,7 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     uint64_t deletes = kv_delete_count(server->kv, TABLE_INLINE);
     reclaimer->ticks++;
     bool due = is_due(reclaimer, deletes);
+    reclaimer->tick_deletes = deletes;
     if (due || reclaimer->is_short) {
         reclaimer->is_short = spare_bytes(io, server) > 0;
         kv_set_short_of_space(server->kv, reclaimer->is_short);
@@ -118,6 +134,7 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
         kv_retry_compactions(server->kv);
     /* New deletes start the back-off again: space for copies is often short for a moment only. */
     unsigned retry_ticks = deletes > reclaimer->deletes_seen ? 1 : 2 * reclaimer->retry_ticks;
+    reclaimer->batch_deletes = deletes - reclaimer->deletes_seen;
     reclaimer->deletes_seen = deletes;
     reclaimer->ticks = 0;
     reclaimer->retry_ticks = 0;
@@ -149,6 +166,12 @@ static bool is_still_compacting(struct io *io, const struct reclaimer *reclaimer
            lane_run(io, reclaimer->lane, query_compaction_on_lane, &query) == OK && query.runs;
 }
 
+static bool awaits_retry(const struct reclaimer *reclaimer)
+{
+    return reclaimer->is_short && reclaimer->tick_deletes > reclaimer->deletes_seen &&
+           kv_compaction_failed(reclaimer->server->kv);
+}
+
 void server_reclaim_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
@@ -165,7 +188,8 @@ void server_reclaim_fiber(struct io *io, void *argument)
         if (server->stopping || server->failed)
             break;
         release_deleted_objects(io, &reclaimer);
-        server->reclaiming = server->reclaiming && is_still_compacting(io, &reclaimer);
+        server->reclaiming =
+            awaits_retry(&reclaimer) || (server->reclaiming && is_still_compacting(io, &reclaimer));
     }
     lane_free(reclaimer.lane);
 }

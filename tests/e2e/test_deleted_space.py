@@ -152,7 +152,11 @@ def test_a_compaction_that_did_not_fit_is_tried_again_after_more_deletes(loop_di
     assert eventually(lambda: store_bytes_written(server) > written + (16 << 20), 60), "no compaction began"
     assert eventually(store_is_idle, 60), "a compaction that cannot fit is repeated"
 
-    delete(server, [key for number, key in enumerate(keys) if number % 4 != 0])
+    gone = [key for number, key in enumerate(keys) if number % 4 != 0]
+    for batch in range(50):  # each is enough for a flush, and all are too few for the rest to fit
+        delete(server, gone[batch::80])
+        time.sleep(1)
+    delete(server, gone)
     assert eventually(lambda: table_mib() < before_mib // 2, 60), (table_mib(), before_mib, free_mib(disk))
     with Connection(server) as connection:
         for key in keys[::200]:

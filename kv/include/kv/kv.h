@@ -120,6 +120,8 @@ void kv_set_short_of_space(struct kv *kv, bool is_short);
  * gain. ERR_NO_SPACE: `spare_bytes` is too little. Other threads may write; takes seconds. */
 enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct slice to,
                     uint64_t spare_bytes, bool *out_more);
+/* The last compaction that ended ran out of space. On any thread. */
+bool kv_compaction_failed(struct kv *kv);
 /* Deletes have been flushed, so a compaction that ran out of space may fit now. A store does not
  * try again by itself until it has far more space than that takes. On any thread. */
 void kv_retry_compactions(struct kv *kv);

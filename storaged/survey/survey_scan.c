@@ -273,8 +273,12 @@ static enum err check_entries(struct segment_survey *scan)
 static void judge_bad(struct segment_survey *scan)
 {
     struct survey *survey = scan->drive->survey;
+    bool has_unnamed_damage = scan->scan.damaged_from != UINT64_MAX;
     for (uint32_t i = 0; i < scan->bad_count; i++) {
         const struct bad_record *bad = &scan->bad[i];
+        /* The trailer has named this damage, and has accounted for every record behind it. */
+        if (bad->what == what_header && bad->offset == scan->scan.damaged_from)
+            has_unnamed_damage = false;
         struct survey_shard *shard = &survey->shards[bad->shard];
         bool torn = !scan->scan.sealed && bad->offset >= scan->scan.durable_offset &&
                     bad->what == what_payload;
@@ -286,7 +290,7 @@ static void judge_bad(struct segment_survey *scan)
         scan->drive->bad_records++;
         survey_report(survey, scan->path, bad->offset, bad->what, &shard->block, shard->slot);
     }
-    if (scan->scan.damaged_from != UINT64_MAX)
+    if (has_unnamed_damage)
         survey_report(survey, scan->path, scan->scan.damaged_from,
                       "invalid data between intact records", NULL, 0);
 }

@@ -392,6 +392,28 @@ def damage_a_live_shard(server, drive):
         file.write(b"\xa5" * 4096)
 
 
+@pytest.mark.full
+def test_a_record_whose_header_was_overwritten_is_no_damage_once_it_is_replaced(new_server, tmp_path):
+    server = new_server(directories_of(tmp_path, 6)).start()
+    assert request(server, "PUT", "large").status == 200
+    for number in range(40):
+        assert request(server, "PUT", "large", str(number), body=BIG[:200_000]).status == 200
+    server.stop()
+    segment = max(server.directories[0].rglob("*.seg"), key=lambda path: len(written_blocks(path)))
+    with open(segment, "r+b") as file:
+        data = file.read(4 << 20)
+        magic = data[8192:8196]  # of the first record, which follows the segment's header
+        file.seek(next(at for at in range(8192 + 4096, len(data), 4096) if data.startswith(magic, at)))
+        file.write(b"\xa5" * 4096)
+    assert fsck(server).returncode == 1
+    server.start()
+    scrub(server)
+    wait_until_whole(server)
+    server.stop()
+    checked = fsck(server)
+    assert checked.returncode == 0, checked.stdout
+
+
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(1, 6))])
 def test_damage_in_every_kind_of_file_of_one_drive(new_server, tmp_path, seed):
     """All is read bit for bit; scrubbing and the rebuilding of the replica mend it, and both are counted."""

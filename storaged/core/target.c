@@ -157,22 +157,35 @@ enum err shard_writer_open(struct io *io, struct storage *storage, struct target
     return OK;
 }
 
+/* The host reports a full drive only up to a second later, and a retry must avoid it now. */
+static enum err note_peer_result(struct io *io, const struct shard_writer *writer, enum err err)
+{
+    if (err == ERR_NO_SPACE)
+        drive_health_set_full(writer->target->health, true, io_now_ns(io));
+    return err;
+}
+
 enum err shard_writer_append(struct io *io, struct shard_writer *writer, struct buf *buf,
                              size_t offset, size_t bytes)
 {
-    return writer->peer != NULL ? peer_writer_append(io, writer->peer, buf, offset, bytes)
-                                : shard_append(io, writer->shard, buf, offset, bytes);
+    return writer->peer != NULL
+               ? note_peer_result(io, writer,
+                                  peer_writer_append(io, writer->peer, buf, offset, bytes))
+               : shard_append(io, writer->shard, buf, offset, bytes);
 }
 
 enum err shard_writer_keep_open(struct io *io, struct shard_writer *writer)
 {
-    return writer->peer != NULL ? peer_writer_keep_open(io, writer->peer) : OK;
+    return writer->peer != NULL
+               ? note_peer_result(io, writer, peer_writer_keep_open(io, writer->peer))
+               : OK;
 }
 
 enum err shard_writer_finish(struct io *io, struct shard_writer *writer, uint32_t block_bytes)
 {
-    return writer->peer != NULL ? peer_writer_finish(io, writer->peer, block_bytes)
-                                : shard_finish(io, writer->shard, block_bytes);
+    return writer->peer != NULL
+               ? note_peer_result(io, writer, peer_writer_finish(io, writer->peer, block_bytes))
+               : shard_finish(io, writer->shard, block_bytes);
 }
 
 enum err shard_writer_wait(struct io *io, struct shard_writer *writer)

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import os
+import time
 
 import pytest
 from wire import eventually, request
@@ -61,6 +62,16 @@ def test_the_leadership_leaves_a_full_host(loop_disk, new_cluster):
     write_until(others[0], lambda: any(map(leads, others)))
     for host in others:
         assert_serves(host)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("number", [0, 2], ids=["leader", "follower"])
+def test_no_large_object_is_refused_before_the_other_hosts_learn_of_a_full_disk(loop_disk, new_cluster, number):
+    cluster, _ = start_with_small_disk(new_cluster, loop_disk, number, drives=1)
+    until = time.monotonic() + 4
+    while time.monotonic() < until:
+        assert request(cluster.hosts[1], "PUT", "data", "large", body=LARGE).status in {200, 503}
+    assert_serves(cluster.hosts[1])
 
 
 @pytest.mark.full

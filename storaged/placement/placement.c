@@ -19,7 +19,6 @@
 enum {
     PLACE_TRIES = 8,
     REFRESH_TICKS = 5,
-    FORGET_TICKS = 30,
     META_TIMEOUT_S = 10,
     DRAIN_POLL_MS = 20,
     HOST_LOOK_MS = 100,
@@ -286,7 +285,8 @@ static enum err tell_drives(struct io *io, struct storage *storage)
     return OK;
 }
 
-/* Lost drives that nothing names any more leave the tables. */
+/* Removes a lost drive from the tables once no volume has a slot on it. This must not wait: the
+ * next start counts every lost drive in the tables against the parity, even a rebuilt one. */
 static enum err forget_drives(struct io *io, struct storage *storage)
 {
     for (uint32_t i = 0; i < storage->known_count; i++) {
@@ -426,7 +426,7 @@ void placement_tick(struct io *io, struct storage *storage, uint64_t tick)
         err = placement_reconcile(io, storage);
     if (err == OK && tick % REFRESH_TICKS == 0)
         err = drop_forgotten(io, storage);
-    if (err == OK && tick % FORGET_TICKS == 0)
+    if (err == OK)
         err = forget_drives(io, storage);
     (void)io_set_deadline(io, deadline_ns);
     if (err != OK && err != ERR_CANCELED)

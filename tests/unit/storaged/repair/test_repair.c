@@ -4,6 +4,7 @@
  *
  * At the end every live block is whole: it is read with any m drives taken away (I13, I15,
  * I20), and nothing else is left on the drives (I23, I24). */
+#include "drives.h"
 #include "drives_test.h"
 #include "repair.h"
 #include "seeds.h"
@@ -221,6 +222,43 @@ static void copies_are_rebuilt(void **state)
     many_free(many);
     many = many_new(12, 3);
     node_run(&many->node, empty_a_copy);
+    many_free(many);
+}
+
+/* The state after a power cut between two steps: the metadata has forgotten the rebuilt drive, but
+ * the tables on the other drives still list it as lost. */
+static void stop_with_stale_table(struct io *io, struct node *node, const struct drive_id *lost)
+{
+    struct storage *storage = node->storage;
+    assert_int_equal(fake_meta_standing(node->server, lost), 0);
+    storage->known[storage->known_count++] =
+        (struct known_drive){.entry = {.id = *lost, .path = "/d2"}, .state = ROSTER_LOST};
+    assert_int_equal(drives_write_tables(io, storage), OK);
+    node_stop(io, node);
+}
+
+static void lose_more_after_a_rebuild(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    struct drive_id old = status_at(io, node, "/d2").id;
+    empty_directory(io, "/d2");
+    assert_int_equal(io_sleep_ms(io, 2000), OK);
+    require_whole(io, node);
+    stop_with_stale_table(io, node, &old);
+
+    assert_int_equal(node_start(io, node), OK);
+    require_whole(io, node);
+    node_stop(io, node);
+    struct removal removal = {.node = node, .blocks = many_of(node)->blocks, .count = BLOCKS};
+    read_without(io, &removal, 0, 1);
+}
+
+static void a_rebuilt_drive_does_not_count_as_lost_at_the_next_start(void **state)
+{
+    (void)state;
+    struct many *many = many_new(13, 6);
+    node_run(&many->node, lose_more_after_a_rebuild);
     many_free(many);
 }
 
@@ -925,6 +963,7 @@ int main(void)
         cmocka_unit_test(an_emptied_drive_is_rebuilt),
         cmocka_unit_test(two_emptied_at_once_are_rebuilt_and_two_more_after_that),
         cmocka_unit_test(copies_are_rebuilt),
+        cmocka_unit_test(a_rebuilt_drive_does_not_count_as_lost_at_the_next_start),
         cmocka_unit_test(a_block_of_an_unreadable_volume_is_counted_once),
         cmocka_unit_test(a_drained_drive_is_empty_in_the_end),
         cmocka_unit_test(a_move_copies_but_does_not_finish_while_a_range_is_down),

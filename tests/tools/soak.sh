@@ -4,8 +4,8 @@
 #   tests/tools/soak.sh BINARY SEEDS BASE [ARGS of the simulator]
 #
 # Continues after a failed seed, prints each failure and the totals, and fails if any seed did.
-# A seed also fails if it uses more than SOAK_SEED_SECONDS (default 120) of processor time, which
-# does not depend on the machine's load, or ten times as much wall time, which ends a deadlock.
+# A seed also fails if it uses more than SOAK_SEED_SECONDS (default 120) of processor time, or is
+# blocked for as long, which ends a deadlock. Neither limit depends on the machine's load.
 set -uo pipefail
 binary=$1 seeds=$2 base=$3
 shift 3
@@ -21,12 +21,13 @@ last_seed() { lines "$1" | grep -ao '^seed [0-9]*' | tail -1 | cut -d' ' -f2; }
 # Wait for a simulator, and kill it if its current seed exceeds a limit.
 supervise() { # PID OUTPUT
     local ticks_max=$((seed_seconds * $(getconf CLK_TCK))) stat ticks now
-    local seed="" began=$SECONDS ticks_before=0
+    local seed="" blocked_seconds=0 ticks_before=0
     while sleep 1 && read -ra stat 2>/dev/null <"/proc/$1/stat"; do
         ticks=$((stat[13] + stat[14])) now=$(last_seed "$2")
-        [ "$now" = "$seed" ] || seed=$now began=$SECONDS ticks_before=$ticks
+        [ "$now" = "$seed" ] || seed=$now blocked_seconds=0 ticks_before=$ticks
+        [ "${stat[2]}" = R ] || blocked_seconds=$((blocked_seconds + 1))
         if [ $((ticks - ticks_before)) -gt $ticks_max ] ||
-            [ $((SECONDS - began)) -gt $((10 * seed_seconds)) ]; then
+            [ $blocked_seconds -gt "$seed_seconds" ]; then
             kill -9 "$1"
             printf '\nexceeded the time limit\n' >>"$2"
         fi

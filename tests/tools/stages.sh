@@ -1,8 +1,8 @@
 # The stages of `./dev test` and `./dev full`. ./dev sources this file and provides need, venv,
 # build and configure_and_build. A stage NAME is the function stage_NAME, with underscores for
-# hyphens. The stages of `full` build what they need, so that each can run alone.
+# hyphens. Each stage of `full` can run alone.
 
-# In the order in which `./dev full` runs them: cheap stages first.
+# In the order in which `./dev full` runs them: cheap stages first. The soaks run in the background.
 full_stages=(
     "test             everything in ./dev test"
     "foreign          the third-party S3 conformance suite (needs Go)"
@@ -290,10 +290,13 @@ stage_no_io_uring() {
 
 stage_fuzz() { fuzz 30; }
 
-soak() { # PROGRAM SEEDS BASE [ARGS]
-    build "$1"
-    tests/tools/soak.sh "build/release/tests/sim/$1" "${@:2}"
+# The soaks run copies of the simulators, because other stages rebuild build/release meanwhile.
+prepare_soaks() {
+    build sim_node sim_cluster
+    install -D -t build/soak build/release/tests/sim/sim_{node,cluster}
 }
+
+soak() { tests/tools/soak.sh "build/soak/$1" "${@:2}"; } # PROGRAM SEEDS BASE [ARGS]
 
 stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
 stage_soak_node() { soak sim_node 2000 200000; }
@@ -310,8 +313,25 @@ stage_soak_ranges() {
     return $status
 }
 
+# Run the stages, and the soaks in the processor time that the stages leave idle.
+run_beside_soaks() { # SOAKS STAGE...
+    local log=build/soaks.log soaking stage
+    set -m # a process group of its own, so that an interrupt can end all simulators
+    # shellcheck disable=SC2086
+    in_background $log $1
+    soaking=$!
+    set +m
+    # shellcheck disable=SC2064
+    trap "kill -- -$soaking 2>/dev/null" EXIT
+    for stage in "${@:2}"; do run_stage "$stage"; done
+    echo "== waiting for the soaks; their output is in $log"
+    finish_background $soaking $log
+    trap - EXIT
+    echo "(the soaks ran in the background)" >>"$stage_results"
+}
+
 full() { # [--list | STAGE...]
-    local known=("${full_stages[@]%% *}") stage
+    local known=("${full_stages[@]%% *}") stage soaks=() others=()
     if [ "${1:-}" = --list ]; then
         printf '%s\n' "${full_stages[@]}"
         return
@@ -324,6 +344,18 @@ full() { # [--list | STAGE...]
     need "${build_packages[@]}" "${test_packages[@]}"
     venv
     begin_stages
-    for stage in "$@"; do run_stage "$stage"; done
+    for stage in "$@"; do
+        case $stage in
+        test) run_stage test ;; # first and alone: its own background stages use the idle time
+        soak-*) soaks+=("$stage") ;;
+        *) others+=("$stage") ;;
+        esac
+    done
+    [ ${#soaks[@]} -eq 0 ] || prepare_soaks
+    if [[ ${#soaks[@]} -gt 0 && ${#others[@]} -gt 0 ]]; then
+        run_beside_soaks "${soaks[*]}" "${others[@]}"
+    else
+        for stage in "${soaks[@]}" "${others[@]}"; do run_stage "$stage"; done
+    fi
     end_stages full
 }

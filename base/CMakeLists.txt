@@ -6,12 +6,3 @@ shale_library(base
             base/sha256.h base/secret_file.h base/size.h base/text.h base/host_role.h
     USES PkgConfig::ISAL PkgConfig::XXHASH Threads::Threads
     EXPORTS PkgConfig::CRYPTO)
-
-# Only x86 builds of libxxhash have the dispatcher, and only if the packager enabled it.
-include(CheckSymbolExists)
-set(CMAKE_REQUIRED_LIBRARIES PkgConfig::XXHASH)
-check_symbol_exists(XXH3_128bits_update_dispatch xxh_x86dispatch.h HAVE_XXH_DISPATCH)
-unset(CMAKE_REQUIRED_LIBRARIES)
-if(HAVE_XXH_DISPATCH)
-    set_source_files_properties(hash.c PROPERTIES COMPILE_DEFINITIONS HAVE_XXH_DISPATCH)
-endif()

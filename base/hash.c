@@ -6,16 +6,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-/* A packaged libxxhash is compiled for SSE2. Its dispatcher selects AVX2 or AVX-512 at run time,
- * which is up to four times faster on the large inputs that are streamed. */
-#ifdef HAVE_XXH_DISPATCH
-#define XXH_DISPATCH_DISABLE_REPLACE
-#include <xxh_x86dispatch.h>
-#define STREAM_UPDATE XXH3_128bits_update_dispatch
-#else
-#define STREAM_UPDATE XXH3_128bits_update
-#endif
-
 struct hasher {
     XXH3_state_t state;
 };
@@ -60,7 +50,7 @@ void hasher_update(struct hasher *hasher, struct slice data)
 {
     if (data.bytes == 0)
         return;
-    XXH_errorcode result = STREAM_UPDATE(&hasher->state, data.data, data.bytes);
+    XXH_errorcode result = XXH3_128bits_update(&hasher->state, data.data, data.bytes);
     assert(result == XXH_OK);
 }
 

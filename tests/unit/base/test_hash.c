@@ -39,31 +39,11 @@ static void streaming_equals_one_shot_at_every_cut(void **state)
     hasher_free(NULL);
 }
 
-/* Stored hashes must not depend on the vector instructions that the streaming hash selects. */
-static void streaming_equals_one_shot_for_long_unaligned_pieces(void **state)
-{
-    (void)state;
-    static uint8_t data[300000];
-    for (size_t i = 0; i < sizeof data; i++)
-        data[i] = (uint8_t)(i * i / 7);
-    struct hash128 expected = hash128_of(slice_of(data, sizeof data));
-    for (size_t piece = 1; piece < sizeof data; piece = piece * 3 + 1) {
-        AUTO(hasher) hasher = hasher_new();
-        for (size_t at = 0; at < sizeof data; at += piece) {
-            size_t left = sizeof data - at;
-            hasher_update(hasher, slice_of(data + at, left < piece ? left : piece));
-        }
-        struct hash128 whole = hasher_value(hasher);
-        assert_true(hash128_equal(&whole, &expected));
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_values),
         cmocka_unit_test(streaming_equals_one_shot_at_every_cut),
-        cmocka_unit_test(streaming_equals_one_shot_for_long_unaligned_pieces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

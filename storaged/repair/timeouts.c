@@ -64,12 +64,12 @@ static enum err time_out_drive(struct io *io, struct storage *storage,
                                bool *out_changed)
 {
     const struct storage_options *options = &storage->options;
+    if (record->standing == DRIVE_LOST)
+        return OK;
     struct absence *absence = note_absence(io, storage->repair, &record->id);
     if (absence == NULL)
         return OK;
     absence->seen = true;
-    if (record->standing == DRIVE_LOST)
-        return OK;
     uint64_t out_s = options->out_s > 0 ? options->out_s : OUT_S;
     if (effect.no_spare)
         out_s = options->out_no_spare_s > 0 ? options->out_no_spare_s : OUT_NO_SPARE_S;
@@ -84,6 +84,8 @@ static enum err time_out_drive(struct io *io, struct storage *storage,
              " s, rebuilding its data on other drives drive=%02x%02x%02x%02x...",
              (io_now_ns(io) - absence->since_ns) / IO_NS_PER_S, record->id.bytes[0],
              record->id.bytes[1], record->id.bytes[2], record->id.bytes[3]);
+    /* If its host returns, the drive is in service again before it is seen online here. */
+    absence->seen = false;
     *out_changed = true;
     return OK;
 }

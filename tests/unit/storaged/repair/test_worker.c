@@ -506,6 +506,42 @@ static void clients_of_any_host_slow_every_worker(void **state)
     assert_true(pace_is_alone(pace));
 }
 
+/* Sets `number` to the standing of `drive`. */
+static void read_standing(struct io *io, struct node *node)
+{
+    AUTO(drive_page) page = NULL;
+    assert_int_equal(meta_drive_list(io, node->meta, &page), OK);
+    number = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (drive_id_equal(&page->drives[i].id, &drive))
+            number = page->drives[i].standing;
+    }
+}
+
+static void set_standing(struct io *io, struct node *node)
+{
+    assert_int_equal(meta_drive_set_standing(io, node->meta, &drive, (enum drive_standing)number),
+                     OK);
+}
+
+/* A host that returns registers its drives before the coordinator has seen them online. */
+static void a_drive_that_is_registered_again_gets_a_new_timeout(void **state)
+{
+    (void)state;
+    drive = storage_of(3)->known[0].entry.id;
+    act(0, set_limit, SLOW_BYTES_PER_S);
+    peer_stop(&peers->hosts[3]);
+    for (unsigned step = 0; act(0, read_standing, 0), number != DRIVE_LOST; step++) {
+        assert_true(step < 70000);
+        peers_pass(peers, 10);
+    }
+    act(0, set_standing, DRIVE_IN_SERVICE);
+    peers_pass(peers, 10000);
+    act(0, read_standing, 0);
+    assert_int_equal(number, DRIVE_IN_SERVICE);
+    peer_start(&peers->hosts[3]);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -521,6 +557,7 @@ int main(void)
         TEST(no_move_deletes_a_damaged_shard_that_reads_still_use),
         TEST(a_drive_that_can_return_is_not_gone),
         TEST(clients_of_any_host_slow_every_worker),
+        TEST(a_drive_that_is_registered_again_gets_a_new_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

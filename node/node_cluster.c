@@ -175,6 +175,13 @@ static struct rpc_peer *find_peer(struct io *io, void *context, uint64_t host)
     return connections_find(io, cluster_connections(cluster->cluster), host);
 }
 
+static uint32_t list_peers(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX])
+{
+    static_assert((int)CLUSTER_HOSTS_MAX <= (int)META_HOSTS_MAX, "every member fits");
+    const struct node_cluster *cluster = context;
+    return connections_list(io, cluster_connections(cluster->cluster), out_hosts);
+}
+
 static void name_host(void *context, uint64_t host, char out[STORAGE_HOST_NAME_BYTES])
 {
     const struct node_cluster *cluster = context;
@@ -226,6 +233,7 @@ struct storage_peers node_cluster_storage_peers(struct node_cluster *cluster)
 {
     return (struct storage_peers){.service = cluster->service,
                                   .find = find_peer,
+                                  .list = list_peers,
                                   .name = name_host,
                                   .steward = find_steward,
                                   .call_gateway = call_gateway,

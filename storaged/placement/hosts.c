@@ -348,6 +348,22 @@ uint32_t hosts_list_others(const struct storage *storage, uint64_t out_hosts[MET
     return hosts.count;
 }
 
+uint32_t hosts_list_serving(struct io *io, const struct storage *storage,
+                            uint64_t out_hosts[META_HOSTS_MAX])
+{
+    const struct storage_peers *peers = &storage->peers;
+    struct host_ids hosts = list_hosts(storage, ANY_HOST);
+    struct host_ids members = {0};
+    if (peers->find != NULL)
+        members.count = peers->list(io, peers->context, members.of);
+    for (uint32_t i = 0; i < members.count && hosts.count < META_HOSTS_MAX; i++) {
+        if (!has(&hosts, members.of[i]))
+            hosts.of[hosts.count++] = members.of[i];
+    }
+    memcpy(out_hosts, hosts.of, sizeof hosts.of);
+    return hosts.count;
+}
+
 enum err hosts_ask_pins(struct io *io, const struct storage *storage, uint64_t host,
                         struct wire_pins *question, struct wire_pinned *out_answer)
 {

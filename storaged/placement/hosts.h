@@ -29,6 +29,10 @@ struct hosts_count hosts_count_storage(const struct storage *storage);
 
 /* The ids of the other hosts that have drives; returns their number. */
 uint32_t hosts_list_others(const struct storage *storage, uint64_t out_hosts[META_HOSTS_MAX]);
+/* The same, and all other members. A host serves requests even while its drives are declared lost
+ * or are not known here yet. */
+uint32_t hosts_list_serving(struct io *io, const struct storage *storage,
+                            uint64_t out_hosts[META_HOSTS_MAX]);
 /* Ask a host about its readers. For a host of an earlier release, which cannot tell what they read,
  * the answer is `searching` until they have ended. */
 enum err hosts_ask_pins(struct io *io, const struct storage *storage, uint64_t host,

@@ -220,7 +220,7 @@ static bool any_searching(struct io *io, struct storage *storage, struct readers
 enum err readers_await(struct io *io, struct storage *storage, struct readers *out_readers)
 {
     uint64_t others[META_HOSTS_MAX];
-    *out_readers = (struct readers){.count = 1 + hosts_list_others(storage, others)};
+    *out_readers = (struct readers){.count = 1 + hosts_list_serving(io, storage, others)};
     for (uint32_t i = 1; i < out_readers->count; i++)
         out_readers->of[i].host = others[i - 1];
     if (storage->peers.find != NULL)

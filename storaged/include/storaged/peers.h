@@ -18,6 +18,8 @@ struct storage_peers {
     /* NULL: no such host. The peer is good until the caller's next wait, and a call that begins
      * before it may wait. From any reactor. */
     struct rpc_peer *(*find)(struct io *io, void *context, uint64_t host);
+    /* The ids of the other members; returns their number. */
+    uint32_t (*list)(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX]);
     /* How people know the host, for logs. NULL: by its number. */
     void (*name)(void *context, uint64_t host, char out[STORAGE_HOST_NAME_BYTES]);
     /* The host that looks after the drives of all: the one whose metadata leads. 0: none. From any

@@ -42,6 +42,19 @@ static inline struct rpc_peer *peers_find(struct io *io, void *context, uint64_t
     return NULL;
 }
 
+static inline uint32_t peers_list(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX])
+{
+    (void)io;
+    const struct peer_host *host = context;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < host->peers->count; i++) {
+        const struct peer_host *other = &host->peers->hosts[i];
+        if (other != host && other->id != 0)
+            out_hosts[count++] = other->id;
+    }
+    return count;
+}
+
 /* The first host that runs. */
 static inline uint64_t peers_coordinator(void *context)
 {
@@ -77,6 +90,7 @@ static inline void peer_serve(struct io *io, struct peer_host *host,
     struct node *node = &host->node;
     struct storage_peers peers = {.service = service,
                                   .find = peers_find,
+                                  .list = peers_list,
                                   .steward = peers_coordinator,
                                   .announce = peers_announce,
                                   .digest = peers_digest,

@@ -92,6 +92,38 @@ static void pins_hold_while_their_host_is_briefly_unreachable(void **state)
     peers_free(peers);
 }
 
+static struct drive_id reader_drive;
+
+/* Its host registers the drive again within seconds, so one declaration would not last. */
+static void keep_declaring_lost(struct io *io, struct node *node)
+{
+    for (unsigned i = 0; i < 1000; i++) {
+        assert_int_equal(meta_drive_set_standing(io, node->meta, &reader_drive, DRIVE_LOST), OK);
+        assert_int_equal(io_sleep_ms(io, 10), OK);
+    }
+}
+
+/* The state of a host that has just returned from a long outage. */
+static void pins_hold_on_a_host_whose_drives_are_declared_lost(void **state)
+{
+    (void)state;
+    struct peers *peers = peers_new(1, 3, 1);
+    struct node *coordinator = &peers->hosts[0].node;
+    struct node *reader = &peers->hosts[2].node;
+    node_run(&peers->hosts[1].node, write_all);
+    node_run(reader, begin_guard);
+    reader_drive = reader->storage->known[0].entry.id;
+    node_run(coordinator, keep_declaring_lost);
+    for (unsigned i = 0; i < BLOCKS; i++)
+        fake_meta_delete(peers->meta, blocks[i].ref.id);
+    node_run(coordinator, keep_declaring_lost);
+    node_run(reader, check_blocks);
+    node_run(reader, end_guard);
+    peers_pass(peers, 20000);
+    assert_int_equal(fake_meta_free_count(peers->meta), 0);
+    peers_free(peers);
+}
+
 static struct {
     uint64_t host;
     uint32_t online;
@@ -172,6 +204,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reader_pins_only_what_it_has_yet_to_read),
         cmocka_unit_test(pins_hold_while_their_host_is_briefly_unreachable),
+        cmocka_unit_test(pins_hold_on_a_host_whose_drives_are_declared_lost),
         cmocka_unit_test(a_host_that_is_not_polled_does_not_count_as_cut_off),
         cmocka_unit_test(a_changed_digest_is_followed_by_a_poll),
         cmocka_unit_test(an_earlier_coordinator_waits_for_pins),

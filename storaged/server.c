@@ -204,6 +204,12 @@ static enum err start_fibers(struct io *io, struct storage *storage, uint32_t *t
     return OK;
 }
 
+static void announce_drives(const struct storage *storage)
+{
+    if (storage->options.drives_changed != NULL)
+        storage->options.drives_changed(storage->options.context);
+}
+
 /* Drives that leave and join. */
 static void watch_fiber(struct io *io, void *argument)
 {
@@ -216,15 +222,21 @@ static void watch_fiber(struct io *io, void *argument)
         (void)start_fibers(io, storage, &ticking, &scrubbing, &compacting);
         if (!sleep_until_tick(io, storage, TICK_S))
             return;
+        /* A loss is announced before a replacement is formatted. Otherwise the status would show
+         * the new drive and still count the metadata replica of the old one. */
         bool changed = drives_watch(io, storage);
+        if (changed)
+            announce_drives(storage);
+        if (drives_look_for_absent(io, storage)) {
+            announce_drives(storage);
+            changed = true;
+        }
         drives_judge_latency(storage, ticks % LATENCY_AGE_TICKS == 0);
         drives_show(storage);
         room_tell(storage);
         if (!changed)
             continue;
-        storage->collects_orphans = true; /* what was given up while a drive was away */
-        if (storage->options.drives_changed != NULL)
-            storage->options.drives_changed(storage->options.context);
+        storage->collects_orphans = true;       /* what was given up while a drive was away */
         (void)placement_reconcile(io, storage); /* the next tick tries again */
         repair_wake(io, storage);
     }

@@ -129,11 +129,23 @@ static void fill_table(const struct storage *storage, struct superblock *table)
     }
 }
 
+static uint32_t count_lost(const struct superblock *table)
+{
+    uint32_t lost = 0;
+    for (uint32_t i = 0; i < table->drive_count; i++)
+        lost += table->drives[i].lost && !table->drives[i].vacated;
+    return lost;
+}
+
 enum err drives_write_tables(struct io *io, struct storage *storage)
 {
     struct superblock *table = mem_new(struct superblock);
     storage->table_version++;
     fill_table(storage, table);
+    /* Until the writes end, a start may find either the old table or the new one. */
+    uint32_t lost = count_lost(table);
+    if (lost > storage->lost_in_tables)
+        storage->lost_in_tables = lost;
     enum err worst = io_canceled(io) ? ERR_CANCELED : ERR_FENCED; /* if no drive is tried */
     bool written = false;
     uint32_t count = atomic_load(&storage->drive_count);
@@ -149,6 +161,8 @@ enum err drives_write_tables(struct io *io, struct storage *storage)
     }
     (void)io_set_deadline(io, deadline_ns);
     mem_free(table);
+    if (written)
+        storage->lost_in_tables = lost;
     return written ? OK : worst;
 }
 
@@ -688,6 +702,19 @@ bool drives_watch(struct io *io, struct storage *storage)
         changed = changed || full != known->was_full || tight != known->was_tight;
         known->was_full = full;
         known->was_tight = tight;
+    }
+    fiber_mutex_unlock(io, &storage->membership);
+    return changed;
+}
+
+bool drives_look_for_absent(struct io *io, struct storage *storage)
+{
+    bool changed = false;
+    if (fiber_mutex_lock(io, &storage->membership) != OK)
+        return false; /* the storage stops */
+    uint32_t count = storage->known_count;
+    for (uint32_t i = 0; i < count && !atomic_load(&storage->stopping); i++) {
+        const struct known_drive *known = &storage->known[i];
         bool absent = known->state != ROSTER_HERE && known->state != ROSTER_LOST;
         absent = absent && (known->drive == NULL || !atomic_load(&known->drive->health.hangs));
         if (absent && storage->options.checks_mounts && is_given(storage, known->entry.path))

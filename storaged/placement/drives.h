@@ -5,9 +5,11 @@
 
 /* Decide what the directories are (roster.h), format and open them, write the tables. */
 enum err drives_open(struct io *io, struct storage *storage);
-/* Notice drives that were fenced; take an empty directory where an absent drive was as a new drive,
- * and a missing drive that is back. True: something changed. */
+/* Notice drives that were fenced, hang, fill up or recover. True: something changed. */
 bool drives_watch(struct io *io, struct storage *storage);
+/* Take an empty directory where an absent drive was as a new drive, and reopen a missing drive that
+ * is back. True: something changed. */
+bool drives_look_for_absent(struct io *io, struct storage *storage);
 /* Write who the drives of the node are into every superblock. Drives that fail are fenced; an error
  * only when none was written. */
 enum err drives_write_tables(struct io *io, struct storage *storage);

@@ -267,11 +267,27 @@ static enum err add_volumes(struct io *io, const struct audit *audit, struct ass
     return OK;
 }
 
+/* A start counts the lost drives in the tables against the parity, even if they held no block, and
+ * refuses beyond it (roster.h). In a cluster that would cost one host, and no data. */
+static void add_lost_drives(const struct audit *audit, struct assessment *worst)
+{
+    const struct storage *storage = audit->storage;
+    if (storage->peers.find != NULL || storage->lost_in_tables == 0)
+        return;
+    int32_t spare = (int32_t)atomic_load(&storage->parity_floor) - (int32_t)storage->lost_in_tables;
+    struct assessment start = {.known = true, .tolerates = audit->target, .target = audit->target};
+    start.tolerates.drives = spare > 0 ? spare : 0;
+    start.shortfalls = SHORTFALL_MISSING;
+    if (start.tolerates.drives < audit->target.drives)
+        assessment_merge(worst, &start);
+}
+
 enum err audit_all(struct io *io, const struct audit *audit, struct assessment *out_worst)
 {
     struct assessment worst = assessment_empty(audit->target);
     TRY(add_volumes(io, audit, &worst));
     TRY(add_damaged(io, audit, &worst));
+    add_lost_drives(audit, &worst);
     if (audit->unlisted_loss) {
         struct fragment lost = {.state = FRAGMENT_MISSING};
         struct assessment loss = assessment_of(&lost, 1, 1, &audit->layout, audit->target);

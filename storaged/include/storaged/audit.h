@@ -17,7 +17,8 @@ DEFINE_AUTO(audit, audit_free)
 /* What blocks are expected to tolerate. */
 struct tolerance audit_target(const struct audit *audit);
 
-/* The worst of all live blocks. Volumes without any do not count. */
+/* The worst of all live blocks. Volumes without any do not count, except that a single host is
+ * below its target until a lost drive has left its drive tables. */
 enum err audit_all(struct io *io, const struct audit *audit, struct assessment *out_worst);
 
 struct audit_counts {

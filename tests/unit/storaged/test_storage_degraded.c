@@ -453,6 +453,28 @@ static void a_block_is_read_by_the_unit_of_its_shards(void **state)
     many_free(many);
 }
 
+static void empty_a_drive(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(io_sleep_ms(io, 3000), OK);
+    struct drive_id old = status_at(io, node, "/d1").id;
+    unsigned changes = node->changes;
+    empty_directory(io, "/d1");
+    for (struct drive_id id = old; drive_id_equal(&id, &old); id = status_at(io, node, "/d1").id)
+        assert_int_equal(io_sleep_until(io, io_now_ns(io) + 20000), OK);
+    assert_true(node->changes > changes);
+    node_stop(io, node);
+}
+
+/* Otherwise the status would show a healthy new drive and still count the old drive's replica. */
+static void the_loss_of_a_drive_is_announced_before_its_replacement_appears(void **state)
+{
+    (void)state;
+    struct many *many = many_new(11, 3);
+    node_run(&many->node, empty_a_drive);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +490,7 @@ int main(void)
         cmocka_unit_test(leases_close_once_nobody_uses_them),
         cmocka_unit_test(a_volume_that_changed_gets_a_new_map),
         cmocka_unit_test(a_block_is_read_by_the_unit_of_its_shards),
+        cmocka_unit_test(the_loss_of_a_drive_is_announced_before_its_replacement_appears),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

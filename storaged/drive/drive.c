@@ -516,8 +516,10 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
 {
     if (drive_check(drive) != OK)
         return;
-    if (checks_mount)
+    if (checks_mount) {
         drive_check_mount(io, drive);
+        drive_check_segment_name(io, drive);
+    }
     /* On a drive that is plainly full, the probe would only take space from deletes. */
     bool may_have_space = drive_is_at_quota(drive) && !drive->replica_denied;
     enum err err = may_have_space ? ask_again(io, drive) : OK;

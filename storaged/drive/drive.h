@@ -186,6 +186,7 @@ struct drive {
     bool punch_refused; /* said once */
     enum err tidy_err;  /* result of the last drive_tidy_segments */
     uint64_t tick_count;
+    uint64_t name_checked; /* the segment that drive_check_segment_name examined last */
 };
 
 struct drive_contents {
@@ -277,6 +278,9 @@ void drive_segment_close(struct drive *drive, struct segment_file *segment);
 /* Write the trailers of closing segments that are done, delete sealed ones without records, punch
  * dead extents. */
 void drive_tidy_segments(struct io *io, struct drive *drive);
+/* Fence the drive if the file of an open segment has been deleted. Its descriptors still work, so
+ * neither writes nor the scrub would notice. Each call examines one segment, in turn. */
+void drive_check_segment_name(struct io *io, struct drive *drive);
 /* Write trailer and end of a segment with these entries and mark it sealed. */
 enum err drive_segment_seal(struct io *io, struct drive *drive, struct segment_file *segment,
                             const struct segment_entry *entries, uint32_t count, uint64_t end);

@@ -156,6 +156,38 @@ enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_f
     return OK;
 }
 
+/* The next segment with an open file after `name_checked`, wrapping around; with a use. */
+static struct segment_file *next_open(struct drive *drive)
+{
+    struct segment_file *found = NULL;
+    pthread_mutex_lock(&drive->mutex);
+    uint32_t first = lower_bound(drive, drive->name_checked + 1);
+    for (uint32_t i = 0; found == NULL && i < drive->segment_count; i++) {
+        struct segment_file *segment = drive->segments[(first + i) % drive->segment_count];
+        if (segment->direct != NULL || segment->buffered != NULL) {
+            found = segment;
+            segment->users++;
+        }
+    }
+    pthread_mutex_unlock(&drive->mutex);
+    return found;
+}
+
+void drive_check_segment_name(struct io *io, struct drive *drive)
+{
+    struct segment_file *segment = drive_check(drive) == OK ? next_open(drive) : NULL;
+    if (segment == NULL)
+        return;
+    char path[DRIVE_PATH_BYTES_MAX];
+    struct file_info info;
+    drive->name_checked = segment->identity.segment;
+    drive_segment_path(drive, segment->identity.segment, path);
+    /* delete_segment dooms a segment before it removes the file. */
+    if (io_stat(io, path, &info) == ERR_NOT_FOUND && !segment->doomed)
+        drive_fence(drive, "segment check: a segment file was deleted", ERR_NOT_FOUND);
+    drive_segment_release(drive, segment);
+}
+
 /* --- making --- */
 
 static enum err write_header(struct io *io, struct file *file, const struct segment_header *header)

@@ -178,7 +178,13 @@ static int show_repair(const json_t *answer, bool is_stopped, FILE *out)
 
 int admin_show_repair(const json_t *answer, FILE *out)
 {
-    return show_repair(answer, false, out);
+    int status = show_repair(answer, false, out);
+    /* Small objects exist only in the metadata, so a rebuild is not complete without it. */
+    const json_t *metadata = assessment_in(answer, "metadata");
+    if (!is_below_target(metadata))
+        return status;
+    fputs("metadata: ", out);
+    return status | admin_show_assessment(metadata, out);
 }
 
 /* The lines "data", if wanted, and "meta". */

@@ -1,4 +1,4 @@
-"""Shards that a drive loses while its host is stopped count in status and are rebuilt without a scrub."""
+"""Shards whose files a drive loses count in status and are rebuilt without a scrub."""
 
 import json
 import os
@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 from test_admin_command import admin
-from test_status import BODY, SECONDS, status_of
+from test_status import BODY, SECONDS, redundancy, status_of
 from wire import eventually
 
 from cluster import Cluster
@@ -84,6 +84,44 @@ def test_loss_is_reported_until_it_is_repaired(new_server, tmp_path, damage):
     server.stop()
     shutil.rmtree(drives[2])
     assert_readable(server.start())
+
+
+def test_segments_deleted_under_a_running_server_are_noticed(new_server, tmp_path):
+    drives = [tmp_path / f"d{number}" for number in range(3)]
+    server = new_server(drives).start()
+    store(server)
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    delete_segments(drives[0])
+    assert eventually(lambda: redundancy(server)["data"]["state"] == "below_target", 20)
+    assert "a segment file was deleted" in server.log()
+    assert_readable(server)
+    server.stop()
+
+    server.start()
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    server.stop()
+    shutil.rmtree(drives[2])
+    assert_readable(server.start())
+
+
+@pytest.mark.parametrize("command", ["repair", "status"])
+def test_another_drive_may_fail_as_soon_as_a_rebuild_is_reported_complete(new_server, tmp_path, command):
+    """A small object exists only in the metadata, so no degraded block delays the report."""
+    drives = [tmp_path / f"d{number}" for number in range(3)]
+    server = new_server(drives).start()
+    s3 = server.client()
+    s3.create_bucket(Bucket="data")
+    s3.put_object(Bucket="data", Key="small", Body=b"small")
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    drives[0].rename(tmp_path / "broken")
+    drives[0].mkdir()
+    assert eventually((drives[0] / "superblock").exists, SECONDS, step=0.001)
+    assert eventually(lambda: status_of(server, command) == 0, SECONDS, step=0.001)
+    server.kill9()
+
+    shutil.rmtree(drives[1])
+    drives[1].mkdir()
+    assert server.start().client().get_object(Bucket="data", Key="small")["Body"].read() == b"small"
 
 
 def test_loss_on_a_follower_is_repaired_and_counts_follow_deletes(tmp_path):

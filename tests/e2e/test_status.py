@@ -34,8 +34,8 @@ def gauges(host, subject):
     return (metrics[f'shale_redundancy_state{{subject="{subject}"}}'], *tolerated)
 
 
-def status_of(host):
-    command = [BINARY, "admin", "--address", f"{host.address}:{host.admin_port}", "status"]
+def status_of(host, word="status"):
+    command = [BINARY, "admin", "--address", f"{host.address}:{host.admin_port}", word]
     return subprocess.run(command, capture_output=True, timeout=60, check=False).returncode
 
 

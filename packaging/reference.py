@@ -16,8 +16,8 @@ INTRODUCTION = """\
 # Configuration reference
 
 Shale is configured with flags and environment variables, and buckets and users can be declared in a
-[provisioning file](provisioning.md). `shale COMMAND --help` and the manual pages (`man shale-server`) contain the same
-information as this page.
+[provisioning file](provisioning.md). `shale COMMAND --help` and the manual pages (`man shale-server`) describe the same
+flags as this page.
 
 - Write a value as `--flag VALUE` or `--flag=VALUE`. A value can start with a dash.
 - Flags and operands can be mixed. After `--`, every argument is an operand.

@@ -1,6 +1,7 @@
 /* The drives of the other hosts of a cluster: the shards of a block lie on several of them. Hosts
  * ask each other over rpc/rpc.h. */
 #pragma once
+#include "meta/types.h"
 #include "rpc/rpc.h"
 
 struct storage_service;

@@ -23,6 +23,9 @@ static void walk_claims(struct codec *codec, struct hello *hello)
     codec_number(codec, &hello->starts, UINT64_MAX);
     if (recovered)
         codec_slice(codec, &hello->incarnation, HELLO_INCARNATION_BYTES_MAX);
+    /* The proof covers the re-encoded claims, so each hello must have one encoding. */
+    if (recovered && hello->incarnation.bytes == 0)
+        codec_fail(codec);
 }
 
 void hello_walk(struct codec *codec, struct hello *hello)

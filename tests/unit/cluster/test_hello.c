@@ -70,6 +70,17 @@ static void the_incarnation_travels_under_the_proof(void **state)
         ERR_MISMATCH);
 }
 
+static void the_recovered_layout_requires_an_incarnation(void **state)
+{
+    (void)state;
+    /* Version 2; then zeros for the ids, the start count, the incarnation's length and the proof. */
+    uint8_t text[1 + CLUSTER_ID_BYTES + 8 + 8 + 1 + 1 + HELLO_PROOF_BYTES] = {2};
+    struct hello received = {0};
+    struct codec reader = codec_reader(slice_of(text, sizeof text));
+    hello_walk(&reader, &received);
+    assert_int_equal(codec_finish(&reader, "hello"), ERR_CORRUPT);
+}
+
 static void others_hear_why_not(void **state)
 {
     (void)state;
@@ -113,6 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_and_new_hosts_are_let_in),
         cmocka_unit_test(the_incarnation_travels_under_the_proof),
+        cmocka_unit_test(the_recovered_layout_requires_an_incarnation),
         cmocka_unit_test(others_hear_why_not),
         cmocka_unit_test(a_proof_is_for_one_key),
     };

@@ -4,7 +4,7 @@
 A mutant is one text of the sources replaced by another, in the copy that sync_mutants.py makes. Of the simulator it
 is printed which seed caught it.
 
-  tests/tools/cluster_mutants.py [--list] [NAME...]
+  tests/tools/cluster_mutants.py [--list | --check] [NAME...]
 """
 
 from __future__ import annotations
@@ -167,8 +167,8 @@ MUTANTS = (
            "err = linearizable_point(io, port, NULL, out_server);",
            "err = (use_begin(port, *out_server = group_reader(group)), OK);",
            ("test_metadata_hosts",)),
-    Mutant("punch-without-remote-guards", "storaged/repair/readers.c", "1 + hosts_list_others(storage, others)",
-           "1 + 0 * hosts_list_others(storage, others)", ("test_readers",)),
+    Mutant("punch-without-remote-guards", "storaged/repair/readers.c", "1 + hosts_list_serving(io, storage, others)",
+           "1 + 0 * hosts_list_serving(io, storage, others)", ("test_readers",)),
     Mutant("expiry-ignores-rule-changes", "meta/state/state_expire.c", "err == ERR_NOT_FOUND || !has_hash(rules,",
            "false && !has_hash(rules,", (*LIVES, "--versions")),
     Mutant("expiry-ignores-restores", "meta/state/state_expire.c", "TRY(check_noncurrent(change, request, &current));",
@@ -426,7 +426,17 @@ def try_mutant(mutant: Mutant) -> bool:
     return failure is not None
 
 
+def check_texts() -> int:
+    """Fail if the sources have changed under a mutant. Builds nothing, so that lint can run it."""
+    stale = [mutant for mutant in MUTANTS if pathlib.Path(mutant.path).read_text().count(mutant.sound) != 1]
+    for mutant in stale:
+        print(f"{mutant.path}: the text of the mutant {mutant.name} must occur exactly once")
+    return 1 if stale else 0
+
+
 def main(arguments: list[str]) -> int:
+    if "--check" in arguments:
+        return check_texts()
     if "--list" in arguments:
         for mutant in MUTANTS:
             print(f"{mutant.name:32} {mutant.path:28} {mutant.test[0]}")

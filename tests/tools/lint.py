@@ -116,6 +116,7 @@ def main(arguments: list[str]) -> int:
         )
     clean &= passes("ruff format", [sys.executable, "-m", "ruff", "format", "--check", "."])
     clean &= passes("mypy", [sys.executable, "-m", "mypy"])
+    clean &= passes("mutants", [sys.executable, "-B", "tests/tools/cluster_mutants.py", "--check"])
     found = ruff()
     if has_clang("clang-tidy"):
         found.update(clang_tidy())

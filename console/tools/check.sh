@@ -5,10 +5,15 @@ set -euo pipefail
 source=$(cd "$(dirname "$0")/.." && pwd)
 tools=$source/../build/console-tools
 
-if ! cmp -s "$source/package-lock.json" "$tools/installed"; then
-    node "$source/tools/install.mjs" npm "$tools"
-    cp "$source/package-lock.json" "$tools/installed"
-fi
+# Lint and several test workers can get here at once, and npm begins by emptying node_modules.
+mkdir -p "$tools"
+(
+    flock --wait 600 9
+    if ! cmp -s "$source/package-lock.json" "$tools/installed"; then
+        node "$source/tools/install.mjs" npm "$tools"
+        cp "$source/package-lock.json" "$tools/installed"
+    fi
+) 9>"$tools/lock"
 [ "${1:-}" != --install ] || exit 0
 
 status=0

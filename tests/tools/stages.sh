@@ -19,12 +19,12 @@ full_stages=(
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
     "no-io-uring      the unit and end-to-end tests with io_uring blocked by seccomp"
     "fuzz             libFuzzer, 30 s per target"
+    "soak-events      100 simulated clusters with encrypted objects and event notifications"
     "soak-drive       1,000 simulator seeds of a host with one drive"
-    "soak-node        2,000 simulator seeds of a host with one to eight drives"
     "soak-cluster     1,000 simulated clusters, checked against the documented fault tolerance"
     "soak-growth      1,000 simulated clusters that grow, shrink and change their profiles"
     "soak-ranges      1,000 simulated clusters whose key ranges split, move and are recovered"
-    "soak-events      100 simulated clusters with encrypted objects and event notifications"
+    "soak-node        2,000 simulator seeds of a host with one to eight drives"
 )
 
 # --- running and reporting ---
@@ -177,7 +177,7 @@ stage_foreign() {
 stage_seeds() {
     local status=0
     build seeded
-    configure_and_build asan quick
+    configure_and_build asan quick sim_gateways
     run_ctest release -L seeds || status=1
     run_ctest asan -L full || status=1
     return $status

@@ -16,6 +16,7 @@ import time
 import urllib.parse
 import xml.etree.ElementTree
 
+DISCARDED_BODY_BYTES_MAX = 8 << 20  # docs/s3-compatibility.md
 UNSIGNED = "UNSIGNED-PAYLOAD"
 CHUNKS_SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 CHUNKS_SIGNED_TRAILER = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
@@ -268,12 +269,17 @@ class Connection:
                 headers.setdefault("content-length", str(len(body)))
             payload = payload or hashlib.sha256(body).hexdigest()
         head, _ = self.signed_head(method, path, query, headers, payload or UNSIGNED, **rest)
-        if isinstance(body, bytes):
-            self.send(head + body)
-        else:
-            self.send(head)
-            for piece in body:
-                self.send(piece)
+        try:
+            if isinstance(body, bytes):
+                self.send(head + body)
+            else:
+                self.send(head)
+                for piece in body:
+                    self.send(piece)
+        except BrokenPipeError:
+            # The server refuses a longer body without reading it all. Like an SDK, read its answer.
+            if int(headers.get("content-length", 0)) <= DISCARDED_BODY_BYTES_MAX:
+                raise
         return self.read_answer(method)
 
 

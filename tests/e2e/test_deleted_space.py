@@ -44,9 +44,14 @@ def free_mib(disk):
 
 
 def store_bytes_written(server):
-    """By the metadata store. The log and the segments use io_uring, which this counter leaves out."""
-    counters = Path(f"/proc/{server.process.pid}/io").read_text()
-    return int(re.search(r"wchar: (\d+)", counters)[1])
+    """By RocksDB's flush and compaction threads. Without io_uring, the counter of the process includes all data."""
+    written = []
+    for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if (thread / "comm").read_text().startswith("rocksdb:"):
+                written.append(int(re.search(r"wchar: (\d+)", (thread / "io").read_text())[1]))
+    assert written, "the store has no threads"
+    return sum(written)
 
 
 def fill(server, disk, size):
@@ -98,7 +103,7 @@ def test_deleted_small_objects_make_room_at_once(loop_disk, new_server, size):
     keys = fill(server, disk, size)
     if size == IN_BLOB_FILES:
         # Nothing has been deleted, so a copy of the objects would gain nothing and take the last space.
-        assert store_bytes_written(server) / (size * len(keys)) < 2.5
+        assert 0.5 < store_bytes_written(server) / (size * len(keys)) < 2.5
     gone = keys[::2]
     delete(server, gone)
 

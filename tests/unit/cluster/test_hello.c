@@ -73,7 +73,7 @@ static void the_incarnation_travels_under_the_proof(void **state)
 static void the_recovered_layout_requires_an_incarnation(void **state)
 {
     (void)state;
-    /* Version 2; then zeros for the ids, the start count, the incarnation's length and the proof. */
+    /* Version 2, then zeros: the ids, the start count, the incarnation's length, the proof. */
     uint8_t text[1 + CLUSTER_ID_BYTES + 8 + 8 + 1 + 1 + HELLO_PROOF_BYTES] = {2};
     struct hello received = {0};
     struct codec reader = codec_reader(slice_of(text, sizeof text));

@@ -10,6 +10,7 @@ import urllib.parse
 from collections.abc import Iterator
 from pathlib import Path
 
+from names import unique
 from server import ACCESS_KEY, SECRET_KEY, Server
 from test_post_policy import BOUNDARY, form, policy_text, sign_v4
 from wire import Answer, Connection, Signer, encode_path, eventually, md5_text
@@ -17,13 +18,8 @@ from wire import Answer, Connection, Signer, encode_path, eventually, md5_text
 from cluster import Cluster
 
 ACCOUNT = "000000000000"
-_numbers = itertools.count(1)
 
 Statement = dict[str, object]
-
-
-def unique(stem: str) -> str:
-    return f"{stem}-{next(_numbers)}"
 
 
 def _statement(effect: str, actions: str, resources: tuple[str, ...], more: Statement) -> Statement:

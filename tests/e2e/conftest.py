@@ -1,7 +1,6 @@
 """One shared server for all tests that do not break it; others make their own by `new_server`."""
 
 import gc
-import itertools
 import json
 import os
 import pathlib
@@ -9,6 +8,7 @@ import random
 import shutil
 
 import pytest
+from names import unique
 from server import LoopDisk, Server, loop_disks_missing
 from wire import eventually
 
@@ -35,8 +35,6 @@ LONG_FILES = [
     "test_cluster.py",
     "test_damage.py",
 ]
-
-_bucket_numbers = itertools.count(1)
 
 
 def pytest_collection_modifyitems(items):
@@ -150,7 +148,7 @@ def s3(server):
 
 @pytest.fixture
 def bucket(s3):
-    name = f"bucket-{next(_bucket_numbers)}"
+    name = unique("bucket")
     s3.create_bucket(Bucket=name)
     return name
 

@@ -2,14 +2,12 @@
 
 import functools
 import http.client
-import itertools
 import json
 import typing
 import urllib.parse
 
+from names import unique
 from server import ACCESS_KEY, SECRET_KEY
-
-_numbers = itertools.count(1)
 
 
 class Response(typing.NamedTuple):
@@ -80,13 +78,13 @@ class Console:
         return send(url.port, link["method"], f"{url.path}?{url.query}", body, headers)
 
     def add_policy(self, *statements):
-        name = f"policy-{next(_numbers)}"
+        name = unique("policy")
         self.ok("POST", f"api/admin/access/policy?name={name}", {"Version": "2012-10-17", "Statement": statements})
         return name
 
     def add_user(self, *statements):
         """As an administrator: a new user with one key, signed in."""
-        name = f"user-{next(_numbers)}"
+        name = unique("user")
         policy = self.add_policy(*statements) if statements else ""
         self.ok("POST", f"api/admin/access/user?name={name}&policies={policy}")
         key = self.ok("POST", f"api/admin/access/key?user={name}")

@@ -11,7 +11,8 @@ import pathlib
 import re
 
 import pytest
-from access_site import ACCOUNT, Request, allow, deny, document, running_site, unique
+from access_site import ACCOUNT, Request, allow, deny, document, running_site
+from names import unique
 
 EVERYBODY = "http://acs.amazonaws.com/groups/global/AllUsers"
 ETAG = "9dd4e461268c8034f5c8564e155c67a6"  # of "x"

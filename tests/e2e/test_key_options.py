@@ -6,7 +6,8 @@ import http.client
 import json
 
 import pytest
-from access_site import Caller, allow, document, running_site, unique
+from access_site import Caller, allow, document, running_site
+from names import unique
 from wire import eventually
 
 

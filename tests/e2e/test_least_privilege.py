@@ -11,7 +11,8 @@ import time
 
 import pytest
 import urllib3
-from access_site import ACCOUNT, Request, allow, deny, document, running_site, unique
+from access_site import ACCOUNT, Request, allow, deny, document, running_site
+from names import unique
 from test_deny_matrix import ETAG, UNTIL, tagging
 from test_sessions import Provider
 from wire import eventually

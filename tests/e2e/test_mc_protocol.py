@@ -5,7 +5,8 @@ import json
 
 import madmin
 import pytest
-from access_site import Caller, allow, document, running_site, unique
+from access_site import Caller, allow, document, running_site
+from names import unique
 from wire import UNSIGNED, Signer, eventually, request
 
 AGENT = {"user-agent": "MinIO (linux; amd64) madmin-go/3.0.70"}

@@ -5,7 +5,8 @@ import ssl
 
 import pytest
 import urllib3
-from access_site import ACCOUNT, Request, Site, allow, deny, document, unique
+from access_site import ACCOUNT, Request, Site, allow, deny, document
+from names import unique
 from test_admin_command import admin
 from test_https import Authority
 

@@ -56,9 +56,12 @@ class Cluster:
             shutil.rmtree(directory)
 
     def is_whole(self):
-        """All blocks at full width, by what every host says."""
+        """All blocks at full width and the metadata at its target, by what every host says."""
         names = ("shale_volumes_repairing", "shale_blocks_degraded", "shale_blocks_unreadable")
         metrics = [host.metrics() for host in self.hosts]
+        # Earlier releases do not report the state of the metadata.
+        if any(one.get('shale_redundancy_state{subject="metadata"}', 1) != 1 for one in metrics):
+            return False
         return all(one["shale_writes_state"] == 1 and not any(one[name] for name in names) for one in metrics)
 
     def wait_until_whole(self, seconds=90):

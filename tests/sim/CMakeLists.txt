@@ -92,6 +92,9 @@ foreach(seed 400470 400619 400662 400787)
 endforeach()
 # A leader that stopped replicating to a follower whose acknowledgment overtook a read of the log.
 shale_sim_test(splits_620196 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620196)
+# A range that is still splitting when all blocks are repaired, and so still lacks a voter.
+shale_sim_test(splits_610273 full
+               sim_cluster --splits --pack --versions --faults 3 --seeds 1 --base 610273)
 shale_sim_test(fencing "quick;full" sim_fencing)
 shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
 # One test per seed, here and for sim_load: under the sanitizers, several exceed the limit.

@@ -53,6 +53,13 @@ int64_t gauge_of(const struct host *host, const char *name)
     return gauge_value(metrics_gauge(host->metrics, name, NULL, ""));
 }
 
+int64_t redundancy_state_of(const struct host *host, const char *subject)
+{
+    char labels[32];
+    snprintf(labels, sizeof labels, "subject=\"%s\"", subject);
+    return gauge_value(metrics_gauge(host->metrics, "shale_redundancy_state", labels, ""));
+}
+
 _Noreturn void die(const struct world *world, const char *what, const char *of)
 {
     fprintf(stderr, "sim_cluster: %s %s seed=%" PRIu64 " hosts=%u scenario=%s now_ns=%" PRIu64 "\n",
@@ -66,7 +73,7 @@ _Noreturn void die(const struct world *world, const char *what, const char *of)
                 host->node != NULL);
         for (unsigned j = 0; j < GAUGES; j++)
             fprintf(stderr, " %s=%" PRId64, gauges[j], gauge_of(host, gauges[j]));
-        fputs("\n", stderr);
+        fprintf(stderr, " metadata_state=%" PRId64 "\n", redundancy_state_of(host, "metadata"));
     }
     abort();
 }
@@ -477,6 +484,13 @@ bool host_is_whole(const struct host *host)
     return whole;
 }
 
+/* Of every key range. A missing voter can outlast the repair of all blocks, because a range keeps
+ * its voters while it splits (I95). */
+static bool metadata_is_at_target(const struct host *host)
+{
+    return redundancy_state_of(host, "metadata") == STATE_OK;
+}
+
 /* Looked at once a second, and true some times in a row: due work takes a moment to show. */
 static void wait_until_whole(struct world *world, const char *what)
 {
@@ -487,7 +501,8 @@ static void wait_until_whole(struct world *world, const char *what)
         for (unsigned j = 0; j < world->host_count; j++) {
             if (!world->hosts[j].running)
                 host_start(&world->hosts[j]);
-            whole = whole && host_is_whole(&world->hosts[j]);
+            whole =
+                whole && host_is_whole(&world->hosts[j]) && metadata_is_at_target(&world->hosts[j]);
         }
         good = whole ? good + 1 : 0;
         if (i == SECONDS_MAX)

@@ -126,6 +126,9 @@ void host_empty(struct host *host);
 bool host_is_whole(const struct host *host);
 /* A gauge without labels. */
 int64_t gauge_of(const struct host *host, const char *name);
+/* shale_redundancy_state of "data" or "metadata". */
+enum { STATE_OK = 1 };
+int64_t redundancy_state_of(const struct host *host, const char *subject);
 
 /* Note the status of a request that would give the key this content. True: acknowledged. */
 bool key_note_outcome(struct world *world, struct key *key, unsigned status,

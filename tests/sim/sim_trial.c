@@ -19,7 +19,6 @@ enum {
     FIBER_S_MAX = 3600,
     SETS_TRIED = 2,     /* of each kind of failure, per check */
     WRITES_REFUSED = 3, /* shale_writes_state */
-    STATE_OK = 1,       /* shale_redundancy_state */
 };
 
 void trial_say(const struct trial *trial, const char *format, ...)
@@ -281,13 +280,6 @@ void trial_churn(struct trial *trial, uint32_t hosts, unsigned count, uint32_t b
 
 /* --- what hosts report --- */
 
-static int64_t state_of(const struct host *host, const char *subject)
-{
-    char labels[32];
-    snprintf(labels, sizeof labels, "subject=\"%s\"", subject);
-    return gauge_value(metrics_gauge(host->metrics, "shale_redundancy_state", labels, ""));
-}
-
 static int64_t tolerated(const struct host *host, const char *subject, const char *domain)
 {
     char labels[64];
@@ -330,14 +322,14 @@ static const char *complaint_of(const struct trial *trial, const struct host *ho
     bool weakened = trial->reshaped || trial->stored.drives < usual.drives;
     if (!host_is_whole(host))
         return "the cluster does not become healthy:";
-    if (state_of(host, "metadata") != STATE_OK ||
+    if (redundancy_state_of(host, "metadata") != STATE_OK ||
         tolerated(host, "metadata", "host") < promised_metadata_hosts(&trial->site))
         return "promise broken: the metadata stays below target, says";
     if (tolerated(host, "data", "drive") < trial->stored.drives ||
         tolerated(host, "data", "host") < trial->stored.hosts ||
         tolerated(host, "data", "zone") < trial->stored.zone)
         return "promise broken: the data tolerates too few failures, says";
-    if (state_of(host, "data") != STATE_OK && !weakened)
+    if (redundancy_state_of(host, "data") != STATE_OK && !weakened)
         return "false alarm: the data stays below target, says";
     return NULL;
 }

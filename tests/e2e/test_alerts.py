@@ -175,7 +175,8 @@ def test_a_disk_that_fills(loop_disk, new_server, tmp_path):
     def free_bytes():
         return next(value for series, value in server.metrics().items() if series.startswith("shale_drive_free_bytes"))
 
-    assert eventually(lambda: free_bytes() <= 400 << 20, SECONDS)
+    # A nearly full replica may free a log segment of 64 MiB before the server measures the disk again.
+    assert eventually(lambda: free_bytes() < (400 + 64 + 1) << 20, SECONDS)
     assert_fire(["ShaleDriveFillsUp"], healthy, scrape([server]), tmp_path)
     (disk.mount_point / "filler").unlink()
     fill(disk, 50 << 20)

@@ -408,7 +408,8 @@ def test_writes_avoid_a_small_disk_that_is_nearly_full_or_full(new_cluster, loop
 
 @pytest.mark.full
 def test_small_objects_are_refused_when_most_hosts_are_full(new_cluster, loop_disk):
-    cluster = build(new_cluster, [1, 1, 1])
+    # A nearly full replica may free a log segment, and one of 64 MiB would lift its disk above the reserve.
+    cluster = build(new_cluster, [1, 1, 1], flags=["--raft-segment-size", "8"])
     disks = [loop_disk(1200), loop_disk(1200)]
     for host, disk in zip(cluster.hosts[1:], disks, strict=True):
         host.directories = [disk.mount_point / "drive"]

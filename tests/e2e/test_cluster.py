@@ -28,6 +28,16 @@ def test_hosts_started_in_any_order_are_one_cluster(new_cluster, noise, order, p
     assert [len(host.client().list_buckets()["Buckets"]) for host in cluster.hosts] == [1, 1, 1]
 
 
+@pytest.mark.parametrize(("hosts", "warns"), [(1, True), (2, False)])
+def test_only_the_sole_drive_of_a_cluster_is_reported_as_not_redundant(new_cluster, hosts, warns):
+    for host in new_cluster(hosts, 1).start().hosts:
+        assert ("single drive, no redundancy" in host.log()) == warns
+
+
+def test_a_server_with_one_drive_warns_that_it_has_no_redundancy(new_server):
+    assert "single drive, no redundancy" in new_server().start().log()
+
+
 def states(host):
     """{address: state} of the hosts, and the address of the one that leads."""
     hosts = json.loads(host.admin("/cluster")[1])["hosts"]

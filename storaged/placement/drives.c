@@ -501,8 +501,8 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     TRY(format_new(io, storage, roster, found));
     warn_of_shared_devices(storage);
     TRY(drives_write_tables(io, storage));
-    /* A new host of a cluster has not yet learned the parity that the other hosts provide. */
-    if (storage->known_count == 1 && storage->parity_floor == 0 && storage->peers.hosts_min <= 1 &&
+    /* In a cluster the drives of all hosts count; topology.c gives the warning. */
+    if (storage->known_count == 1 && storage->parity_floor == 0 && storage->peers.find == NULL &&
         host_roles_are_all(storage->options.roles))
         log_warn("storage: single drive, no redundancy: a drive failure loses all data");
     return OK;

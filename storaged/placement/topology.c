@@ -289,6 +289,10 @@ static void log_changes(struct topology *old, struct storage_policy policy, cons
         log_info("storage: redundancy policy profile=%u+%u host_failures=%u failure_domain=%s",
                  policy.profile.data_shards, policy.profile.parity_shards, policy.host_failures,
                  domain_name(policy.domain));
+    if (policy.profile.parity_shards == 0 &&
+        (!old->logged || old->policy.profile.parity_shards > 0))
+        log_warn("storage: new objects have no redundancy: a drive failure loses data; add drives "
+                 "or storage hosts");
     old->logged = true;
     if (warning[0] != '\0' && strcmp(warning, old->warning) != 0)
         log_warn("storage: %s", warning);

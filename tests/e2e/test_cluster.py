@@ -28,10 +28,20 @@ def test_hosts_started_in_any_order_are_one_cluster(new_cluster, noise, order, p
     assert [len(host.client().list_buckets()["Buckets"]) for host in cluster.hosts] == [1, 1, 1]
 
 
-@pytest.mark.parametrize(("hosts", "warns"), [(1, True), (2, False)])
-def test_only_the_sole_drive_of_a_cluster_is_reported_as_not_redundant(new_cluster, hosts, warns):
-    for host in new_cluster(hosts, 1).start().hosts:
-        assert ("single drive, no redundancy" in host.log()) == warns
+@pytest.mark.parametrize("roles", [["server"], ["server", "meta", "meta"]], ids="-".join)
+def test_a_cluster_with_one_drive_for_data_warns_that_it_has_no_redundancy(new_cluster, roles):
+    cluster = new_cluster(len(roles), 1)
+    for host, role in zip(cluster.hosts, roles, strict=True):
+        host.role = role
+    first = cluster.start().hosts[0]
+    assert eventually(lambda: "no redundancy" in first.log(), 30)
+
+
+def test_hosts_with_one_drive_each_do_not_warn_of_no_redundancy(new_cluster):
+    cluster = new_cluster(2, 1).start()
+    for host in cluster.hosts:
+        assert eventually(lambda host=host: "redundancy policy profile=1+1" in host.log(), 30)
+        assert "no redundancy" not in host.log()
 
 
 def test_a_server_with_one_drive_warns_that_it_has_no_redundancy(new_server):

@@ -69,8 +69,12 @@ static bool has_flush_space(struct io *io, struct meta_server *server)
     struct space_info space;
     uint64_t unflushed_bytes = kv_unflushed_bytes(server->kv);
     uint64_t bytes = LOG_BLOCK_BYTES + unflushed_bytes;
-    bool looks_free = io_space(io, server->directory, &space) == OK &&
-                      space.free_bytes >= server_flush_bytes(unflushed_bytes, server->pressed);
+    /* A flush that frees a segment needs no margin: the log itself may have taken it. */
+    bool frees_segment = server->pressed && server_flush_would_cut_log(server);
+    uint64_t wanted_bytes =
+        frees_segment ? bytes : server_flush_bytes(unflushed_bytes, server->pressed);
+    bool looks_free =
+        io_space(io, server->directory, &space) == OK && space.free_bytes >= wanted_bytes;
     server->flush_denied = looks_free && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
     return looks_free && !server->flush_denied;
 }
@@ -114,6 +118,15 @@ bool server_is_flush_due(const struct meta_server *server)
            kv_unflushed_bytes(server->kv) >= STORE_DUE_BYTES;
 }
 
+static enum err cut_log(struct io *io, struct meta_server *server)
+{
+    TRY(meta_log_cut(io, server->log, server->options.group_id, cut_index(server, server->flushed),
+                     server->seams.retain_log_bytes));
+    server->compact_to = meta_log_group(server->log, server->options.group_id)->compacted_index;
+    server_wake(server);
+    return OK;
+}
+
 enum err server_flush(struct io *io, struct meta_server *server)
 {
     uint64_t index = server->applied;
@@ -126,11 +139,7 @@ enum err server_flush(struct io *io, struct meta_server *server)
         server->flushed = index;
         server->unflushed_bytes -= bytes;
     }
-    TRY(meta_log_cut(io, server->log, server->options.group_id, cut_index(server, server->flushed),
-                     server->seams.retain_log_bytes));
-    server->compact_to = meta_log_group(server->log, server->options.group_id)->compacted_index;
-    server_wake(server);
-    return OK;
+    return cut_log(io, server);
 }
 
 /* Every start takes a segment. Lives that end before their first regular flush must not pile them
@@ -139,6 +148,15 @@ static bool has_many_segments(const struct meta_server *server)
 {
     bool has_space = meta_log_has_space(server->log, 0, false);
     return meta_log_segment_count(server->log) > (has_space ? SEGMENTS_FEW : 1u);
+}
+
+/* Segments that are flushed already go first, because the flush may lack their space or fail. */
+static enum err cut_flushed_segments(struct io *io, struct meta_server *server)
+{
+    bool can_cut =
+        meta_log_can_cut(server->log, server->options.group_id, cut_index(server, server->flushed),
+                         server->seams.retain_log_bytes);
+    return can_cut ? cut_log(io, server) : OK;
 }
 
 void server_flush_fiber(struct io *io, void *argument)
@@ -156,9 +174,11 @@ void server_flush_fiber(struct io *io, void *argument)
             return;
         if (soon && timed_out && ++early < SERVER_FLUSH_S && server->applied < recovered)
             continue;
-        if (!find_flush_space(io, server))
+        err = cut_flushed_segments(io, server);
+        if (err == OK && !find_flush_space(io, server))
             continue;
-        err = server_flush(io, server);
+        if (err == OK)
+            err = server_flush(io, server);
         if (err != OK) {
             server_fail(server, err, "flush");
             return;

@@ -3,6 +3,7 @@
 import os
 import time
 
+import pytest
 from wire import Connection, eventually
 
 MIB = 1 << 20
@@ -70,3 +71,33 @@ def test_objects_that_are_not_flushed_yet_count_against_the_usable_space(loop_di
     assert server.metrics()["shale_writes_state"] == 3
     with Connection(server) as connection:
         assert connection.request("PUT", "/small/restarted", body=BODY).status == 507
+
+
+@pytest.mark.parametrize("end", ["stop", "kill9"])
+def test_the_log_frees_the_segment_of_an_earlier_start_on_a_full_drive(loop_disk, new_server, end):
+    """Every start takes a segment. If freeing one required spare space, restarts would use that space up for good."""
+    disk = loop_disk(1100)
+    drive = disk.mount_point / "drive"
+    drive.mkdir()
+    server = new_server(drive, ["--raft-segment-size", "16"]).start()
+    with Connection(server) as connection:
+        assert connection.request("PUT", "/small").status == 200
+        put_all(connection, ["kept", "deleted"], b"body")
+    leave_free(disk, 300)
+    assert eventually(lambda: log_is_settled(server, drive), 90)
+    leave_free(disk, 1)
+    assert eventually(lambda: (drive / "reserve").stat().st_size == 0), "the drive keeps its reserve file"
+    leave_free(disk, 10)  # less than a segment
+    with Connection(server) as connection:
+        assert connection.request("DELETE", "/small/deleted").status == 204
+    first_segment = min(drive.glob("meta/log/segment-*"))
+
+    getattr(server, end)()
+    server.start()
+
+    assert eventually(lambda: not first_segment.exists(), 30)
+    server.kill9()
+    server.start()
+    with Connection(server) as connection:
+        assert connection.request("GET", "/small/kept").body == b"body"
+        assert connection.request("GET", "/small/deleted").status == 404

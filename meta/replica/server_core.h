@@ -152,7 +152,7 @@ void server_apply_fiber(struct io *io, void *argument);
 /* --- server_flush.c --- */
 void server_flush_fiber(struct io *io, void *argument);
 bool server_is_flush_due(const struct meta_server *server);
-/* Free bytes without which the store is not flushed. */
+/* Free bytes that a flush requires, unless it frees a log segment on a nearly full drive. */
 uint64_t server_flush_bytes(uint64_t unflushed_bytes, bool pressed);
 /* There is no space to flush, and the store holds so much in memory. */
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max);

@@ -150,7 +150,7 @@ static bool has_many_segments(const struct meta_server *server)
     return meta_log_segment_count(server->log) > (has_space ? SEGMENTS_FEW : 1u);
 }
 
-/* Segments that are flushed already go first, because the flush may lack their space or fail. */
+/* Runs before a flush, which may need the space of these segments or fail before it cuts them. */
 static enum err cut_flushed_segments(struct io *io, struct meta_server *server)
 {
     bool can_cut =

@@ -4,3 +4,6 @@ shale_library(runtime_sim
     HEADERS runtime/sim.h
     EXPORTS runtime)
 target_include_directories(runtime_sim PRIVATE ${PROJECT_SOURCE_DIR}/runtime)
+# gcc expands copies of up to a page to `rep movs`, which is slower than the C library's code.
+set_source_files_properties(sim_file.c PROPERTIES COMPILE_OPTIONS
+    "-fno-builtin-memcpy;-fno-builtin-memset")

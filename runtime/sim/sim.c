@@ -535,12 +535,23 @@ void sim_free(struct sim *sim)
 
 /* --- the loop --- */
 
-static uint64_t reactor_next_ns(const struct sim *sim, const struct sim_reactor *reactor)
+/* Every step asks every reactor, and the conversion is a 128-bit division. */
+static uint64_t reactor_timer_ns(struct sim_reactor *reactor)
+{
+    uint64_t timer_ns = scheduler_next_timer_ns(&reactor->io);
+    if (timer_ns != reactor->timer_local_ns) {
+        reactor->timer_local_ns = timer_ns;
+        reactor->timer_virtual_ns = virtual_ns(reactor->machine, timer_ns);
+    }
+    return reactor->timer_virtual_ns;
+}
+
+static uint64_t reactor_next_ns(const struct sim *sim, struct sim_reactor *reactor)
 {
     const struct sim_machine *machine = reactor->machine;
     uint64_t next_ns = sim->now_ns;
     if (!scheduler_has_ready(&reactor->io))
-        next_ns = virtual_ns(machine, scheduler_next_timer_ns(&reactor->io));
+        next_ns = reactor_timer_ns(reactor);
     uint64_t paused_until_ns = machine->paused_until_ns;
     return next_ns < paused_until_ns ? paused_until_ns : next_ns;
 }

@@ -119,21 +119,50 @@ static struct page *page_next(const struct sim_file *file, uint64_t *index, uint
 #define PAGE_EACH(name, file, index, end)                                                          \
     for (struct page * name; (name = page_next((file), &(index), (end))) != NULL; (index)++)
 
+/* The image of all pages that were filled with zeros, such as those of a new log segment. Unlike
+ * NULL it is data, not a hole. It is in read-only memory: image_own replaces it before a change. */
+static const uint8_t zeros[SIM_PAGE_BYTES];
+#define ZERO_IMAGE ((uint8_t *)(uintptr_t)zeros)
+
+static bool is_zero_page(const uint8_t *data)
+{
+    return memcmp(data, zeros, SIM_PAGE_BYTES) == 0;
+}
+
+static void image_free(uint8_t *image)
+{
+    if (image != ZERO_IMAGE)
+        mem_free(image);
+}
+
 static void image_drop(uint8_t **image, const uint8_t *other)
 {
     if (*image != other)
-        mem_free(*image);
+        image_free(*image);
     *image = NULL;
 }
 
 /* `*image`, alone in its block and so free to be changed. */
 static uint8_t *image_own(uint8_t **image, const uint8_t *other)
 {
-    if (*image == NULL)
+    if (*image == NULL || *image == ZERO_IMAGE)
         *image = mem_alloc(SIM_PAGE_BYTES);
     else if (*image == other)
         *image = mem_copy(other, SIM_PAGE_BYTES);
     return *image;
+}
+
+/* Change `count` bytes of `*image`. A whole page needs no copy of its previous contents. */
+static void image_write(uint8_t **image, const uint8_t *other, size_t at, const uint8_t *data,
+                        size_t count)
+{
+    assert(at + count <= SIM_PAGE_BYTES);
+    if (count < SIM_PAGE_BYTES) {
+        memcpy(image_own(image, other) + at, data, count);
+        return;
+    }
+    image_drop(image, other);
+    *image = is_zero_page(data) ? ZERO_IMAGE : mem_copy(data, SIM_PAGE_BYTES);
 }
 
 static bool page_is_clean(const struct page *page)
@@ -151,7 +180,7 @@ static void page_settle(struct page *page)
     if (page->live == NULL || page->durable == NULL || page->live == page->durable)
         return;
     if (memcmp(page->live, page->durable, SIM_PAGE_BYTES) == 0) {
-        mem_free(page->durable);
+        image_free(page->durable);
         page->durable = page->live;
     }
 }
@@ -174,6 +203,15 @@ static bool page_advance(struct page *page, unsigned sector, uint64_t sequence)
 static bool page_make_durable(struct page *page, unsigned first, unsigned count, uint64_t sequence,
                               const uint8_t *data)
 {
+    /* Usually the whole live image becomes durable, and no sector is newer: share the block. */
+    if (count == SIM_PAGE_SECTORS && page->sequences == NULL && data != NULL &&
+        page->live != NULL && memcmp(data, page->live, SIM_PAGE_BYTES) == 0) {
+        for (unsigned i = 0; i < count; i++)
+            (void)page_advance(page, i, sequence); /* true without sequences */
+        image_drop(&page->durable, page->live);
+        page->durable = page->live;
+        return true;
+    }
     bool any = false;
     for (unsigned i = 0; i < count; i++) {
         if (!page_advance(page, first + i, sequence))
@@ -409,7 +447,7 @@ void sim_file_free(struct sim_file *file)
     PAGE_EACH(page, file, index, UINT64_MAX)
     {
         page_drop_live(file, page);
-        mem_free(page->durable);
+        image_free(page->durable);
         mem_free(page->sequences);
     }
     for (uint64_t i = 0; i < file->chunk_count; i++)
@@ -498,20 +536,13 @@ enum err sim_file_check_space(const struct sim_file *file, uint64_t offset, uint
     return OK;
 }
 
-static bool is_zero_page(const uint8_t *data)
-{
-    return data[0] == 0 && memcmp(data, data + 1, SIM_PAGE_BYTES - 1) == 0;
-}
-
 /* Both images at once, when they agree and nothing is pending. Pages of zeros need no memory. */
 static void write_clean_page(struct page *page, size_t at, const uint8_t *data, size_t count)
 {
-    if (count == SIM_PAGE_BYTES && is_zero_page(data)) {
-        mem_free(page->live);
-        page->live = NULL;
-    } else {
-        memcpy(image_own(&page->live, NULL) + at, data, count);
-    }
+    if (count == SIM_PAGE_BYTES && is_zero_page(data))
+        image_drop(&page->live, NULL);
+    else
+        image_write(&page->live, NULL, at, data, count);
     page->durable = page->live;
 }
 
@@ -526,7 +557,7 @@ static void write_page(struct sim_file *file, uint64_t offset, const uint8_t *da
         write_clean_page(page, at, data, count);
         return;
     }
-    memcpy(image_own(&page->live, page->durable) + at, data, count);
+    image_write(&page->live, page->durable, at, data, count);
     if (durable) {
         /* The page cache writes whole sectors: with older bytes that were not durable so far. */
         unsigned first = (unsigned)(at / SIM_SECTOR_BYTES);
@@ -545,7 +576,7 @@ static void push_write(struct sim_file *file, uint64_t offset, size_t bytes)
     uint64_t end_sector = (offset + bytes + SIM_SECTOR_BYTES - 1) / SIM_SECTOR_BYTES;
     change->sector_count = end_sector - change->first_sector;
     size_t snapshot_bytes = change->sector_count * SIM_SECTOR_BYTES;
-    change->sectors = mem_alloc(snapshot_bytes);
+    change->sectors = mem_resize(NULL, snapshot_bytes); /* not zeroed: read_live fills it */
     read_live(file, change->first_sector * SIM_SECTOR_BYTES, change->sectors, snapshot_bytes);
     file->pending_bytes += snapshot_bytes;
     SPAN_EACH(span, file, change)
@@ -606,7 +637,6 @@ enum err sim_file_allocate(struct sim_file *file, uint64_t offset, uint64_t byte
 /* Zero the part [offset, end) of one page that is punched only in part. */
 static void punch_edge(struct sim_file *file, uint64_t offset, uint64_t end)
 {
-    static const uint8_t zeros[SIM_PAGE_BYTES];
     const struct page *page = page_find(file, page_of(offset));
     end = min_u64(end, file->live_bytes);
     if (offset < end && page != NULL && page->live != NULL)

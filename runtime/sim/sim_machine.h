@@ -16,6 +16,9 @@ struct sim_reactor {
     struct sim_machine *machine;
     struct sim_random random; /* io_random */
     uint64_t message_ns;      /* when the last message arrives; the next comes later */
+    /* The earliest timer by the machine's clock, and its cached conversion to virtual time. */
+    uint64_t timer_local_ns;
+    uint64_t timer_virtual_ns;
 };
 
 struct sim_machine {

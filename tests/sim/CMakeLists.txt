@@ -42,7 +42,8 @@ add_dependencies(quick sim_register)
 add_dependencies(quick sim_range_recovery)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
-    add_test(NAME sim.${name} COMMAND prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
+    add_test(NAME sim.${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/tools/with_fast_malloc.sh
+             prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
     set_tests_properties(sim.${name} PROPERTIES TIMEOUT 3600 COST 300 LABELS "sim;seeds;${labels}")
 endfunction()
 

@@ -38,7 +38,8 @@ supervise() { # PID OUTPUT
 run_chunk() { # BASE COUNT
     local at=$1 end=$(($1 + $2)) out="$work/$1"
     while [ "$at" -lt "$end" ]; do
-        "$binary" --seeds $((end - at)) --base "$at" "${arguments[@]}" >"$out" 2>&1 &
+        "$(dirname "$0")/with_fast_malloc.sh" \
+            "$binary" --seeds $((end - at)) --base "$at" "${arguments[@]}" >"$out" 2>&1 &
         trap "kill $! 2>/dev/null" EXIT
         supervise $! "$out" 2>/dev/null
         local status=$?

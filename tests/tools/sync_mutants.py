@@ -218,7 +218,8 @@ def run_test(test, seconds):
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     with tempfile.TemporaryDirectory() as folder:
         environment = os.environ | {"CMOCKA_TEST_ABORT": "1", "TMPDIR": folder}
-        return run([program_of(test), *test[1:]], timeout=seconds, cwd=COPY, env=environment)
+        wrapper = [ROOT / "tests/tools/with_fast_malloc.sh"] if test[0].startswith("sim_") else []
+        return run([*wrapper, program_of(test), *test[1:]], timeout=seconds, cwd=COPY, env=environment)
 
 
 def passes(test):

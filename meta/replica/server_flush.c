@@ -45,6 +45,13 @@ static uint64_t cut_index(const struct meta_server *server, uint64_t flushed)
     return index;
 }
 
+/* Whether the log can free a segment once the store is flushed up to `flushed`. */
+static bool can_cut_log(const struct meta_server *server, uint64_t flushed)
+{
+    return meta_log_can_cut(server->log, server->options.group_id, cut_index(server, flushed),
+                            server->seams.retain_log_bytes);
+}
+
 /* --- space --- */
 
 /* Numbers do not tell of quotas, or of file systems without inodes left. */
@@ -106,8 +113,7 @@ uint64_t server_unallocated_bytes(const struct meta_server *server)
 
 bool server_flush_would_cut_log(const struct meta_server *server)
 {
-    return meta_log_can_cut(server->log, server->options.group_id,
-                            cut_index(server, server->applied), server->seams.retain_log_bytes);
+    return can_cut_log(server, server->applied);
 }
 
 /* --- flushing --- */
@@ -153,10 +159,7 @@ static bool has_many_segments(const struct meta_server *server)
 /* Runs before a flush, which may need the space of these segments or fail before it cuts them. */
 static enum err cut_flushed_segments(struct io *io, struct meta_server *server)
 {
-    bool can_cut =
-        meta_log_can_cut(server->log, server->options.group_id, cut_index(server, server->flushed),
-                         server->seams.retain_log_bytes);
-    return can_cut ? cut_log(io, server) : OK;
+    return can_cut_log(server, server->flushed) ? cut_log(io, server) : OK;
 }
 
 void server_flush_fiber(struct io *io, void *argument)

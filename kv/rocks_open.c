@@ -15,6 +15,10 @@ enum {
     WRITE_BUFFER_BYTES_DEFAULT = 8 << 20,
     OWN_CACHE_BYTES = 64 << 20,
     MANIFEST_BYTES_MAX = 16 << 20,
+    /* Every open starts a manifest. ext4 keeps what a failed preallocation got, so with less free
+     * space than this, the next file of the open finds none. */
+    MANIFEST_PREALLOCATION_BYTES = 64 << 10,
+    OPEN_BYTES = 1 << 20,    /* the manifests and option files of several stores */
     BACKGROUND_JOBS_MAX = 2, /* one flush and one compaction */
     BUFFERS_BEFORE_FLUSH = 4,
     BUFFERS_MAX = 6, /* writes wait beyond */
@@ -170,6 +174,7 @@ static enum err options_new(rocksdb_cache_t *cache, const struct kv_options *wan
     rocksdb_options_set_memtable_whole_key_filtering(base, 1);
     rocksdb_options_set_max_background_jobs(base, BACKGROUND_JOBS_MAX);
     rocksdb_options_set_max_manifest_file_size(base, MANIFEST_BYTES_MAX);
+    rocksdb_options_set_manifest_preallocation_size(base, MANIFEST_PREALLOCATION_BYTES);
     rocks_set_no_log(base);
     rocksdb_options_set_skip_stats_update_on_db_open(base, 1);
     set_cache(base, cache, wanted);
@@ -322,14 +327,16 @@ void rocks_close(struct kv *kv)
 
 struct kv_provider *kv_provider_rocks(void)
 {
-    static struct rocks_provider rocks = {.provider.open = rocks_open}; /* never written to */
+    /* Never written to. */
+    static struct rocks_provider rocks = {
+        .provider = {.open = rocks_open, .open_bytes = OPEN_BYTES}};
     return &rocks.provider;
 }
 
 struct kv_provider *kv_provider_rocks_new(size_t cache_bytes)
 {
     struct rocks_provider *rocks = mem_new(struct rocks_provider);
-    *rocks = (struct rocks_provider){.provider.open = rocks_open,
+    *rocks = (struct rocks_provider){.provider = {.open = rocks_open, .open_bytes = OPEN_BYTES},
                                      .cache = rocksdb_cache_create_lru(cache_bytes)};
     return &rocks->provider;
 }

@@ -322,8 +322,21 @@ static enum log_haste haste(const void *context)
     return has_time ? LOG_CALMLY : LOG_AT_ONCE;
 }
 
+/* The log can continue its last segment on a full drive, but the store cannot open without space.
+ * Asking first also avoids a failing allocation, which holds all free space until it is undone. */
+static enum err check_headroom(struct io *io, const struct meta_log *log)
+{
+    struct space_info space;
+    if (log->options.headroom_bytes == 0 || io_space(io, log->directory, &space) != OK)
+        return OK; /* the allocation decides */
+    if (space.free_bytes < log->options.segment_bytes + log->options.headroom_bytes)
+        return FAIL(ERR_NO_SPACE, "no space for a segment free_bytes=%" PRIu64, space.free_bytes);
+    return OK;
+}
+
 static enum err make_spare(struct io *io, struct meta_log *log, uint64_t filled_bytes)
 {
+    TRY(check_headroom(io, log));
     struct log_file *file = NULL;
     struct log_making making = {
         .number = log->number_next,
@@ -455,7 +468,7 @@ static enum err find_place(struct io *io, struct meta_log *log, struct log_file 
     if (err == ERR_NO_SPACE)
         log_error("log: out of space; free at least bytes=%" PRIu64
                   " on the drive and restart directory=%s",
-                  log->options.segment_bytes, log->directory);
+                  log->options.segment_bytes + log->options.headroom_bytes, log->directory);
     return err;
 }
 

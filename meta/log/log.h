@@ -27,8 +27,9 @@ enum {
 struct meta_log_options {
     const char *directory; /* exists */
     uint8_t id[LOG_ID_BYTES];
-    uint64_t segment_bytes; /* multiple of LOG_BLOCK_BYTES; 0: META_LOG_SEGMENT_BYTES */
-    bool accept_loss;       /* damage ends the log: what follows it is given up */
+    uint64_t segment_bytes;  /* multiple of LOG_BLOCK_BYTES; 0: META_LOG_SEGMENT_BYTES */
+    uint64_t headroom_bytes; /* free space that a new segment must leave */
+    bool accept_loss;        /* damage ends the log: what follows it is given up */
     struct metrics *metrics;
     /* Called on the log's reactor when more became durable and when the log failed; does not
      * wait. May be NULL. */

@@ -431,7 +431,9 @@ enum err server_start_replica(struct io *io, const struct meta_server_options *o
             log_error("meta: cannot start the replica directory=%s cause=%s", server->directory,
                       err_text(err));
         if (err == ERR_NO_SPACE)
-            log_error("meta: free some space in %s", server->directory);
+            log_error("meta: free some space in the file system of %s, without deleting any of "
+                      "Shale's files",
+                      server->directory);
         server->owner->abandoned(server);
         server_stop_replica(io, server);
         return err;

@@ -149,6 +149,7 @@ static enum err open_log(struct io *io, struct meta_server *server,
     struct meta_log_options options = {
         .directory = path,
         .segment_bytes = server->options.log_segment_bytes,
+        .headroom_bytes = server->options.kv->open_bytes,
         .metrics = server->options.metrics,
         .changed = log_changed,
         .context = server,

@@ -418,7 +418,9 @@ static enum err open_known(struct io *io, struct storage *storage, struct roster
         if (err == ERR_CANCELED || err == ERR_LOCKED || err == ERR_UNSUPPORTED ||
             !bears(storage, roster, i)) {
             if (err == ERR_NO_SPACE)
-                log_error("storage: free some space in %s and restart", known->entry.path);
+                log_error("storage: free some space in the file system of %s, without deleting any "
+                          "of Shale's files, and restart",
+                          known->entry.path);
             else if (roster->reason[0] != '\0')
                 log_error("storage: %s", roster->reason);
             return err;

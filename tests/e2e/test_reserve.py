@@ -4,6 +4,7 @@ import os
 import time
 
 import pytest
+from server import run
 from wire import Connection, eventually
 
 MIB = 1 << 20
@@ -14,7 +15,7 @@ BODY = os.urandom(16000)
 def leave_free(disk, mib):
     status = os.statvfs(disk.mount_point)
     with open(disk.mount_point / f"ballast-{mib}", "wb") as ballast:
-        os.posix_fallocate(ballast.fileno(), 0, status.f_bavail * status.f_frsize - mib * MIB)
+        os.posix_fallocate(ballast.fileno(), 0, status.f_bavail * status.f_frsize - int(mib * MIB))
 
 
 def log_is_settled(server, drive):
@@ -101,3 +102,25 @@ def test_the_log_frees_the_segment_of_an_earlier_start_on_a_full_drive(loop_disk
     with Connection(server) as connection:
         assert connection.request("GET", "/small/kept").body == b"body"
         assert connection.request("GET", "/small/deleted").status == 404
+
+
+@pytest.mark.parametrize("spare_kib", [32, 2048])
+def test_a_server_starts_when_a_log_segment_barely_fits(loop_disk, new_server, spare_kib):
+    disk = loop_disk(1100)
+    drive = disk.mount_point / "drive"
+    drive.mkdir()
+    server = new_server(drive, ["--raft-segment-size", "16"]).start()
+    with Connection(server) as connection:
+        assert connection.request("PUT", "/small").status == 200
+        put_all(connection, ["kept", "deleted"], b"body")
+    for number in range(4):  # the first starts use up the spare segments
+        server.kill9()
+        for ballast in disk.mount_point.glob("ballast-*"):
+            ballast.unlink()
+        run("sync", "--file-system", drive)
+        leave_free(disk, 16 + spare_kib / 1024)
+        server.start()
+        with Connection(server) as connection:
+            assert connection.request("GET", "/small/kept").body == b"body", number
+    with Connection(server) as connection:
+        assert connection.request("DELETE", "/small/deleted").status == 204

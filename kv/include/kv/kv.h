@@ -49,6 +49,7 @@ struct kv_options {
 struct kv_provider {
     enum err (*open)(struct kv_provider *provider, struct lane *lane, const char *path,
                      const struct kv_options *options, struct kv **out_kv);
+    uint64_t open_bytes; /* disk space to keep free so that its stores can be opened again */
 };
 /* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.
  * ERR_CORRUPT names the damaged file in the log. */

@@ -251,6 +251,7 @@ __attribute__((format(printf, 2, 0))) static void on_log(void *context, const ch
 
 static enum s3_error error_of_status(unsigned status, struct s3_failure *failure)
 {
+    static_assert(S3_HEADERS_MAX == 100, "a message names the limit");
     switch (status) {
     case 301: /* to the target with its white space escaped */
         return S3_FAIL(S3_INVALID_URI, "target contains white space");
@@ -260,8 +261,9 @@ static enum s3_error error_of_status(unsigned status, struct s3_failure *failure
     case 413:
     case 431:
     case 501: /* the method is too long */
+        /* Many short headers also exhaust the library's memory, and it does not say which did. */
         return s3_fail_limit(failure, S3_REQUEST_HEADER_SECTION_TOO_LARGE, "request head",
-                             S3_HEAD_BYTES_MAX, "bytes");
+                             S3_HEAD_BYTES_MAX, "bytes or of 100 headers");
     case 505:
         return S3_FAIL(S3_HTTP_VERSION_NOT_SUPPORTED, "version");
     default: /* 400, or a status that a later version adds */

@@ -218,6 +218,7 @@ def test_an_oversized_request_names_the_limit(new_server):
         ("target exceeds the limit of 8192 bytes", bad_uri, head("/?a=" + "a" * 8188), head("/?a=" + "a" * 8189)),
         ("line exceeds the limit of 8192 bytes", too_large, head(values=["a" * 8186]), head(values=["a" * 8187])),
         ("100 headers", too_large, head(values="a" * 99), head(values="a" * 100)),
+        ("100 headers", too_large, head(values="a" * 99), head(values="a" * 2000)),
         ("32768 bytes", too_large, head(values=[*filler, "a" * room]), head(values=[*filler, "a" * (room + 1)])),
     ]
     server = new_server().start()

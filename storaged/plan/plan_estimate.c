@@ -102,6 +102,9 @@ static const char *name_of(const struct plan_target *target)
     return target->name != NULL ? target->name : "STANDARD";
 }
 
+/* The arguments of "%u drive%s". */
+#define COUNTED(count) (count), (count) == 1 ? "" : "s"
+
 /* The change names a profile, and only a narrower one fits. */
 static void refuse_width(const struct plan_target *target, struct redundancy wanted,
                          struct redundancy widest, struct storage_estimate *estimate)
@@ -110,9 +113,10 @@ static void refuse_width(const struct plan_target *target, struct redundancy wan
         [DOMAIN_NONE] = "", [DOMAIN_RACK] = " or of a rack", [DOMAIN_ZONE] = " or of a zone"};
     char *text = estimate->refusal;
     int used = snprintf(text, ESTIMATE_TEXT_BYTES,
-                        "%u+%u needs %u drives, and there are %u drives on %u hosts",
+                        "%u+%u needs %u drives, and there %s %u drive%s on %u host%s",
                         wanted.data_shards, wanted.parity_shards, plan_width(wanted),
-                        estimate->after.drives, estimate->after.hosts);
+                        estimate->after.drives == 1 ? "is" : "are", COUNTED(estimate->after.drives),
+                        COUNTED(estimate->after.hosts));
     if (estimate->after.drives >= plan_width(wanted))
         used += snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used,
                          ", but the loss of %u host%s%s would take more than %u of its shards",
@@ -142,10 +146,10 @@ static void check_profile(const struct side *after, const struct storage_change 
     char *text = estimate->refusal;
     int used = snprintf(text, ESTIMATE_TEXT_BYTES,
                         "the %u parity shards of class %s need at least %u drives in enough "
-                        "failure domains, and %u drives on %u hosts would remain; add drives or "
+                        "failure domains, and %u drive%s on %u host%s would remain; add drives or "
                         "hosts",
                         target->parity_min, name_of(target), target->parity_min + 1u,
-                        estimate->after.drives, estimate->after.hosts);
+                        COUNTED(estimate->after.drives), COUNTED(estimate->after.hosts));
     bool is_default = storage_class == STORAGE_CLASS_STANDARD || change->sets_profile;
     if (target->is_set)
         (void)snprintf(text + used, ESTIMATE_TEXT_BYTES - (size_t)used,
@@ -218,11 +222,12 @@ static void check_space(const struct side *before, const struct side *after,
     char sizes[3][PLANNER_TEXT_BYTES];
     estimate->verdict = ESTIMATE_NO_SPACE;
     (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
-                   "the data would take %s with %u+%u, of which %u drives on %u hosts can hold %s; "
-                   "delete objects, or provide at least %s more above the drives' reserves",
+                   "the data would take %s with %u+%u, of which %u drive%s on %u host%s can hold "
+                   "%s; delete objects, or provide at least %s more above the drives' reserves",
                    explain_size(planner->final_bytes, sizes[0]),
                    estimate->after.profile.data_shards, estimate->after.profile.parity_shards,
-                   estimate->after.drives, estimate->after.hosts, explain_size(held, sizes[1]),
+                   COUNTED(estimate->after.drives), COUNTED(estimate->after.hosts),
+                   explain_size(held, sizes[1]),
                    explain_size(planner->final_bytes - held, sizes[2]));
 }
 

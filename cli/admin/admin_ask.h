@@ -27,6 +27,7 @@ struct admin_run {
     struct slice body; /* of the next question */
     int status;
     const char *usage_error; /* the cause of ADMIN_USAGE; NULL: a malformed operand */
+    bool usage_reported;     /* the command has printed that cause itself */
 };
 
 /* One request with run->body, which prints nothing. OK for any status; errors of http_client_call,

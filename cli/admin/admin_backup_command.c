@@ -204,8 +204,11 @@ static bool fill_schedule(const struct admin_run *run, json_t *body)
         (void)json_object_set_new(body, "interval_seconds", json_integer((json_int_t)number));
     }
     if (run->word_count > 4) {
-        if (text_parse_u64(slice_of_text(run->words[4]), UINT32_MAX, &number) != OK)
+        if (text_parse_u64(slice_of_text(run->words[4]), UINT32_MAX, &number) != OK) {
+            fputs("shale: cannot set the number of backups to keep: specify a whole number\n",
+                  stderr);
             return false;
+        }
         (void)json_object_set_new(body, "keep", json_integer((json_int_t)number));
     }
     return backup_secrets_load(run->words[2], &secrets) &&
@@ -221,7 +224,8 @@ static int run_schedule(struct admin_run *run)
     json_t *body = json_object();
     json_t *answer = NULL;
     char text[BODY_BYTES_MAX];
-    size_t bytes = fill_schedule(run, body) ? json_dumpb(body, text, sizeof text, JSON_COMPACT) : 0;
+    run->usage_reported = !fill_schedule(run, body);
+    size_t bytes = run->usage_reported ? 0 : json_dumpb(body, text, sizeof text, JSON_COMPACT);
     json_decref(body);
     if (bytes == 0 || bytes > sizeof text)
         return ADMIN_USAGE;

@@ -666,7 +666,7 @@ static int admin_main(int argc, char **argv)
     runtime_free(runtime);
     (void)fclose(run->nowhere); /* memory */
     mem_free(unwanted);
-    if (run->status == ADMIN_USAGE)
+    if (run->status == ADMIN_USAGE && !run->usage_reported)
         (void)command_refuse(&admin_command, "%s; usage: %s %s %s",
                              run->usage_error != NULL ? run->usage_error
                                                       : "malformed or overlong operand",
@@ -693,7 +693,8 @@ const struct command admin_command = {
              "`key` and `policy`, require "
              "credentials, unless you "
              "connect over loopback as root or "
-             "as the server's user. The key of a user has the rights that the `admin:` actions in "
+             "as the server's user, which gives full access whatever credentials are set. "
+             "Otherwise, the key of a user has the rights that the `admin:` actions in "
              "that user's policies grant.",
     .flags = flags,
     .actions = actions,

@@ -2,6 +2,7 @@
 #include "admin_connect.h"
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "gateway/http_client.h"
 
 #include <errno.h>
@@ -82,6 +83,13 @@ static bool has_port(const char *address)
     return colon != NULL && strchr(colon, ']') == NULL;
 }
 
+static bool is_port_valid(const char *address)
+{
+    const char *text = strrchr(address, ':') + 1;
+    uint64_t port = 0;
+    return text_parse_u64(slice_of(text, strcspn(text, "/")), UINT16_MAX, &port) == OK;
+}
+
 bool admin_connect(struct admin_run *run, const struct admin_connect_options *options)
 {
     const char *given = unless_empty(options->address);
@@ -94,6 +102,11 @@ bool admin_connect(struct admin_run *run, const struct admin_connect_options *op
     run->address = mem_format("%s%.*s", wildcard ? "127.0.0.1" : "", SLICE_PRINT(address));
     if (!https && !http && !has_port(run->address)) { /* port 80 would be a guess */
         fprintf(stderr, "shale: cannot connect to %s: the address has no port; use HOST:PORT\n",
+                run->address);
+        return false;
+    }
+    if (has_port(run->address) && !is_port_valid(run->address)) {
+        fprintf(stderr, "shale: cannot connect to %s: the port must be a number up to 65535\n",
                 run->address);
         return false;
     }

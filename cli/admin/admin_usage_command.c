@@ -165,6 +165,8 @@ int admin_quota(struct admin_run *run)
         bytes_append_text(&query, "&bytes=none&objects=none");
     else if (!append_limit(&query, "bytes", run->words[3]) ||
              (run->word_count > 4 && !append_limit(&query, "objects", run->words[4])))
+        run->usage_reported = true;
+    if (run->usage_reported)
         return ADMIN_USAGE;
     AUTO_STRING limits = slice_to_text(bytes_slice(&query));
     AUTO_STRING target = target_of("/buckets/quota?bucket=", run->words[2], limits);

@@ -249,6 +249,12 @@ def test_shale_admin_ignores_the_settings_of_curl(locked, tmp_path):
     assert "has no port" in shale_admin("--address", "127.0.0.1", "live").stderr
 
 
+@pytest.mark.parametrize("address", ["127.0.0.1:65536", "http://127.0.0.1:port", "[::1]:99999"])
+def test_a_bad_port_is_a_usage_error(address):
+    done = shale_admin("--address", address, "live")
+    assert done.returncode == 2 and "the port must be a number" in done.stderr, done
+
+
 def test_sighup_reloads_the_admin_certificate(locked):
     locked.authority.give("admin", 3)
     locked.server.process.send_signal(signal.SIGHUP)

@@ -87,7 +87,8 @@ def test_the_command_sets_shows_and_clears_quotas(server, s3, bucket):
     assert report(server, bucket)["quota"] == {"bytes": 1_500_000, "objects": 1}
     admin(server, "quota", "set", bucket, "none")
     for limits in (["10G"], ["0"], ["1GiB", "1k"]):
-        assert "cannot set the quota" in admin(server, "quota", "set", bucket, *limits, status=2)
+        [error] = admin(server, "quota", "set", bucket, *limits, status=2).splitlines()
+        assert "cannot set the quota" in error
     assert report(server, bucket)["quota"] == {"bytes": None, "objects": 1}
     assert report(server, bucket) in json.loads(admin(server, "usage", "--json"))["buckets"]
     admin(server, "quota", "clear", bucket)

@@ -420,7 +420,7 @@ static uint64_t half_of_the_processors(void)
     return count < 2 ? 1 : (uint64_t)count / 2;
 }
 
-static void report(const struct bench *bench)
+static void report(struct bench *bench)
 {
     if (bench->status == STATUS_USAGE)
         return;
@@ -429,8 +429,10 @@ static void report(const struct bench *bench)
     FILE *file = bench->svg == NULL ? NULL : fopen(bench->svg, "w");
     if (file != NULL)
         bench_print_svg(bench->results, bench->operation_count, file);
-    if (bench->svg != NULL && (file == NULL || fclose(file) != 0))
-        fprintf(stderr, "shale: cannot write %s\n", bench->svg);
+    if (bench->svg != NULL && (file == NULL || fclose(file) != 0)) {
+        fprintf(stderr, "shale: cannot write %s: %m\n", bench->svg);
+        bench->status = STATUS_SOME_FAILED;
+    }
 }
 
 /* Give the HTTPS endpoints their certificate authorities, which the caller frees afterwards. */
@@ -530,7 +532,7 @@ static int bench_main(int argc, char **argv)
 
 static const struct exit_status statuses[] = {
     {0, "All requests succeeded."},
-    {STATUS_SOME_FAILED, "Some requests failed."},
+    {STATUS_SOME_FAILED, "Some requests failed, or the file of --svg could not be written."},
     {STATUS_USAGE, "The benchmark could not start, or usage error."},
     {0},
 };

@@ -76,3 +76,9 @@ def test_connections_are_divided_among_hosts(server, new_server):
     assert "shale: request failed" in bench("--operations", "put", server.url, gone.url, status=1)
     results = json.loads(bench("--json", "--operations", "put,get", server.url, server.url))
     assert [one["errors"] for one in results] == [0, 0]
+
+
+def test_a_chart_that_cannot_be_written_fails_the_run(server, tmp_path):
+    chart = tmp_path / "missing/chart.svg"
+    says = bench("--operations", "put", "--rate", "10", "--svg", chart, server.url, status=1)
+    assert f"cannot write {chart}: No such file or directory" in says

@@ -3,6 +3,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/secret_file.h"
+#include "kms/key_file.h"
 #include "places.h"
 #include "preflight.h"
 #include "startup_provision.h"
@@ -13,6 +15,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <openssl/crypto.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -272,6 +275,57 @@ static void look_at_drives(struct doctor *doctor)
     }
 }
 
+/* --- settings that a server checks after its preflight --- */
+
+static void check_redundancy(struct doctor *doctor)
+{
+    const struct server_options *options = doctor->options;
+    uint32_t width = (uint32_t)options->data_shards + options->parity_shards;
+    /* In a cluster, the drives of the other hosts count too. */
+    if (options->cluster.count == 0 && width > options->directory_count)
+        note(doctor, BAD, "redundancy", "%u+%u needs %u drives, but this host has %u",
+             options->data_shards, options->parity_shards, width, options->directory_count);
+}
+
+/* The errno that appending to `path` would give, or 0. Creates nothing. */
+static int append_error(const char *path)
+{
+    struct stat status;
+    if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
+        return EISDIR;
+    if (eaccess(path, W_OK) == 0)
+        return 0;
+    if (errno != ENOENT)
+        return errno;
+    AUTO_STRING copy = mem_format("%s", path);
+    return eaccess(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
+}
+
+static void check_request_log(struct doctor *doctor)
+{
+    const char *path = doctor->options->request_log;
+    int error = path == NULL || strcmp(path, "-") == 0 ? 0 : append_error(path);
+    if (error != 0)
+        note(doctor, BAD, "request log", "cannot write %s: %s", path, strerrordesc_np(error));
+}
+
+/* Only a warning: a server starts without its keys, and reads the file again later. */
+static void check_key_file(struct doctor *doctor)
+{
+    const char *path = doctor->options->kms.key_file;
+    if (path == NULL)
+        return;
+    struct key_file keys = {0};
+    char fault[KEY_FILE_CAUSE_BYTES];
+    const char *cause = fault;
+    char *text = NULL;
+    if (secret_file_read(path, &text, &cause) != OK ||
+        key_file_parse(slice_of_text(text), &keys, fault) != OK)
+        note(doctor, SLOW, "key file", "cannot load %s: %s", path, cause);
+    secret_free(text);
+    OPENSSL_cleanse(&keys, sizeof keys);
+}
+
 int doctor_main(const struct server_options *options)
 {
     struct doctor doctor = {.options = options, .table.columns = 3};
@@ -289,6 +343,9 @@ int doctor_main(const struct server_options *options)
         note_said(&doctor, "provisioning",
                   startup_provision_read(options->provision, options->buckets, &plan),
                   "check passed");
+    check_redundancy(&doctor);
+    check_request_log(&doctor);
+    check_key_file(&doctor);
     look_at_drives(&doctor);
     log_set_sink(NULL, NULL);
     table_print(&doctor.table, stdout);

@@ -308,8 +308,8 @@ static const struct flag dry_run_flags[] = {
 };
 
 #define SOURCE_HELP                                                                                \
-    "The directory or `https://HOST/BUCKET[/PREFIX]` that holds the backups. Append "              \
-    "`/NAME.backup` to choose another than the newest."
+    "SOURCE is the directory or `https://HOST/BUCKET[/PREFIX]` that holds the backups. Append "    \
+    "`/NAME.backup` to choose an older backup."
 
 static const struct flag restore_flags[] = {
     {.name = "from", .value = "SOURCE", FLAG_FIELD(struct meta_run, source), .help = SOURCE_HELP},

@@ -57,6 +57,8 @@ static enum err set_region(void *settings, const struct flag_value *value)
     struct server_options *options = settings;
     if (value->text[0] == '\0' || strlen(value->text) > 64)
         return flag_refuse(value, "a region name of 1 to 64 characters");
+    if (strchr(value->text, '/') != NULL) /* it separates the parts of a credential scope */
+        return flag_refuse(value, "a region name without '/'");
     options->region = value->text;
     return OK;
 }
@@ -84,10 +86,28 @@ static enum err add_names(const struct flag_value *value, const char **names, ui
     return OK;
 }
 
+/* Like add_names, for names that are compared with the Host header. An unusable name is not an
+ * error, because earlier releases started with it. */
+static enum err add_host_names(const struct flag_value *value, bool allows_port, const char **names,
+                               uint32_t *count)
+{
+    uint32_t first = *count;
+    TRY(add_names(value, names, count));
+    for (uint32_t i = first; i < *count; i++) {
+        const char *colon = strchr(names[i], ':');
+        bool has_port = colon != NULL && strchr(colon + 1, ':') == NULL; /* not IPv6 */
+        if ((has_port && !allows_port) || strpbrk(names[i], "/* ") != NULL)
+            command_warn("the host name '%s' matches no request; give it without a scheme, port, "
+                         "path or wildcard",
+                         names[i]);
+    }
+    return OK;
+}
+
 static enum err set_domain(void *settings, const struct flag_value *value)
 {
     struct server_options *options = settings;
-    return add_names(value, options->domains, &options->domain_count);
+    return add_host_names(value, true, options->domains, &options->domain_count);
 }
 
 /* Like add_names, but each must be `expected`, and the flag replaces the variable. */
@@ -126,7 +146,7 @@ static enum err set_website_domain(void *settings, const struct flag_value *valu
 static enum err set_admin_host(void *settings, const struct flag_value *value)
 {
     struct server_options *options = settings;
-    return add_names(value, options->admin_hosts, &options->admin_host_count);
+    return add_host_names(value, false, options->admin_hosts, &options->admin_host_count);
 }
 
 static enum err set_redundancy(void *settings, const struct flag_value *value)
@@ -677,8 +697,8 @@ const struct flag server_flags[] = {
      .help = "Root access key at the first start, if SHALE_ROOT_USER is not set."},
     {.variable = "MINIO_ROOT_PASSWORD",
      .secret = true,
-     .help =
-         "Secret key for MINIO_ROOT_USER. MinIO's older `MINIO_SECRET_KEY` only draws a warning."},
+     .help = "Secret key for MINIO_ROOT_USER. MinIO's older `MINIO_SECRET_KEY` is ignored with a "
+             "warning."},
     {.variable = "SHALE_CLUSTER_SECRET",
      .set = set_cluster_secret,
      .secret = true,

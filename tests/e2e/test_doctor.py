@@ -48,6 +48,28 @@ def test_what_keeps_a_server_from_starting(tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["cert.pem", "file"]
 
 
+def test_settings_that_the_server_would_reject_later(tmp_path):
+    flags = ["--request-log", tmp_path / "logs/requests", "--kms-key-file", tmp_path / "keys", "--redundancy", "1+1"]
+    says = doctor(tmp_path / "d1", *flags, status=1)
+    assert finding(says, "redundancy") == ("BAD", "1+1 needs 2 drives, but this host has 1")
+    assert finding(says, "request log") == ("BAD", f"cannot write {tmp_path}/logs/requests: No such file or directory")
+    assert finding(says, "key file")[0] == "warning"
+
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "keys").write_text(run("admin", "kms", "generate").stdout)
+    assert "key file" not in doctor(tmp_path / "d1", tmp_path / "d2", *flags)
+    assert not list((tmp_path / "logs").iterdir())
+
+
+def test_names_that_no_request_can_match(tmp_path):
+    done = run("doctor", tmp_path, "--region=a/b")
+    assert done.returncode == 2 and "--region" in done.stderr
+    names = ["--domain=http://s3.test,s3.test:9000,*.s3.test", "--admin-host=admin.test:9001,my_host,::1"]
+    done = run("doctor", tmp_path, "--address=127.0.0.1:0", "--admin-address=127.0.0.1:0", *names)
+    assert done.returncode == 0
+    assert re.findall(r"'(.*)' matches no request", done.stderr) == ["http://s3.test", "*.s3.test", "admin.test:9001"]
+
+
 def test_a_file_system_that_is_too_small(loop_disk):
     drive = loop_disk(500).mount_point
     verdict, text = finding(doctor(drive, status=1), drive)

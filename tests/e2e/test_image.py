@@ -30,7 +30,9 @@ class Image:
             self.config = json.load(archive.extractfile(manifest["Config"]))["config"]
             for name in manifest["Layers"]:
                 with tarfile.open(fileobj=archive.extractfile(name)) as layer:
-                    layer.extractall(self.root, filter="fully_trusted")
+                    # Keep owners and modes. The Python of Debian 12 has no `filter` argument.
+                    layer.extraction_filter = lambda member, _path: member
+                    layer.extractall(self.root)
 
     def command(self, volume, arguments, hosts="127.0.0.1 localhost\n", host_name="host"):
         """Runs it with a read-only root, no io_uring, /data at `volume` and no environment but the given one."""

@@ -45,7 +45,7 @@ run_chunk() { # BASE COUNT
         local status=$?
         trap - EXIT
         if [ $status -eq 0 ]; then
-            lines "$out" | grep -a ' seeds, ' | sed 's/, scenarios:.*//' >>"$work/sums"
+            lines "$out" | grep -a ' seeds, ' | sed -E 's/, (scenarios|faults):.*//' >>"$work/sums"
             return
         fi
         local seed

@@ -23,13 +23,19 @@ def log_is_settled(server, drive):
     return server.metrics()["shale_meta_log_segments"] == 1 and len(list(drive.glob("meta/**/segment-*"))) == 3
 
 
-def start_near_reserve(loop_disk, new_server, segment_mib, usable_mib):
+def start_on_small_disk(loop_disk, new_server, segment_mib, keys=()):
     disk = loop_disk(1100)
     drive = disk.mount_point / "drive"
     drive.mkdir()
     server = new_server(drive, ["--raft-segment-size", str(segment_mib)]).start()
     with Connection(server) as connection:
         assert connection.request("PUT", "/small").status == 200
+        put_all(connection, keys, b"body")
+    return server, disk, drive
+
+
+def start_near_reserve(loop_disk, new_server, segment_mib, usable_mib):
+    server, disk, drive = start_on_small_disk(loop_disk, new_server, segment_mib)
     leave_free(disk, 300)  # so that the log gives up the segment of its first start
     time.sleep(11)  # a nearly full replica flushes once, ten seconds after its start, which would hide a fault
     assert eventually(lambda: log_is_settled(server, drive), 90)
@@ -77,13 +83,7 @@ def test_objects_that_are_not_flushed_yet_count_against_the_usable_space(loop_di
 @pytest.mark.parametrize("end", ["stop", "kill9"])
 def test_the_log_frees_the_segment_of_an_earlier_start_on_a_full_drive(loop_disk, new_server, end):
     """Every start takes a segment. If freeing one required spare space, restarts would use that space up for good."""
-    disk = loop_disk(1100)
-    drive = disk.mount_point / "drive"
-    drive.mkdir()
-    server = new_server(drive, ["--raft-segment-size", "16"]).start()
-    with Connection(server) as connection:
-        assert connection.request("PUT", "/small").status == 200
-        put_all(connection, ["kept", "deleted"], b"body")
+    server, disk, drive = start_on_small_disk(loop_disk, new_server, 16, ["kept", "deleted"])
     leave_free(disk, 300)
     assert eventually(lambda: log_is_settled(server, drive), 90)
     leave_free(disk, 1)
@@ -106,13 +106,7 @@ def test_the_log_frees_the_segment_of_an_earlier_start_on_a_full_drive(loop_disk
 
 @pytest.mark.parametrize("spare_kib", [32, 2048])
 def test_a_server_starts_when_a_log_segment_barely_fits(loop_disk, new_server, spare_kib):
-    disk = loop_disk(1100)
-    drive = disk.mount_point / "drive"
-    drive.mkdir()
-    server = new_server(drive, ["--raft-segment-size", "16"]).start()
-    with Connection(server) as connection:
-        assert connection.request("PUT", "/small").status == 200
-        put_all(connection, ["kept", "deleted"], b"body")
+    server, disk, drive = start_on_small_disk(loop_disk, new_server, 16, ["kept", "deleted"])
     for number in range(4):  # the first starts use up the spare segments
         server.kill9()
         for ballast in disk.mount_point.glob("ballast-*"):

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs many seeds of a simulator, with one process per core.
+# Runs many seeds of a simulator, on all cores.
 #
 #   tests/tools/soak.sh BINARY SEEDS BASE [ARGS of the simulator]
 #
@@ -59,7 +59,8 @@ run_chunk() { # BASE COUNT
 arguments=("$@")
 for ((at = base; at < base + seeds; at += chunk)); do
     left=$((base + seeds - at))
-    while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do wait -n; done
+    # One more job than cores, because a job is idle until its supervisor notices that it ended.
+    while [ "$(jobs -rp | wc -l)" -gt "$(nproc)" ]; do wait -n; done
     run_chunk "$at" $((left < chunk ? left : chunk)) &
 done
 wait

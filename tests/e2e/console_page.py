@@ -131,6 +131,11 @@ class ConsolePage(Browser):
         actions = [{"type": kind, "value": KEYS[key]} for key in keys for kind in ("keyDown", "keyUp")]
         self._call("POST", f"{self.session}/actions", {"actions": [{"type": "key", "id": "keys", "actions": actions}]})
 
+    def choose_file(self, selector, path):
+        """A page can show its heading before its form."""
+        self.until("document.querySelector(arguments[0])?.disabled === false", selector)
+        super().choose_file(selector, path)
+
     def upload(self, path):
         """Through the file chooser, which takes a file or a folder."""
         self.until("control('button', 'Upload')")

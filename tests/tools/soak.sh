@@ -50,7 +50,8 @@ run_chunk() { # BASE COUNT
         fi
         local seed
         seed=$(last_seed "$out")
-        echo "FAILED seed $seed: $(lines "$out" | grep -av '^seed ' | tail -2 | tr '\n' ' ')" |
+        # The indented lines that follow the cause are the state of each host.
+        echo "FAILED seed $seed: $(lines "$out" | grep -aEv '^(seed)? ' | tail -2 | tr '\n' ' ')" |
             tee -a "$work/failed"
         at=$((${seed:-$end} + 1))
     done

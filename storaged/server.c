@@ -257,8 +257,8 @@ static enum err collect(struct io *io, struct storage *storage, bool orphans)
         err = collector_stale(io, storage);
     if (err == OK)
         err = collector_vacated(io, storage);
-    if (err == OK && orphans)
-        err = collector_orphans(io, storage);
+    if (err == OK)
+        err = orphans ? collector_orphans(io, storage) : collector_retry_orphans(io, storage);
     fiber_mutex_unlock(io, &storage->collecting);
     return err;
 }

@@ -117,6 +117,18 @@ struct catalog_progress {
     bool compared; /* with the map of a restore */
 };
 
+enum { PINNED_ORPHANS_MAX = 1024 };
+
+/* Shards that the last search for orphans had to leave to a reader, in the order of their drives.
+ * Any beyond the limit wait for the next search. Guarded by `collecting`. */
+struct pinned_orphans {
+    struct drive *drives[PINNED_ORPHANS_MAX];
+    struct shard_key keys[PINNED_ORPHANS_MAX];
+    uint32_t count;
+    unsigned retries;
+    uint64_t retry_ns;
+};
+
 struct storage {
     struct io *home;
     struct storage_options options;
@@ -185,6 +197,7 @@ struct storage {
     struct fiber_mutex collecting;
     struct catalog_progress catalog;
     bool collects_orphans; /* soon, not only when it is time; home reactor */
+    struct pinned_orphans pinned_orphans;
 
     struct counter *written_bytes, *read_bytes, *corrupt_cells, *blocks_punched;
     struct counter *blocks_degraded, *reads_hedged, *reads_decoded;

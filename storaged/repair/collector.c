@@ -523,8 +523,18 @@ static enum err judge_key(struct io *io, struct storage *storage, struct drive *
     return OK;
 }
 
+static void note_pinned(struct pinned_orphans *pinned, struct drive *drive,
+                        const struct index_record *records, uint32_t count)
+{
+    for (uint32_t i = 0; i < count && pinned->count < PINNED_ORPHANS_MAX; i++) {
+        pinned->drives[pinned->count] = drive;
+        pinned->keys[pinned->count++] = records[i].key;
+    }
+}
+
 static enum err judge_page(struct io *io, struct storage *storage, struct drive *drive,
-                           const struct shard_key *keys, uint32_t count, bool *pinned)
+                           const struct shard_key *keys, uint32_t count,
+                           struct pinned_orphans *pinned)
 {
     struct block_id *ids = mem_alloc_array(count, sizeof(struct block_id));
     enum block_status *status = mem_alloc_array(count, sizeof(enum block_status));
@@ -557,7 +567,7 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
                  found);
         uint32_t unwanted = found;
         err = set_pinned_aside(io, storage, records, unwanted, &found);
-        *pinned = *pinned || found < unwanted;
+        note_pinned(pinned, drive, records + found, unwanted - found);
     }
     if (err == OK)
         err = collector_punch(io, storage, drive, records, found);
@@ -574,7 +584,8 @@ static bool is_before(struct block_id a, struct block_id b)
 
 /* The records after the key `after` (NULL: from the start) whose ids are below `end`. */
 static enum err judge_drive(struct io *io, struct storage *storage, struct drive *drive,
-                            const struct shard_key *after, struct block_id end, bool *out_pinned)
+                            const struct shard_key *after, struct block_id end,
+                            struct pinned_orphans *pinned)
 {
     struct shard_key *keys = mem_alloc_array(ORPHAN_PAGE, sizeof(struct shard_key));
     struct shard_key last;
@@ -587,7 +598,7 @@ static enum err judge_drive(struct io *io, struct storage *storage, struct drive
         if (err != OK || count == 0)
             break;
         last = keys[count - 1];
-        err = judge_page(io, storage, drive, keys, count, out_pinned);
+        err = judge_page(io, storage, drive, keys, count, pinned);
     }
     mem_free(keys);
     return err;
@@ -596,17 +607,44 @@ static enum err judge_drive(struct io *io, struct storage *storage, struct drive
 enum err collector_orphans(struct io *io, struct storage *storage)
 {
     struct block_id end = {UINT64_MAX, UINT64_MAX};
-    bool pinned = false; /* left for the next pass */
+    struct pinned_orphans *pinned = &storage->pinned_orphans;
+    pinned->count = pinned->retries = 0;
+    pinned->retry_ns = 0;
     enum err worst = OK;
     uint32_t drives = atomic_load(&storage->drive_count);
     for (uint32_t i = 0; i < drives && worst != ERR_CANCELED; i++) {
         enum err err = drive_check(storage->drives[i]) == OK
-                           ? judge_drive(io, storage, storage->drives[i], NULL, end, &pinned)
+                           ? judge_drive(io, storage, storage->drives[i], NULL, end, pinned)
                            : OK;
         if (err != OK && err != ERR_FENCED)
             worst = err;
     }
     return worst;
+}
+
+/* The list is only a hint: each shard is judged again from the committed state (I23). */
+enum err collector_retry_orphans(struct io *io, struct storage *storage)
+{
+    static_assert((int)PINNED_ORPHANS_MAX <= (int)ORPHAN_PAGE, "a drive's entries fit in a page");
+    struct pinned_orphans *pinned = &storage->pinned_orphans;
+    if (pinned->count == 0 || io_now_ns(io) < pinned->retry_ns)
+        return OK;
+    struct pinned_orphans *left = mem_new(struct pinned_orphans);
+    enum err err = OK;
+    for (uint32_t from = 0, to = 0; err == OK && from < pinned->count; from = to) {
+        struct drive *drive = pinned->drives[from];
+        while (to < pinned->count && pinned->drives[to] == drive)
+            to++;
+        if (drive_check(drive) == OK)
+            err = judge_page(io, storage, drive, pinned->keys + from, to - from, left);
+    }
+    left->retries = pinned->retries;
+    if (err == OK)
+        *pinned = *left;
+    mem_free(left);
+    pinned->retry_ns = io_now_ns(io) + (IO_NS_PER_S << pinned->retries);
+    pinned->retries += pinned->retries < SWEEP_DOUBLINGS_MAX;
+    return err;
 }
 
 /* --- what a move or a re-encoding has left behind --- */
@@ -623,12 +661,14 @@ static bool sweep_drive(struct io *io, struct storage *storage, const struct for
     struct shard_key after = {.block = range.from > 0 ? (struct block_id){volume, range.from - 1}
                                                       : (struct block_id){volume - 1, UINT64_MAX},
                               .slot = META_SHARDS_MAX - 1};
-    bool pinned = false;
+    struct pinned_orphans *pinned = mem_new(struct pinned_orphans);
     enum err err = drive_index_drain(io, target->drive); /* pages leave out pending rows */
     if (err == OK)
         err = judge_drive(io, storage, target->drive, &after, (struct block_id){volume, range.to},
-                          &pinned);
-    return err == OK && !pinned;
+                          pinned);
+    bool is_done = err == OK && pinned->count == 0;
+    mem_free(pinned);
+    return is_done;
 }
 
 static void sweep_layout(struct io *io, struct storage *storage, struct former_layout *layout)

@@ -26,5 +26,7 @@ bool collector_unwanted(const struct volume *volume, unsigned slot, const struct
                         uint64_t epoch);
 /* Ask about every block of the drives; punch those that can never be referred to. */
 enum err collector_orphans(struct io *io, struct storage *storage);
+/* The same, only for the shards that readers pinned during the last search; with backoff. */
+enum err collector_retry_orphans(struct io *io, struct storage *storage);
 /* The same, only where recent changes of the volume map have left records behind. */
 enum err collector_vacated(struct io *io, struct storage *storage);

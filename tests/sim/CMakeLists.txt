@@ -93,6 +93,8 @@ foreach(seed 400470 400619 400662 400787)
 endforeach()
 # A leader that stopped replicating to a follower whose acknowledgment overtook a read of the log.
 shale_sim_test(splits_620196 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620196)
+# An orphan that a reader pinned during the search after a restart.
+shale_sim_test(splits_620192 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620192)
 # A range that is still splitting when all blocks are repaired, and so still lacks a voter.
 shale_sim_test(splits_610273 full
                sim_cluster --splits --pack --versions --faults 3 --seeds 1 --base 610273)

@@ -278,6 +278,31 @@ static void a_download_outlives_deletion_and_a_job(void **state)
     run_on_drives(4, (struct redundancy){3, 1}, run_download_across_move);
 }
 
+/* No free list or former layout leads to these records, as after a restart during a job. */
+static void run_download_of_an_orphan(struct io *io, struct node *node)
+{
+    struct known_block orphan = {.seed = 1};
+    struct lease lease;
+    start_and_write(io, node);
+    assert_int_equal(write_block(io, node->client, 1, 70001, 262144, true, &orphan.ref, &lease),
+                     OK);
+    read_guard_begin(io, node->client, &guard);
+    pinned = (struct extent){.ref = orphan.ref};
+    read_guard_narrow(&guard, &pinned, 1);
+    assert_int_equal(io_sleep_ms(io, 700000), OK); /* a search for orphans passes */
+    require_records(io, node, 4);
+    assert_int_equal(check_block(io, node->client, &orphan, node->pool), OK);
+    read_guard_end(io, node->client, &guard);
+    require_records(io, node, 0);
+    node_stop(io, node);
+}
+
+static void a_pinned_orphan_is_reclaimed_soon_after_its_download(void **state)
+{
+    (void)state;
+    run_on_drives(4, (struct redundancy){3, 1}, run_download_of_an_orphan);
+}
+
 /* Of the first cell of the shard. */
 static void damage_shard(struct io *io, struct node *node, unsigned index, unsigned slot)
 {
@@ -552,6 +577,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_keep_their_bytes_through_any_profile_and_old_space_returns),
         cmocka_unit_test(a_download_outlives_deletion_and_a_job),
+        cmocka_unit_test(a_pinned_orphan_is_reclaimed_soon_after_its_download),
         cmocka_unit_test(an_unreadable_block_stays_behind_and_holds_up_no_other),
         cmocka_unit_test(a_block_behind_thousands_of_unreadable_ones_is_reencoded),
         cmocka_unit_test(a_job_decodes_a_degraded_source_and_waits_for_offline_drives),

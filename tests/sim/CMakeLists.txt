@@ -91,6 +91,8 @@ endforeach()
 foreach(seed 400470 400619 400662 400787)
     shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
 endforeach()
+# A host that stops while the simulator makes it collect orphans.
+shale_sim_test(growth_400361 full sim_cluster --growth --faults 3 --seeds 1 --base 400361)
 # A leader that stopped replicating to a follower whose acknowledgment overtook a read of the log.
 shale_sim_test(splits_620196 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620196)
 # An orphan that a reader pinned during the search after a restart.

@@ -553,8 +553,10 @@ static void collect_fiber(struct io *io, void *argument)
     if (host->node == NULL)
         return;
     fiber_group_enter(&host->requests[0]);
-    (void)storage_collect(io, node_storage(host->node)); /* the oracle sees the result */
-    (void)storage_scrub(io, node_storage(host->node));
+    /* A host that stops clears `node` at once, but frees it only after its requests have left. */
+    struct storage *storage = node_storage(host->node);
+    (void)storage_collect(io, storage); /* the oracle sees the result */
+    (void)storage_scrub(io, storage);
     fiber_group_leave(io, &host->requests[0]);
 }
 

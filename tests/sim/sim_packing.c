@@ -100,6 +100,7 @@ static void check_queues(struct io *io, void *argument)
     AUTO(range_directory) directory = NULL;
     if (check->host->node == NULL)
         return;
+    fiber_group_enter(&check->host->requests[0]);
     struct meta_client *meta = node_meta_client(check->host->node);
     bool stays_inline = leaves_objects_inline(check->host);
     check->is_empty = meta_bucket_find(io, meta, SLICE_LITERAL("packs"), &bucket) == OK &&
@@ -114,6 +115,7 @@ static void check_queues(struct io *io, void *argument)
             start.key = from.key;
         check->is_empty = meta_pack_queue_list(io, meta, &start, &page) == OK && page->count == 0;
     }
+    fiber_group_leave(io, &check->host->requests[0]);
 }
 
 static void finish(struct io *io, struct client *client)

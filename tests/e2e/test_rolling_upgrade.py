@@ -18,8 +18,8 @@ from wire import eventually
 
 from cluster import Client
 
-REVISIONS = {4: "e58dd16", 5: "035c804", 7: "921546f", 8: "8032248", 9: "9b10d92"}  # by format version
-LATEST = 10
+REVISIONS = {4: "e58dd16", 5: "035c804", 7: "921546f", 8: "8032248", 9: "9b10d92", 10: "b790c13"}  # by format version
+LATEST = 11
 SECONDS_MAX = 60
 
 pytestmark = pytest.mark.full  # it builds the earlier releases

@@ -14,7 +14,8 @@ enum {
     FEATURE_LEVEL_8 = 8,
     FEATURE_LEVEL_9 = 9,
     FEATURE_LEVEL_10 = 10,
-    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_10,
+    FEATURE_LEVEL_11 = 11,
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_11,
 };
 
 /* The current level. A linearizable read until the level is FEATURE_LEVEL_LATEST; from then on the

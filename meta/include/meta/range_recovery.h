@@ -10,6 +10,84 @@
  * meta/client.h. */
 #pragma once
 #include "meta/backup.h"
+#include "meta/ranges.h"
+
+/* --- sources --- */
+
+enum { RANGE_SOURCE_VOTERS_MAX = 16 };
+
+/* A replica, or with only the first two fields a section of a backup. It can seed any range whose
+ * first key it contains. */
+struct range_source {
+    struct key_range range;    /* the keys whose rows it has */
+    struct meta_position last; /* the end of its log */
+    uint64_t replica_id;
+    uint64_t voters[RANGE_SOURCE_VOTERS_MAX], old_voters[RANGE_SOURCE_VOTERS_MAX];
+    uint32_t voter_count, old_voter_count; /* old voters: of a joint membership */
+};
+
+/* The replicas on this host, including the root's. Needs no leader, and may be called during
+ * meta_group_start. The caller frees the array. ERR_BUSY: some are still being opened after several
+ * seconds. ERR_CLOSED: the group is stopping or fenced. */
+enum err meta_range_sources(struct io *io, struct meta_group *root,
+                            struct range_source **out_sources, uint32_t *out_count);
+
+/* Whether `a` is newer than `b` for a key that both contain. A group takes its keys over from
+ * groups with lower ids. */
+static inline bool range_source_is_better(const struct range_source *a,
+                                          const struct range_source *b)
+{
+    return a->range.group != b->range.group ? a->range.group > b->range.group
+                                            : meta_position_before(b->last, a->last);
+}
+
+/* --- recovering ranges --- */
+
+/* Read the directory, and probe all its ranges at once for longer than an election. `out_is_down`
+ * is indexed like the entries. */
+enum err meta_ranges_find_down(struct io *io, struct meta_client *client,
+                               struct range_directory **out_directory,
+                               bool out_is_down[META_RANGES_MAX]);
+
+enum range_order_kind { RANGE_FROM_REPLICA, RANGE_FROM_BACKUP, RANGE_FROM_NOTHING };
+
+struct range_order {
+    uint64_t group;
+    enum range_order_kind kind;
+    uint64_t source_group; /* 0: the best source of that kind, to which it is then set */
+    /* Results. ERR_INVALID: the group is the root, or is named twice. ERR_NOT_FOUND: the directory
+     * lacks it. ERR_EXISTS: it has a leader. ERR_PRECONDITION: no such source contains its first
+     * key. ERR_MISMATCH: another attempt has overtaken this one. ERR_NO_SPACE. */
+    enum err err;
+    struct meta_position last; /* of the source */
+    uint64_t successor;
+};
+
+struct range_backup {
+    const struct meta_census *census; /* finished */
+    /* Go to the first batch. Also called before the first `next`. */
+    enum err (*rewind)(struct io *io, void *context);
+    /* As in struct meta_restore_options. */
+    enum err (*next)(struct io *io, void *context, struct bytes *out_rows, bool *out_ended);
+    void *context;
+};
+
+/* Turn the recovery hold on, and replace each group by a new one whose only voter is on this host.
+ * Takes some seconds plus the time to copy the sources, and sets its own deadlines. Returns the
+ * first error of any order. After a failure that range may stay unavailable until the order is
+ * repeated, on any host. `backup` may be NULL if no order needs it.
+ *
+ * If a range was splitting, or its source ends before it does, the remaining keys become a range of
+ * their own. That may be down too, so the caller looks at the directory again. */
+enum err meta_ranges_recover(struct io *io, struct meta_client *client, struct meta_group *root,
+                             struct range_order *orders, uint32_t count,
+                             const struct range_backup *backup);
+
+/* --- after a recovery of the root --- */
+
+/* Whether the root has stopped adopting the groups that it had missed. It has by the time that any
+ * node has started. */
+enum err meta_ranges_are_adopted(struct io *io, struct meta_client *client, bool *out_done);
 
 /* What a recovery on this host would continue from. */
 struct range_survivor {

@@ -1,0 +1,14 @@
+/* How far the hosts have merged their catalogs into a recovered or restored root (I119). */
+#pragma once
+#include "node/node.h"
+
+struct catalog_merge_status {
+    /* An online host whose catalogs have yet to be merged for the current recovery and the current
+     * key ranges. 0: there is none, as always without a hold and below FEATURE_LEVEL_11. */
+    uint64_t pending_host;
+    uint64_t generation; /* changes with each merge; compare it only for equality */
+};
+
+/* On any host, from the home reactor. Errors: meta/client.h. */
+enum err catalog_merge_find(struct io *io, struct node *node,
+                            struct catalog_merge_status *out_status);

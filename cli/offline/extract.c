@@ -431,7 +431,7 @@ static enum offline_status extract_by_records(struct extract *extract)
     struct write write;
     uint32_t end = 0;
     extract_sort_candidates(extract);
-    if (extract->candidates.too_many) {
+    if (extract->too_many) {
         extract_complain(extract, "too many records for this key");
         return OFFLINE_REFUSED;
     }
@@ -483,7 +483,7 @@ enum offline_status extract_run(struct io *io, const struct extract_options *opt
         offline_ranges_deinit(&extract->ranges);
         offline_node_close(&extract->node);
     }
-    extract_candidates_deinit(&extract->candidates);
+    candidates_deinit(&extract->candidates);
     if (extract->decryptor != NULL)
         chunk_decryptor_free(extract->decryptor);
     mem_free(extract->pieces);

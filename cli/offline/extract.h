@@ -2,33 +2,9 @@
 #pragma once
 #include "gateway/chunk_cipher.h"
 #include "offline_ranges.h"
+#include "storaged/writes.h"
 
 enum { EXTRACT_FULL_BLOCK_BYTES = META_BLOCK_BYTES_MAX };
-
-/* A block that says it is of the object, or of one whose key begins so. */
-struct candidate {
-    struct block_id block;
-    struct block_id write; /* first block of its object or part */
-    uint64_t upload_id;
-    uint64_t written_ms;
-    uint32_t part_number;
-    uint32_t ordinal;
-    uint32_t bytes;
-    uint32_t key;   /* index in extract_candidates.keys */
-    bool reencoded; /* known of first blocks only: `written_ms` is not the time of the write */
-};
-
-/* All that the records said. */
-struct extract_candidates {
-    struct candidate *blocks;
-    uint32_t count, capacity;
-    bool too_many;
-    char **keys; /* each once; key_bytes long */
-    uint32_t *key_bytes;
-    uint32_t key_count, key_capacity;
-    uint32_t *slots; /* a table over them: index + 1, or 0 */
-    uint32_t slot_count;
-};
 
 /* A piece of the object, in order; `lost`: it cannot be had. */
 struct piece {
@@ -48,7 +24,8 @@ struct extract {
     struct offline_node node;
     struct offline_ranges ranges; /* at the key that is read */
     bool is_outdated;             /* a replica that was read may be */
-    struct extract_candidates candidates;
+    struct candidates candidates;
+    bool too_many; /* candidates */
     struct piece *pieces;
     uint32_t piece_count, piece_capacity;
     uint64_t bytes;                    /* of the object */
@@ -71,7 +48,7 @@ void extract_tell_missing_range(const struct extract *extract);
 void extract_add_piece(struct extract *extract, const struct piece *piece);
 static inline struct slice extract_key(const struct extract *extract, uint32_t key)
 {
-    return slice_of(extract->candidates.keys[key], extract->candidates.key_bytes[key]);
+    return candidates_key(&extract->candidates, key);
 }
 
 /* The last argument may be the key of one object; a bucket or a folder is not. */
@@ -90,17 +67,9 @@ bool extract_open_envelope(struct extract *extract, struct slice encoded);
 
 /* A survey_options.on_record; `context` is the extract. */
 void extract_on_record(void *context, const struct survey_record *record);
-void extract_candidates_deinit(struct extract_candidates *candidates);
 /* Each block once, by key, upload, write and place. */
 void extract_sort_candidates(struct extract *extract);
 
-/* Candidates [from, to) that were written together: one upload, or one PUT. */
-struct write {
-    uint32_t from, to;
-    uint64_t written_ms;
-    uint64_t bytes;
-    bool reencoded;
-};
 /* The newest write that is wanted, of the key whose candidates begin at `from`; returns how many
  * there are. *out_end: where those of the next key begin. With `tells` each is printed. */
 uint32_t extract_choose_write(const struct extract *extract, uint32_t from, bool tells,

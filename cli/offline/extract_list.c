@@ -171,7 +171,7 @@ static bool tell_newest(struct extract *extract, const struct group *group)
 
 static uint32_t make_groups(const struct extract *extract, struct group *groups)
 {
-    const struct extract_candidates *all = &extract->candidates;
+    const struct candidates *all = &extract->candidates;
     uint32_t count = 0;
     for (uint32_t i = 0; i < all->count; i++) {
         if (i == 0 || all->blocks[i].key != all->blocks[i - 1].key)

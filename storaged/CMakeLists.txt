@@ -3,6 +3,7 @@ shale_headers(storaged_headers
             storaged/drive_file.h storaged/estimate.h storaged/format.h storaged/locate.h
             storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h
             storaged/server.h storaged/survey.h storaged/tolerance.h storaged/topology.h
+            storaged/records.h storaged/writes.h
     EXPORTS kv meta rpc runtime)
 
 # From the lowest layer to the highest.

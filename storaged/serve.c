@@ -12,6 +12,7 @@
 #include "placement.h"
 #include "progress.h"
 #include "readers.h"
+#include "record_list.h"
 #include "wire.h"
 #include "worker.h"
 #include <assert.h>
@@ -155,6 +156,12 @@ static enum err serve_identify(const struct request *request)
     wire_origin_walk(&codec, &wire);
     mem_free(origin.memory);
     return OK;
+}
+
+static enum err serve_list_records(const struct request *request)
+{
+    return record_list_serve(request->io, request->storage, request->arrival->head,
+                             &request->answer->head);
 }
 
 static enum err serve_read(const struct request *request)
@@ -548,6 +555,7 @@ static enum err serve_progress(const struct request *request)
 HANDLER(find)
 HANDLER(check)
 HANDLER(identify)
+HANDLER(list_records)
 HANDLER(read)
 HANDLER(write)
 HANDLER(drives)
@@ -580,6 +588,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_FIND, handle_find, service);
     rpc_handle(rpc, WIRE_CHECK, handle_check, service);
     rpc_handle(rpc, WIRE_IDENTIFY, handle_identify, service);
+    rpc_handle(rpc, WIRE_LIST_RECORDS, handle_list_records, service);
     rpc_handle(rpc, WIRE_READ, handle_read, service);
     rpc_handle(rpc, WIRE_WRITE, handle_write, service);
     rpc_handle(rpc, WIRE_DRIVES, handle_drives, service);

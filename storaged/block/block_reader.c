@@ -615,7 +615,8 @@ static enum err read_striped(struct io *io, struct block_reading *reading, uint3
     bool decoded = false;
     TRY(gather_range(io, reading, offset, bytes, &decoded));
     assemble(reading, offset, bytes, out);
-    if (!decoded || bytes != reading->ref->bytes)
+    bool has_hash = !hash128_equal(&reading->ref->hash, &(struct hash128){0}); /* stray_read */
+    if (!decoded || !has_hash || bytes != reading->ref->bytes)
         return OK;
     struct hash128 hash = hash128_of(buf_slice(out, 0, bytes));
     return hash128_equal(&hash, &reading->ref->hash)

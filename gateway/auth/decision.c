@@ -5,6 +5,7 @@
 #include "caller.h"
 #include "gateway/permissions.h"
 #include "grants.h"
+#include "meta/lost_found_bucket.h"
 #include "public_access.h"
 #include "s3/policy_operation.h"
 
@@ -12,7 +13,25 @@ enum { SHOWN_BYTES_MAX = 512 }; /* of a key in a response */
 
 bool decision_is_foregone(const struct context *context, const struct bucket *bucket)
 {
-    return context->is_root && !bucket->has_policy && context->session_policy == NULL;
+    return context->is_root && !bucket->has_policy && context->session_policy == NULL &&
+           !bucket_is_lost_found(bucket);
+}
+
+bool decision_hides_bucket(const struct context *context, const struct bucket *bucket)
+{
+    bool is_limited = context->session_policy != NULL || context->key_expires;
+    return bucket_is_lost_found(bucket) && (!context->is_root || is_limited);
+}
+
+/* Lost-and-found has objects of all buckets without their policies, so no policy opens it (I127). */
+static bool is_ruled_out(const struct context *context, const struct bucket *bucket,
+                         const char *action)
+{
+    if (!bucket_is_lost_found(bucket))
+        return false;
+    bool reads = slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:Get")) ||
+                 slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:List"));
+    return !reads || decision_hides_bucket(context, bucket);
 }
 
 struct policy_values decision_values(struct io *io, struct context *context,
@@ -86,6 +105,10 @@ enum s3_error decision_make(const struct s3_policy_question *question,
     static const struct version_ref latest = {.choice = VERSION_LATEST};
     const struct policy_values *values = question->context;
     struct context *context = values->context;
+    if (is_ruled_out(context, values->bucket, question->action)) {
+        *out_decision = (struct decision){.allowed = false};
+        return S3_OK;
+    }
     enum s3_verdict of_session = S3_VERDICT_ALLOW;
     enum s3_verdict of_identity = context->is_root ? S3_VERDICT_ALLOW : S3_VERDICT_NONE;
     enum s3_verdict of_bucket = S3_VERDICT_NONE;

@@ -13,6 +13,8 @@ struct decision {
 
 /* Root in a bucket without a policy: most requests, and nothing needs to be evaluated. */
 bool decision_is_foregone(const struct context *context, const struct bucket *bucket);
+/* Whether the caller has no access to the bucket, whatever the policies say. */
+bool decision_hides_bucket(const struct context *context, const struct bucket *bucket);
 
 /* The values of a request to `bucket` that supplies `keys`, a set of enum s3_key_group. */
 struct policy_values decision_values(struct io *io, struct context *context,

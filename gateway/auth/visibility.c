@@ -112,7 +112,7 @@ enum s3_error bucket_filter_shows(struct io *io, struct context *context,
 {
     struct bucket bucket;
     struct request_details details = {0};
-    *out_shown = filter->shows_all;
+    *out_shown = filter->shows_all && !decision_hides_bucket(context, listed);
     if (filter->shows_all)
         return S3_OK;
     /* A listed bucket does not tell whether it has a policy. */

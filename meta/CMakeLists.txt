@@ -5,7 +5,7 @@ shale_headers(meta_headers
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
-            meta/collection.h meta/best_effort_list.h
+            meta/collection.h meta/best_effort_list.h meta/lost_found_bucket.h meta/witness.h
             meta/event_streams.h meta/install.h meta/claim.h
     EXPORTS runtime kv)
 
@@ -27,7 +27,7 @@ shale_library(meta
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c
-            client_intent.c client_list.c client_route.c range_cache.c
+            client_intent.c client_list.c client_route.c range_cache.c client_witness.c
             client_directory.c client_split.c client_range_report.c
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c

@@ -23,6 +23,7 @@ enum row_table {
     TABLE_RESULT = 0x04,
     TABLE_BOUNDS = 0x05, /* split_rows.h, as is the next */
     TABLE_CLEANUP = 0x06,
+    TABLE_WITNESS = 0x0a, /* state_witness.h */
     /* cluster */
     TABLE_BUCKET_NAME = 0x10,
     TABLE_IDENTITY = 0x11,

@@ -15,6 +15,7 @@
 #include "query_split.h"
 #include "query_usage.h"
 #include "query_volume.h"
+#include "query_witness.h"
 
 #include <assert.h>
 
@@ -82,6 +83,8 @@ static const struct query_type *const types[] = {
     [74] = &event_feed_query,
 
     [90] = &pack_queue_query,
+
+    [177] = &witness_query,
 
     [100] = &bounds_query,
     [101] = &directory_query,

@@ -8,6 +8,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_MEMBERSHIP:
     case TABLE_BOUNDS:
     case TABLE_CLEANUP:
+    case TABLE_WITNESS:
     case TABLE_CLOSED:
     case TABLE_HOLDS:
     case TABLE_PACK_BUILD:

@@ -15,6 +15,7 @@
 #include "state_recovery.h"
 #include "state_split.h"
 #include "state_volume.h"
+#include "state_witness.h"
 #include <inttypes.h>
 
 enum { INTENTS_DROPPED_PER_TICK = 8 };
@@ -173,7 +174,7 @@ static enum err block_free(struct change *change, struct block_id id)
     bool held = false; /* then the search for orphans finds it once the hold is lifted */
     TRY(recovery_holds_block(change, id, &held));
     if (held)
-        return OK;
+        return witness_note_release(change, id);
     struct row_key free = row_key_1(TABLE_FREE, ++change->applied.free_position);
     CHANGE_WRITE(change, &free, block_id_row, id);
     return OK;

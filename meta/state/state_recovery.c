@@ -7,6 +7,7 @@
 #include "meta/incarnation.h"
 #include "read.h"
 #include "state_range_recovery.h"
+#include "state_witness.h"
 
 #include <assert.h>
 
@@ -115,6 +116,7 @@ static enum err raise_feature_level(struct change *change)
 enum err apply_recovered(struct change *change, const struct command_recovered *command)
 {
     uint64_t epoch = change->applied.term >> META_EPOCH_TERM_BITS;
+    TRY(witness_note_recovery(change));
     raise_to(&change->applied.stamp, epoch << EPOCH_STAMP_BITS);
     if (change->bounds->range.group != META_ROOT_GROUP) /* a restore gives all groups one epoch */
         range_separate_stamps(change, change->bounds->range.group);

@@ -586,6 +586,26 @@ struct kv_provider *kv_memory_provider(struct kv_memory_world *world)
     return &world->provider;
 }
 
+enum err kv_memory_copy(struct kv_memory_world *world, const char *from, const char *to)
+{
+    size_t bytes = strlen(from);
+    enum err err = ERR_NOT_FOUND;
+    lock(world);
+    LIST_EACH(struct store, store, &world->stores, node)
+    {
+        if (strncmp(store->path, from, bytes) != 0 ||
+            (store->path[bytes] != '/' && store->path[bytes] != '\0'))
+            continue;
+        AUTO_STRING path = mem_format("%s%s", to, store->path + bytes);
+        err = find(world, path) != NULL ? ERR_EXISTS : OK;
+        if (err != OK)
+            break;
+        store_new(world, path, treap_ref(current(store)))->durable = true;
+    }
+    unlock(world);
+    return err;
+}
+
 void kv_memory_crash(struct kv_memory_world *world, uint64_t (*draw)(void *context, uint64_t bound),
                      void *context)
 {

@@ -91,50 +91,6 @@ struct drive_view *drive_views_find(struct drive_views *views, const struct driv
 
 /* --- records --- */
 
-static bool read_record(const struct sim_file *file, const struct segment_identity *identity,
-                        uint64_t offset, struct record *out_record)
-{
-    uint8_t bytes[RECORD_FOOTER_BYTES_MAX];
-    (void)sim_file_read(file, offset, bytes, sizeof(uint64_t)); /* the magic number */
-    bool is_header = record_looks_like(bytes, RECORD_HEADER);
-    if (!is_header && !record_looks_like(bytes, RECORD_FOOTER))
-        return false;
-    struct slice read = slice_of(bytes, sim_file_read(file, offset, bytes, sizeof bytes));
-    if (is_header)
-        return record_decode(slice_first(read, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
-                             offset, out_record) == OK &&
-               out_record->kind == RECORD_ONE_SHOT;
-    uint32_t footer_bytes = record_claimed_bytes(bytes, identity);
-    return footer_bytes > 0 && record_decode(slice_first(read, footer_bytes), identity,
-                                             RECORD_FOOTER, UINT64_MAX, out_record) == OK;
-}
-
-static void read_segment(const struct sim_file *file, struct segment_view *segment)
-{
-    uint8_t bytes[SEGMENT_HEADER_BYTES];
-    struct segment_header header;
-    struct record record;
-    if (segment_header_decode(slice_of(bytes, sim_file_read(file, 0, bytes, sizeof bytes)),
-                              &header) != OK)
-        return;
-    for (uint64_t offset = sim_file_next_data(file, SEGMENT_HEADER_BYTES);
-         offset + RECORD_ALIGN_BYTES <= sim_file_bytes(file);
-         offset = sim_file_next_data(file, offset + RECORD_ALIGN_BYTES)) {
-        if (!read_record(file, &header.identity, offset, &record))
-            continue;
-        segment->records =
-            mem_resize(segment->records, (segment->record_count + 1) * sizeof *segment->records);
-        segment->records[segment->record_count++] = (struct stored_record){
-            .block = record.block,
-            .epoch = record.epoch,
-            .payload_bytes = record.payload_bytes,
-            .slot = record.slot,
-            .data_shards = record.data_shards,
-            .parity_shards = record.parity_shards,
-        };
-    }
-}
-
 /* Takes the records from the drive's former view if the file has not changed since. */
 static struct segment_view view_segment(struct sim_machine *machine, struct drive_view *drive,
                                         const char *path, uint64_t number)
@@ -153,7 +109,7 @@ static struct segment_view view_segment(struct sim_machine *machine, struct driv
             return segment;
         }
     }
-    read_segment(sim_node_file(node), &segment);
+    stored_records_read(sim_node_file(node), &segment.records, &segment.record_count);
     return segment;
 }
 

@@ -4,14 +4,7 @@
  * that are off, and at the very moment of a commit. */
 #pragma once
 #include "sim_cluster.h"
-
-/* A finished record: one-shot, or streamed with its footer. */
-struct stored_record {
-    struct block_id block; /* as the record names it */
-    uint64_t epoch;
-    uint32_t payload_bytes;
-    uint8_t slot, data_shards, parity_shards;
-};
+#include "sim_segment.h"
 
 struct segment_view;
 

@@ -12,8 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECRET "a secret of at least thirty-two characters"
-
 void check(const struct world *world, bool holds, const char *text, int line)
 {
     if (holds)
@@ -36,13 +34,15 @@ static void host_fiber(struct io *io, void *argument)
     if (!host->is_gateway)
         CHECK(world, host_list_find_own(&list, NULL, host->name, reason) == OK);
     struct node_cluster_options cluster = {
-        .hosts = &list, .secret = SLICE_LITERAL(SECRET), .plain = true};
+        .hosts = &list, .secret = SLICE_LITERAL(STORY_SECRET), .plain = true};
     struct node_options options =
         sim_node_options(drives, world->drive_count, host->stores, host->metrics);
     options.pack = world->pack;
     options.cluster = world->host_count > 1 ? &cluster : NULL;
     if (host->is_gateway)
         sim_make_gateway(&options, &list, host->name);
+    if (world->configure != NULL)
+        world->configure(host, &options);
     (void)io_set_deadline(io, UINT64_MAX);
     while (!host->stopping && !io_canceled(io)) {
         struct node *node = NULL;
@@ -343,22 +343,38 @@ static void deinit_hosts(struct host *hosts, uint32_t count)
     }
 }
 
+void world_init(struct world *world, uint32_t machine_count)
+{
+    world->sim = sim_new(&(struct sim_options){.seed = world->seed});
+    world->machine_count = machine_count;
+    log_set_sink(log_line, world);
+    for (uint32_t i = 0; i < machine_count; i++)
+        init_host(world, &world->hosts[i], 'h', i);
+    for (uint32_t i = 0; i < GATEWAYS_MAX; i++)
+        init_host(world, &world->gateways[i], 'g', i);
+}
+
+void world_deinit(struct world *world)
+{
+    stop_hosts(world, world->gateways, GATEWAYS_MAX);
+    stop_hosts(world, world->hosts, world->host_count);
+    sim_free(world->sim);
+    deinit_hosts(world->hosts, world->machine_count);
+    deinit_hosts(world->gateways, GATEWAYS_MAX);
+    log_set_sink(NULL, NULL);
+}
+
 enum { MACHINES_MIN = 7 }; /* a story can add hosts up to this number */
 
 static void live(const struct story *story, uint64_t seed)
 {
-    struct world world = {.sim = sim_new(&(struct sim_options){.seed = seed}),
-                          .seed = seed,
+    struct world world = {.seed = seed,
                           .story = story->name,
                           .host_count = story->hosts,
                           .drive_count = story->drives};
-    log_set_sink(log_line, &world);
     uint32_t hosts_max = story->hosts_max > story->hosts ? story->hosts_max : story->hosts;
     uint32_t machine_count = hosts_max > MACHINES_MIN ? hosts_max : MACHINES_MIN;
-    for (uint32_t i = 0; i < machine_count; i++)
-        init_host(&world, &world.hosts[i], 'h', i);
-    for (uint32_t i = 0; i < GATEWAYS_MAX; i++)
-        init_host(&world, &world.gateways[i], 'g', i);
+    world_init(&world, machine_count);
     for (uint32_t i = 0; i < world.host_count; i++)
         start(&world.hosts[i]);
     wait_until(&world, is_united, &world);
@@ -368,12 +384,7 @@ static void live(const struct story *story, uint64_t seed)
     CHECK(&world, put(&world.hosts[0], "/bucket/large", 2, LARGE));
     pass_time(&world, SECOND_NS);
     story->tell(&world);
-    stop_hosts(&world, world.gateways, GATEWAYS_MAX);
-    stop_hosts(&world, world.hosts, world.host_count);
-    sim_free(world.sim);
-    deinit_hosts(world.hosts, machine_count);
-    deinit_hosts(world.gateways, GATEWAYS_MAX);
-    log_set_sink(NULL, NULL);
+    world_deinit(&world);
 }
 
 int stories_main(int argc, char **argv, const struct story *stories, size_t story_count)

@@ -3,6 +3,7 @@
 #pragma once
 #include "sim_request.h"
 
+#define STORY_SECRET "a secret of at least thirty-two characters"
 #define SECOND_NS IO_NS_PER_S
 enum { HOSTS_MAX = 50, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
 
@@ -27,10 +28,12 @@ struct world {
     struct sim *sim;
     uint64_t seed;
     const char *story;
-    uint32_t host_count, drive_count;
+    uint32_t host_count, drive_count, machine_count;
     struct pack_options pack; /* of each later start */
     struct host hosts[HOSTS_MAX];
     struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */
+    /* Changes the options of a host at each start. May be NULL. */
+    void (*configure)(struct host *host, struct node_options *options);
 };
 
 struct task {
@@ -59,6 +62,12 @@ struct story {
 
 /* The whole program: PROGRAM [FIRST_SEED [SEEDS [STORY]]]. */
 int stories_main(int argc, char **argv, const struct story *stories, size_t story_count);
+
+/* For a program with a `main` of its own: create the simulator and the machines of a world that has
+ * its seed and counts. No server runs yet. */
+void world_init(struct world *world, uint32_t machine_count);
+/* Stop the servers and release everything. */
+void world_deinit(struct world *world);
 
 #define CHECK(world, condition) check((world), (condition), #condition, __LINE__)
 /* Abort with the story and the seed unless `holds`. */

@@ -1,0 +1,59 @@
+/* See sim_segment.h. */
+#include "sim_segment.h"
+
+#include "base/mem.h"
+#include "segment.h"
+#include "sim_file.h"
+
+#include <stdio.h>
+
+/* The record borrows from `bytes`. */
+static bool read_record(const struct sim_file *file, const struct segment_identity *identity,
+                        uint64_t offset, uint8_t bytes[RECORD_FOOTER_BYTES_MAX],
+                        struct record *out_record)
+{
+    (void)sim_file_read(file, offset, bytes, sizeof(uint64_t)); /* the magic number */
+    bool is_header = record_looks_like(bytes, RECORD_HEADER);
+    if (!is_header && !record_looks_like(bytes, RECORD_FOOTER))
+        return false;
+    struct slice read =
+        slice_of(bytes, sim_file_read(file, offset, bytes, RECORD_FOOTER_BYTES_MAX));
+    if (is_header)
+        return record_decode(slice_first(read, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
+                             offset, out_record) == OK &&
+               out_record->kind == RECORD_ONE_SHOT;
+    uint32_t footer_bytes = record_claimed_bytes(bytes, identity);
+    return footer_bytes > 0 && record_decode(slice_first(read, footer_bytes), identity,
+                                             RECORD_FOOTER, UINT64_MAX, out_record) == OK;
+}
+
+void stored_records_read(const struct sim_file *file, struct stored_record **records,
+                         uint32_t *count)
+{
+    uint8_t bytes[RECORD_FOOTER_BYTES_MAX];
+    struct segment_header header;
+    struct record record;
+    if (segment_header_decode(slice_of(bytes, sim_file_read(file, 0, bytes, SEGMENT_HEADER_BYTES)),
+                              &header) != OK)
+        return;
+    for (uint64_t offset = sim_file_next_data(file, SEGMENT_HEADER_BYTES);
+         offset + RECORD_ALIGN_BYTES <= sim_file_bytes(file);
+         offset = sim_file_next_data(file, offset + RECORD_ALIGN_BYTES)) {
+        if (!read_record(file, &header.identity, offset, bytes, &record))
+            continue;
+        *records = mem_resize(*records, (*count + 1) * sizeof **records);
+        struct stored_record *stored = &(*records)[(*count)++];
+        *stored = (struct stored_record){
+            .block = record.block,
+            .drive = header.identity.drive,
+            .bucket_id = record.hint.bucket_id,
+            .epoch = record.epoch,
+            .payload_bytes = record.payload_bytes,
+            .slot = record.slot,
+            .data_shards = record.data_shards,
+            .parity_shards = record.parity_shards,
+        };
+        if (record.hint.key.bytes > 0)
+            snprintf(stored->key, sizeof stored->key, "%.*s", SLICE_PRINT(record.hint.key));
+    }
+}

@@ -1,0 +1,20 @@
+/* The records of a simulated segment file. Reading them takes no virtual time. */
+#pragma once
+#include "meta/types.h"
+
+struct sim_file;
+
+/* A finished record: one-shot, or streamed with its footer. */
+struct stored_record {
+    struct block_id block; /* as the record names it */
+    struct drive_id drive;
+    uint64_t bucket_id;
+    char key[16]; /* its start; empty for a pack */
+    uint64_t epoch;
+    uint32_t payload_bytes;
+    uint8_t slot, data_shards, parity_shards;
+};
+
+/* Append the file's records to an array that the caller frees with mem_free. */
+void stored_records_read(const struct sim_file *file, struct stored_record **records,
+                         uint32_t *count);

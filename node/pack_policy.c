@@ -49,7 +49,7 @@ enum packing_state pack_policy_state(const struct pack_facts *facts)
         return PACKING_NO_SAVING;
     if (!matches_metadata(facts->data_target, &facts->metadata))
         return PACKING_LESS_TOLERANT;
-    return facts->has_backups ? PACKING_BACKED_UP : PACKING_ACTIVE;
+    return PACKING_ACTIVE;
 }
 
 bool pack_policy_repacks(enum packing_state state)
@@ -83,9 +83,6 @@ const char *packing_state_text(enum packing_state state)
     case PACKING_LESS_TOLERANT:
         return "small objects stay in the metadata, because blocks tolerate fewer failures; raise "
                "the redundancy, or use --pack always";
-    case PACKING_BACKED_UP:
-        return "small objects stay in the metadata, so that its backups contain them; use --pack "
-               "always to pack them regardless";
     }
     return "this host does not pack small objects";
 }

@@ -24,13 +24,11 @@ enum packing_state {
     PACKING_PAUSED = 2,
     PACKING_NO_SAVING = 3,
     PACKING_LESS_TOLERANT = 4,
-    PACKING_BACKED_UP = 5,
 };
 
 struct pack_facts {
     enum pack_mode mode;
-    bool paused; /* by `shale admin rebalance pause` */
-    bool has_backups;
+    bool paused;               /* by `shale admin rebalance pause` */
     struct redundancy profile; /* of new blocks */
     struct tolerance data_target;
     uint32_t voters;

@@ -7,7 +7,6 @@
 #include "meta/chunks.h"
 #include "meta/features.h"
 #include "meta/ranges.h"
-#include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/health.h"
 #include "pack_agreement.h"
@@ -57,20 +56,15 @@ static void set_state(struct packer *packer, enum packing_state state)
 static enum err read_facts(struct io *io, struct packer *packer)
 {
     struct node *node = packer->options.node;
-    AUTO_VALUE(bytes) backup = {.max = META_SETTING_BYTES_MAX};
     AUTO(audit) audit = NULL;
     struct rebalance_settings rebalance = {0};
     struct meta_voters voters;
-    enum err found = meta_setting_find(io, packer->meta, SETTING_BACKUP_CONFIG, 0, &backup);
-    if (found != ERR_NOT_FOUND)
-        TRY(found);
     TRY(pack_agreement_refresh(io, &packer->agreement));
     TRY(rebalance_settings_read(io, packer->meta, &rebalance));
     TRY(audit_open(io, node_storage(node), &audit));
     meta_group_voters(node_meta(node), &voters);
     packer->facts = (struct pack_facts){.mode = packer->agreement.agreed.mode,
                                         .paused = rebalance.paused,
-                                        .has_backups = found == OK,
                                         .profile = storage_policy(node_storage(node)).profile,
                                         .data_target = audit_target(audit),
                                         .voters = voters.wanted,
@@ -177,17 +171,18 @@ static enum err load_candidate(struct io *io, struct load *load, uint32_t index)
     AUTO(object) object = NULL;
     enum err err =
         meta_version_find(io, draft->meta, draft->bucket->id, candidate->key, &ref, true, &object);
+    load->unreadable += err == ERR_CORRUPT;
     if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
+        return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
     stored->max = META_INLINE_ENCRYPTED_BYTES_MAX;
     if (candidate->inline_bytes > 0) {
         bytes_append(stored, object->inline_bytes); /* none if another packer was faster */
         return OK;
     }
     err = object->layout == LAYOUT_PACKED ? read_packed(io, draft, object, stored) : ERR_CORRUPT;
-    if (err != ERR_CORRUPT && err != ERR_FENCED && err != ERR_NOT_FOUND)
+    if (err == OK || err == ERR_CANCELED)
         return err;
-    load->unreadable++; /* it stays where it is, and does not hold up the others */
+    load->unreadable++; /* it stays in its queue, and does not hold up the others */
     return OK;
 }
 
@@ -307,7 +302,8 @@ static enum err visit_range(struct io *io, struct packer *packer, const struct b
     enum err err = pack_range(io, packer, &draft,
                               start.bucket_id == bucket->id ? start.key : slice_of(NULL, 0));
     pack_draft_reset(io, &draft);
-    if (err == ERR_TIMEOUT && range->group != META_ROOT_GROUP) {
+    bool is_unavailable = err == ERR_TIMEOUT || err == ERR_OUTCOME_UNKNOWN || err == ERR_BUSY;
+    if (is_unavailable && range->group != META_ROOT_GROUP) {
         counter_add(packer->failures, 1);
         return OK;
     }
@@ -423,7 +419,7 @@ enum err packer_start(struct io *io, const struct packer_options *options,
         .state_gauge = metrics_gauge(
             metrics, "shale_packing_state", NULL,
             "Packing of small objects: 0 not on this host, 1 active, 2 paused, 3 would save no "
-            "space, 4 would tolerate fewer failures, 5 would remove objects from backups."),
+            "space, 4 would tolerate fewer failures."),
         .packs = metrics_counter(metrics, "shale_packs_written_total", NULL,
                                  "Number of blocks that were filled with small objects."),
         .objects = metrics_counter(metrics, "shale_packed_objects_total", NULL,

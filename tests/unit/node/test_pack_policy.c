@@ -51,14 +51,6 @@ static void blocks_must_tolerate_what_the_metadata_does(void **unused)
     expect_refusal(facts, PACKING_LESS_TOLERANT);
 }
 
-static void objects_stay_in_scheduled_backups(void **unused)
-{
-    (void)unused;
-    struct pack_facts facts = usual();
-    facts.has_backups = true;
-    expect_refusal(facts, PACKING_BACKED_UP);
-}
-
 static void packing_must_save_space(void **unused)
 {
     (void)unused;
@@ -106,7 +98,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_must_tolerate_what_the_metadata_does),
-        cmocka_unit_test(objects_stay_in_scheduled_backups),
         cmocka_unit_test(packing_must_save_space),
         cmocka_unit_test(no_mode_accepts_a_degraded_block_or_ignores_a_pause),
         cmocka_unit_test(the_most_cautious_flags_win_in_any_order),

@@ -94,6 +94,9 @@ static enum err copy_piece(struct io *io, const struct gateway *gateway,
             return block_writer_append(io, writer, buf, at, bytes);
         if (err == ERR_NOT_FOUND) /* the guard rules out that it was deleted */
             return FAIL(ERR_CORRUPT, "a block of the version is missing");
+        if (err ==
+            ERR_TIMEOUT) /* unlike a timeout of the metadata, it concerns only this version */
+            return FAIL(ERR_IO, "the drives of a block do not respond");
         if (err != ERR_BUSY || waits == BUSY_WAITS_MAX)
             return err;
         TRY(io_sleep_ms(io, BUSY_WAIT_MS));

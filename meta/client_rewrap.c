@@ -1,6 +1,7 @@
 /* See meta/rewrap.h. */
 #include "meta/rewrap.h"
 
+#include "base/mem.h"
 #include "calls.h"
 #include "meta/features.h"
 #include "query_object.h"
@@ -14,8 +15,17 @@ enum err meta_envelopes_scan(struct io *io, struct meta_client *client, struct s
     if (cursor.bytes > META_REWRAP_CURSOR_BYTES_MAX)
         return FAIL(ERR_INVALID, "invalid rewrapping cursor");
     struct envelope_scan_query query = {.cursor = cursor};
-    TRY(client_query_owner(io, client, envelope_cursor_position(cursor), &envelope_scan_query,
-                           &query, NULL));
+    struct key_range range;
+    enum err err = client_query_owner(io, client, envelope_cursor_position(cursor),
+                                      &envelope_scan_query, &query, &range);
+    if (err == ERR_TIMEOUT && range.group != META_ROOT_GROUP) {
+        query.page = mem_new(struct envelope_page);
+        query.page->has_skipped = true;
+        query.page->cursor.max = META_REWRAP_CURSOR_BYTES_MAX;
+        envelope_cursor_leave(cursor, &range, &query.page->cursor);
+    } else {
+        TRY(err);
+    }
     *out_page = query.page;
     return OK;
 }

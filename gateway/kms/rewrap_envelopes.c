@@ -12,7 +12,9 @@
 #include "meta/settings.h"
 #include "service.h"
 
-enum { PAUSE_MS_MIN = 5, RETRY_MS = 10 * 60 * 1000 };
+enum { PAUSE_MS_MIN = 5, RETRY_MS = 10 * 60 * 1000, SKIPPED_RETRY_MS = 10 * 1000 };
+/* In `failed_keys`: the pass has skipped envelopes, which may use any key (I117). */
+#define ALL_KEYS UINT64_MAX
 static_assert((int)META_KEY_BYTES_MAX <= (int)KMS_OBJECT_KEY_BYTES_MAX);
 static_assert((int)META_REWRAP_CURSOR_BYTES_MAX <= (int)KMS_PASS_CURSOR_BYTES_MAX);
 
@@ -133,7 +135,7 @@ static enum err rewrap_page(struct io *io, struct kms *kms, const struct kms_inv
         struct bytes *replacement = &batch->replacements[batch->count];
         replacement->max = KMS_ENVELOPE_BYTES_MAX;
         enum err err = rewrap_one(io, kms, envelope, key->version, replacement);
-        if (err == ERR_MISMATCH || err == ERR_CORRUPT) {
+        if (err == ERR_MISMATCH || err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
             if (pass->failed == 0 && failed == 0)
                 note_failure(&pass->first_failure, key, envelope.key_version, &page->envelopes[i]);
             failed++;
@@ -144,8 +146,15 @@ static enum err rewrap_page(struct io *io, struct kms *kms, const struct kms_inv
         batch->envelopes[batch->count] = page->envelopes[i];
         batch->envelopes[batch->count++].replacement = bytes_slice(replacement);
     }
-    if (batch->count > 0)
-        TRY(meta_envelopes_replace(io, kms->meta, batch->envelopes, batch->count));
+    enum err err = batch->count > 0
+                       ? meta_envelopes_replace(io, kms->meta, batch->envelopes, batch->count)
+                       : OK;
+    if (page->has_skipped || meta_err_passes(err) || err == ERR_NO_SPACE) {
+        pass->failed_keys = ALL_KEYS;
+        batch->count = 0;
+    } else {
+        TRY(err);
+    }
     counter_add(kms->rewrapped, batch->count);
     pass->examined += page->count;
     pass->rewrapped += batch->count;
@@ -230,8 +239,9 @@ bool rewrap_envelopes(struct io *io, struct kms *kms, const struct kms_inventory
         return false;
     uint64_t now_ms = io_wall_ms(io);
     if (pass.targets != targets || pass.finished_ms != 0) {
-        if (pass.targets == targets && pass.failed > 0 && pass.rewrapped == 0 &&
-            !kms->is_retry_due && now_ms - pass.finished_ms < RETRY_MS)
+        uint64_t retry_ms = pass.failed > 0 ? RETRY_MS : SKIPPED_RETRY_MS;
+        if (pass.targets == targets && pass.failed_keys != 0 && pass.rewrapped == 0 &&
+            !kms->is_retry_due && now_ms - pass.finished_ms < retry_ms)
             return false;
         begin_pass(io, targets, &pass);
         if (store_pass(io, kms, &pass) != OK)

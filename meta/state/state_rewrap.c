@@ -107,12 +107,27 @@ struct key_position envelope_cursor_position(struct slice cursor)
     return position;
 }
 
+static enum row_table table_of(struct slice cursor)
+{
+    return cursor.bytes == 0 ? TABLE_UPLOAD : (enum row_table)cursor.data[0];
+}
+
+void envelope_cursor_leave(struct slice cursor, const struct key_range *range, struct bytes *out)
+{
+    enum row_table table = table_of(cursor);
+    struct row_key next_range = row_key_from_bound(table, &range->end);
+    if (range->next_group != 0)
+        bytes_append(out, row_key_slice(&next_range));
+    else if (table != TABLE_HISTORY)
+        bytes_append_byte(out, table == TABLE_UPLOAD ? TABLE_CURRENT : TABLE_HISTORY);
+}
+
 /* The cursor is the key of the next row. The tables are read in the order in which an envelope
  * usually moves through them, each through all key ranges. */
 enum err state_envelopes_scan(struct lane *lane, struct state *state, struct slice cursor,
                               struct envelope_page **out_page)
 {
-    enum row_table table = cursor.bytes == 0 ? TABLE_UPLOAD : (enum row_table)cursor.data[0];
+    enum row_table table = table_of(cursor);
     if (table != TABLE_UPLOAD && table != TABLE_CURRENT && table != TABLE_HISTORY)
         return FAIL(ERR_INVALID, "invalid rewrapping cursor");
     AUTO(envelope_page) page = mem_new(struct envelope_page);
@@ -127,14 +142,10 @@ enum err state_envelopes_scan(struct lane *lane, struct state *state, struct sli
         kv_iterator_next(iterator);
     }
     TRY(kv_iterator_error(iterator));
-    const struct key_range *range = &state_bounds(state)->range;
-    struct row_key next_range = row_key_from_bound(table, &range->end);
     if (kv_iterator_valid(iterator))
         bytes_append(&page->cursor, kv_iterator_key(iterator));
-    else if (range->next_group != 0)
-        bytes_append(&page->cursor, row_key_slice(&next_range));
-    else if (table != TABLE_HISTORY)
-        bytes_append_byte(&page->cursor, table == TABLE_UPLOAD ? TABLE_CURRENT : TABLE_HISTORY);
+    else
+        envelope_cursor_leave(cursor, &state_bounds(state)->range, &page->cursor);
     *out_page = TAKE(page);
     return OK;
 }

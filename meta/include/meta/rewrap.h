@@ -22,6 +22,7 @@ struct envelope_page {
     struct stored_envelope envelopes[META_REWRAP_MAX]; /* their slices belong to the page */
     uint32_t count;
     struct bytes cursor; /* to continue from; empty: the scan is complete */
+    bool has_skipped;    /* the cursor has passed over a key range that is unavailable */
     void *memory[2 * META_REWRAP_MAX];
 };
 /* Accepts NULL. */

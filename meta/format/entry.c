@@ -673,7 +673,7 @@ static void walk_fields(struct codec *codec, struct command *command)
         walk_free_done(codec, command);
         return;
     case COMMAND_HOLDS:
-        CODEC_NUMBER(codec, command->holds.action, HOLDS_DISABLE);
+        CODEC_NUMBER(codec, command->holds.action, HOLDS_RELEASE_REPLACED);
         codec_number(codec, &command->holds.through, UINT64_MAX);
         return;
     case COMMAND_QUOTA_PUT:

@@ -334,10 +334,15 @@ struct command_intent {
     struct slice key;
     uint64_t intent;
 };
-enum holds_action { HOLDS_RELEASE = 0, HOLDS_ENABLE = 1, HOLDS_DISABLE = 2 };
+enum holds_action {
+    HOLDS_RELEASE = 0,
+    HOLDS_ENABLE = 1,
+    HOLDS_DISABLE = 2,
+    HOLDS_RELEASE_REPLACED = 3, /* feature level 11 */
+};
 struct command_holds {
     enum holds_action action;
-    uint64_t through; /* HOLDS_RELEASE */
+    uint64_t through; /* of a release */
 };
 struct command_rewrap {
     struct stored_envelope *envelopes; /* owned after decoding */

@@ -70,7 +70,9 @@ enum row_table {
     TABLE_REPACK_QUEUE = 0x5b,
     TABLE_SHARED_BLOCK = 0x5c, /* sharing.h, as is the next */
     TABLE_SHARED_MANIFEST = 0x5d,
-    TABLE_SCOPE = 0x5e, /* install_rows.h */
+    TABLE_SCOPE = 0x5e,         /* install_rows.h */
+    TABLE_REPLICA_HOLDS = 0x5f, /* replaced_rows.h, as is the next */
+    TABLE_REPLACED = 0x60,
 };
 
 enum {
@@ -135,10 +137,11 @@ enum referrer_kind {
     REFERRER_PART = 2,
     REFERRER_INTENT = 3,
     REFERRER_BACKUP = 4,
+    REFERRER_REPLICA = 5,
 };
 struct referrer {
     enum referrer_kind kind;
-    uint64_t id; /* stamp, part id, intent id, or the index of the entry that freed the block */
+    uint64_t id; /* stamp, part id, intent id, or the index of the entry that began the hold */
 };
 struct row_key row_key_referrer(struct block_id block, struct referrer referrer);
 

@@ -51,6 +51,8 @@ enum err apply_lease_closed(struct change *change, const struct command_lease *c
 /* ERR_PRECONDITION unless the bytes row has this value; empty: there must be no row. */
 enum err change_expect(struct change *change, const struct row_key *key, struct slice expected);
 enum err apply_setting_put(struct change *change, const struct command_setting *command);
+/* Whether the group has applied this feature level. False if the change broke. */
+bool change_has_level(struct change *change, uint8_t level);
 
 /* --- state_object.c --- */
 enum err apply_object_put(struct change *change, const struct command_put *command,
@@ -169,6 +171,8 @@ enum err blocks_share(struct change *change, struct slice blocks, uint64_t bucke
                       struct slice key, struct referrer owner);
 /* Drop references; a block without any goes to the free list. */
 enum err blocks_unlink(struct change *change, struct slice blocks, struct referrer owner);
+/* Drop a version's reference to a manifest; the last one starts a job that frees the parts. */
+enum err manifest_unlink(struct change *change, uint64_t manifest, uint64_t stamp);
 /* The fixed form of a put's block list. */
 void blocks_encode(struct bytes *out, const struct command_put *command);
 

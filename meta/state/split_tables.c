@@ -11,6 +11,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_WITNESS:
     case TABLE_CLOSED:
     case TABLE_HOLDS:
+    case TABLE_REPLICA_HOLDS:
     case TABLE_PACK_BUILD:
     case TABLE_EVENT_TARGET:
         return FATE_BOTH;
@@ -44,6 +45,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_FREE:
     case TABLE_JOB:
     case TABLE_HELD:
+    case TABLE_REPLACED:
     case TABLE_EVENT:
         return FATE_PARENT;
     case TABLE_BUCKET_NAME:

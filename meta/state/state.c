@@ -16,6 +16,7 @@
 #include "state_reencode.h"
 #include "state_references.h"
 #include "state_removal.h"
+#include "state_replaced.h"
 #include "state_rewrap.h"
 #include "state_split.h"
 #include "state_usage.h"
@@ -563,6 +564,7 @@ static enum err apply_incarnation(struct state *state, struct change *change,
                                   const struct command_recovered *command, struct bytes *out_result)
 {
     TRY(apply_recovered(change, command));
+    TRY(replaced_release(change, change->index)); /* all other replicas are superseded */
     TRY(scopes_note_recovered(change));
     TRY(change_commit(state, change));
     result_encode(out_result, &(struct result){.outcome = RESULT_APPLIED});
@@ -614,12 +616,14 @@ enum err state_apply_other(struct lane *lane, struct state *state, uint64_t inde
     struct change change = change_begin(lane, state, index, term);
     if (membership != NULL) {
         assert(membership->bytes <= MEMBERSHIP_BYTES_MAX);
+        state->stopped = replaced_note_membership(&change, *membership);
         struct row_key key = row_key_table(TABLE_MEMBERSHIP);
         CHANGE_WRITE(&change, &key, bytes_row, *membership);
         bytes_clear(&state->membership);
         bytes_append(&state->membership, *membership);
     }
-    state->stopped = change_commit(state, &change);
+    if (state->stopped == OK)
+        state->stopped = change_commit(state, &change);
     change_deinit(&change);
     return state->stopped;
 }

@@ -2,7 +2,9 @@
 #include "state_backup.h"
 
 #include "apply.h"
+#include "meta/features.h"
 #include "read.h"
+#include "state_replaced.h"
 #include "state_split.h"
 
 #include <assert.h>
@@ -117,6 +119,8 @@ enum err apply_holds(struct change *change, const struct command_holds *command,
     TRY(holds_read(change, &holds));
     uint64_t through = 0;
     switch (command->action) {
+    case HOLDS_RELEASE_REPLACED:
+        return replaced_release(change, command->through);
     case HOLDS_ENABLE:
         through = holds.enabled ? 0 : change->index; /* earlier snapshots are not protected */
         holds.enabled = true;
@@ -135,6 +139,19 @@ enum err apply_holds(struct change *change, const struct command_holds *command,
     holds_write(change, &holds);
     result_stamp(result, change->index, change->wall_ms);
     return OK;
+}
+
+enum err backup_note_key_change(struct change *change)
+{
+    struct meta_holds holds;
+    TRY(holds_read(change, &holds));
+    if (holds.enabled && change_has_level(change, FEATURE_LEVEL_11)) {
+        struct row_key key = row_key_2(TABLE_SETTING, SETTING_KEYS_CHANGED, 0);
+        AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+        encode_varint(&value, change->index);
+        CHANGE_WRITE(change, &key, bytes_row, bytes_slice(&value));
+    }
+    return change->broken;
 }
 
 /* --- reads --- */

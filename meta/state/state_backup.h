@@ -19,6 +19,10 @@ enum err backup_drop_held(struct change *change, const struct change_scan *scan)
 enum err apply_holds(struct change *change, const struct command_holds *command,
                      struct result *result);
 
+/* The entry changes the root credentials or an encryption key. While backups are enabled, store its
+ * index in SETTING_KEYS_CHANGED, which makes a backup due (I116). */
+enum err backup_note_key_change(struct change *change);
+
 /* As meta_holds_find. */
 enum err state_holds_find(struct lane *lane, struct state *state, struct meta_holds *out_holds,
                           bool *out_releasing);

@@ -6,6 +6,7 @@
 #include "split_tables.h"
 #include "state_backup.h"
 #include "state_events.h"
+#include "state_replaced.h"
 #include "state_split.h"
 
 /* One version or job more may come on top of the writes. */
@@ -87,10 +88,12 @@ static enum err clean_inherited(struct step *step, enum row_table table)
     uint64_t first = 0;
     TRY(read_first_number(&step->scan, &first));
     bool is_free = table == TABLE_FREE && first <= bounds->inherited_position;
-    bool is_held = table == TABLE_HELD && first <= bounds->first_index;
+    bool is_held = (table == TABLE_HELD || table == TABLE_REPLACED) && first <= bounds->first_index;
     step->ends_table = !is_free && !is_held;
     if (is_free)
         change_delete_at(step->change, step->scan.key);
+    if (is_held && table == TABLE_REPLACED)
+        return replaced_drop(step->change, &step->scan);
     return is_held ? backup_drop_held(step->change, &step->scan) : OK;
 }
 

@@ -1,5 +1,6 @@
 /* The rest of the cluster role: identities, drives, volumes, leases. */
 #include "apply.h"
+#include "state_backup.h"
 #include <inttypes.h>
 
 /* The root identity is the one that the root row names. When it moves, the former one ends: its
@@ -23,6 +24,7 @@ enum err apply_identity_put(struct change *change, const struct identity *comman
             change_delete(change, &old);
         }
         CHANGE_WRITE(change, &root, bytes_row, access_key);
+        TRY(backup_note_key_change(change));
     }
     struct row_key key = row_key_bytes(TABLE_IDENTITY, access_key);
     struct identity_row row = {.secret_key = slice_of_text(command->secret_key)};

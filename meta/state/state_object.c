@@ -60,7 +60,7 @@ enum err version_judge(const struct version *version, const struct write_conditi
     return holds ? OK : FAIL(ERR_PRECONDITION, "precondition failed");
 }
 
-static enum err manifest_unlink(struct change *change, uint64_t manifest, uint64_t stamp)
+enum err manifest_unlink(struct change *change, uint64_t manifest, uint64_t stamp)
 {
     struct row_key own = row_key_2(TABLE_MANIFEST_REFERRER, manifest, stamp);
     change_delete(change, &own);

@@ -5,6 +5,7 @@
 #include "meta/chunks.h"
 #include "read_owned.h"
 #include "sharing.h"
+#include "state_replaced.h"
 #include "state_split.h"
 
 #include <assert.h>
@@ -297,7 +298,7 @@ static enum err move_member(struct change *change, uint64_t bucket_id, struct sl
     if (member->bytes != member_bytes(&version.row) || member->slot.crc != crc)
         return FAIL(ERR_INVALID, "packed bytes differ from the version stamp=%" PRIu64,
                     member->stamp);
-    TRY(version_release(change, bucket_id, member->key, &version.row));
+    TRY(replaced_hold_version(change, bucket_id, member->key, &version.row));
     struct version_row row = version.row;
     row.layout = LAYOUT_PACKED;
     row.blocks = blocks;

@@ -5,6 +5,7 @@
  * is. Other versions that share the old blocks or the old manifest keep them. */
 #include "apply.h"
 #include "state_events.h"
+#include "state_replaced.h"
 
 /* Take the staged copies of `originals` for `owner`, and append their encoded list. */
 static enum err adopt_copies(struct change *change, const struct relocation *command,
@@ -124,7 +125,7 @@ static enum err relocate_version(struct change *change, const struct relocation 
             row.write_id = row_block(row.blocks, 0).id;
         }
         TRY(apply_intent_drop(change, command->intent));
-        TRY(version_release(change, command->reason.bucket_id, command->reason.key, old));
+        TRY(replaced_hold_version(change, command->reason.bucket_id, command->reason.key, old));
     }
     CHANGE_WRITE(change, key, version_row, &row);
     event_note(change, EVENT_TRANSITION, command->reason.bucket_id, command->reason.key, &row);

@@ -83,7 +83,7 @@ static bool concerns_cluster(const struct command *command)
         return command->setting.kind == SETTING_FEATURE_LEVEL ||
                command->setting.kind == SETTING_RECOVERY;
     if (type == COMMAND_HOLDS)
-        return command->holds.action != HOLDS_RELEASE;
+        return command->holds.action == HOLDS_ENABLE || command->holds.action == HOLDS_DISABLE;
     return type == COMMAND_TARGET_PUT || type == COMMAND_TARGET_REMOVE_SWEPT;
 }
 

@@ -1,6 +1,7 @@
 /* Cluster-wide settings in the state machine (meta/settings.h). */
 #include "apply.h"
 #include "read.h"
+#include "state_backup.h"
 
 enum err change_expect(struct change *change, const struct row_key *key, struct slice expected)
 {
@@ -12,6 +13,15 @@ enum err change_expect(struct change *change, const struct row_key *key, struct 
     return slice_equal(current, expected) ? OK : FAIL(ERR_PRECONDITION, "the row has changed");
 }
 
+bool change_has_level(struct change *change, uint8_t level)
+{
+    struct row_key key = row_key_2(TABLE_SETTING, SETTING_FEATURE_LEVEL, 0);
+    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice value = {0};
+    return CHANGE_READ(change, &key, bytes_row, &row, &value) == OK && value.bytes == 1 &&
+           value.data[0] >= level;
+}
+
 enum err apply_setting_put(struct change *change, const struct command_setting *command)
 {
     struct row_key key = row_key_2(TABLE_SETTING, command->kind, command->id);
@@ -21,7 +31,9 @@ enum err apply_setting_put(struct change *change, const struct command_setting *
         CHANGE_WRITE(change, &key, bytes_row, command->value);
     else
         change_delete(change, &key);
-    return OK;
+    bool is_key = command->kind == SETTING_KMS_MASTER || command->kind == SETTING_KMS_KEY ||
+                  command->kind == SETTING_KMS_KEY_VERSION;
+    return is_key ? backup_note_key_change(change) : OK;
 }
 
 enum err state_setting_find(struct lane *lane, struct state *state, enum setting_kind kind,

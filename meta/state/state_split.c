@@ -7,6 +7,7 @@
 #include "state_backup.h"
 #include "state_events.h"
 #include "state_range_recovery.h"
+#include "state_replaced.h"
 #include "state_usage.h"
 
 #include <assert.h>
@@ -115,6 +116,7 @@ enum err split_child_rows(struct change *change, const struct command_split *com
     bounds_write(change, &bounds);
     TRY(usage_split_child(change, command->at));
     TRY(events_split_child(change));
+    TRY(replaced_disown(change));
     return backup_disown_held(change);
 }
 

@@ -9,6 +9,7 @@
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "rpc/gateway_id.h"
+#include "storaged/space.h"
 
 #include <inttypes.h>
 #include <openssl/crypto.h>
@@ -46,6 +47,17 @@ static enum err find_restore(struct io *io, struct meta_client *meta, struct bac
     return OK;
 }
 
+static enum err find_key_change(struct io *io, struct meta_client *meta, struct backup_view *view)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    enum err err = meta_setting_find(io, meta, SETTING_KEYS_CHANGED, 0, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    struct decoder in = decoder_of(bytes_slice(&value));
+    view->key_change_index = decode_varint(&in);
+    return OK;
+}
+
 static enum err read_view(struct io *io, struct backup_runner *runner,
                           const struct range_holds *ranges, struct backup_view *out_view)
 {
@@ -54,8 +66,10 @@ static enum err read_view(struct io *io, struct backup_runner *runner,
     /* The holds come first: a run releases blocks only after it has recorded its success. */
     TRY(meta_holds_find(io, meta, META_ROOT_GROUP, &view.holds, &view.releasing));
     TRY(backup_config_find(io, meta, &view.config));
-    if (view.config.id != 0)
+    if (view.config.id != 0) {
         TRY(backup_status_find(io, meta, view.config.id, &view.status));
+        TRY(find_key_change(io, meta, &view));
+    }
     if (view.holds.released_through != 0)
         TRY(find_restore(io, meta, &view));
     range_holds_add_to(ranges, &view);
@@ -83,6 +97,16 @@ enum err backup_runner_view(struct io *io, struct backup_runner *runner,
 const char *backup_runner_problem(const struct backup_runner *runner)
 {
     return runner != NULL ? runner->problem : NULL;
+}
+
+struct replica_holds backup_runner_replica_holds(const struct backup_runner *runner)
+{
+    return runner != NULL ? runner->replica_holds : (struct replica_holds){0};
+}
+
+bool backup_runner_defers_rewrites(const struct backup_runner *runner)
+{
+    return runner != NULL && runner->defers_rewrites;
 }
 
 /* --- stores --- */
@@ -380,6 +404,20 @@ static enum err maintain_holds(struct io *io, struct backup_runner *runner,
     return meta_holds_give_up(io, meta);
 }
 
+/* True: more can be released at once. */
+static bool maintain_replica_holds(struct io *io, struct backup_runner *runner)
+{
+    struct replica_holds *holds = &runner->replica_holds;
+    bool has_more = false;
+    if (meta_replica_holds_step(io, runner->options.meta, holds, &has_more) != OK)
+        return false;
+    gauge_set(runner->replica_held_bytes, (int64_t)holds->bytes);
+    runner->defers_rewrites =
+        holds->bytes > 0 && (storage_space_is_scarce(runner->options.storage) ||
+                             find_space(io, runner) != BACKUP_SPACE_AMPLE);
+    return has_more;
+}
+
 static enum err edit_keep_lease(struct backup_status *status, void *context)
 {
     const struct backup_run *renewed = context;
@@ -436,6 +474,8 @@ static void watch(struct io *io, void *argument)
     while (!io_canceled(io)) {
         runner->woken = false;
         uint64_t wait_ns = look(io, runner);
+        if (maintain_replica_holds(io, runner))
+            wait_ns = RELEASE_REST_MS * IO_NS_PER_MS;
         if (!runner->woken)
             (void)signal_wait(io, &runner->wake, io_now_ns(io) + wait_ns); /* either way, look */
     }
@@ -487,6 +527,9 @@ static void register_metrics(struct backup_runner *runner, struct metrics *metri
                                         "1 if data of the last backup was released early.");
     runner->held_bytes = metrics_gauge(metrics, "shale_backup_held_bytes", NULL,
                                        "Deleted data that is kept until the next backup.");
+    runner->replica_held_bytes =
+        metrics_gauge(metrics, "shale_replica_held_bytes", NULL,
+                      "Replaced data that is kept for a lagging metadata replica.");
 }
 
 enum err backup_runner_start(struct io *io, const struct backup_runner_options *options,

@@ -3,9 +3,11 @@
  * therefore works as long as that host is up, and a shared directory or a bucket works from any.
  *
  * A run writes a snapshot, reads the file back, and only then releases the blocks that were held
- * for the previous backup (I62). All functions run on the home reactor. */
+ * for the previous backup (I62). With or without a schedule, the same loop releases the
+ * blocks that are held for lagging replicas (I115). All functions run on the home reactor. */
 #pragma once
 #include "backup_schedule.h"
+#include "meta/replica_holds.h"
 #include "runtime/metrics.h"
 #include "storaged/server.h"
 
@@ -35,6 +37,11 @@ enum err backup_runner_view(struct io *io, struct backup_runner *runner,
                             struct backup_view *out_view);
 /* backup_problem, as of a moment ago. Does not wait. Accepts NULL. */
 const char *backup_runner_problem(const struct backup_runner *runner);
+/* What lagging replicas make the cluster hold. Likewise. */
+struct replica_holds backup_runner_replica_holds(const struct backup_runner *runner);
+/* Whether repacking and transitions must wait, because space is short and the blocks that they
+ * replace would be held. Likewise. */
+bool backup_runner_defers_rewrites(const struct backup_runner *runner);
 
 struct backup_plan {
     struct backup_destination destination;

@@ -16,6 +16,9 @@ struct backup_runner {
     uint64_t unreachable_since_ns; /* a backup is due, but the directory is not here; 0: not so */
     struct range_holds ranges;     /* of the watcher */
     const char *problem;
+    struct replica_holds replica_holds;
+    bool defers_rewrites;
+    struct gauge *replica_held_bytes;
     struct gauge *configured, *last_success, *overdue, *failures, *unprotected, *held_bytes;
 };
 

@@ -49,13 +49,15 @@ static bool may_retry(const struct backup_view *view)
     return has_passed(view, failure->time_ms, wait_ms);
 }
 
-/* Completing a backup is what releases the held blocks. */
-static bool is_due_for_space(const struct backup_view *view, enum backup_space space)
+/* Completing a backup releases the held blocks, and saves changed keys (I116). The gap lets one
+ * backup cover a series of changes. */
+static bool is_due_early(const struct backup_view *view, enum backup_space space)
 {
     const struct backup_success *last = &view->status.last;
     uint64_t took_ms =
         last->finished_ms > last->created_ms ? last->finished_ms - last->created_ms : 0;
-    return space != BACKUP_SPACE_AMPLE && view->holds.blocks > 0 && !view->releasing &&
+    bool frees_space = space != BACKUP_SPACE_AMPLE && view->holds.blocks > 0 && !view->releasing;
+    return (frees_space || view->key_change_index > last->index) &&
            has_passed(view, last->finished_ms, EARLY_GAP_MS_MIN + EARLY_GAP_FACTOR * took_ms);
 }
 
@@ -69,7 +71,7 @@ bool backup_is_due(const struct backup_view *view, enum backup_space space)
     if (status->failure.count > 0)
         return may_retry(view);
     return status->run.id != 0 /* it was interrupted */ || !backup_is_protected(view) ||
-           is_due_for_space(view, space) ||
+           is_due_early(view, space) ||
            (view->config.interval_s != 0 &&
             has_passed(view, status->last.created_ms, interval_ms(view)));
 }

@@ -13,7 +13,8 @@ struct backup_view {
     struct backup_config config;
     struct backup_status status;
     struct meta_holds holds;
-    bool releasing; /* as in meta_holds_find */
+    bool releasing;            /* as in meta_holds_find */
+    uint64_t key_change_index; /* of the last change of the root credentials or a key */
     /* Only while the loss of a restore has not been accepted. */
     bool restored;
     uint64_t restored_backup_ms;

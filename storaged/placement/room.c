@@ -6,6 +6,7 @@
 #include "drive.h"
 #include "drives.h"
 #include "hosts.h"
+#include "storaged/space.h"
 #include "topology_state.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -311,6 +312,15 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
                        atomic_load(&fullest->health.metadata_claim_bytes), quota_hint(fullest),
                        fullest->directory);
     return writes;
+}
+
+bool storage_space_is_scarce(const struct storage *storage)
+{
+    struct room *room = mem_new(struct room);
+    room_look(storage, room);
+    struct ladder_choice choice = room->choice;
+    mem_free(room);
+    return choice.lacks_space || (choice.rung.data_shards > 0 && choice.worst >= LADDER_SCARCE);
 }
 
 /* --- telling --- */

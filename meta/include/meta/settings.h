@@ -32,6 +32,8 @@ enum setting_kind {
     SETTING_RETIRED_GROUP = 64, /* id: group; meta/range_recovery.h */
     SETTING_REINSTALLED = 65,   /* id 0; meta/range_recovery.h */
     SETTING_RANGES = 70,        /* id: enum range_threshold; node/ranges/range_settings.h */
+    SETTING_REPLICA_HOLDS = 82, /* id: group; meta/replica_holds.h */
+    SETTING_KEYS_CHANGED = 83,  /* id 0; meta/state/state_backup.h */
 };
 
 enum {

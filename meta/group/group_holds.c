@@ -1,0 +1,140 @@
+/* See group_holds.h. */
+#include "group_holds.h"
+
+#include "group_hosts.h"
+#include "group_ranges.h"
+#include "group_reconcile.h"
+#include "server_core.h"
+
+static void limit(struct group_holds *holds, uint64_t index, uint64_t host)
+{
+    if (index >= holds->replicated_through)
+        return;
+    holds->replicated_through = index;
+    holds->lagging_host = host;
+}
+
+/* A member that may have a replica and does not respond; 0 if there is none. */
+static uint64_t find_absent_host(const struct meta_group *group)
+{
+    uint64_t absent = 0;
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
+        const struct group_host *host = &group->hosts->of[i];
+        if (host->listed && !group_host_is_here(group, host) &&
+            !group_host_is_replicaless(group, host) &&
+            (absent == 0 || host->word.replica_count > 0))
+            absent = host->id;
+    }
+    return absent;
+}
+
+static uint64_t host_of(const struct meta_group *group, uint64_t replica)
+{
+    if (group_replica(group, replica) != NULL)
+        return group->peers.own_host;
+    const struct group_host *host = group_host_of_replica(group, replica);
+    return host != NULL ? host->id : find_absent_host(group);
+}
+
+/* A follower acknowledges only durable entries. In a child, that includes the inherited members
+ * whose hosts have yet to apply the split. */
+static void limit_to_members(const struct meta_group *group, const uint64_t *ids, uint32_t count,
+                             struct group_holds *holds)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct raft_progress_status progress;
+        if (raft_progress_get(group->leader->raft, ids[i], &progress) == OK)
+            limit(holds, progress.match, host_of(group, ids[i]));
+    }
+}
+
+/* Replicas that are about to join or to be deleted receive no entries. */
+static void limit_to_outsiders(const struct meta_group *group,
+                               const struct raft_membership *membership, struct group_holds *holds)
+{
+    if (group->reconciler->copying)
+        limit(holds, 0, group->peers.own_host);
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        if (!raft_membership_has(membership, group->replicas[i]->options.replica_id))
+            limit(holds, 0, group->peers.own_host);
+    }
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
+        const struct group_host *host = &group->hosts->of[i];
+        bool has_outsider = (host->flags & HEARTBEAT_COPYING) != 0;
+        for (uint32_t j = 0; j < host->word.replica_count; j++)
+            has_outsider |= !raft_membership_has(membership, host->word.replicas[j].id);
+        if (has_outsider && group_host_is_here(group, host))
+            limit(holds, 0, host->id);
+    }
+}
+
+static bool is_catching_up(const struct meta_group *group)
+{
+    const struct group_host *leader = group_leading_host(group);
+    if (group_leads(group))
+        return !group->reconciler->complete;
+    return leader != NULL && group_host_is_here(group, leader) &&
+           (leader->flags & HEARTBEAT_COMPLETE) == 0;
+}
+
+/* A host that has missed the split has these keys in a replica of an earlier group. */
+static bool has_lagging_ancestor(const struct range_group *range)
+{
+    const struct group_ranges *ranges = range->ranges;
+    for (uint32_t i = 0; i < ranges->count; i++) {
+        const struct range_group *other = ranges->of[i];
+        if (other->id < range->id && other->is_listed && is_catching_up(other->group))
+            return true;
+    }
+    return is_catching_up(ranges->root);
+}
+
+static void limit_to_former_members(const struct meta_group *group, struct group_holds *holds)
+{
+    uint64_t absent = find_absent_host(group);
+    if (absent != 0 || (group->range != NULL && has_lagging_ancestor(group->range)))
+        limit(holds, 0, absent);
+    /* With fewer than three hosts, the voters are on the drives of this one. */
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; meta_group_eligible_hosts(group) < 3 && i < r->drive_count; i++) {
+        const struct group_drive *drive = r->drives[i];
+        if (drive->listed && (!drive->usable || (drive->unknown && !drive->broken)))
+            limit(holds, 0, group->peers.own_host);
+    }
+}
+
+static enum err read_summary(struct lane *lane, struct state *state, void *summary)
+{
+    return state_replaced_find(lane, state, summary);
+}
+
+enum err group_holds_find(struct io *io, struct meta_group *root, uint32_t position,
+                          struct group_holds *out_holds)
+{
+    if (position > group_range_count(root))
+        return ERR_NOT_FOUND;
+    const struct range_group *range = position > 0 ? root->ranges->of[position - 1] : NULL;
+    const struct meta_group *group = range != NULL ? range->group : root;
+    if (!group_leads(group) || (range != NULL && atomic_load(&range->is_retired)))
+        return ERR_NOT_LEADER;
+    /* The index comes first, so the summary shows every removal up to it. */
+    struct group_holds holds = {.group = range != NULL ? range->id : META_ROOT_GROUP,
+                                .replicated_through = group->leader->applied};
+    struct fiber_group *readers = &group->leader->readers[io_reactor_index(io)];
+    fiber_group_enter(readers);
+    enum err err = group_read_state(io, group->leader, read_summary, &holds.replaced, true);
+    fiber_group_leave(io, readers);
+    TRY(err);
+    const struct raft_membership *membership = group_settled_membership(group);
+    if (membership == NULL)
+        return ERR_NOT_LEADER;
+    if (holds.replaced.holds.removal_index != 0)
+        limit_to_former_members(group, &holds);
+    if (holds.replaced.holds.removal_index != 0 || holds.replaced.holds.count > 0) {
+        limit_to_members(group, membership->voters, membership->voter_count, &holds);
+        limit_to_members(group, membership->learners, membership->learner_count, &holds);
+        limit_to_outsiders(group, membership, &holds);
+    }
+    *out_holds = holds;
+    return OK;
+}

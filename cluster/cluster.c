@@ -121,7 +121,9 @@ static void judge_incarnation(struct io *io, struct judgement *judgement, const 
     struct cluster *cluster = judgement->cluster;
     if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))
         return;
-    struct cluster_visitor visitor = {.address = judgement->peer->address,
+    bool is_listed = members_find(&cluster->members, hello->node_id) != NULL;
+    struct cluster_visitor visitor = {.member = is_listed ? hello->node_id : 0,
+                                      .address = judgement->peer->address,
                                       .incarnation = hello->incarnation,
                                       .format_version =
                                           judgement->peer->version_max + RPC_FORMAT_VERSION_OFFSET};

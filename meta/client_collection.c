@@ -2,6 +2,8 @@
 #include "meta/collection.h"
 
 #include "all_ranges.h"
+#include "meta/recovery.h"
+#include "meta/settings.h"
 #include "query_references.h"
 #include "references.h"
 
@@ -43,6 +45,47 @@ static enum err locate_entries(struct io *io, struct meta_client *client, struct
     return err;
 }
 
+static enum err was_any_recovered(struct io *io, struct meta_client *client, bool *out_was)
+{
+    AUTO(setting_page) retired = NULL;
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, client, &recovery));
+    TRY(meta_setting_list(io, client, SETTING_RETIRED_GROUP, 0, &retired));
+    *out_was = recovery.incarnation > 0 || retired->count > 0;
+    return OK;
+}
+
+/* Groups that continue from different points of their common history can share a block without a
+ * mark. Such a block is left to its other referrer, or to the search for orphans (I123). */
+static enum err drop_shared_entries(struct io *io, struct meta_client *client, uint64_t group,
+                                    struct free_page *page)
+{
+    bool was_recovered = false;
+    TRY(was_any_recovered(io, client, &was_recovered));
+    if (!was_recovered)
+        return OK;
+    uint32_t count = page->count < BLOCK_IDS_MAX ? page->count : BLOCK_IDS_MAX;
+    struct block_id *ids = mem_alloc_array(count, sizeof *ids);
+    struct block_ref *refs = mem_alloc_array(count, sizeof *refs);
+    uint64_t *shared = mem_alloc_array(count, sizeof *shared);
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = page->entries[i].block;
+    enum err err = references_find(io, client, ids, count, refs);
+    page->count = 0;
+    for (uint32_t i = 0; err == OK && i < count; i++) {
+        if (refs[i].bytes > 0)
+            shared[i - page->count] = page->entries[i].position;
+        else
+            page->entries[page->count++] = page->entries[i];
+    }
+    if (err == OK)
+        err = meta_free_done_of(io, client, group, shared, count - page->count);
+    mem_free(shared);
+    mem_free(refs);
+    mem_free(ids);
+    return meta_err_passes(err) ? OK : err; /* the entries wait for a range that is down */
+}
+
 enum err meta_free_list_of(struct io *io, struct meta_client *client, uint64_t group,
                            uint64_t after, uint32_t max, struct free_page **out_page)
 {
@@ -60,6 +103,8 @@ enum err meta_free_list_of(struct io *io, struct meta_client *client, uint64_t g
     AUTO(free_page) page = query.page;
     if (!has_map)
         TRY(locate_entries(io, client, page));
+    if (page->count > 0 && client_is_split(client))
+        TRY(drop_shared_entries(io, client, group, page));
     *out_page = TAKE(page);
     return OK;
 }

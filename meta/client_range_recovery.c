@@ -1,79 +1,94 @@
-/* The forced recovery of one key range; see meta/range_recovery.h.
+/* The forced recovery of key ranges; see meta/range_recovery.h.
  *
- *     retire   the root names a successor and turns the recovery hold on
- *     wait     until no host can have a lease on the old group, or on a child that is given up
- *     create   the successor, from this host's replica
+ *     retire   the root names the successors and turns the recovery hold on
+ *     wait     until no host can have a lease on the old groups
+ *     narrow   each entry to the keys that its group has not passed on
+ *     create   each successor from its source
  *     update   it with the closed leases and the installed rows, which it may have lost
  *     replace  the root puts the successor into the directory, unless there was another attempt
  *
- * Only the last step makes the successor reachable, so an attempt may stop anywhere. */
+ * Only the last step makes a successor reachable, so an attempt may stop anywhere. */
 #include "base/log.h"
-#include "calls.h"
+#include "fan_out.h"
 #include "group_retire.h"
+#include "group_sources.h"
 #include "group_successor.h"
 #include "install_calls.h"
 #include "meta/install.h"
 #include "meta/range_recovery.h"
 #include "query_install.h"
 #include "query_refused.h"
+#include "range_recovery_calls.h"
+#include "split_rows.h"
 
 #include <inttypes.h>
 
-enum { RETRY_MS = 100, ATTEMPTS_MAX = 5 };
+enum { RETRY_MS = 100, ATTEMPTS_MAX = 5, COPIES_MAX = 8, UPDATES_MAX = 64 };
 
-static enum err find_end(struct io *io, struct meta_client *client, uint64_t group,
-                         struct key_bound *out_end)
+struct batch;
+typedef enum err step_fn(struct io *io, struct batch *batch, struct range_order *order,
+                         struct successor_plan *plan);
+
+struct batch {
+    struct meta_client *client;
+    struct meta_group *root;
+    struct range_order *orders;   /* one with an error takes no further step */
+    struct successor_plan *plans; /* of each order */
+    uint32_t count;
+    const struct range_backup *backup;
+    struct range_directory *directory;
+    struct range_source *replicas;
+    uint32_t replica_count;
+    uint64_t planned_bytes;
+    step_fn *step;
+};
+
+static void batch_deinit(struct batch *batch)
 {
-    AUTO(range_directory) directory = NULL;
-    TRY(meta_ranges_list(io, client, &directory));
-    for (uint32_t i = 1; i < directory->count; i++) {
-        if (directory->entries[i].range.group == group) {
-            *out_end = directory->entries[i].range.end;
+    for (uint32_t i = 0; batch->plans != NULL && i < batch->count; i++)
+        mem_free(batch->plans[i].trim.closed_buckets);
+    mem_free(batch->plans);
+    mem_free(batch->replicas);
+    range_directory_free(batch->directory);
+}
+
+static void take_step(struct io *io, uint32_t index, void *context)
+{
+    struct batch *batch = context;
+    struct range_order *order = &batch->orders[index];
+    if (order->err == OK)
+        order->err = batch->step(io, batch, order, &batch->plans[index]);
+}
+
+/* Fails if no order is left afterwards. */
+static enum err run_step(struct io *io, struct batch *batch, uint32_t width, step_fn *step)
+{
+    batch->step = step;
+    TRY(fan_out(io, batch->count, width, take_step, batch));
+    for (uint32_t i = 1; i < batch->count; i++) {
+        if (batch->orders[i].err == OK)
             return OK;
-        }
     }
-    return FAIL(ERR_NOT_FOUND, "no key range has group=%" PRIu64, group);
+    return batch->orders[0].err;
 }
 
-/* Longer than an election. A retired group fails this too, so an attempt can be repeated. */
-static enum err check_unavailable(struct io *io, struct meta_client *client, uint64_t group)
+static enum err read_directory(struct io *io, struct batch *batch)
 {
-    uint64_t until_ns = io_now_ns(io) + RANGE_LEASE_NS;
-    uint64_t former_ns = io_set_deadline(io, until_ns);
-    enum err err = client_query_at(io, client, group, &probe_query, NULL);
-    while (meta_err_passes(err) && io_now_ns(io) < until_ns && io_sleep_ms(io, RETRY_MS) == OK)
-        err = client_query_at(io, client, group, &probe_query, NULL);
-    (void)io_set_deadline(io, former_ns);
-    if (err == OK)
-        return FAIL(ERR_EXISTS, "group=%" PRIu64 " has a leader", group);
-    return io_canceled(io) ? ERR_CANCELED : OK;
+    range_directory_free(TAKE(batch->directory));
+    return client_ranges(io, batch->client, &batch->directory);
 }
 
-/* *out_end is where the survivor's range ends. */
-static enum err check(struct io *io, struct meta_client *client, struct meta_group *root,
-                      uint64_t group, struct range_survivor *out_survivor,
-                      struct key_bound *out_end)
+static const struct range_entry *find_entry(const struct range_directory *directory, uint64_t group)
 {
-    struct key_bound listed_end;
-    TRY(find_end(io, client, group, &listed_end));
-    TRY(check_unavailable(io, client, group));
-    TRY(group_find_survivor(root, group, &out_survivor->last, out_end));
-    if (key_position_compare(key_bound_position(out_end), key_bound_position(&listed_end)) > 0)
-        return FAIL(ERR_STALE, "the replica of group=%" PRIu64 " lacks a split", group);
-    return group_check_room_for_successor(io, root, group);
+    for (uint32_t i = 0; i < directory->count; i++) {
+        if (directory->entries[i].range.group == group)
+            return &directory->entries[i];
+    }
+    return NULL;
 }
 
-enum err meta_range_check_recovery(struct io *io, struct meta_client *client,
-                                   struct meta_group *root, uint64_t group,
-                                   struct range_survivor *out_survivor)
-{
-    struct key_bound end;
-    return check(io, client, root, group, out_survivor, &end);
-}
-
-/* For commands that may be repeated. */
-static enum err propose(struct io *io, struct meta_client *client, uint64_t group,
-                        const struct command *command, struct result *out_result)
+enum err client_propose_again(struct io *io, struct meta_client *client, uint64_t group,
+                              const struct command *command, struct result *out_result)
 {
     enum err err = client_propose_to(io, client, group, command, out_result);
     for (unsigned i = 1; i < ATTEMPTS_MAX && meta_err_passes(err); i++) {
@@ -97,7 +112,8 @@ static enum err send_refusals(struct io *io, struct meta_client *client, uint64_
                               .leases = {.of = refusals->of, .count = refusals->count}};
     struct result result;
     refusals->count = 0;
-    return command.leases.count > 0 ? propose(io, client, group, &command, &result) : OK;
+    return command.leases.count > 0 ? client_propose_again(io, client, group, &command, &result)
+                                    : OK;
 }
 
 static enum err refuse_span(struct io *io, struct meta_client *client, uint64_t group,
@@ -132,63 +148,368 @@ static enum err copy_refusals(struct io *io, struct meta_client *client, uint64_
 
 /* --- installed rows --- */
 
-/* No later change is acknowledged before the successor has it, since the retired group installs
- * nothing. */
-static enum err install_scopes(struct io *io, struct meta_client *client, uint64_t group)
+typedef enum err bucket_fn(struct io *io, struct meta_client *client, const struct scope_copy *copy,
+                           struct successor_trim *trim);
+
+/* After meta_install_all, the buckets of a retired group stay pending, and no change of them is
+ * acknowledged before the successor has it. */
+static enum err visit_buckets(struct io *io, struct meta_client *client,
+                              struct successor_trim *trim, bucket_fn *visit)
 {
     AUTO_VALUE(scope_copy) copy = {0};
-    struct pending_scopes_query query = {.first = CLUSTER_SCOPE};
-    TRY(meta_install_all(io, client));
+    uint64_t first = trim->range.start.bucket_id;
+    struct pending_scopes_query query = {.first = first != CLUSTER_SCOPE ? first : first + 1};
     do {
         TRY(client_query(io, client, &pending_scopes_query, &query));
         for (uint32_t i = 0; i < query.count; i++) {
+            if (!key_range_meets_scope(&trim->range, query.scopes[i]))
+                return OK;
             TRY(scope_copy_read(io, client, query.scopes[i], &copy));
-            TRY(scope_copy_install_at(io, client, group, &copy));
+            TRY(visit(io, client, &copy, trim));
             query.first = query.scopes[i] + 1;
         }
     } while (query.count == PENDING_SCOPES_MAX);
     return OK;
 }
 
-/* --- the steps --- */
-
-static enum err recover(struct io *io, struct meta_client *client, struct meta_group *root,
-                        uint64_t group, struct range_survivor *out_survivor,
-                        uint64_t *out_successor)
+static enum err note_if_closed(struct io *io, struct meta_client *client,
+                               const struct scope_copy *copy, struct successor_trim *trim)
 {
-    struct key_bound end;
-    TRY(check(io, client, root, group, out_survivor, &end));
-    struct command command = {.type = COMMAND_RANGE_RETIRE,
-                              .split = {.parent = group, .at = key_bound_position(&end)}};
-    struct result result;
-    TRY(propose(io, client, META_ROOT_GROUP, &command, &result));
-    uint64_t successor = result.written.stamp;
-    log_warn("meta: retired the group of a key range for a recovery range=%" PRIu64, group);
-    TRY(io_sleep_until(io, io_now_ns(io) + RANGE_LEASE_WAIT_NS)); /* I107 */
-    TRY(group_create_successor(io, root, group, successor, &end));
-    TRY(copy_refusals(io, client, successor));
-    TRY(install_scopes(io, client, successor));
-    command.type = COMMAND_RANGE_REPLACE;
-    command.split.child = successor;
-    command.split.at = key_bound_position(&end);
-    enum err err = propose(io, client, META_ROOT_GROUP, &command, &result);
-    TRY(err == ERR_STALE ? ERR_MISMATCH : err);
-    log_warn("meta: recovered a key range; its only voter is on this host range=%" PRIu64
-             " former_range=%" PRIu64,
-             successor, group);
-    *out_successor = successor;
+    (void)io;
+    (void)client;
+    if (copy->command.bucket_install.is_open)
+        return OK;
+    trim->closed_buckets =
+        mem_resize(trim->closed_buckets, (trim->closed_count + 1) * sizeof(uint64_t));
+    trim->closed_buckets[trim->closed_count++] = copy->scope;
     return OK;
 }
 
-enum err meta_range_recover(struct io *io, struct meta_client *client, struct meta_group *root,
-                            uint64_t group, struct range_survivor *out_survivor,
-                            uint64_t *out_successor)
+static enum err install(struct io *io, struct meta_client *client, const struct scope_copy *copy,
+                        struct successor_trim *trim)
 {
-    uint64_t former_ns = io_set_deadline(io, 0);
-    enum err err = recover(io, client, root, group, out_survivor, out_successor);
-    AUTO(range_directory) directory = NULL;
-    if (err == OK) /* so that calls go to the successor at once, not at the next reconciliation */
-        (void)client_ranges(io, client, &directory);
+    return scope_copy_install_at(io, client, trim->range.group, copy);
+}
+
+/* --- probing --- */
+
+/* Longer than an election. A retired group fails this too, so an attempt can be repeated. */
+static bool is_down(struct io *io, struct meta_client *client, uint64_t group)
+{
+    uint64_t until_ns = io_now_ns(io) + RANGE_LEASE_NS;
+    uint64_t former_ns = io_set_deadline(io, until_ns);
+    enum err err = client_query_at(io, client, group, &probe_query, NULL);
+    while (meta_err_passes(err) && io_now_ns(io) < until_ns && io_sleep_ms(io, RETRY_MS) == OK)
+        err = client_query_at(io, client, group, &probe_query, NULL);
     (void)io_set_deadline(io, former_ns);
-    return err;
+    return err != OK;
+}
+
+struct probes {
+    struct meta_client *client;
+    const struct range_directory *directory;
+    bool are_down[META_RANGES_MAX];
+};
+
+static void probe_entry(struct io *io, uint32_t index, void *context)
+{
+    struct probes *probes = context;
+    probes->are_down[index] =
+        is_down(io, probes->client, probes->directory->entries[index].range.group);
+}
+
+enum err meta_ranges_find_down(struct io *io, struct meta_client *client,
+                               struct range_directory **out_directory,
+                               bool out_is_down[META_RANGES_MAX])
+{
+    AUTO(range_directory) directory = NULL;
+    TRY(client_ranges(io, client, &directory));
+    struct probes probes = {.client = client, .directory = directory};
+    TRY(fan_out(io, directory->count, META_RANGES_MAX, probe_entry, &probes));
+    if (probes.are_down[0] || !client_group_is_ready(client, META_ROOT_GROUP))
+        return FAIL(ERR_TIMEOUT, "no key range answers without the root");
+    memcpy(out_is_down, probes.are_down, sizeof probes.are_down);
+    *out_directory = TAKE(directory);
+    return OK;
+}
+
+/* --- the checks --- */
+
+static enum err check_down(struct io *io, struct batch *batch, struct range_order *order,
+                           struct successor_plan *plan)
+{
+    const struct range_entry *entry = find_entry(batch->directory, order->group);
+    const struct range_order *first = batch->orders;
+    while (first->group != order->group)
+        first++;
+    if (order->group == META_ROOT_GROUP || first != order)
+        return FAIL(ERR_INVALID, "invalid order for group=%" PRIu64, order->group);
+    if (entry == NULL)
+        return FAIL(ERR_NOT_FOUND, "no key range has group=%" PRIu64, order->group);
+    plan->trim.range = entry->range;
+    if (!is_down(io, batch->client, order->group))
+        return FAIL(ERR_EXISTS, "group=%" PRIu64 " has a leader", order->group);
+    return client_group_is_ready(batch->client, META_ROOT_GROUP) ? OK : ERR_TIMEOUT;
+}
+
+static bool consider(const struct range_order *order, struct successor_plan *plan,
+                     const struct range_source *source)
+{
+    if ((order->source_group != 0 && order->source_group != source->range.group) ||
+        !key_range_contains(&source->range, key_bound_position(&plan->trim.range.start)) ||
+        !range_source_is_better(source, &plan->source))
+        return false;
+    plan->source = *source;
+    return true;
+}
+
+static enum err choose_source(struct io *io, struct batch *batch, struct range_order *order,
+                              struct successor_plan *plan)
+{
+    plan->kind = order->kind;
+    plan->backup = batch->backup;
+    switch (order->kind) {
+    case RANGE_FROM_REPLICA:
+        for (uint32_t i = 0; i < batch->replica_count; i++)
+            (void)consider(order, plan, &batch->replicas[i]); /* the plan has the result */
+        break;
+    case RANGE_FROM_BACKUP:
+        for (uint32_t i = 0; plan->backup != NULL && i < plan->backup->census->section_count; i++) {
+            const struct meta_section *section = &plan->backup->census->sections[i];
+            struct range_source source = {.range = section->range, .last = section->position};
+            if (consider(order, plan, &source))
+                plan->section = section;
+        }
+        break;
+    case RANGE_FROM_NOTHING:
+        plan->source.range = plan->trim.range;
+        break;
+    }
+    if (plan->source.range.group == 0)
+        return FAIL(ERR_PRECONDITION, "this host has no source for group=%" PRIu64, order->group);
+    order->source_group = order->kind != RANGE_FROM_NOTHING ? plan->source.range.group : 0;
+    order->last = plan->source.last;
+    return group_plan_room_for_successor(io, batch->root, plan, &batch->planned_bytes);
+}
+
+static enum err check(struct io *io, struct batch *batch)
+{
+    TRY(read_directory(io, batch));
+    TRY(run_step(io, batch, META_RANGES_MAX, check_down));
+    TRY(group_list_sources(io, batch->root, &batch->replicas, &batch->replica_count));
+    return run_step(io, batch, 1, choose_source);
+}
+
+/* --- the steps --- */
+
+static enum err tell_root(struct io *io, struct batch *batch, enum command_type type,
+                          struct command_split split)
+{
+    struct command command = {.type = type, .split = split};
+    struct result result;
+    return client_propose_again(io, batch->client, META_ROOT_GROUP, &command, &result);
+}
+
+/* The position spares the child of a recorded split, which `narrow` enters in the directory. */
+static enum err retire(struct io *io, struct batch *batch, struct range_order *order,
+                       struct successor_plan *plan)
+{
+    struct command command = {.type = COMMAND_RANGE_RETIRE,
+                              .split = {.parent = order->group, .at = KEY_POSITION_FIRST}};
+    struct result result;
+    TRY(client_propose_again(io, batch->client, META_ROOT_GROUP, &command, &result));
+    plan->trim.range.group = result.written.stamp;
+    log_warn("meta: retired the group of a key range for a recovery range=%" PRIu64, order->group);
+    return OK;
+}
+
+/* The child of a recorded split may exist and have acknowledged writes, even if the source lacks
+ * that split. It therefore becomes a range in any case (I121). */
+static enum err narrow(struct io *io, struct batch *batch, struct range_order *order,
+                       struct successor_plan *plan)
+{
+    const struct range_entry *entry = find_entry(batch->directory, order->group);
+    const struct key_range *source = &plan->source.range;
+    if (entry == NULL)
+        return ERR_MISMATCH;
+    struct command_split split = {.parent = order->group, .child = entry->pending_child};
+    if (split.child != 0)
+        TRY(tell_root(io, batch, COMMAND_SPLIT_COMMIT, split));
+    if (key_bound_compare(&source->end,
+                          split.child != 0 ? &entry->pending_at : &entry->range.end) >= 0)
+        return OK;
+    split.child = source->next_group;
+    split.at = key_bound_position(&source->end);
+    return tell_root(io, batch, COMMAND_RANGE_ADOPT, split);
+}
+
+static enum err complete_plan(struct io *io, struct batch *batch, struct range_order *order,
+                              struct successor_plan *plan)
+{
+    const struct range_entry *entry = find_entry(batch->directory, order->group);
+    if (entry == NULL)
+        return ERR_MISMATCH;
+    plan->trim.range.end = entry->range.end;
+    plan->trim.range.next_group = entry->range.next_group;
+    return visit_buckets(io, batch->client, &plan->trim, note_if_closed);
+}
+
+static enum err create_unless_from_backup(struct io *io, struct batch *batch,
+                                          struct range_order *order, struct successor_plan *plan)
+{
+    return order->kind == RANGE_FROM_BACKUP ? OK : group_create_successor(io, batch->root, plan);
+}
+
+/* Move from one batch of the backup to another. */
+static enum err seek(struct io *io, const struct range_backup *backup, uint64_t from, uint64_t to)
+{
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    bool ended = false;
+    if (from > to)
+        TRY(backup->rewind(io, backup->context));
+    for (uint64_t i = from > to ? 0 : from; i < to && !ended; i++, bytes_clear(&rows))
+        TRY(backup->next(io, backup->context, &rows, &ended));
+    return ended ? FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified") : OK;
+}
+
+/* In the order of the sections, so the backup is read again only if one seeds several ranges. */
+static void create_from_backup(struct io *io, struct batch *batch)
+{
+    const struct meta_census *census = batch->backup->census;
+    uint64_t position = UINT64_MAX; /* unknown */
+    uint64_t first = 0;
+    for (uint32_t i = 0; i < census->section_count; first += census->sections[i++].batch_count) {
+        for (uint32_t j = 0; j < batch->count; j++) {
+            struct range_order *order = &batch->orders[j];
+            if (order->err != OK || batch->plans[j].section != &census->sections[i])
+                continue;
+            order->err = seek(io, batch->backup, position, first);
+            if (order->err == OK)
+                order->err = group_create_successor(io, batch->root, &batch->plans[j]);
+            position = order->err == OK ? first + census->sections[i].batch_count : UINT64_MAX;
+        }
+    }
+}
+
+static enum err update(struct io *io, struct meta_client *client, struct successor_trim *trim)
+{
+    AUTO_VALUE(scope_copy) cluster = {0};
+    TRY(copy_refusals(io, client, trim->range.group));
+    TRY(visit_buckets(io, client, trim, install));
+    TRY(scope_copy_read(io, client, CLUSTER_SCOPE, &cluster));
+    return install(io, client, &cluster, trim);
+}
+
+static enum err replace(struct io *io, struct batch *batch, struct range_order *order,
+                        struct successor_plan *plan)
+{
+    const struct key_range *range = &plan->trim.range;
+    enum err err = update(io, batch->client, &plan->trim);
+    for (unsigned i = 1; i < ATTEMPTS_MAX && meta_err_passes(err); i++) {
+        TRY(io_sleep_ms(io, RETRY_MS));
+        err = update(io, batch->client, &plan->trim);
+    }
+    TRY(err);
+    err = tell_root(
+        io, batch, COMMAND_RANGE_REPLACE,
+        (struct command_split){order->group, range->group, key_bound_position(&range->end)});
+    TRY(err == ERR_STALE ? ERR_MISMATCH : err);
+    log_warn("meta: recovered a key range; its only voter is on this host range=%" PRIu64
+             " former_range=%" PRIu64,
+             range->group, order->group);
+    order->successor = range->group;
+    return OK;
+}
+
+static enum err recover(struct io *io, struct batch *batch)
+{
+    TRY(check(io, batch));
+    TRY(run_step(io, batch, UPDATES_MAX, retire));
+    TRY(io_sleep_until(io, io_now_ns(io) + RANGE_LEASE_WAIT_NS)); /* I107 */
+    TRY(read_directory(io, batch));
+    TRY(run_step(io, batch, UPDATES_MAX, narrow));
+    TRY(read_directory(io, batch));
+    TRY(meta_install_all(io, batch->client));
+    TRY(run_step(io, batch, UPDATES_MAX, complete_plan));
+    TRY(run_step(io, batch, COPIES_MAX, create_unless_from_backup));
+    if (batch->backup != NULL)
+        create_from_backup(io, batch);
+    TRY(run_step(io, batch, UPDATES_MAX, replace));
+    /* So that calls and links lead to the successors at once. Reconciliation does the rest. */
+    TRY(read_directory(io, batch));
+    (void)client_reconcile_entries(io, batch->client, batch->directory);
+    return OK;
+}
+
+static enum err run_batch(struct io *io, struct batch batch,
+                          enum err (*run)(struct io *io, struct batch *batch))
+{
+    if (batch.count == 0)
+        return OK;
+    batch.plans = mem_alloc_array(batch.count, sizeof *batch.plans);
+    for (uint32_t i = 0; i < batch.count; i++) {
+        batch.orders[i].err = OK;
+        batch.orders[i].successor = 0;
+    }
+    uint64_t former_ns = io_set_deadline(io, 0);
+    enum err err = run(io, &batch);
+    (void)io_set_deadline(io, former_ns);
+    batch_deinit(&batch);
+    enum err first = OK;
+    for (uint32_t i = 0; i < batch.count; i++) {
+        struct range_order *order = &batch.orders[i];
+        if (order->err == OK && order->successor == 0)
+            order->err = err;
+        first = first == OK ? order->err : first;
+    }
+    return first;
+}
+
+enum err meta_ranges_check_recovery(struct io *io, struct meta_client *client,
+                                    struct meta_group *root, struct range_order *orders,
+                                    uint32_t count)
+{
+    struct batch batch = {.client = client, .root = root, .orders = orders, .count = count};
+    return run_batch(io, batch, check);
+}
+
+enum err meta_ranges_recover(struct io *io, struct meta_client *client, struct meta_group *root,
+                             struct range_order *orders, uint32_t count,
+                             const struct range_backup *backup)
+{
+    struct batch batch = {
+        .client = client, .root = root, .orders = orders, .count = count, .backup = backup};
+    return run_batch(io, batch, recover);
+}
+
+/* --- the parts that a recovery splits off --- */
+
+/* Append an order for each entry of `after` that begins inside a range that was recovered. */
+static void order_parts(const struct range_directory *before, const struct range_directory *after,
+                        const struct range_order *done, struct range_order *orders, uint32_t *count)
+{
+    const struct range_entry *whole = find_entry(before, done->group);
+    for (uint32_t i = 0; done->err == OK && whole != NULL && i < after->count; i++) {
+        const struct key_range *part = &after->entries[i].range;
+        if (key_bound_compare(&whole->range.start, &part->start) < 0 &&
+            key_bound_compare(&part->start, &whole->range.end) < 0 && *count < META_RANGES_MAX)
+            orders[(*count)++] = (struct range_order){.group = part->group, .kind = done->kind};
+    }
+}
+
+enum err meta_ranges_recover_with_parts(struct io *io, struct meta_client *client,
+                                        struct meta_group *root,
+                                        struct range_order orders[META_RANGES_MAX], uint32_t *count)
+{
+    AUTO(range_directory) after = NULL;
+    TRY(meta_ranges_list(io, client, &after));
+    for (uint32_t done = 0; done < *count;) {
+        AUTO(range_directory) before = TAKE(after);
+        uint32_t end = *count;
+        (void)meta_ranges_recover(io, client, root, orders + done, end - done, NULL); /* in each */
+        TRY(meta_ranges_list(io, client, &after));
+        for (; done < end; done++)
+            order_parts(before, after, &orders[done], orders, count);
+    }
+    return OK;
 }

@@ -2,12 +2,14 @@
  * meta/range_recovery.h. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "calls.h"
+#include "group_core.h"
 #include "group_retire.h"
 #include "meta/install.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "query_split.h"
+#include "range_recovery_calls.h"
+#include "state_range_recovery.h"
 
 #include <inttypes.h>
 
@@ -42,13 +44,20 @@ static enum err reconcile_entry(struct io *io, struct meta_client *client,
         command.type = COMMAND_RANGE_RELINK;
         command.split.child = entry->range.next_group;
         TRY(client_propose_to(io, client, range->group, &command, &result));
-    } else if (from_end <= 0 && range->next_group != entry->pending_child) {
+    } else if (from_end > 0) {
+        /* The root has adopted a child of a successor that is lost itself. */
+        log_warn("meta: retiring a key range that lacks a later split; recover it range=%" PRIu64,
+                 range->group);
+        command.type = COMMAND_RANGE_RETIRE;
+        command.split.at = KEY_POSITION_FIRST;
+        TRY(client_command(io, client, &command));
+    } else if (range->next_group != entry->pending_child) {
         TRY(client_command(io, client, &command));
     }
     return ERR_BUSY;
 }
 
-static bool reconcile_entries(struct io *io, struct meta_client *client,
+bool client_reconcile_entries(struct io *io, struct meta_client *client,
                               const struct range_directory *directory)
 {
     bool agrees = true;
@@ -75,7 +84,7 @@ static enum err reconcile(struct io *io, struct meta_client *client, struct meta
     uint32_t first = 0;
     while (first < count && is_recorded(directory, groups[first]))
         first++;
-    if (first < count && !reconcile_entries(io, client, directory))
+    if (first < count && !client_reconcile_entries(io, client, directory))
         return ERR_BUSY;
     for (uint32_t i = first; i < count; i++) {
         if (!is_recorded(directory, groups[i]))
@@ -111,4 +120,44 @@ enum err meta_ranges_reinstall(struct io *io, struct meta_client *client)
         return OK;
     TRY(meta_install_all(io, client));
     return meta_setting_put(io, client, SETTING_REINSTALLED, 0, NULL, slice_of(id, sizeof id));
+}
+
+/* --- once all ranges are available again --- */
+
+static enum err recount(struct io *io, struct meta_client *client, uint64_t group,
+                        const struct key_bound *bound)
+{
+    struct command command = {.type = COMMAND_USAGE_RECOUNT, .scope = {.scope = bound->bucket_id}};
+    struct result result;
+    enum err err = bound->key_bytes > 0 ? ERR_WOULD_BLOCK : OK; /* else it divides no bucket */
+    while (err == ERR_WOULD_BLOCK)
+        err = client_propose_to(io, client, group, &command, &result);
+    return err;
+}
+
+/* Only the sum of a bucket's shares has a meaning, and shares of different ages do not add up. */
+enum err meta_ranges_settle(struct io *io, struct meta_client *client, struct meta_group *root)
+{
+    if (!meta_group_has_ranges(root) || !group_leads(root))
+        return OK;
+    AUTO_VALUE(bytes) mark = {.max = META_SETTING_BYTES_MAX};
+    AUTO(range_directory) directory = NULL;
+    struct slice none = slice_of(NULL, 0);
+    enum err err = meta_setting_find(io, client, SETTING_ADOPTION, ADOPTION_UNSETTLED, &mark);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    TRY(client_ranges(io, client, &directory));
+    if (!client_reconcile_entries(io, client, directory))
+        return ERR_BUSY;
+    TRY(meta_setting_put(io, client, SETTING_ADOPTION, ADOPTION_KEPT_RANGE, NULL, none));
+    for (uint32_t i = 0; i < directory->count; i++) {
+        const struct key_range *range = &directory->entries[i].range;
+        TRY(recount(io, client, range->group, &range->start));
+        if (range->end.bucket_id != range->start.bucket_id || range->start.key_bytes == 0)
+            TRY(recount(io, client, range->group, &range->end));
+    }
+    if (!client_reconcile_entries(io, client, directory)) /* a new child was not counted */
+        return ERR_BUSY;
+    struct slice expected = bytes_slice(&mark);
+    return meta_setting_put(io, client, SETTING_ADOPTION, ADOPTION_UNSETTLED, &expected, none);
 }

@@ -103,6 +103,16 @@ static enum err refuse_conflict(struct io *io, struct node_fence *fence, const c
     return ERR_MISMATCH;
 }
 
+bool node_fence_has_met(const void *context, uint64_t host)
+{
+    const struct node_fence *fence = context;
+    for (uint32_t i = 0; i < fence->met_count; i++) {
+        if (fence->met[i] == host)
+            return true;
+    }
+    return false;
+}
+
 enum err node_fence_admit(struct io *io, void *context, const struct cluster_visitor *visitor,
                           struct bytes *out_reason)
 {
@@ -123,6 +133,9 @@ enum err node_fence_admit(struct io *io, void *context, const struct cluster_vis
     enum meta_incarnation_order order = meta_incarnation_compare(&fence->own, &other);
     if (order == META_INCARNATION_UNRELATED)
         return refuse_conflict(io, fence, visitor->address, &other, out_reason);
+    if (visitor->member != 0 && fence->met_count < CLUSTER_HOSTS_MAX &&
+        !node_fence_has_met(fence, visitor->member))
+        fence->met[fence->met_count++] = visitor->member;
     if (order == META_INCARNATION_NEWER)
         node_fence_give_way(io, fence, &other);
     if (order == META_INCARNATION_SAME && !atomic_load(&fence->superseded))

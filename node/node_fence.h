@@ -15,8 +15,10 @@ struct node_fence {
     struct meta_incarnation own;    /* what this run shows to other hosts */
     struct meta_incarnation newest; /* that it knows of: `own`, unless superseded */
     _Atomic bool superseded;
-    uint32_t stored_format_version; /* until the storage is open */
-    uint64_t conflict_until_ns;     /* a host of an independent recovery was met a moment ago */
+    uint32_t stored_format_version;  /* until the storage is open */
+    uint64_t conflict_until_ns;      /* a host of an independent recovery was met a moment ago */
+    uint64_t met[CLUSTER_HOSTS_MAX]; /* see node_fence_has_met */
+    uint32_t met_count;
     /* Each is set only while it may be used. */
     struct fiber *starter; /* is canceled: it may wait for hosts that it will never meet */
     struct storage *storage;
@@ -32,6 +34,9 @@ enum err node_fence_load(struct io *io, struct node_fence *fence,
                          const struct node_options *options, const uint8_t cluster_id[16]);
 /* For cluster_options.admit; the context is the fence. */
 cluster_admit_fn node_fence_admit;
+/* Whether a member of this incarnation or an earlier one has made a handshake in this run. The
+ * context is the fence. */
+bool node_fence_has_met(const void *context, uint64_t host);
 /* Stop serving, and record the newer incarnation on the drives. */
 void node_fence_give_way(struct io *io, struct node_fence *fence,
                          const struct meta_incarnation *newer);

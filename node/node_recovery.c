@@ -104,6 +104,17 @@ static enum err refresh(struct io *io, struct node_recovery *recovery)
     return OK;
 }
 
+static enum err adopt_ranges(struct io *io, struct node_recovery *recovery)
+{
+    struct range_adoption adoption = {.host = storage_identity_of(recovery->storage)->node_id,
+                                      .has_met = node_fence_has_met,
+                                      .context = recovery->fence};
+    enum err err = meta_ranges_adopt(io, recovery->meta, recovery->group, &adoption);
+    while (meta_err_passes(err) && io_sleep_ms(io, LEADER_MS) == OK)
+        err = meta_ranges_adopt(io, recovery->meta, recovery->group, &adoption);
+    return io_canceled(io) ? ERR_CANCELED : err;
+}
+
 /* Until this is done, a key range may have other settings for a bucket than the root. */
 static enum err reinstall(struct io *io, struct node_recovery *recovery)
 {
@@ -125,6 +136,7 @@ static void look(struct io *io, struct node_recovery *recovery)
     if (was_recovered || meta_group_has_ranges(recovery->group))
         (void)refresh(io, recovery);
     (void)meta_ranges_reconcile(io, recovery->meta, recovery->group);
+    (void)meta_ranges_settle(io, recovery->meta, recovery->group);
 }
 
 static void work(struct io *io, void *argument)
@@ -166,6 +178,7 @@ enum err node_recovery_start(struct io *io, const struct node_fence *fence,
     register_metrics(recovery, metrics, incarnation);
     if (incarnation == 0)
         return fiber_group_spawn(io, &recovery->fibers, work, recovery);
+    TRY(adopt_ranges(io, recovery));
     enum err err = report(io, recovery);
     while (meta_err_passes(err) && io_sleep_ms(io, LEADER_MS) == OK)
         err = report(io, recovery);

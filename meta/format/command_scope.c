@@ -75,6 +75,7 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_INSTALL_BUCKET:
     case COMMAND_INSTALL_CLUSTER:
     case COMMAND_QUOTA_GRANT:
+    case COMMAND_USAGE_RECOUNT:
     case COMMAND_EVENT_ACK:
     case COMMAND_EVENT_DISCARD:
     case COMMAND_PACK_QUEUE_BUILD:
@@ -124,6 +125,7 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_SPLIT_COMMIT:
     case COMMAND_RANGE_HINT:
     case COMMAND_RANGE_ADOPT:
+    case COMMAND_RANGE_OFFER:
     case COMMAND_RANGE_RETIRE:
     case COMMAND_RANGE_REPLACE:
         return SCOPE_ROOT;

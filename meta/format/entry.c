@@ -657,6 +657,7 @@ static void walk_fields(struct codec *codec, struct command *command)
     case COMMAND_SPLIT:
     case COMMAND_SPLIT_END:
     case COMMAND_RANGE_ADOPT:
+    case COMMAND_RANGE_OFFER:
     case COMMAND_RANGE_RETIRE:
     case COMMAND_RANGE_REPLACE:
     case COMMAND_RANGE_RELINK:
@@ -696,6 +697,7 @@ static void walk_fields(struct codec *codec, struct command *command)
         return;
     case COMMAND_INSTALL_ALL:
     case COMMAND_QUOTA_ROUND:
+    case COMMAND_USAGE_RECOUNT:
         codec_number(codec, &command->scope.scope, UINT64_MAX);
         return;
     case COMMAND_INSTALL_BUCKET:

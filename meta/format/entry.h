@@ -87,6 +87,7 @@ enum command_type {
     COMMAND_RANGE_RETIRE = 51,
     COMMAND_RANGE_REPLACE = 52,
     COMMAND_RANGE_RELINK = 53,
+    COMMAND_RANGE_OFFER = 55,  /* likewise; feature level 11 */
     COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
     COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
     COMMAND_OBJECT_PUT = 66,
@@ -162,6 +163,7 @@ enum command_type {
     COMMAND_INSTALL_BUCKET = 131,
     COMMAND_INSTALL_CLUSTER = 132,
     COMMAND_QUOTA_GRANT = 133,
+    COMMAND_USAGE_RECOUNT = 158, /* a bounded step; feature level 11 */
 };
 
 /* Feature level 8: any command with the origin of its event. It is decoded as that command:

@@ -5,6 +5,11 @@
 #include "meta/key_range.h"
 #include "meta/ranges.h"
 
+static inline int key_bound_compare(const struct key_bound *a, const struct key_bound *b)
+{
+    return key_position_compare(key_bound_position(a), key_bound_position(b));
+}
+
 /* A position that is read borrows from the input. */
 void codec_key_position(struct codec *codec, struct key_position *position);
 void codec_key_bound(struct codec *codec, struct key_bound *bound);

@@ -65,12 +65,11 @@ static void walk_usage(struct codec *codec, struct usage_row *row)
     codec_usage(codec, &row->usage);
     codec_quota(codec, &row->quota);
     CODEC_NUMBER(codec, row->counting, 1);
-    if (!row->counting) {
-        walk_share(codec, &row->share);
-        return;
+    if (row->counting) {
+        CODEC_NUMBER(codec, row->cursor.bytes, sizeof row->cursor.data);
+        codec_raw(codec, row->cursor.data, row->cursor.bytes);
     }
-    CODEC_NUMBER(codec, row->cursor.bytes, sizeof row->cursor.data);
-    codec_raw(codec, row->cursor.data, row->cursor.bytes);
+    walk_share(codec, &row->share);
 }
 
 void usage_row_encode(struct bytes *out, const struct usage_row *row)

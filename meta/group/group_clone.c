@@ -1,9 +1,12 @@
 /* See group_clone.h. */
 #include "group_clone.h"
 
+#include "backup_rows.h"
 #include "base/mem.h"
 #include "group_core.h"
 #include "group_survey.h"
+#include "install_rows.h"
+#include "read.h"
 #include "replica_path.h"
 #include "server_core.h"
 #include "server_split.h"
@@ -34,6 +37,11 @@ static enum err put_bounds(const struct group_clone *clone, struct kv_batch *bat
     return OK;
 }
 
+enum err group_clone_bound_memory(struct lane *lane, const struct group_clone *clone)
+{
+    return kv_unflushed_bytes(clone->kv) >= FLUSH_BYTES ? kv_flush(lane, clone->kv) : OK;
+}
+
 static enum err write_some(struct lane *lane, struct write_job *job)
 {
     struct kv *kv = job->clone->kv;
@@ -43,7 +51,7 @@ static enum err write_some(struct lane *lane, struct write_job *job)
         struct slice key;
         struct slice value;
         TRY(meta_rows_next(&job->rows, &key, &value));
-        if (key.data[0] == TABLE_BOUNDS)
+        if (key.data[0] == TABLE_BOUNDS && !job->clone->keeps_bounds)
             TRY(put_bounds(job->clone, batch, key, value));
         else if (job->put != NULL)
             TRY(job->put(lane, job->clone, batch, key, value));
@@ -51,7 +59,7 @@ static enum err write_some(struct lane *lane, struct write_job *job)
             kv_batch_put(batch, key, value);
     }
     TRY(kv_write(lane, kv, batch));
-    return kv_unflushed_bytes(kv) >= FLUSH_BYTES ? kv_flush(lane, kv) : OK;
+    return group_clone_bound_memory(lane, job->clone);
 }
 
 static void write_on_lane(struct lane *lane, void *argument)
@@ -71,6 +79,29 @@ enum err group_clone_write(struct io *io, struct group_clone *clone, struct slic
     return OK;
 }
 
+/* The cluster's scope has no other use for the field, and the first install clears it. */
+static enum err mark_unplaced(struct io *io, struct group_clone *clone)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    struct row_key key = row_key_1(TABLE_SCOPE, CLUSTER_SCOPE);
+    scope_row_encode(&value, &(struct scope_row){.deletion = 1});
+    rows_append(&rows, row_key_slice(&key), bytes_slice(&value));
+    return group_clone_write(io, clone, bytes_slice(&rows), NULL);
+}
+
+enum err group_clone_is_unplaced(struct lane *lane, struct state *state, bool *out_is_unplaced)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_1(TABLE_SCOPE, CLUSTER_SCOPE);
+    struct scope_row row = {0};
+    enum err err = read_row(lane, state, &key, &value);
+    if (err != ERR_NOT_FOUND)
+        TRY(err == OK ? scope_row_decode(bytes_slice(&value), &row) : err);
+    *out_is_unplaced = row.deletion != 0;
+    return OK;
+}
+
 static void flush_on_lane(struct lane *lane, void *argument)
 {
     struct write_job *job = argument;
@@ -83,8 +114,9 @@ static enum err fill(struct io *io, struct server_seed *seed, struct meta_server
     struct write_job job = {.clone = clone};
     clone->lane = server->apply_lane;
     clone->kv = server->kv;
-    clone->log = server->log;
     TRY(clone->fill(io, clone));
+    if (clone->range.group != META_ROOT_GROUP)
+        TRY(mark_unplaced(io, clone));
     TRY(lane_run(io, clone->lane, flush_on_lane, &job));
     return job.err;
 }

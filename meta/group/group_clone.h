@@ -8,19 +8,19 @@
 #include "meta/server.h"
 #include "server_group.h"
 
-struct meta_log;
+struct state;
 
 struct group_clone {
     struct key_range range;        /* replaces that of the rows, with the new ids */
+    bool keeps_bounds;             /* `fill` replaces them itself */
     struct meta_position position; /* of the rows */
     uint64_t state_hash;
-    /* Supplies all rows through group_clone_write, and may append later entries to `log`. */
+    /* Supplies all rows through group_clone_write. If it changes them, it updates the hash of the seed. */
     enum err (*fill)(struct io *io, struct group_clone *clone);
     /* Set by group_clone_create. */
     struct server_seed seed;
     struct lane *lane;
     struct kv *kv;
-    struct meta_log *log;
 };
 
 /* Create the replica, durably, and close it again. `options` gives its directory, id, cluster,
@@ -35,6 +35,12 @@ typedef enum err group_clone_put_fn(struct lane *lane, struct group_clone *clone
 /* Write a batch of rows (meta_rows_next). With `put` NULL, all are kept. */
 enum err group_clone_write(struct io *io, struct group_clone *clone, struct slice rows,
                            group_clone_put_fn *put);
+/* Flush the store if much has been written. */
+enum err group_clone_bound_memory(struct lane *lane, const struct group_clone *clone);
+
+/* Whether the store is of a clone in which no root has installed the cluster's scope yet. Its id
+ * says nothing about its age, because the attempt that made it may have been given up. */
+enum err group_clone_is_unplaced(struct lane *lane, struct state *state, bool *out_is_unplaced);
 
 /* Create the parents of the directory of a new group's replica, on the drive that has `root`
  * (DIR/meta). The caller frees *out_directory. ERR_EXISTS: the drive has such a group. */

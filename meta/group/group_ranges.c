@@ -388,7 +388,10 @@ static void scan_fiber(struct io *io, void *argument)
     struct scan scan = *(const struct scan *)argument; /* the spawner's */
     AUTO_STRING path = replica_path_ranges(scan.directory);
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    if (io_list_directory(io, path, &names) != OK)
+    scan.ranges->scan_count++;
+    enum err err = io_list_directory(io, path, &names);
+    scan.ranges->scan_count--;
+    if (err != OK)
         return;
     for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
         struct range_group *range = NULL;

@@ -67,6 +67,7 @@ struct group_ranges {
     /* Takes the gauges of all ranges, which would overwrite the root's. It is never rendered. */
     struct metrics *metrics;
 
+    uint32_t scan_count;        /* drives that are still being searched for groups */
     uint64_t directory_version; /* when it was last read; 0: never */
     struct fiber *follower;     /* of the directory; runs once there is a range */
     struct list batches;        /* of heartbeats, until they are sent (group_envelope.c) */

@@ -12,6 +12,7 @@
 #include "group_survey.h"
 #include "meta/settings.h"
 #include "split_rows.h"
+#include "state_range_recovery.h"
 #include "state_recovery.h"
 
 #include <assert.h>
@@ -174,6 +175,15 @@ static void append_record(const struct restore *restore, struct bytes *rows)
     rows_append(rows, row_key_slice(&key), bytes_slice(&value));
 }
 
+/* All ranges return to the backup, so the root must not adopt the groups that survive. */
+static void forbid_adoption(struct bytes *rows)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_2(TABLE_SETTING, SETTING_ADOPTION, ADOPTION_FORBIDDEN);
+    bytes_row_encode(&value, slice_of_text("1"));
+    rows_append(rows, row_key_slice(&key), bytes_slice(&value));
+}
+
 static enum err fill_section(struct io *io, struct group_clone *clone)
 {
     struct restore *restore = restore_of(clone);
@@ -199,6 +209,7 @@ static enum err fill_root(struct io *io, struct group_clone *clone)
     TRY(fill_section(io, clone));
     if (is_split(restore))
         TRY(write_directory(io, restore, &rows));
+    forbid_adoption(&rows);
     append_record(restore, &rows);
     return group_clone_write(io, clone, bytes_slice(&rows), NULL);
 }

@@ -1,180 +1,237 @@
-/* See group_successor.h.
- *
- * The successor gets the survivor's store, and as its own log the entries that the survivor has not
- * applied, since they may have been acknowledged. A Split among them names the old group as its
- * parent, and so has no effect. */
+/* See group_successor.h. The rows of the source are copied, its unapplied entries are replayed, and
+ * the result is trimmed to the range. */
 #include "group_successor.h"
 
+#include "backup_rows.h"
 #include "base/mem.h"
 #include "group_clone.h"
 #include "group_copy.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
+#include "group_sources.h"
 #include "replica_path.h"
 #include "server_core.h"
-#include "state_split.h"
+#include "server_split.h"
+#include "split_rows.h"
+#include "state_range_recovery.h"
 
-#include <inttypes.h>
-
-enum { ENTRIES_BYTES_MAX = 1 << 20 };
+enum { ENTRIES_BYTES_MAX = 1 << 20, LOG_SEGMENTS = 3 };
 
 struct successor {
     struct group_clone clone;
-    struct meta_server *source;
+    struct successor_plan plan;
+    struct meta_server *source; /* with RANGE_FROM_REPLICA, as are the next two */
     struct group_copy copy;
-    struct raft_status status; /* of the source, after its snapshot was taken */
+    struct meta_log_entries entries; /* to be replayed next */
+    uint64_t term;                   /* the highest that the source knows */
+    struct state *state;
+    enum err (*step)(struct lane *lane, struct successor *successor);
+    enum err err;
 };
 
-static struct meta_position last_of(const struct meta_server *server)
-{
-    struct raft_status status;
-    struct meta_position last = {0};
-    raft_status_get(server->raft, &status);
-    last.index = status.last_index;
-    (void)raft_term_get(server->raft, last.index, &last.term); /* it has its last entry */
-    return last;
-}
+/* --- the rows --- */
 
-static enum err find_source(const struct meta_group *root, uint64_t id,
-                            struct meta_server **out_server)
+static enum err copy_replica(struct io *io, struct successor *successor)
 {
-    const struct range_group *range = group_ranges_find(root->ranges, id);
-    struct meta_server *best = NULL;
-    for (uint32_t i = 0; range != NULL && i < range->group->replica_count; i++) {
-        struct meta_server *server = range->group->replicas[i];
-        if (!server->failed &&
-            (best == NULL || meta_position_before(last_of(best), last_of(server))))
-            best = server;
+    struct copy_reader *reader = &successor->copy.reader;
+    while (!reader->ended) {
+        if (successor->source->failed) /* its group waits to close it */
+            return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
+        TRY(copy_reader_next(io, reader));
+        TRY(group_clone_write(io, &successor->clone, bytes_slice(&reader->rows), NULL));
     }
-    if (best == NULL)
-        return FAIL(ERR_PRECONDITION, "this host runs no replica of group=%" PRIu64, id);
-    *out_server = best;
     return OK;
 }
 
-enum err group_find_survivor(const struct meta_group *root, uint64_t group,
-                             struct meta_position *out_last, struct key_bound *out_end)
+static enum err copy_section(struct io *io, struct successor *successor)
 {
-    struct meta_server *source = NULL;
-    TRY(find_source(root, group, &source));
-    *out_last = last_of(source);
-    *out_end = state_bounds(source->state)->range.end;
+    const struct range_backup *backup = successor->plan.backup;
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    bool ended = false;
+    for (uint64_t i = 0; i < successor->plan.section->batch_count; i++, bytes_clear(&rows)) {
+        if (ended)
+            return FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified");
+        TRY(backup->next(io, backup->context, &rows, &ended));
+        TRY(group_clone_write(io, &successor->clone, bytes_slice(&rows), NULL));
+    }
     return OK;
 }
 
-/* --- filling the replica --- */
+static enum err write_empty(struct io *io, struct group_clone *clone)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    struct row_key key = row_key_table(TABLE_APPLIED);
+    struct applied_row applied = {.index = clone->position.index, .term = clone->position.term};
+    applied_row_encode(&value, &applied);
+    rows_append(&rows, row_key_slice(&key), bytes_slice(&value));
+    return group_clone_write(io, clone, bytes_slice(&rows), NULL);
+}
 
-/* Entries are replaced only by the leader of a later term. */
-static enum err check_source(const struct successor *successor)
+/* --- the state --- */
+
+static enum err open_state(struct lane *lane, struct successor *successor)
+{
+    const struct key_range *wanted = &successor->clone.range;
+    struct key_range range;
+    TRY(state_open(lane, successor->clone.kv, &successor->state));
+    TRY(state_source_range(lane, successor->state, &range));
+    if (key_bound_compare(&range.start, &wanted->start) > 0 ||
+        key_bound_compare(&range.end, &wanted->end) < 0)
+        return FAIL(ERR_BUSY, "the source has split during the recovery");
+    return OK;
+}
+
+static enum err replay_entries(struct lane *lane, struct successor *successor)
+{
+    struct state *state = successor->state;
+    for (uint32_t i = 0; i < successor->entries.count; i++) {
+        const struct raft_entry *entry = &successor->entries.entries[i];
+        if (entry->type == RAFT_COMMAND)
+            TRY(state_successor_replay(lane, state, entry->term, entry->payload));
+        else
+            TRY(state_apply_other(lane, state, state_position(state).index + 1, entry->term, NULL));
+    }
+    return OK;
+}
+
+static enum err trim(struct lane *lane, struct successor *successor)
+{
+    return state_successor_trim(lane, successor->state, &successor->plan.trim);
+}
+
+static void step_on_lane(struct lane *lane, void *argument)
+{
+    struct successor *successor = argument;
+    successor->err = successor->step(lane, successor);
+    if (successor->err == OK)
+        successor->err = group_clone_bound_memory(lane, &successor->clone);
+}
+
+static enum err run_step(struct io *io, struct successor *successor,
+                         enum err (*step)(struct lane *lane, struct successor *successor))
+{
+    successor->step = step;
+    TRY(lane_run(io, successor->clone.lane, step_on_lane, successor));
+    return successor->err;
+}
+
+static uint64_t term_of(const struct meta_server *server)
 {
     struct raft_status status;
-    raft_status_get(successor->source->raft, &status);
-    return !successor->source->failed && status.term == successor->status.term
-               ? OK
-               : FAIL(ERR_BUSY, "the replica has changed during its recovery");
+    raft_status_get(server->raft, &status);
+    return status.term;
 }
 
-static enum err copy_entries(struct io *io, struct successor *successor)
+static enum err replay_log(struct io *io, struct successor *successor)
 {
     const struct meta_server *source = successor->source;
-    struct raft_hard_state hard_state = {.term = successor->status.term,
-                                         .commit = successor->clone.position.index};
-    struct meta_log_write write = {.group = successor->clone.range.group,
-                                   .hard_state = &hard_state,
-                                   .first_index = hard_state.commit + 1};
-    for (; write.first_index <= successor->status.last_index;
-         write.first_index += write.entry_count) {
-        AUTO_VALUE(meta_log_entries) entries = {0};
-        uint64_t ticket = 0;
-        TRY(meta_log_read(io, source->log, source->options.group_id, write.first_index,
-                          successor->status.last_index, ENTRIES_BYTES_MAX, &entries));
-        TRY(check_source(successor));
-        write.entries = entries.entries;
-        write.entry_count = entries.count;
-        TRY(meta_log_append(successor->clone.log, &write, &ticket));
-        TRY(meta_log_wait(io, successor->clone.log, ticket));
+    uint64_t last = successor->clone.position.index;
+    while (state_position(successor->state).index < last) {
+        TRY(meta_log_read(io, source->log, source->options.group_id,
+                          state_position(successor->state).index + 1, last, ENTRIES_BYTES_MAX,
+                          &successor->entries));
+        /* Entries are replaced only by the leader of a later term. */
+        if (source->failed || term_of(source) != successor->term)
+            return FAIL(ERR_BUSY, "the replica has changed during its recovery");
+        TRY(run_step(io, successor, replay_entries));
     }
+    return OK;
+}
+
+static enum err rewrite(struct io *io, struct successor *successor)
+{
+    TRY(run_step(io, successor, open_state));
+    if (successor->source != NULL)
+        TRY(replay_log(io, successor));
+    while (successor->plan.trim.stage != TRIM_DONE)
+        TRY(run_step(io, successor, trim));
+    successor->clone.seed.state_hash = state_position(successor->state).hash;
     return OK;
 }
 
 static enum err fill(struct io *io, struct group_clone *clone)
 {
     struct successor *successor = CONTAINER_OF(clone, struct successor, clone);
-    struct copy_reader *reader = &successor->copy.reader;
-    TRY(copy_entries(io, successor));
-    while (!reader->ended) {
-        if (successor->source->failed) /* its group waits to close it */
-            return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
-        TRY(copy_reader_next(io, reader));
-        TRY(group_clone_write(io, clone, bytes_slice(&reader->rows), NULL));
+    switch (successor->plan.kind) {
+    case RANGE_FROM_REPLICA:
+        TRY(copy_replica(io, successor));
+        break;
+    case RANGE_FROM_BACKUP:
+        TRY(copy_section(io, successor));
+        break;
+    case RANGE_FROM_NOTHING:
+        TRY(write_empty(io, clone));
+        break;
     }
-    return OK;
+    enum err err = rewrite(io, successor);
+    state_free(TAKE(successor->state));
+    return err;
 }
 
-/* --- creating it --- */
+/* --- its place --- */
+
+static uint64_t estimate_bytes(const struct meta_group *root, const struct successor_plan *plan)
+{
+    uint64_t log_bytes =
+        LOG_SEGMENTS * range_log_segment_bytes(root->reconciler->options.log_segment_bytes);
+    if (plan->kind == RANGE_FROM_BACKUP)
+        return log_bytes + plan->section->batch_count * COPY_BATCH_BYTES;
+    const struct meta_server *source =
+        plan->kind == RANGE_FROM_REPLICA ? group_source_replica(root, &plan->source) : NULL;
+    return log_bytes + (source != NULL ? kv_disk_bytes(source->kv) : 0);
+}
 
 /* The caller frees *out_directory, the root's on the drive with the most free space. */
 static enum err choose_drive(struct io *io, const struct group_ranges *ranges,
-                             uint64_t needed_bytes, char **out_directory)
+                             uint64_t needed_bytes, uint64_t planned_bytes, char **out_directory)
 {
     AUTO_STRING best = NULL;
+    uint64_t most_bytes = needed_bytes;
+    uint64_t total_bytes = 0;
     for (uint32_t i = 0; i < ranges->drive_count; i++) {
         struct meta_group_drive drive = ranges->drives[i];
         AUTO_STRING directory = mem_format("%s", drive.directory);
         AUTO_STRING top = replica_path_parent(directory);
         struct space_info space;
-        if (!drive.usable || drive.full || io_space(io, top, &space) != OK ||
-            space.free_bytes <= needed_bytes)
+        if (!drive.usable || drive.full || io_space(io, top, &space) != OK)
             continue;
-        needed_bytes = space.free_bytes;
+        total_bytes += space.free_bytes;
+        if (space.free_bytes <= most_bytes)
+            continue;
+        most_bytes = space.free_bytes;
         mem_free(best);
         best = TAKE(directory);
     }
-    if (best == NULL)
-        return FAIL(ERR_NO_SPACE, "no drive has room for a copy of the replica");
+    if (best == NULL || total_bytes < planned_bytes + needed_bytes)
+        return FAIL(ERR_NO_SPACE, "no drive has room for a new replica");
     *out_directory = TAKE(best);
     return OK;
 }
 
-enum err group_check_room_for_successor(struct io *io, const struct meta_group *root,
-                                        uint64_t group)
+enum err group_plan_room_for_successor(struct io *io, const struct meta_group *root,
+                                       const struct successor_plan *plan, uint64_t *planned_bytes)
 {
-    struct meta_server *source = NULL;
     AUTO_STRING drive = NULL;
-    TRY(find_source(root, group, &source));
-    return choose_drive(io, root->ranges, kv_disk_bytes(source->kv), &drive);
-}
-
-/* The bounds are those of the snapshot if they are the same before and after it. */
-static enum err take_snapshot(struct io *io, struct successor *successor)
-{
-    struct meta_server *source = successor->source;
-    struct group_clone *clone = &successor->clone;
-    clone->range = state_bounds(source->state)->range;
-    TRY(group_copy_begin_from(io, &successor->copy, source));
-    if (state_bounds(source->state)->range.next_group != clone->range.next_group)
-        return FAIL(ERR_BUSY, "the replica has split during its recovery");
-    const struct server_seed *seed = &successor->copy.seed;
-    clone->position = (struct meta_position){.term = seed->term, .index = seed->index};
-    clone->state_hash = seed->state_hash;
-    raft_status_get(source->raft, &successor->status);
+    uint64_t bytes = estimate_bytes(root, plan);
+    TRY(choose_drive(io, root->ranges, bytes, *planned_bytes, &drive));
+    *planned_bytes += bytes;
     return OK;
 }
 
-static enum err create(struct io *io, struct meta_group *root, struct successor *successor,
-                       uint64_t id)
+/* --- creating it --- */
+
+static enum err create(struct io *io, struct meta_group *root, struct successor *successor)
 {
     AUTO_STRING drive = NULL;
     AUTO_STRING directory = NULL;
     struct meta_incarnation incarnation;
     uint64_t random[2];
-    TRY(take_snapshot(io, successor));
-    successor->clone.range.group = id;
     io_random(io, random, sizeof random);
-    TRY(meta_incarnation_next(&(struct meta_incarnation){0}, successor->status.term, 0, 0, random,
+    TRY(meta_incarnation_next(&(struct meta_incarnation){0}, successor->term, 0, 0, random,
                               &incarnation));
-    TRY(choose_drive(io, root->ranges, successor->copy.bytes, &drive));
-    TRY(group_clone_make_place(io, drive, id, &directory));
+    TRY(choose_drive(io, root->ranges, estimate_bytes(root, &successor->plan), 0, &drive));
+    TRY(group_clone_make_place(io, drive, successor->clone.range.group, &directory));
     const struct meta_group_options *of_root = &root->reconciler->options;
     struct meta_server_options options = {.directory = directory,
                                           .replica_id = group_new_replica_id(io),
@@ -187,17 +244,39 @@ static enum err create(struct io *io, struct meta_group *root, struct successor 
     return err;
 }
 
-enum err group_create_successor(struct io *io, struct meta_group *root, uint64_t group,
-                                uint64_t successor, struct key_bound *out_end)
+static enum err create_from_replica(struct io *io, struct meta_group *root,
+                                    struct successor *successor)
 {
-    struct successor made = {.clone = {.fill = fill}};
-    TRY(find_source(root, group, &made.source));
+    struct meta_server *source = successor->source;
+    const struct server_seed *seed = &successor->copy.seed;
+    TRY(group_copy_begin_from(io, &successor->copy, source));
+    successor->term = term_of(source);
+    /* The root goes on meanwhile, and its new entries do not concern these keys. */
+    successor->clone.position = source->group == root
+                                    ? (struct meta_position){seed->term, seed->index}
+                                    : group_source_last(source);
+    return create(io, root, successor);
+}
+
+enum err group_create_successor(struct io *io, struct meta_group *root,
+                                const struct successor_plan *plan)
+{
+    struct successor made = {
+        .clone = {.range = plan->trim.range, .keeps_bounds = true, .fill = fill}, .plan = *plan};
+    if (plan->kind != RANGE_FROM_REPLICA) {
+        struct meta_position first = {meta_group_incarnation(root)->lineage[0].term + 1, 1};
+        made.clone.position = plan->kind == RANGE_FROM_BACKUP ? plan->source.last : first;
+        made.term = made.clone.position.term > first.term ? made.clone.position.term : first.term;
+        return create(io, root, &made);
+    }
+    made.source = group_source_replica(root, &plan->source);
+    if (made.source == NULL)
+        return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
     struct fiber_group *readers = &made.source->readers[io_reactor_index(io)];
     fiber_group_enter(readers); /* so that it is not closed */
-    enum err err = create(io, root, &made, successor);
+    enum err err = create_from_replica(io, root, &made);
+    meta_log_entries_deinit(&made.entries);
     group_copy_end(io, &made.copy);
     fiber_group_leave(io, readers);
-    if (err == OK)
-        *out_end = made.clone.range.end;
     return err;
 }

@@ -1,16 +1,23 @@
-/* The successor of a key range's group that has lost its majority (meta/range_recovery.h). From the
- * home reactor. ERR_PRECONDITION: this host runs no replica of `group`. */
+/* The successor of a key range's group that is down (meta/range_recovery.h). From the home
+ * reactor. */
 #pragma once
-#include "meta/backup.h"
 #include "meta/group.h"
+#include "meta/range_recovery.h"
+#include "state_successor.h"
 
-/* Where the log of this host's best replica ends, and where its range does. Does not wait. */
-enum err group_find_survivor(const struct meta_group *root, uint64_t group,
-                             struct meta_position *out_last, struct key_bound *out_end);
-/* ERR_NO_SPACE: no drive has room for a copy of that replica now. */
-enum err group_check_room_for_successor(struct io *io, const struct meta_group *root,
-                                        uint64_t group);
-/* Create the group `successor` from the state and the whole log of that replica, which stays as it
- * is. *out_end is where its range ends. ERR_NO_SPACE. ERR_BUSY: the replica changed meanwhile. */
-enum err group_create_successor(struct io *io, struct meta_group *root, uint64_t group,
-                                uint64_t successor, struct key_bound *out_end);
+struct successor_plan {
+    enum range_order_kind kind;
+    struct range_source source;
+    const struct meta_section *section; /* with RANGE_FROM_BACKUP, as is the next */
+    const struct range_backup *backup;  /* its next batch is the first of the section */
+    struct successor_trim trim;
+};
+
+/* Add the size of the successor to *planned_bytes. ERR_NO_SPACE: the drives have no room for it
+ * besides those that are planned already. */
+enum err group_plan_room_for_successor(struct io *io, const struct meta_group *root,
+                                       const struct successor_plan *plan, uint64_t *planned_bytes);
+/* Create the group of `plan->trim.range`. A replica contributes its whole log, and stays as it is.
+ * ERR_NO_SPACE. ERR_BUSY: the replica has changed or stopped meanwhile. */
+enum err group_create_successor(struct io *io, struct meta_group *root,
+                                const struct successor_plan *plan);

@@ -371,6 +371,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_split_commit(change, &command->split);
     case COMMAND_RANGE_ADOPT:
         return apply_range_adopt(change, &command->split);
+    case COMMAND_RANGE_OFFER:
+        return apply_range_offer(change, &command->split);
     case COMMAND_RANGE_RETIRE:
         return apply_range_retire(change, &command->split, result);
     case COMMAND_RANGE_REPLACE:
@@ -414,6 +416,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_blocks_repaired(change, &command->repaired);
     case COMMAND_EXPAND:
         return apply_expand(change);
+    case COMMAND_USAGE_RECOUNT:
+        return apply_usage_recount(change, command->scope.scope);
     case COMMAND_USAGE_COUNT:
         return apply_usage_count(change);
     case COMMAND_HOLDS:
@@ -626,6 +630,17 @@ enum err state_apply_other(struct lane *lane, struct state *state, uint64_t inde
         state->stopped = change_commit(state, &change);
     change_deinit(&change);
     return state->stopped;
+}
+
+enum err state_amend(struct lane *lane, struct state *state,
+                     enum err (*amend)(struct change *change, void *context), void *context)
+{
+    AUTO_VALUE(change)
+    change = change_begin(lane, state, state->applied.index + 1, state->applied.term);
+    change.index = change.applied.index = state->applied.index;
+    TRY(amend(&change, context));
+    TRY(change.broken);
+    return change_commit(state, &change);
 }
 
 /* --- the child of a split --- */

@@ -6,6 +6,7 @@
 #include "split_tables.h"
 #include "state_backup.h"
 #include "state_events.h"
+#include "state_range_recovery.h"
 #include "state_replaced.h"
 #include "state_split.h"
 
@@ -16,6 +17,7 @@ struct step {
     struct change *change;
     struct change_scan scan;
     uint32_t rows;   /* examined */
+    bool drops_own;  /* rows within the bounds too */
     bool ends_table; /* no later row of the table is to be dropped */
 };
 
@@ -53,7 +55,7 @@ static enum err clean_keyed(struct step *step, enum row_table table)
     bool has_id = table == TABLE_HISTORY || table == TABLE_UPLOAD;
     TRY(read_first_number(scan, &bucket_id));
     TRY(row_key_read_name(scan->key, table, &key, has_id ? &id : NULL));
-    if (change_owns(change, bucket_id, key)) {
+    if (!step->drops_own && change_owns(change, bucket_id, key)) {
         struct key_position end = key_bound_position(&change->bounds->range.end);
         struct row_key after = row_key_name_prefix(table, end.bucket_id, end.key);
         change_scan_after(scan, &after);
@@ -187,6 +189,8 @@ enum err apply_cleanup(struct change *change)
 {
     if (!change->bounds->is_cleaning)
         return ERR_EXISTS;
+    if (range_recovery_keeps_rows(change))
+        return FAIL(ERR_BUSY, "an adopted range may need the rows");
     struct row_key key = row_key_table(TABLE_CLEANUP);
     struct row_key cursor = row_key_table(TABLE_APPLIED);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -215,4 +219,28 @@ enum err apply_cleanup(struct change *change)
     bounds.is_cleaning = false;
     bounds_write(change, &bounds);
     return OK;
+}
+
+/* --- for recoveries --- */
+
+void cleanup_rewind(struct change *change)
+{
+    struct row_key key = row_key_table(TABLE_CLEANUP);
+    change_delete(change, &key);
+}
+
+bool cleanup_drop_bucket(struct change *change, uint64_t bucket_id)
+{
+    static const enum row_table tables[] = {TABLE_CURRENT, TABLE_HISTORY, TABLE_NULL, TABLE_UPLOAD};
+    struct step step = {.change = change, .drops_own = true};
+    change->drop_mode = DROP_FOREIGN;
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        struct row_key prefix = row_key_1(tables[i], bucket_id);
+        change_scan_init(&step.scan, change, &prefix);
+        for (; !is_full(&step) && change_scan_next(&step.scan); step.rows++)
+            (void)change_check(change, clean_keyed(&step, tables[i])); /* ends the scan */
+        change_scan_deinit(&step.scan);
+    }
+    change->drop_mode = DROP_OWN;
+    return !is_full(&step);
 }

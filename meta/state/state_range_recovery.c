@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "backup_rows.h"
+#include "meta/features.h"
 #include "read.h"
 #include "state_backup.h"
 #include "state_directory.h"
@@ -24,13 +25,62 @@ static int compare_to_bound(struct key_position position, const struct key_bound
     return key_position_compare(position, key_bound_position(bound));
 }
 
-enum err range_recovery_renew_split(struct change *change)
+/* --- settings --- */
+
+/* ERR_NOT_FOUND. Shorter values are extended with zeros. */
+static enum err read_number(struct change *change, enum setting_kind kind, uint64_t id,
+                            uint64_t *out_number)
+{
+    struct row_key key = row_key_2(TABLE_SETTING, kind, id);
+    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice value = {0};
+    uint8_t bytes[sizeof *out_number] = {0};
+    TRY(CHANGE_READ(change, &key, bytes_row, &row, &value));
+    memcpy(bytes, value.data, slice_first(value, sizeof bytes).bytes);
+    *out_number = load_u64(bytes);
+    return OK;
+}
+
+static enum err write_number(struct change *change, enum setting_kind kind, uint64_t id,
+                             uint64_t number)
+{
+    struct row_key key = row_key_2(TABLE_SETTING, kind, id);
+    uint8_t bytes[sizeof number];
+    store_u64(bytes, number);
+    CHANGE_WRITE(change, &key, bytes_row, slice_of(bytes, sizeof bytes));
+    return change->broken;
+}
+
+static bool has_level_11(struct change *change)
+{
+    uint64_t level = 0;
+    return read_number(change, SETTING_FEATURE_LEVEL, 0, &level) == OK && level >= FEATURE_LEVEL_11;
+}
+
+static struct row_key adoption_key(uint64_t id)
+{
+    return row_key_2(TABLE_SETTING, SETTING_ADOPTION, id);
+}
+
+static enum err retire(struct change *change, uint64_t group, uint64_t successor)
+{
+    return write_number(change, SETTING_RETIRED_GROUP, group, successor);
+}
+
+static enum err mark_unsettled(struct change *change)
+{
+    if (!has_level_11(change))
+        return change->broken;
+    return write_number(change, SETTING_ADOPTION, ADOPTION_UNSETTLED, change_session_id(change));
+}
+
+/* --- a recovered root --- */
+
+static enum err renew_split(struct change *change)
 {
     const struct key_range *range = &change->bounds->range;
     struct directory_row head;
     struct range_entry entry;
-    if (range->group != META_ROOT_GROUP)
-        return OK;
     TRY(directory_head_read(change, &head));
     if (head.version == 0)
         return OK;
@@ -41,6 +91,40 @@ enum err range_recovery_renew_split(struct change *change)
     directory_entry_write(change, &entry);
     directory_head_write(change, head);
     return OK;
+}
+
+/* The root has missed the ids that it has not issued, and the fate of those that it has issued for
+ * a split or a recovery in progress. */
+static enum err write_floor(struct change *change)
+{
+    struct directory_row head;
+    TRY(directory_head_read(change, &head));
+    uint64_t floor = head.last_group;
+    struct range_entry entry = {.range = {.next_group = head.version != 0 ? META_ROOT_GROUP : 0}};
+    while (entry.range.next_group != 0) {
+        uint64_t successor = 0;
+        TRY(change_check(change, directory_entry_read(change, entry.range.next_group, &entry)));
+        (void)read_number(change, SETTING_RETIRED_GROUP, entry.range.group, &successor); /* or 0 */
+        if (successor != 0 && successor <= floor)
+            floor = successor - 1;
+        if (entry.pending_child != 0 && entry.pending_child <= floor)
+            floor = entry.pending_child - 1;
+    }
+    return write_number(change, SETTING_ADOPTION, ADOPTION_FLOOR, floor);
+}
+
+enum err range_recovery_begin(struct change *change, bool may_have_lost)
+{
+    struct row_key forbidden = adoption_key(ADOPTION_FORBIDDEN);
+    struct row_key floor = adoption_key(ADOPTION_FLOOR);
+    if (change->bounds->range.group != META_ROOT_GROUP)
+        return OK;
+    if (change_has(change, &forbidden) == OK)
+        change_delete(change, &forbidden);
+    else if (may_have_lost && has_level_11(change) && change_has(change, &floor) != OK)
+        TRY(write_floor(change));
+    TRY(change->broken);
+    return renew_split(change);
 }
 
 /* Give `entry`, which follows `previous`, to another group. */
@@ -105,23 +189,97 @@ enum err apply_range_adopt(struct change *change, const struct command_split *co
     return OK;
 }
 
+/* The root gives its keys from `at` on to `child`, like the parent of a split. */
+static void yield_keys(struct change *change, const struct command_split *command)
+{
+    struct bounds bounds = *change->bounds;
+    int from_end = compare_to_bound(command->at, &bounds.range.end);
+    if (from_end > 0)
+        return;
+    if (from_end < 0 && !range_recovery_keeps_rows(change)) {
+        struct row_key key = adoption_key(ADOPTION_KEPT_RANGE);
+        AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+        bounds_encode(&value, &bounds);
+        CHANGE_WRITE(change, &key, bytes_row, bytes_slice(&value));
+        cleanup_rewind(change);
+        bounds.is_cleaning = true;
+    }
+    key_bound_set(&bounds.range.end, command->at);
+    bounds.range.next_group = command->child;
+    bounds.splitting = 0;
+    bounds_write(change, &bounds);
+}
+
+static enum err adopt_successor(struct change *change, uint64_t successor,
+                                struct directory_row *head, struct range_entry *previous)
+{
+    struct range_entry entry;
+    if (successor < previous->range.next_group)
+        return ERR_STALE;
+    TRY(directory_entry_read(change, previous->range.next_group, &entry));
+    TRY(retire(change, entry.range.group, successor));
+    if (entry.pending_child != 0) /* the retired group may have created it (I106) */
+        entry.pending_child = directory_issue_group(change, head);
+    rename_entry(change, previous, &entry, successor);
+    return OK;
+}
+
+/* An id of this epoch or a later one comes from an independent recovery. */
+static bool was_missed(struct change *change, uint64_t group)
+{
+    struct row_key entry = row_key_1(TABLE_DIRECTORY, group);
+    struct row_key retired = row_key_2(TABLE_SETTING, SETTING_RETIRED_GROUP, group);
+    uint64_t floor = 0;
+    return read_number(change, SETTING_ADOPTION, ADOPTION_FLOOR, &floor) == OK && group > floor &&
+           group >> EPOCH_ID_BITS < change->applied.stamp >> EPOCH_STAMP_BITS &&
+           change_has(change, &entry) != OK && change_has(change, &retired) != OK;
+}
+
+enum err apply_range_offer(struct change *change, const struct command_split *command)
+{
+    struct directory_row head;
+    struct range_entry previous = {.range = bounds_whole.range};
+    if (compare_to_bound(command->at, &previous.range.start) <= 0 ||
+        compare_to_bound(command->at, &previous.range.end) >= 0)
+        return FAIL(ERR_INVALID, "invalid start of group=%" PRIu64, command->child);
+    if (!was_missed(change, command->child))
+        return ERR_STALE;
+    TRY(directory_head_read(change, &head));
+    if (head.version != 0)
+        TRY(directory_entry_read(change, META_ROOT_GROUP, &previous));
+    while (compare_to_bound(command->at, &previous.range.end) > 0)
+        TRY(directory_entry_read(change, previous.range.next_group, &previous));
+    TRY(compare_to_bound(command->at, &previous.range.end) < 0
+            ? adopt_child(change, command, &head, &previous)
+            : adopt_successor(change, command->child, &head, &previous));
+    yield_keys(change, command);
+    if (head.last_group < command->child)
+        head.last_group = command->child;
+    directory_head_write(change, head);
+    return mark_unsettled(change);
+}
+
+bool range_recovery_keeps_rows(struct change *change)
+{
+    struct row_key key = adoption_key(ADOPTION_KEPT_RANGE);
+    return change->bounds->range.group == META_ROOT_GROUP && change_has(change, &key) == OK;
+}
+
+enum err state_source_range(struct lane *lane, struct state *state, struct key_range *out_range)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct bounds bounds = *state_bounds(state);
+    if (bounds.range.group == META_ROOT_GROUP) {
+        enum err err =
+            state_setting_find(lane, state, SETTING_ADOPTION, ADOPTION_KEPT_RANGE, &value);
+        if (err != ERR_NOT_FOUND)
+            TRY(err == OK ? bounds_decode(bytes_slice(&value), &bounds) : err);
+    }
+    *out_range = bounds.range;
+    return OK;
+}
+
 /* --- replacing a group --- */
-
-/* The value of SETTING_RETIRED_GROUP. */
-static struct slice successor_value(uint8_t bytes[8], uint64_t successor)
-{
-    store_u64(bytes, successor);
-    return slice_of(bytes, 8);
-}
-
-static enum err retire(struct change *change, uint64_t group, uint64_t successor)
-{
-    uint8_t value[8];
-    return apply_setting_put(change,
-                             &(struct command_setting){.kind = SETTING_RETIRED_GROUP,
-                                                       .id = group,
-                                                       .value = successor_value(value, successor)});
-}
 
 /* The lost replicas may have created the child of such a split, and hosts may have followed the
  * link to it (I106, I107). */
@@ -177,7 +335,8 @@ enum err apply_range_replace(struct change *change, const struct command_split *
     struct range_entry entry;
     struct range_entry previous;
     uint8_t bytes[8];
-    struct slice value = successor_value(bytes, command->child);
+    struct slice value = slice_of(bytes, sizeof bytes);
+    store_u64(bytes, command->child);
     struct command_setting unchanged = {.kind = SETTING_RETIRED_GROUP,
                                         .id = command->parent,
                                         .has_expected = true,
@@ -203,6 +362,7 @@ enum err apply_range_replace(struct change *change, const struct command_split *
     }
     rename_entry(change, &previous, &entry, command->child);
     directory_head_write(change, head);
+    TRY(mark_unsettled(change));
     return end_backup_protection(change);
 }
 

@@ -10,9 +10,23 @@
 
 /* --- in the root --- */
 
-/* Part of COMMAND_RECOVERED. The root may have lost a Split of its own whose child exists, so a
- * recorded one that it has not applied gets another child (I106). */
-enum err range_recovery_renew_split(struct change *change);
+/* The ids of SETTING_ADOPTION. Values: docs/formats.md#key-ranges. */
+enum {
+    ADOPTION_FLOOR,      /* while offers are taken: the root may have missed any higher group id */
+    ADOPTION_FORBIDDEN,  /* left for COMMAND_RECOVERED by a restore that replaces all ranges */
+    ADOPTION_UNSETTLED,  /* meta_ranges_settle has work */
+    ADOPTION_KEPT_RANGE, /* the root's range before it adopted a part; its cleanup waits */
+};
+
+/* Part of COMMAND_RECOVERED. A root that may have lost entries begins to take offers. It may also
+ * have lost a Split of its own whose child exists, so a recorded one that it has not applied gets
+ * another child (I106). */
+enum err range_recovery_begin(struct change *change, bool may_have_lost);
+/* A host knows that the group `child` starts at `at`. It takes these keys over, also from the root
+ * itself (I122). ERR_STALE: the root has not missed it, or takes no offers. ERR_LIMIT. */
+enum err apply_range_offer(struct change *change, const struct command_split *command);
+/* Whether the cleanup has to wait, because an adopted range may need the rows as its source. */
+bool range_recovery_keeps_rows(struct change *change);
 /* Group `parent` has reported that it ends at `at` and links to `child`. Adds what the directory
  * has lost; no effect if the report is not newer. ERR_NOT_FOUND, ERR_LIMIT. */
 enum err apply_range_adopt(struct change *change, const struct command_split *command);
@@ -27,6 +41,8 @@ enum err apply_range_replace(struct change *change, const struct command_split *
 
 /* --- in any group --- */
 
+/* The keys of which the store has all rows. */
+enum err state_source_range(struct lane *lane, struct state *state, struct key_range *out_range);
 /* A new group skips some stamps, depending on its id. Groups that begin with the same counter would
  * otherwise issue the same upload and version ids. */
 void range_separate_stamps(struct change *change, uint64_t group);

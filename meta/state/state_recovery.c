@@ -131,7 +131,7 @@ enum err apply_recovered(struct change *change, const struct command_recovered *
     recovery.term = change->applied.term;
     recovery.holds |= command->holds;
     record_write(change, &recovery);
-    return range_recovery_renew_split(change);
+    return range_recovery_begin(change, command->holds);
 }
 
 enum err recovery_hold_for_range(struct change *change)

@@ -72,6 +72,8 @@ static enum err split_check_ready(struct change *change)
     if (change->bounds->splitting != 0 || change->bounds->is_cleaning)
         return FAIL(ERR_BUSY, "the last split is not complete");
     TRY(check_not_joint(change));
+    TRY(usage_check_not_recounting(change, change->bounds->range.start.bucket_id));
+    TRY(usage_check_not_recounting(change, change->bounds->range.end.bucket_id));
     return check_intents_have_keys(change);
 }
 
@@ -101,23 +103,29 @@ static enum err delete_table(struct change *change, enum row_table table)
 
 /* The other tables that stay with the parent can be of any size, so they are left to the cleanup.
  * The bounds tell their rows apart until then. */
-enum err split_child_rows(struct change *change, const struct command_split *command)
+enum err split_become_child(struct change *change, const struct key_range *range)
 {
-    struct bounds bounds = {.range = change->bounds->range,
+    struct bounds bounds = {.range = *range,
                             .is_cleaning = true,
-                            .parent = command->parent,
+                            .parent = change->bounds->range.group,
                             .first_index = change->index,
                             .inherited_position = change->applied.free_position};
-    bounds.range.group = command->child;
-    key_bound_set(&bounds.range.start, command->at);
     TRY(delete_table(change, TABLE_SESSION));
     TRY(delete_table(change, TABLE_RESULT));
-    range_separate_stamps(change, command->child);
+    range_separate_stamps(change, range->group);
     bounds_write(change, &bounds);
-    TRY(usage_split_child(change, command->at));
+    TRY(usage_split_child(change, key_bound_position(&range->start)));
     TRY(events_split_child(change));
     TRY(replaced_disown(change));
     return backup_disown_held(change);
+}
+
+enum err split_child_rows(struct change *change, const struct command_split *command)
+{
+    struct key_range range = change->bounds->range;
+    range.group = command->child;
+    key_bound_set(&range.start, command->at);
+    return split_become_child(change, &range);
 }
 
 enum err apply_split(struct change *change, const struct command_split *command)

@@ -45,15 +45,24 @@ enum err state_split_peek(struct lane *lane, struct state *state, uint64_t index
  * that point. */
 enum err state_split_child(struct lane *lane, struct kv *checkpoint, uint64_t index, uint64_t term,
                            struct slice entry);
+/* Write a change without an entry, to a store that is not a replica yet (state_successor.h). */
+enum err state_amend(struct lane *lane, struct state *state,
+                     enum err (*amend)(struct change *change, void *context), void *context);
 
 /* OK also if this was the last split. ERR_BUSY: it has to wait. ERR_STALE: the position is not
  * inside the range any more. */
 enum err apply_split(struct change *change, const struct command_split *command);
 /* The child's side of a Split that apply_split accepts. */
 enum err split_child_rows(struct change *change, const struct command_split *command);
+/* The same for a child with this range, which starts later than that of the store. */
+enum err split_become_child(struct change *change, const struct key_range *range);
 enum err apply_split_end(struct change *change, const struct command_split *command);
-/* state_cleanup.c. A bounded step. ERR_EXISTS: the store was clean already. */
+/* state_cleanup.c. A bounded step. ERR_EXISTS: the store was clean already. ERR_BUSY: the root keeps the rows for now. */
 enum err apply_cleanup(struct change *change);
+/* A cleanup in progress begins again, because the bounds shrink. */
+void cleanup_rewind(struct change *change);
+/* Drop some versions and uploads of a bucket as if they were foreign. True: none remains. */
+bool cleanup_drop_bucket(struct change *change, uint64_t bucket_id);
 
 /* --- sizes: state_size.c. Never with lane NULL --- */
 

@@ -89,6 +89,11 @@ enum err usage_split_child(struct change *change, struct key_position at);
 enum { USAGE_COUNT_ROWS_MAX = 1024 }; /* of one step; the parts of one upload may come on top */
 
 enum err apply_usage_count(struct change *change);
+/* Set the range's share of a bucket to what it owns. ERR_WOULD_BLOCK: a bounded step was made;
+ * propose it again. */
+enum err apply_usage_recount(struct change *change, uint64_t bucket_id);
+/* ERR_BUSY: that has begun, so the counters miss some writes. */
+enum err usage_check_not_recounting(struct change *change, uint64_t bucket_id);
 
 /* --- state_usage_read.c: with `lane` NULL, from memory or ERR_WOULD_BLOCK --- */
 

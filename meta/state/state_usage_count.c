@@ -4,6 +4,7 @@
 #include "state_usage.h"
 
 #include "apply.h"
+#include "state_split.h"
 
 /* The tables that are counted, in key order. */
 static const enum row_table TABLES[] = {TABLE_CURRENT, TABLE_HISTORY, TABLE_UPLOAD};
@@ -19,16 +20,18 @@ static bool is_spent(const struct step *step)
     return step->rows >= USAGE_COUNT_ROWS_MAX;
 }
 
-static enum err add_row(struct step *step, enum row_table table, const struct change_scan *scan,
-                        struct bucket_usage *usage)
+static enum err add_row(struct step *step, uint64_t bucket_id, enum row_table table,
+                        const struct change_scan *scan, struct bucket_usage *usage)
 {
     step->rows++;
+    struct slice name;
+    uint64_t id = 0;
+    TRY(row_key_read_name(scan->key, table, &name, table != TABLE_CURRENT ? &id : NULL));
+    if (!change_owns(step->change, bucket_id, name))
+        return OK;
     if (table == TABLE_UPLOAD) {
-        struct slice name;
-        uint64_t upload_id = 0;
-        TRY(row_key_read_name(scan->key, TABLE_UPLOAD, &name, &upload_id));
         usage->uploads++;
-        usage->upload_bytes += usage_sum_parts(step->change, upload_id, &step->rows);
+        usage->upload_bytes += usage_sum_parts(step->change, id, &step->rows);
         return OK;
     }
     struct version_row version;
@@ -50,7 +53,7 @@ static enum err count_table(struct step *step, uint64_t bucket_id, enum row_tabl
     if (cursor_table == table)
         change_scan_after(&scan, &row->cursor);
     while (!is_spent(step) && change_scan_next(&scan) &&
-           change_check(step->change, add_row(step, table, &scan, &row->usage)) == OK)
+           change_check(step->change, add_row(step, bucket_id, table, &scan, &row->usage)) == OK)
         row->cursor = scan.last;
     change_scan_deinit(&scan);
     return step->change->broken;
@@ -110,4 +113,30 @@ enum err apply_usage_count(struct change *change)
     count.done = !is_spent(&step);
     CHANGE_WRITE(change, &key, count_row, &count);
     return OK;
+}
+
+/* --- counting a share again after a recovery --- */
+
+enum err apply_usage_recount(struct change *change, uint64_t bucket_id)
+{
+    struct usage_row row;
+    if (usage_read(change, bucket_id, &row) != OK)
+        return change->broken; /* it is closed */
+    if (row.share.is_frozen)   /* only a write that changes the counters would be refused */
+        return FAIL(ERR_BUSY, "the bucket is being deleted");
+    if (!row.counting)
+        usage_write(change, bucket_id,
+                    &(struct usage_row){.quota = row.quota, .share = row.share, .counting = true});
+    struct step step = {.change = change};
+    TRY(count_bucket(&step, bucket_id));
+    change->keep = true;
+    return is_spent(&step) ? ERR_WOULD_BLOCK : OK;
+}
+
+enum err usage_check_not_recounting(struct change *change, uint64_t bucket_id)
+{
+    struct usage_row row;
+    if (usage_read(change, bucket_id, &row) == OK && row.counting)
+        return FAIL(ERR_BUSY, "a bucket is being counted");
+    return change->broken;
 }

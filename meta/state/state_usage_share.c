@@ -88,6 +88,8 @@ enum err usage_set_frozen(struct change *change, uint64_t bucket_id, bool is_fro
 {
     struct usage_row row;
     TRY(usage_read(change, bucket_id, &row));
+    if (is_frozen)
+        TRY(usage_check_not_recounting(change, bucket_id));
     row.share.is_frozen = is_frozen;
     usage_write(change, bucket_id, &row);
     return OK;

@@ -6,29 +6,21 @@
 #include "node/health.h"
 #include "sim_story_ranges.h"
 
-struct attempt {
-    uint64_t group, successor;
-};
-
-static enum err recover_range(struct io *io, struct host *host, void *argument)
+static enum err recover_range(struct io *io, struct host *host, void *order)
 {
-    struct attempt *attempt = argument;
-    struct range_survivor survivor;
-    return meta_range_recover(io, node_meta_client(host->node), node_meta(host->node),
-                              attempt->group, &survivor, &attempt->successor);
+    return meta_ranges_recover(io, node_meta_client(host->node), node_meta(host->node), order, 1,
+                               NULL);
 }
 
-static enum err check_recovery(struct io *io, struct host *host, void *argument)
+static enum err check_recovery(struct io *io, struct host *host, void *order)
 {
-    const struct attempt *attempt = argument;
-    struct range_survivor survivor;
-    return meta_range_check_recovery(io, node_meta_client(host->node), node_meta(host->node),
-                                     attempt->group, &survivor);
+    return meta_ranges_check_recovery(io, node_meta_client(host->node), node_meta(host->node),
+                                      order, 1);
 }
 
 static void recover_key(struct host *host, const char *key)
 {
-    struct attempt attempt = {.group = group_of_key(host, key)};
+    struct range_order attempt = {.group = group_of_key(host, key)};
     CHECK(host->world, on(host, recover_range, &attempt) == OK);
     CHECK(host->world, attempt.successor > attempt.group);
     CHECK(host->world, group_of_key(host, key) == attempt.successor);
@@ -75,7 +67,7 @@ static void the_last_host_recovers_every_range(struct world *world)
     split_at(last, "m");
     split_at(last, "t");
     CHECK(world, put(last, "/bucket/x", 3, LARGE));
-    CHECK(world, on(last, recover_range, &(struct attempt){.group = group_of_key(last, "x")}) ==
+    CHECK(world, on(last, recover_range, &(struct range_order){.group = group_of_key(last, "x")}) ==
                      ERR_EXISTS);
     pass_time(world, SECOND_NS);
     stop_all(world);
@@ -121,7 +113,7 @@ static void blocks_of_lost_writes_stay_until_the_loss_is_accepted(struct world *
     for (uint32_t i = 0; i < 2; i++)
         CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
     start_and_unite(world, 0, 3);
-    struct attempt attempt = {.group = group_of_key(first, "m")};
+    struct range_order attempt = {.group = group_of_key(first, "m")};
     CHECK(world, on(first, recover_range, &attempt) == ERR_PRECONDITION);
 
     recover_key(survivor, "m");
@@ -141,7 +133,7 @@ static void a_retired_group_never_serves_again(struct world *world)
     stop_all(world);
     CHECK(world, on(last, recover, NULL) == OK);
     start(last);
-    struct attempt attempt = {.group = group_of_key(last, "m")};
+    struct range_order attempt = {.group = group_of_key(last, "m")};
     struct task task = {.host = last, .run = recover_range, .argument = &attempt};
     task_begin(&task);
     pass_time(world, 10 * SECOND_NS);
@@ -166,7 +158,7 @@ static void a_recovery_without_space_changes_nothing(struct world *world)
     stop_all(world);
     CHECK(world, on(last, recover, NULL) == OK);
     start(last);
-    struct attempt attempt = {.group = group_of_key(last, "m")};
+    struct range_order attempt = {.group = group_of_key(last, "m")};
     sim_set_fault(last->machine,
                   &(struct sim_fault){.prefix = "/d1", .taken_bytes = UINT64_C(1) << 50});
     CHECK(world, on(last, check_recovery, &attempt) == ERR_NO_SPACE);
@@ -193,7 +185,7 @@ static void a_recovered_root_learns_what_the_ranges_know(struct world *world)
         begin_split_at(first, "f");
     begin_split_at(first, "t");
     wait_for_ranges(first, 4);
-    uint64_t abandoned = group_of_key(first, "g");
+    uint64_t adopted = group_of_key(first, "g");
     uint64_t kept = group_of_key(first, "x");
     CHECK(world, put(first, "/bucket/g", 3, SMALL) && put(first, "/bucket/x", 4, LARGE));
     CHECK(world, call_s3(first, "DELETE", "/other", 0, 0) == 204);
@@ -202,18 +194,16 @@ static void a_recovered_root_learns_what_the_ranges_know(struct world *world)
 
     CHECK(world, on(last, recover, NULL) == OK);
     start_and_unite(world, 0, 3);
-    wait_for_ranges(first, world->seed % 2 == 0 ? 4 : 3);
+    wait_for_ranges(first, 4);
     CHECK(world, group_of_key(last, "x") == kept && has(last, "/bucket/x", 4, LARGE));
     CHECK(world, has(first, "/bucket/large", 2, LARGE));
-    /* The Split of a recorded one may have reached the recovered replica. */
-    bool has_split = group_of_key(first, "g") == abandoned;
-    CHECK(world, has_split ? has(first, "/bucket/g", 3, SMALL) : lacks(first, "/bucket/g"));
-    wait_until_aside(first, !has_split);
+    CHECK(world, group_of_key(first, "g") == adopted && has(first, "/bucket/g", 3, SMALL));
+    wait_until_aside(first, 0);
     pass_time(world, 5 * SECOND_NS); /* the coordinator reopens the bucket in its range */
     CHECK(world, put(last, "/other/key", 5, SMALL));
     settle_ranges(first);
     split_at(first, "c");
-    CHECK(world, group_of_key(first, "c") > kept && group_of_key(first, "c") > abandoned);
+    CHECK(world, group_of_key(first, "c") > kept && group_of_key(first, "c") > adopted);
     accept_recovery(first);
     (void)count_reclaimed(world); /* only to let the collectors run */
     CHECK(world, has(last, "/bucket/x", 4, LARGE) && has(last, "/bucket/large", 2, LARGE));

@@ -251,14 +251,15 @@ static enum err recover_ranges(struct io *io, struct split_driver *driver, struc
     struct meta_client *meta = node_meta_client(node);
     AUTO(range_directory) directory = NULL;
     TRY(meta_ranges_list(io, meta, &directory));
-    for (uint32_t i = 1; i < directory->count; i++) {
-        struct range_survivor survivor;
-        uint64_t successor = 0;
-        (void)io_set_deadline(io, 0);
-        enum err err = meta_range_recover(io, meta, node_meta(node),
-                                          directory->entries[i].range.group, &survivor, &successor);
-        if (err != ERR_EXISTS)
-            TRY(err);
+    struct range_order orders[META_RANGES_MAX];
+    uint32_t count = directory->count - 1;
+    for (uint32_t i = 0; i < count; i++)
+        orders[i] = (struct range_order){.group = directory->entries[i + 1].range.group};
+    (void)io_set_deadline(io, 0);
+    TRY(meta_ranges_recover_with_parts(io, meta, node_meta(node), orders, &count));
+    for (uint32_t i = 0; i < count; i++) {
+        if (orders[i].err != ERR_EXISTS)
+            TRY(orders[i].err);
     }
     return OK;
 }

@@ -1,10 +1,10 @@
 /* Key ranges and forced recoveries.
  *
  * The root decides which group serves a range. A group that has lost its majority is never revived:
- * the root retires it, and a copy of a surviving replica continues under a new id. A host uses a
- * group only under a short lease, which it renews by asking the root whether the group is retired
- * (I107). A recovery of the root leaves the other groups as they are, and the root then learns the
- * splits that it has lost from their links.
+ * the root retires it, and a successor continues under a new id, from a surviving replica, from a
+ * backup or empty. A host uses a group only under a short lease, which it renews by asking the root
+ * whether the group is retired (I107). A recovery of the root leaves the other groups as they are,
+ * and the root adopts those that it has missed (I122).
  *
  * `root` is the client's group. Everything is called on its home reactor. Other errors:
  * meta/client.h. */
@@ -21,6 +21,7 @@ enum { RANGE_SOURCE_VOTERS_MAX = 16 };
 struct range_source {
     struct key_range range;    /* the keys whose rows it has */
     struct meta_position last; /* the end of its log */
+    uint64_t tick_ms;          /* about when it last applied an entry */
     uint64_t replica_id;
     uint64_t voters[RANGE_SOURCE_VOTERS_MAX], old_voters[RANGE_SOURCE_VOTERS_MAX];
     uint32_t voter_count, old_voter_count; /* old voters: of a joint membership */
@@ -82,32 +83,39 @@ struct range_backup {
 enum err meta_ranges_recover(struct io *io, struct meta_client *client, struct meta_group *root,
                              struct range_order *orders, uint32_t count,
                              const struct range_backup *backup);
+/* Make only its checks, and change nothing. */
+enum err meta_ranges_check_recovery(struct io *io, struct meta_client *client,
+                                    struct meta_group *root, struct range_order *orders,
+                                    uint32_t count);
+/* meta_ranges_recover without a backup, which also appends and carries out orders for those
+ * remaining keys. An error of an order is not returned. */
+enum err meta_ranges_recover_with_parts(struct io *io, struct meta_client *client,
+                                        struct meta_group *root,
+                                        struct range_order orders[META_RANGES_MAX],
+                                        uint32_t *count);
 
 /* --- after a recovery of the root --- */
 
+struct range_adoption {
+    uint64_t host; /* this one */
+    /* Whether another host has been in contact since this one started, in any incarnation. */
+    bool (*has_met)(const void *context, uint64_t host);
+    const void *context;
+};
+/* Offer this host's groups to the root, and wait until the other reachable hosts have done so, for
+ * at most a minute. A host must not serve before this has succeeded. */
+enum err meta_ranges_adopt(struct io *io, struct meta_client *client, struct meta_group *root,
+                           const struct range_adoption *adoption);
 /* Whether the root has stopped adopting the groups that it had missed. It has by the time that any
  * node has started. */
 enum err meta_ranges_are_adopted(struct io *io, struct meta_client *client, bool *out_done);
 
-/* What a recovery on this host would continue from. */
-struct range_survivor {
-    struct meta_position last; /* the end of its log */
-};
+/* --- in the background --- */
 
-/* Check that the range can be recovered here, and change nothing. ERR_NOT_FOUND: the directory has
- * no such group besides the root. ERR_EXISTS: it has a leader. ERR_PRECONDITION: this host runs no
- * replica of it. ERR_STALE: that replica lacks a split which the root has recorded. */
-enum err meta_range_check_recovery(struct io *io, struct meta_client *client,
-                                   struct meta_group *root, uint64_t group,
-                                   struct range_survivor *out_survivor);
-/* Make these checks, turn the recovery hold on, and replace the group by a new one whose only voter
- * is on this host. Takes some seconds plus the time to copy the replica, and sets its own
- * deadlines. After a failure the range may stay unavailable until the call is repeated, on any
- * host. ERR_MISMATCH: another attempt has overtaken this one. ERR_NO_SPACE. */
-enum err meta_range_recover(struct io *io, struct meta_client *client, struct meta_group *root,
-                            uint64_t group, struct range_survivor *out_survivor,
-                            uint64_t *out_successor);
-
+/* Once all ranges are available after a recovery or an adoption, let the root drop the rows that it
+ * kept as a source, and count the buckets again that span several ranges. Acts only on the host of the
+ * root's leader. ERR_BUSY: not yet. */
+enum err meta_ranges_settle(struct io *io, struct meta_client *client, struct meta_group *root);
 /* If this host knows a group that the directory lacks, bring the directory and the links into
  * agreement. Once they agree, such a group belongs to an abandoned history, and its replicas here
  * are set aside (I106). ERR_BUSY: that is not decided yet. Does not wait if there is no such

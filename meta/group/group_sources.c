@@ -1,0 +1,146 @@
+/* See group_sources.h. */
+#include "group_sources.h"
+
+#include "base/mem.h"
+#include "group_clone.h"
+#include "group_ranges.h"
+#include "group_reconcile.h"
+#include "server_core.h"
+#include "state_range_recovery.h"
+
+#define OPEN_WAIT_NS (10 * IO_NS_PER_S)
+enum { POLL_MS = 20 };
+static_assert((int)RAFT_VOTERS_MAX <= (int)RANGE_SOURCE_VOTERS_MAX);
+
+struct meta_position group_source_last(const struct meta_server *server)
+{
+    struct raft_status status;
+    struct meta_position last = {0};
+    raft_status_get(server->raft, &status);
+    last.index = status.last_index;
+    (void)raft_term_get(server->raft, last.index, &last.term); /* it has its last entry */
+    return last;
+}
+
+struct meta_server *group_source_replica(const struct meta_group *root,
+                                         const struct range_source *source)
+{
+    const struct range_group *range = group_ranges_find(root->ranges, source->range.group);
+    assert(range != NULL || source->range.group == META_ROOT_GROUP);
+    struct meta_server *server =
+        group_replica(range != NULL ? range->group : root, source->replica_id);
+    return server != NULL && !server->failed ? server : NULL;
+}
+
+uint32_t group_list_other_hosts(const struct meta_group *root, uint64_t out_hosts[META_HOSTS_MAX])
+{
+    return root->hosts != NULL ? root->peers.hosts(root->peers.context, out_hosts) : 0;
+}
+
+/* --- waiting for the replicas --- */
+
+/* Until then its bounds may be old, and a child that it has split off may be missing. */
+static bool has_replayed(const struct meta_group *group)
+{
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        const struct meta_server *server = group->replicas[i];
+        const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
+        bool is_alone = membership->voter_count == 1 && membership->old_voter_count == 0 &&
+                        membership->voters[0] == server->options.replica_id;
+        uint64_t due = is_alone ? group_source_last(server).index : server->committed;
+        if (!server->failed &&
+            (server->is_handing_over || (server->applied < due && !meta_group_ready(group))))
+            return false;
+    }
+    return true;
+}
+
+/* ERR_BUSY: some are not open even after the wait. */
+static enum err await_replicas(struct io *io, const struct meta_group *root)
+{
+    const struct group_ranges *ranges = root->ranges;
+    for (uint64_t until_ns = io_now_ns(io) + OPEN_WAIT_NS;;) {
+        if (ranges->state == RANGES_FENCED || ranges->state == RANGES_STOPPING)
+            return FAIL(ERR_CLOSED, "the metadata service is not running");
+        bool are_open = ranges->state == RANGES_RUNNING && ranges->scan_count == 0;
+        bool have_replayed = has_replayed(root);
+        for (uint32_t i = 0; i < ranges->count; i++) {
+            const struct range_group *range = ranges->of[i];
+            are_open &= range->is_open || range->group->reconciler->stopping;
+            have_replayed &= has_replayed(range->group);
+        }
+        if ((are_open && have_replayed) || io_now_ns(io) >= until_ns)
+            return are_open ? OK : ERR_BUSY;
+        TRY(io_sleep_ms(io, POLL_MS));
+    }
+}
+
+/* --- listing them --- */
+
+struct inspection {
+    struct key_range range;
+    bool is_unplaced;
+};
+
+static enum err inspect(struct lane *lane, struct state *state, void *argument)
+{
+    struct inspection *found = argument;
+    TRY(state_source_range(lane, state, &found->range));
+    return group_clone_is_unplaced(lane, state, &found->is_unplaced);
+}
+
+/* False: it cannot be read, or it is what an interrupted recovery or restore has left. */
+static bool describe(struct io *io, struct meta_server *server, struct range_source *source)
+{
+    const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
+    *source = (struct range_source){.last = group_source_last(server),
+                                    .tick_ms = server->position.tick_ms,
+                                    .replica_id = server->options.replica_id,
+                                    .voter_count = membership->voter_count,
+                                    .old_voter_count = membership->old_voter_count};
+    memcpy(source->voters, membership->voters, sizeof membership->voters);
+    memcpy(source->old_voters, membership->old_voters, sizeof membership->old_voters);
+    bool is_current = server->applied == source->last.index || meta_group_ready(server->group);
+    struct inspection found = {.is_unplaced = false};
+    struct fiber_group *readers = &server->readers[io_reactor_index(io)];
+    fiber_group_enter(readers); /* so that it is not closed */
+    enum err err = group_read_state(io, server, inspect, &found, true);
+    fiber_group_leave(io, readers);
+    source->range = found.range;
+    return err == OK && !(found.is_unplaced && is_current);
+}
+
+static enum err list(struct io *io, const struct meta_group *root,
+                     struct range_source **out_sources, uint32_t *out_count)
+{
+    struct range_source *sources = mem_new(struct range_source);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i <= root->ranges->count; i++) {
+        const struct meta_group *group = i == 0 ? root : root->ranges->of[i - 1]->group;
+        for (uint32_t j = 0; j < group->replica_count; j++) {
+            if (!group->replicas[j]->failed && describe(io, group->replicas[j], &sources[count]))
+                sources = mem_resize(sources, (++count + 1) * sizeof *sources);
+        }
+    }
+    if (io_canceled(io)) {
+        mem_free(sources);
+        return ERR_CANCELED;
+    }
+    *out_sources = sources;
+    *out_count = count;
+    return OK;
+}
+
+enum err meta_range_sources(struct io *io, struct meta_group *root,
+                            struct range_source **out_sources, uint32_t *out_count)
+{
+    TRY(await_replicas(io, root));
+    return list(io, root, out_sources, out_count);
+}
+
+enum err group_list_sources(struct io *io, struct meta_group *root,
+                            struct range_source **out_sources, uint32_t *out_count)
+{
+    enum err err = await_replicas(io, root);
+    return err == OK || err == ERR_BUSY ? list(io, root, out_sources, out_count) : err;
+}

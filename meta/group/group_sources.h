@@ -1,0 +1,18 @@
+/* The replicas of this host as sources for a recovery (meta/range_recovery.h). From the home
+ * reactor. */
+#pragma once
+#include "meta/group.h"
+#include "meta/range_recovery.h"
+
+struct meta_server;
+
+/* meta_range_sources, but a replica that does not open in time is left out. */
+enum err group_list_sources(struct io *io, struct meta_group *root,
+                            struct range_source **out_sources, uint32_t *out_count);
+/* Valid until the caller's next wait. NULL: it does not run any more. */
+struct meta_server *group_source_replica(const struct meta_group *root,
+                                         const struct range_source *source);
+/* The end of the replica's log. */
+struct meta_position group_source_last(const struct meta_server *server);
+/* The other members of the cluster. Returns their number. */
+uint32_t group_list_other_hosts(const struct meta_group *root, uint64_t out_hosts[META_HOSTS_MAX]);

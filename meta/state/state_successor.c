@@ -1,0 +1,76 @@
+/* See state_successor.h. */
+#include "state_successor.h"
+
+#include "apply.h"
+#include "state_split.h"
+#include "state_usage.h"
+
+enum err state_successor_replay(struct lane *lane, struct state *state, uint64_t term,
+                                struct slice entry)
+{
+    AUTO_VALUE(bytes) result = {.max = RESULT_BYTES_MAX};
+    uint64_t index = state_position(state).index + 1;
+    struct entry_header header;
+    struct slice command;
+    TRY(entry_decode(entry, &header, &command));
+    if (command_peek_type(command) == COMMAND_CLEANUP)
+        return state_apply_other(lane, state, index, term, NULL);
+    return state_apply(lane, state, index, term, entry, &result);
+}
+
+/* As in a split, the part with the first key keeps the free list, the jobs and the events. */
+static enum err set_bounds(struct change *change, const struct key_range *range)
+{
+    struct bounds bounds = *change->bounds;
+    cleanup_rewind(change);
+    if (key_bound_compare(&range->start, &bounds.range.start) != 0)
+        return split_become_child(change, range);
+    bounds.range = *range;
+    bounds.splitting = 0; /* the last child does not depend on the new voters */
+    bounds.is_cleaning = true;
+    bounds_write(change, &bounds);
+    return OK;
+}
+
+/* ERR_EXISTS: none remains. */
+static enum err drop_closed_bucket(struct change *change, struct successor_trim *trim)
+{
+    if (trim->closed_count == 0)
+        return ERR_EXISTS;
+    uint64_t id = trim->closed_buckets[trim->closed_count - 1];
+    if (cleanup_drop_bucket(change, id))
+        trim->closed_count--;
+    return change->broken;
+}
+
+static enum err take_step(struct change *change, void *context)
+{
+    struct successor_trim *trim = context;
+    enum err err = ERR_EXISTS; /* the stage is complete */
+    switch (trim->stage) {
+    case TRIM_BOUNDS:
+        TRY(set_bounds(change, &trim->range));
+        break;
+    case TRIM_BUCKETS:
+        err = drop_closed_bucket(change, trim);
+        break;
+    case TRIM_CLEANUP:
+        err = apply_cleanup(change);
+        break;
+    case TRIM_COUNT:
+        if (usage_check_counted(change) != OK)
+            err = apply_usage_count(change);
+        break;
+    case TRIM_DONE:
+        return OK;
+    }
+    if (err != ERR_EXISTS)
+        return err;
+    trim->stage++;
+    return OK;
+}
+
+enum err state_successor_trim(struct lane *lane, struct state *state, struct successor_trim *trim)
+{
+    return state_amend(lane, state, take_step, trim);
+}

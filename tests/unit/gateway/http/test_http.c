@@ -316,13 +316,14 @@ static int64_t open_connections(struct server *server)
         metrics_gauge(server->metrics, "shale_http_connections", "server=\"test\"", ""));
 }
 
-/* True when the condition holds within 5 s. */
+/* True if the condition holds at some moment within 5 s. It need not stay true: a server opens
+ * descriptors briefly, to count the free ones and to read its certificate. */
 #define EVENTUALLY(condition)                                                                      \
     ({                                                                                             \
-        unsigned tries_ = 0;                                                                       \
-        while (!(condition) && ++tries_ < 5000)                                                    \
+        bool holds_ = false;                                                                       \
+        for (unsigned tries_ = 0; !(holds_ = (condition)) && tries_ < 5000; tries_++)              \
             wait_ms(1);                                                                            \
-        (condition);                                                                               \
+        holds_;                                                                                    \
     })
 
 static void stop_server(struct server *server)

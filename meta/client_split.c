@@ -1,6 +1,7 @@
 /* The steps of a split; see meta/ranges.h. They keep no state: each call reads where the split
  * is. */
 #include "calls.h"
+#include "install_calls.h"
 #include "meta/features.h"
 #include "query_split.h"
 
@@ -62,7 +63,12 @@ static enum err commit(struct io *io, struct meta_client *client, const struct r
 static enum err end(struct io *io, struct meta_client *client, const struct bounds *bounds)
 {
     struct range_report child;
-    TRY(meta_range_report(io, client, bounds->splitting, &child));
+    uint64_t former_ns = client_limit_wait(io, client, bounds->splitting);
+    enum err err = meta_range_report(io, client, bounds->splitting, &child);
+    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    if (err_is_unavailable(err))
+        return FAIL(ERR_BUSY, "group=%" PRIu64 " is unavailable", bounds->splitting);
+    TRY(err);
     if (!child.have_voters_started)
         return FAIL(ERR_BUSY, "a voter of group=%" PRIu64 " has not started", bounds->splitting);
     struct command command = {.type = COMMAND_SPLIT_END,
@@ -94,9 +100,10 @@ enum err meta_range_advance(struct io *io, struct meta_client *client, uint64_t 
     if (entry.pending_child != 0 &&
         (is_complete || bounds->range.next_group == entry.pending_child))
         return commit(io, client, &entry);
-    if (bounds->splitting == 0)
-        return clean(io, client, group);
     /* The cleanup does not depend on the child, so it continues while the end has to wait. */
+    if (bounds->splitting == 0 ||
+        (bounds->is_cleaning && !client_group_is_ready(client, bounds->splitting)))
+        return clean(io, client, group);
     enum err err = end(io, client, bounds);
     return err != OK && bounds->is_cleaning ? clean(io, client, group) : err;
 }

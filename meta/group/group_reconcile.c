@@ -448,7 +448,7 @@ static bool follow_plan(struct io *io, struct reconciler *r)
         signal_wake_all(io, &r->group->changed);
     group_invite_hosts(r->group, &view);
     struct plan_step step = view.hosts > 1 ? plan_hosts_next(&view) : plan_next(&view);
-    bool is_held = group_split_forbids(r->group, &step);
+    bool is_held = group_split_forbids(r->group, &view, &step);
     if (is_held)
         step = (struct plan_step){.kind = PLAN_WAIT};
     bool mine = step.replica == 0 || drive_of(r, step.replica) != NULL;

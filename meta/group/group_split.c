@@ -62,9 +62,36 @@ static bool has_same_voters(const struct raft_membership *a, const struct raft_m
     return a->voter_count == b->voter_count;
 }
 
+/* The split cannot end, because the child has not served for as long as a voter may be offline. */
+static bool is_child_down(const struct meta_group *group)
+{
+    uint64_t id = state_bounds(group->leader->state)->splitting;
+    const struct range_group *child = id == 0 ? NULL : group_ranges_find(ranges_of(group), id);
+    if (child == NULL || child->is_set_aside || atomic_load(&child->is_retired))
+        return child != NULL;
+    const struct group_hosts *hosts = child->group->hosts;
+    uint64_t since_ns = hosts != NULL ? hosts->led_ns : child->young_until_ns;
+    return !group_leads(child->group) &&
+           io_now_ns(group->home) >= since_ns + group_replace_after_ns(group->reconciler);
+}
+
+/* Such a member may yet create its replica of the child, for which it needs no vote. */
+static bool drops_working_member(const struct plan_view *view, const struct raft_membership *target)
+{
+    for (uint32_t i = 0; i < view->replica_count; i++) {
+        const struct plan_replica *replica = &view->replicas[i];
+        if (replica->runs && !replica->overdue &&
+            raft_membership_has(&view->membership, replica->id) &&
+            !raft_membership_has(target, replica->id))
+            return true;
+    }
+    return false;
+}
+
 /* Learners may come and go: the child does not depend on them, and a sole voter commits nothing,
  * SplitEnd included, until it has let go of one that is missing. */
-bool group_split_forbids(const struct meta_group *group, const struct plan_step *step)
+bool group_split_forbids(const struct meta_group *group, const struct plan_view *view,
+                         const struct plan_step *step)
 {
     const struct meta_server *leader = group->leader;
     if (!server_is_splitting(leader))
@@ -77,10 +104,12 @@ bool group_split_forbids(const struct meta_group *group, const struct plan_step 
     case PLAN_TRANSFER:
         return false;
     case PLAN_CHANGE:
-        return !has_same_voters(membership, &step->target);
+        return is_child_down(group) ? drops_working_member(view, &step->target)
+                                    : !has_same_voters(membership, &step->target);
     case PLAN_DELETE:
-    case PLAN_REMAKE:
         return raft_membership_is_voter(membership, step->replica);
+    case PLAN_REMAKE: /* it can receive no further entry */
+        return raft_membership_is_voter(membership, step->replica) && !is_child_down(group);
     }
     assert(false);
     return true;

@@ -123,7 +123,7 @@ static void describe_ranges(struct range_coordinator *coordinator,
 
 /* --- splits --- */
 
-/* Take turns, so that a long cleanup delays no commit. */
+/* Take turns, so that neither a long cleanup nor an unavailable child delays other splits. */
 static void advance_splits(struct io *io, struct range_coordinator *coordinator,
                            const struct range_survey *survey, const struct range_layout *layout)
 {
@@ -135,14 +135,15 @@ static void advance_splits(struct io *io, struct range_coordinator *coordinator,
     }
     coordinator->is_busy |= count > 0;
     uint64_t until_ns = io_now_ns(io) + ADVANCE_NS;
-    for (uint32_t turn = 0; count > 0 && io_now_ns(io) < until_ns; turn++) {
-        uint32_t at = turn % count;
-        bool done = false;
-        (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);
-        if (meta_range_advance(io, coordinator->options.meta, groups[at], &done) != OK || done)
-            groups[at] = groups[--count]; /* the next round tries again */
-        if (io_sleep_ms(io, CLEANUP_PAUSE_MS) != OK)
-            return;
+    while (count > 0 && io_now_ns(io) < until_ns) {
+        for (uint32_t at = count; at-- > 0;) {
+            bool done = false;
+            (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);
+            if (meta_range_advance(io, coordinator->options.meta, groups[at], &done) != OK || done)
+                groups[at] = groups[--count]; /* the next round tries again */
+            if (io_sleep_ms(io, CLEANUP_PAUSE_MS) != OK)
+                return;
+        }
     }
 }
 

@@ -60,7 +60,9 @@ const struct range_facts *range_plan_split(const struct range_layout *layout,
     uint32_t splitting = 0;
     for (uint32_t i = 0; i < layout->range_count; i++) {
         const struct range_facts *range = &layout->ranges[i];
-        splitting += range->is_splitting && range->leader != 0;
+        /* A split that waits for an unavailable child must not hold up those of other ranges. */
+        bool is_next_down = i + 1 < layout->range_count && layout->ranges[i + 1].leader == 0;
+        splitting += range->is_splitting && range->leader != 0 && !is_next_down;
         if (!range->is_settled || range->is_splitting || range->is_indivisible ||
             range->hints.from_host != 0)
             continue;

@@ -27,7 +27,8 @@
  *     Otherwise it is removed.
  *  6. The parent does not change its membership, or give up a replica, until it commits
  *     SplitEnd(child). It proposes that once each voter of the child has started, or has been
- *     replaced by the child.
+ *     replaced by the child. The model has no time, and so omits the exception of I95 for a child
+ *     that stays unavailable.
  *
  * Routing
  *  7. A group checks its bounds in apply, and in the snapshot of a read. It responds ERR_MOVED with

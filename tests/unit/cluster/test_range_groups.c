@@ -371,6 +371,34 @@ STORY(the_parent_replaces_a_voter_only_after_the_split_has_ended, 6)
     check_service(io, world);
 }
 
+STORY(the_parent_replaces_a_lost_voter_while_its_child_is_down, 7)
+{
+    struct range_report root;
+    populate(io, world, 5);
+    CHECK(world, report(io, world, META_ROOT_GROUP, &root));
+    struct host *lost = find_other_host(world, &root, true);
+    struct host *leader = &world->hosts[root.leader_host];
+    uint64_t child = begin(io, leader, META_ROOT_GROUP, 50);
+    world->loses_ranges = lost->offline = true;
+    CHECK(world, !advance(io, leader, META_ROOT_GROUP));
+    AWAIT(io, world, report(io, world, META_ROOT_GROUP, &root) && !votes_on(&root, lost->id));
+    AWAIT(io, world, is_settled(io, world, META_ROOT_GROUP, 5));
+    CHECK(world, is_splitting(leader->group));
+
+    /* A working replica gives up its vote, but remains for the sake of the child. */
+    struct host *leaving = find_other_host(world, &root, true);
+    EACH_HOST(world)
+    {
+        meta_group_set_leaving(host->group, &leaving->id, 1, 3);
+    }
+    AWAIT(io, world, report(io, world, META_ROOT_GROUP, &root) && !votes_on(&root, leaving->id));
+    CHECK(world, io_sleep_ms(io, 2 * REPLACE_S * 1000) == OK && leaving->group->replica_count == 1);
+
+    world->loses_ranges = false;
+    finish(io, leader, META_ROOT_GROUP, child);
+    check_service(io, world);
+}
+
 static void count_running(void *context, uint64_t group, const struct meta_voters *voters)
 {
     (void)group;
@@ -586,6 +614,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_host_that_missed_the_split_creates_its_voter_later),
         cmocka_unit_test(a_late_split_leaves_the_replica_that_replaced_its_voter),
         cmocka_unit_test(the_parent_replaces_a_voter_only_after_the_split_has_ended),
+        cmocka_unit_test(the_parent_replaces_a_lost_voter_while_its_child_is_down),
         cmocka_unit_test(a_range_without_a_quorum_affects_only_its_keys),
         cmocka_unit_test(a_host_reads_from_the_leader_while_its_replica_of_a_range_is_stuck),
         cmocka_unit_test(a_fence_stops_the_ranges_too),

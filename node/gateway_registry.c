@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/settings.h"
 #include "runtime/sync.h"
@@ -156,6 +157,7 @@ struct sighting {
 struct gateway_expiry {
     struct gateway_expiry_options options;
     struct sighting sightings[META_GATEWAYS_MAX]; /* by slot */
+    uint64_t full_log_refusals;                   /* when the sightings began */
     struct gauge *registered;
     struct counter *expired;
     struct fiber_group fibers;
@@ -166,6 +168,11 @@ struct gateway_expiry {
 static bool is_overdue(struct gateway_expiry *expiry, const struct gateway_record *record,
                        uint64_t read_ns)
 {
+    /* Any refusal may have been that of a renewal, which has extended a lease all the same. */
+    uint64_t refusals = meta_group_full_log_refusals(expiry->options.root);
+    if (refusals != expiry->full_log_refusals)
+        memset(expiry->sightings, 0, sizeof expiry->sightings);
+    expiry->full_log_refusals = refusals;
     struct sighting *sighting = &expiry->sightings[record->slot];
     if (sighting->id != record->id || sighting->renewals != record->renewals)
         *sighting = (struct sighting){record->id, record->renewals, read_ns};
@@ -175,8 +182,6 @@ static bool is_overdue(struct gateway_expiry *expiry, const struct gateway_recor
 static enum err expire(struct io *io, struct gateway_expiry *expiry, struct gateway_record *record)
 {
     enum err err = meta_gateway_expire(io, expiry->options.meta, record);
-    if (err == ERR_NO_SPACE) /* no gateway can renew either, so that time does not count */
-        memset(expiry->sightings, 0, sizeof expiry->sightings);
     if (err != OK)
         return err == ERR_PRECONDITION ? OK : err; /* it was renewed after all */
     record->expired = true;

@@ -4,7 +4,7 @@
  * A gateway counts its lease from before it proposed a renewal. The coordinator counts a longer
  * time from when it first read that renewal, so the gateway stops admitting requests first (I81).
  * Both use monotonic clocks. While the metadata log is full, reading the record counts as a
- * renewal; in the moment when space returns, such a gateway can expire before its lease ends.
+ * renewal; the coordinator's host is the one that refuses such a renewal, and then counts anew.
  *
  * Functions are called on the home reactor unless they say otherwise. */
 #pragma once
@@ -40,6 +40,7 @@ struct gateway_expiry;
 
 struct gateway_expiry_options {
     struct meta_client *meta;
+    const struct meta_group *root;
     struct metrics *metrics;
     bool (*is_coordinator)(void *context);
     void *context;

@@ -38,6 +38,23 @@ static void list_hosts(struct io *io, struct node *node, struct tolerance_layout
     }
 }
 
+static uint32_t count_full(const struct meta_voter_set *voters)
+{
+    uint32_t full = 0;
+    for (uint32_t i = 0; i < voters->count; i++)
+        full += voters->of[i].is_full;
+    return full;
+}
+
+/* A majority runs, but no majority can write. */
+static bool only_reads(const struct meta_voter_set *voters)
+{
+    uint32_t running = 0;
+    for (uint32_t i = 0; i < voters->count; i++)
+        running += voters->of[i].runs;
+    return running > voters->count / 2 && running - count_full(voters) <= voters->count / 2;
+}
+
 static struct assessment assess_voters(struct node *node, const struct meta_voter_set *voters,
                                        const struct tolerance_layout *layout,
                                        struct tolerance target)
@@ -48,8 +65,14 @@ static struct assessment assess_voters(struct node *node, const struct meta_vote
         fragments[i] = (struct fragment){.host = voter->host,
                                          .zone = zone_of(node_storage(node), voter->host),
                                          .state = voter->runs ? FRAGMENT_GOOD : FRAGMENT_OFFLINE};
+        if (voter->is_full)
+            fragments[i].state = FRAGMENT_MISSING;
     }
-    return assessment_of(fragments, voters->count, voters->count / 2 + 1, layout, target);
+    struct assessment result =
+        assessment_of(fragments, voters->count, voters->count / 2 + 1, layout, target);
+    if (only_reads(voters)) /* it is below its target, but needs space and not a recovery */
+        result.tolerates = (struct tolerance){0};
+    return result;
 }
 
 /* Nothing is served without a majority of the register's acceptors either (I89). */
@@ -91,6 +114,7 @@ struct ranges_health {
     struct node *node;
     struct tolerance_layout layout;
     struct assessment worst;
+    uint32_t full_voters, full_groups;
 };
 
 static void merge_range(void *context, uint64_t group, const struct meta_voters *voters)
@@ -99,6 +123,8 @@ static void merge_range(void *context, uint64_t group, const struct meta_voters 
     struct ranges_health *health = context;
     struct assessment own = assess_group(health->node, voters, &health->layout);
     metadata_merge(&health->worst, &own);
+    health->full_voters += count_full(&voters->current);
+    health->full_groups += only_reads(&voters->current);
 }
 
 struct metadata_parts node_metadata_parts(struct io *io, struct node *node)
@@ -113,6 +139,8 @@ struct metadata_parts node_metadata_parts(struct io *io, struct node *node)
     return (struct metadata_parts){.root = assess_group(node, &voters, &ranges.layout),
                                    .acceptors = assess_acceptors(io, node, &ranges.layout, target),
                                    .ranges = ranges.worst,
+                                   .full_voters = ranges.full_voters + count_full(&voters.current),
+                                   .full_groups = ranges.full_groups + only_reads(&voters.current),
                                    .is_lease_refused =
                                        is_lease_refused(io, node_register_of(node))};
 }
@@ -225,6 +253,9 @@ void node_health_publish(struct io *io, struct node *node, struct metrics *metri
         set_gauges(metrics, "data", &health.data);
         set_gauges(metrics, "metadata", &health.metadata);
         set_fencing_gauge(io, node, metrics);
+        gauge_set(metrics_gauge(metrics, "shale_voters_full", NULL,
+                                "Metadata voters, of all key ranges, that lack space for writes."),
+                  health.parts.full_voters);
         record_losses(io, node);
     } while (io_sleep_ms(io, PUBLISH_MS) == OK);
 }

@@ -441,7 +441,7 @@ static enum err join_as_gateway(struct io *io, const struct node_options *option
     TRY(rpc_relay_listen(io, node->cluster.relay));
     TRY(gateway_start_register(io, node->readiness, node->lease));
     readiness_begin_step(node->readiness, "loading the placement groups");
-    TRY(upgrade_start(io, node->upgrade, node->meta_client));
+    TRY(upgrade_start(io, node->upgrade, node->metadata.group, node->meta_client));
     TRY(node_recovery_start(io, &node->fence, node->meta_client, options->metrics,
                             &node->recovery));
     TRY(storage_start(io, node->storage, node->meta_client));
@@ -464,7 +464,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
     if (node->reads_only) {
         TRY(storage_start_reading(io, node->storage, node->meta_client));
     } else {
-        TRY(upgrade_start(io, node->upgrade, node->meta_client));
+        TRY(upgrade_start(io, node->upgrade, metadata->group, node->meta_client));
         TRY(node_recovery_start(io, &node->fence, node->meta_client, options->metrics,
                                 &node->recovery));
         if (meta_group_incarnation(metadata->group)->number > 0)
@@ -492,6 +492,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
     if (node->cluster.cluster == NULL)
         return OK;
     struct gateway_expiry_options expiry = {.meta = node->meta_client,
+                                            .root = metadata->group,
                                             .metrics = options->metrics,
                                             .is_coordinator = is_steward,
                                             .context = node};

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/gateways.h"
 #include "meta/quota.h"
@@ -25,6 +26,7 @@ struct upgrade {
     struct storage *storage;
     struct cluster *cluster;
     struct host_list hosts;
+    struct meta_group *root;
     struct meta_client *meta;
     struct gauge *level_gauge;
     struct fiber_group users; /* of the storage: the worker and RPC handlers */
@@ -153,6 +155,7 @@ static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prep
 static void note_level(struct upgrade *upgrade, uint32_t level)
 {
     gauge_set(upgrade->level_gauge, level);
+    meta_group_note_feature_level(upgrade->root, level);
     if (upgrade->cluster != NULL && level >= FEATURE_LEVEL_9)
         cluster_allow_growth(upgrade->cluster);
 }
@@ -257,8 +260,10 @@ struct upgrade *upgrade_new(struct io *io, struct storage *storage, struct clust
     return upgrade;
 }
 
-enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_client *meta)
+enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group *root,
+                       struct meta_client *meta)
 {
+    upgrade->root = root;
     upgrade->meta = meta;
     bool is_alone = upgrade->cluster == NULL || cluster_founds(upgrade->cluster);
     if (is_alone && attempt(io, upgrade) == OK)

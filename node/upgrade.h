@@ -23,7 +23,8 @@ struct upgrade *upgrade_new(struct io *io, struct storage *storage, struct clust
 /* Work in the background until the level is the latest and the buckets are counted. A single host
  * and the host that bootstraps a cluster need nobody's consent and make the first attempt, with one
  * step of the count, before this returns. */
-enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_client *meta);
+enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group *root,
+                       struct meta_client *meta);
 
 /* Stop using the storage and the metadata. Accepts NULL. */
 void upgrade_stop(struct io *io, struct upgrade *upgrade);

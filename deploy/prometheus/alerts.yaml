@@ -89,6 +89,13 @@ groups:
         annotations:
           summary: "{{ $value }} metadata voters are missing"
           description: Losing more voters may stop writes.
+      - alert: ShaleVotersFull
+        expr: max(shale_voters_full) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} metadata voters have no space"
+          description: "Writes need a majority of voters with space. Free space on the full drives in `shale admin drives`."
       - alert: ShaleNobodyLeads
         expr: sum(shale_meta_leader) == 0
         for: 1m

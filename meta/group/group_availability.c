@@ -33,3 +33,13 @@ bool meta_group_leader_sees_all_hosts(const struct meta_group *group)
     const struct group_host *host = group_leading_host(group);
     return host != NULL && host->word.settled && group_host_is_here(group, host);
 }
+
+uint64_t meta_group_full_log_refusals(const struct meta_group *group)
+{
+    return group->full_log_refusals;
+}
+
+void meta_group_note_feature_level(struct meta_group *root, uint32_t level)
+{
+    root->feature_level = level;
+}

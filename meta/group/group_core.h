@@ -105,6 +105,9 @@ struct group_hash {
     uint64_t hashes[GROUP_REPLICAS_MAX];
 };
 
+/* Which commands a replica can store. The numbers are sent in heartbeats. */
+enum replica_space { SPACE_FOR_ALL = 0, SPACE_FOR_DELETIONS = 1, SPACE_FOR_NOTHING = 2 };
+
 struct meta_group {
     struct io *home;
     struct meta_peers peers;   /* `call` NULL: there are no other hosts */
@@ -152,6 +155,10 @@ struct meta_group {
 
     uint64_t retain_from;     /* entries above are kept for a new replica; UINT64_MAX: none */
     uint64_t retain_until_ns; /* not longer */
+
+    enum replica_space quorum_space; /* of the followers that the leader here needs to commit */
+    uint64_t full_log_refusals;
+    uint32_t feature_level; /* in the root: the cluster has at least this one */
     struct group_hash hashes[GROUP_HASHES_MAX];
 
     struct reconciler *reconciler; /* NULL: a single replica without drives */
@@ -230,6 +237,10 @@ void group_note_outstanding(struct meta_group *group, struct proposal *proposal)
 void group_take_out(struct meta_group *group, struct proposal *proposal);
 /* The leader's log and store take the command. */
 bool group_has_room(const struct meta_server *server, struct slice command);
+/* Enough followers can store the command for the leader here to commit it (I113). */
+bool group_quorum_has_room(const struct meta_group *group, struct slice command);
+/* Count the refusal and return ERR_NO_SPACE. */
+enum err group_refuse_for_space(struct meta_group *group, struct slice command);
 /* The entry of a proposal was applied by the leader with `result`; answered ones go to `done`. */
 void group_settle(struct meta_group *group, struct proposal *proposal, struct slice result,
                   struct list *done);

@@ -80,7 +80,9 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
     if (!group_has_room(server, command))
         return group_transfer_to_host_with_space(server)
                    ? ERR_NOT_LEADER /* the sender repeats it */
-                   : FAIL(ERR_NO_SPACE, "the leader is out of space bytes=%zu", command.bytes);
+                   : group_refuse_for_space(server->group, command);
+    if (!group_quorum_has_room(server->group, command))
+        return group_refuse_for_space(server->group, command);
     TRY(group_split_admit(server, command));
     load_meter_note_command(server->home, server->group->load, command);
     return server_propose_entry(server, header, command, &foreign->index, &foreign->term);

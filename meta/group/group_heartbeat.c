@@ -3,9 +3,11 @@
 
 #include "base/log.h"
 #include "group_hosts.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "group_remote.h"
 #include "group_space.h"
+#include "meta/features.h"
 #include "server_core.h"
 
 #include <assert.h>
@@ -31,7 +33,10 @@ void host_word_walk(struct codec *codec, struct host_word *word)
     codec_count(codec, &word->replica_count, GROUP_REPLICAS_MAX, sizeof(uint64_t) + 1);
     for (uint32_t i = 0; i < word->replica_count; i++) {
         codec_u64(codec, &word->replicas[i].id);
-        CODEC_NUMBER(codec, word->replicas[i].full, 1);
+        uint32_t fullness = word->replicas[i].full ? 1 + word->replicas[i].space : 0;
+        CODEC_NUMBER(codec, fullness, 1 + SPACE_FOR_NOTHING);
+        word->replicas[i].full = fullness > 0;
+        word->replicas[i].space = fullness > 0 ? fullness - 1 : SPACE_FOR_ALL;
         if (codec_reading(codec) && word->replicas[i].id == 0)
             codec_fail(codec);
     }
@@ -42,7 +47,10 @@ static void voter_set_walk(struct codec *codec, struct meta_voter_set *set)
     codec_count(codec, &set->count, RAFT_VOTERS_MAX, sizeof(uint64_t) + 1);
     for (uint32_t i = 0; i < set->count; i++) {
         codec_u64(codec, &set->of[i].host);
-        CODEC_NUMBER(codec, set->of[i].runs, 1);
+        uint32_t state = set->of[i].runs ? 1u + set->of[i].is_full : 0;
+        CODEC_NUMBER(codec, state, 2);
+        set->of[i].runs = state > 0;
+        set->of[i].is_full = state == 2;
         if (codec_reading(codec) && set->of[i].host == 0)
             codec_fail(codec);
     }
@@ -84,6 +92,13 @@ static bool serves_as_leader(const struct meta_group *group)
     return group_leads(group) && group->leader->applied_term == group->leader->term;
 }
 
+/* Earlier releases reject a message that says how full a replica is. */
+static bool reports_space(const struct meta_group *group)
+{
+    const struct meta_group *root = group->range != NULL ? group->range->ranges->root : group;
+    return root->feature_level >= FEATURE_LEVEL_11;
+}
+
 static void describe_replicas(const struct meta_group *group, struct host_word *word)
 {
     const struct reconciler *r = group->reconciler;
@@ -92,8 +107,11 @@ static void describe_replicas(const struct meta_group *group, struct host_word *
         if (server == NULL || server->failed || word->replica_count == GROUP_REPLICAS_MAX)
             continue;
         word->term = server->term > word->term ? server->term : word->term;
+        uint64_t id = server->options.replica_id;
         word->replicas[word->replica_count++] = (struct host_replica){
-            .id = server->options.replica_id, .full = group_replica_is_full(group, server)};
+            .id = id,
+            .full = group_replica_is_full(group, server),
+            .space = reports_space(group) ? group_replica_space(group, id) : SPACE_FOR_ALL};
     }
 }
 
@@ -106,17 +124,19 @@ static uint8_t own_flags(const struct meta_group *group)
            (r->copying ? HEARTBEAT_COPYING : 0);
 }
 
-static void name_own_host(struct meta_voter_set *set, uint64_t own_host)
+static void prepare_for_others(const struct meta_group *group, struct meta_voter_set *set)
 {
-    for (uint32_t i = 0; i < set->count; i++)
-        set->of[i].host = set->of[i].host == 0 ? own_host : set->of[i].host;
+    for (uint32_t i = 0; i < set->count; i++) {
+        set->of[i].host = set->of[i].host == 0 ? group->peers.own_host : set->of[i].host;
+        set->of[i].is_full &= reports_space(group);
+    }
 }
 
 void group_named_voters(const struct meta_group *group, struct meta_voters *out_voters)
 {
     meta_group_voters(group, out_voters);
-    name_own_host(&out_voters->current, group->peers.own_host);
-    name_own_host(&out_voters->former, group->peers.own_host);
+    prepare_for_others(group, &out_voters->current);
+    prepare_for_others(group, &out_voters->former);
 }
 
 static void add_orders(const struct meta_group *group, struct group_host *receiver,

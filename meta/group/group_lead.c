@@ -133,6 +133,7 @@ static void follow(struct meta_group *group, struct meta_server *leader)
     if (group->leader == leader)
         return;
     group->leader = leader;
+    group->quorum_space = SPACE_FOR_ALL;
     group->session_opening = false;
     LIST_EACH(struct call, call, &group->outstanding, node)
     proposal_of(call)->uncertain = true;
@@ -454,6 +455,7 @@ static bool frees_space(struct slice command)
     case COMMAND_INSTALL_DONE:
     case COMMAND_TARGET_REMOVE_SWEPT:
     case COMMAND_QUOTA_GRANT: /* or one full range would stop the round for all */
+    case COMMAND_OPEN_SESSION:
     case COMMAND_DRIVE_REGISTER:
     case COMMAND_LEASE_OPEN:
     case COMMAND_LEASE_CLOSING:
@@ -469,10 +471,18 @@ static bool frees_space(struct slice command)
 /* In its log, and to flush its state. */
 bool group_has_room(const struct meta_server *server, struct slice command)
 {
-    bool frees = frees_space(command);
-    return meta_log_has_space(server->log, command.bytes, frees) &&
-           (frees || !(server->flush_denied || kv_is_starved(server->kv))) &&
-           !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
+    return group_replica_fits(server, command.bytes, frees_space(command));
+}
+
+bool group_quorum_has_room(const struct meta_group *group, struct slice command)
+{
+    return group->quorum_space <= (frees_space(command) ? SPACE_FOR_DELETIONS : SPACE_FOR_ALL);
+}
+
+enum err group_refuse_for_space(struct meta_group *group, struct slice command)
+{
+    group->full_log_refusals += frees_space(command);
+    return FAIL(ERR_NO_SPACE, "too few voters have space bytes=%zu", command.bytes);
 }
 
 /* The leader's drive is full: of the voters with room the one that has most takes over. False:
@@ -567,9 +577,9 @@ void group_propose_waiting(struct meta_group *group, struct meta_server *server)
         if (!fits && awaits_successor(group, server, proposal->command))
             return; /* it waits for the next leader */
         list_remove(&group->waiting, &call->node);
-        enum err err = fits ? propose(group, server, proposal)
-                            : FAIL(ERR_NO_SPACE, "no voter has enough space bytes=%zu",
-                                   proposal->command.bytes);
+        enum err err = fits && group_quorum_has_room(group, proposal->command)
+                           ? propose(group, server, proposal)
+                           : group_refuse_for_space(group, proposal->command);
         if (err != OK) {
             group_answer(group, call, err);
             continue;

@@ -43,6 +43,7 @@ static void on_expire(struct meta_server *server, uint64_t now_ns)
 /* On a tick, because a leader without space may never apply the first entry of its term. */
 static void on_leader_ticked(struct meta_server *server)
 {
+    group_assess_quorum_space(server);
     if (server->group->hosts != NULL && group_replica_is_full(server->group, server))
         (void)group_transfer_to_host_with_space(server); /* otherwise it stays the leader */
 }

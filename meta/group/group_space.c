@@ -14,9 +14,84 @@
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
 
+bool group_replica_fits(const struct meta_server *server, size_t bytes, bool frees_space)
+{
+    return meta_log_has_space(server->log, bytes, frees_space) &&
+           (frees_space || !(server->flush_denied || kv_is_starved(server->kv))) &&
+           !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
+}
+
 bool group_replica_has_space(const struct meta_server *server)
 {
-    return group_has_room(server, slice_of(NULL, 0));
+    return group_replica_fits(server, 0, false);
+}
+
+/* What an online host has reported about its replica; NULL. */
+static const struct host_replica *find_reported(const struct meta_group *group, uint64_t replica)
+{
+    const struct group_host *host = group_host_of_replica(group, replica);
+    for (uint32_t i = 0; host != NULL && i < host->word.replica_count; i++) {
+        if (host->word.replicas[i].id == replica && group_host_is_here(group, host))
+            return &host->word.replicas[i];
+    }
+    return NULL;
+}
+
+static const struct meta_server *find_running(const struct meta_group *group, uint64_t replica)
+{
+    const struct meta_server *server = group_replica(group, replica);
+    return server != NULL && !server->failed && !server->stopping ? server : NULL;
+}
+
+enum replica_space group_replica_space(const struct meta_group *group, uint64_t replica)
+{
+    const struct meta_server *server = find_running(group, replica);
+    if (server == NULL) {
+        const struct host_replica *reported = find_reported(group, replica);
+        return reported != NULL ? reported->space : SPACE_FOR_ALL;
+    }
+    if (group_replica_has_space(server))
+        return SPACE_FOR_ALL;
+    return group_replica_fits(server, 0, true) ? SPACE_FOR_DELETIONS : SPACE_FOR_NOTHING;
+}
+
+/* Whether full followers leave fewer than `needed` of these members. */
+static bool are_too_full(const struct meta_server *leader, const uint64_t *ids, uint32_t count,
+                         uint32_t needed, enum replica_space wanted)
+{
+    const struct meta_group *group = leader->group;
+    uint32_t online = 0;
+    uint32_t full = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        online += find_running(group, ids[i]) != NULL || find_reported(group, ids[i]) != NULL;
+        full += ids[i] != leader->options.replica_id && group_replica_space(group, ids[i]) > wanted;
+    }
+    return full > 0 && online - full < needed;
+}
+
+static bool quorum_lacks(const struct meta_server *leader, enum replica_space wanted)
+{
+    const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
+    if (m->voter_count == 1 && m->old_voter_count == 0) /* it waits for all its learners */
+        return are_too_full(leader, m->learners, m->learner_count, m->learner_count, wanted);
+    return are_too_full(leader, m->voters, m->voter_count, m->voter_count / 2 + 1, wanted) ||
+           are_too_full(leader, m->old_voters, m->old_voter_count, m->old_voter_count / 2 + 1,
+                        wanted);
+}
+
+void group_assess_quorum_space(const struct meta_server *leader)
+{
+    struct meta_group *group = leader->group;
+    enum replica_space space = SPACE_FOR_ALL;
+    if (leader != group->leader)
+        return;
+    if (quorum_lacks(leader, SPACE_FOR_ALL))
+        space = quorum_lacks(leader, SPACE_FOR_DELETIONS) ? SPACE_FOR_NOTHING : SPACE_FOR_DELETIONS;
+    if (space > group->quorum_space)
+        log_warn("meta: too many followers have full drives; accepting %s%s",
+                 space == SPACE_FOR_DELETIONS ? "only deletions" : "no changes",
+                 group->label != NULL ? group->label : "");
+    group->quorum_space = space;
 }
 
 bool group_replica_is_full(const struct meta_group *group, const struct meta_server *server)
@@ -57,14 +132,8 @@ struct metadata_claim meta_group_claim(const struct meta_group *group, const uin
 
 static bool is_remote_with_space(const struct meta_server *leader, uint64_t voter)
 {
-    const struct group_host *host = group_host_of_replica(leader->group, voter);
-    if (host == NULL || !group_host_is_here(leader->group, host) || !group_keeps_up(leader, voter))
-        return false;
-    for (uint32_t i = 0; i < host->word.replica_count; i++) {
-        if (host->word.replicas[i].id == voter)
-            return !host->word.replicas[i].full;
-    }
-    return false;
+    const struct host_replica *reported = find_reported(leader->group, voter);
+    return reported != NULL && !reported->full && group_keeps_up(leader, voter);
 }
 
 bool group_transfer_to_host_with_space(struct meta_server *leader)

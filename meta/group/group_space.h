@@ -1,8 +1,18 @@
 /* Replicas whose disk is full, in a group that spans hosts. A leader accepts writes only while its
  * own log and store have space, so it passes the leadership to a host that has some. Each host
- * reports whether its replicas are full in its heartbeat (group_hosts.h). */
+ * reports whether its replicas are full in its heartbeat (group_hosts.h). A leader also refuses
+ * what too few followers could store, because it would never commit (I113). */
 #pragma once
 #include "group_core.h"
+
+/* Its log and its store accept a command of this size. */
+bool group_replica_fits(const struct meta_server *server, size_t bytes, bool frees_space);
+
+/* Of a replica on any host. SPACE_FOR_ALL if it is offline or unknown. */
+enum replica_space group_replica_space(const struct meta_group *group, uint64_t replica);
+
+/* Update `quorum_space` of the leader's group. */
+void group_assess_quorum_space(const struct meta_server *leader);
 
 /* Its log and its store accept a command that frees nothing. */
 bool group_replica_has_space(const struct meta_server *server);

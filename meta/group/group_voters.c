@@ -4,6 +4,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
+#include "group_space.h"
 #include "meta/voters.h"
 #include "server_core.h"
 #include <assert.h>
@@ -46,8 +47,10 @@ static void locate_all(const struct meta_group *group, const uint64_t *replicas,
                        struct meta_voter_set *out)
 {
     out->count = count;
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         out->of[i] = locate(group, replicas[i]);
+        out->of[i].is_full = group_replica_space(group, replicas[i]) != SPACE_FOR_ALL;
+    }
 }
 
 static uint32_t count_wanted(const struct meta_group *group, const struct meta_voter_set *current)
@@ -83,6 +86,7 @@ static void adopt_reported(const struct meta_group *group, struct meta_voter_set
         else if (!is_led)
             voter->runs =
                 host != NULL && group_host_is_here(group, host) && host->word.replica_count > 0;
+        voter->is_full &= voter->runs;
     }
 }
 

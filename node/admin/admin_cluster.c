@@ -162,6 +162,11 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     struct node_health health = node_health_counted(io, admin->node, &counts);
     char warning[STORAGE_POLICY_WARNING_BYTES];
     (void)storage_writes(io, storage, writes);
+    if (health.parts.full_groups > 0)
+        (void)snprintf(writes, sizeof writes, /* it fits */
+                       "refused in %" PRIu32
+                       " key range%s: too many metadata voters have full drives",
+                       health.parts.full_groups, health.parts.full_groups == 1 ? "" : "s");
     (void)storage_policy_warning(storage, warning); /* empty if there is none */
     json_t *response = json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(io, admin->node),

@@ -25,6 +25,11 @@ add_executable(sim_range_recovery sim_range_recovery.c sim_story.c sim_story_ran
 target_link_libraries(sim_range_recovery PRIVATE node cluster gateway s3 meta storaged kv
                       runtime_sim base)
 add_dependencies(seeded sim_range_recovery)
+add_executable(sim_availability sim_availability.c sim_story.c sim_story_ranges.c sim_request.c
+               sim_encryption.c)
+target_link_libraries(sim_availability PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
+                      base)
+add_dependencies(seeded sim_availability)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
@@ -39,7 +44,7 @@ add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fe
 # `quick` in the release build, which the target `quick` builds. `./dev full` runs the rest. They
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
-add_dependencies(quick sim_register)
+add_dependencies(quick sim_register sim_availability)
 add_dependencies(quick sim_range_recovery)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
@@ -107,6 +112,7 @@ shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
 foreach(seed 1 2 3)
     shale_sim_test(register_${seed} full sim_register ${seed} 1)
 endforeach()
+shale_sim_test(availability "quick;full" sim_availability 1 1)
 shale_sim_test(gateways full sim_gateways 1 2)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup_split "quick;full" sim_backup 1 1 a_split_cluster)

@@ -8,6 +8,8 @@ struct metadata_parts {
     struct assessment root, acceptors;
     struct assessment ranges; /* the weakest besides the root */
     bool is_lease_refused;    /* by the register, whatever the state of its acceptors' hosts */
+    uint32_t full_voters;     /* of all groups; they count as failed, except that reads continue */
+    uint32_t full_groups;     /* that refuse writes because of them */
 };
 
 /* As assessment_merge, except that a group whose state is unknown does not hide one that is known

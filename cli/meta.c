@@ -5,18 +5,13 @@
 #include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "expand.h"
 #include "meta/group.h"
 #include "node/fencing.h"
 #include "node/restore.h"
-#include "places.h"
-#include "runtime/runtime.h"
 #include "server_command.h"
-#include "vacant.h"
+#include "stopped_drives.h"
 
 #include <stdio.h>
-#include <string.h>
-#include <unistd.h>
 
 enum meta_task {
     TASK_RECOVER,
@@ -29,73 +24,17 @@ enum meta_task {
 struct meta_run {
     enum meta_task task;
     const char *source; /* of a backup */
-    struct backup_secrets secrets;
+    struct backup_access secrets;
     struct meta_recover_options options;
-    char *directories[META_DRIVES_MAX]; /* of the drives */
-    char *paths[META_DRIVES_MAX];       /* of the replicas; NULL before the locks */
-    struct file *locks[META_DRIVES_MAX];
-    enum err err;
+    struct stopped_drives drives;
+    char *paths[META_DRIVES_MAX]; /* of the replicas; NULL before the locks */
 };
-
-static enum err take_directory(void *context, const char *text)
-{
-    struct meta_run *run = context;
-    uint32_t at = run->options.count;
-    if (at == META_DRIVES_MAX)
-        return ERR_LIMIT;
-    run->directories[at] = mem_format("%s", text);
-    run->options.count++;
-    return OK;
-}
-
-static enum err take_directories(struct meta_run *run, const struct command_line *line)
-{
-    AUTO_STRING expected =
-        mem_format("a directory or a range such as /mnt/d{1...6}, and at most %d directories",
-                   META_DRIVES_MAX);
-    for (uint32_t i = 0; i < line->operand_count; i++) {
-        const char *pattern = line->operands[i];
-        if (strcmp(pattern, "-") == 0 ||
-            expand_ranges(pattern, META_DRIVES_MAX, take_directory, run) != OK)
-            return command_refuse_operand(line->command, pattern, expected);
-    }
-    return OK;
-}
 
 static void print(void *context, const char *line)
 {
     (void)context;
     printf("%s\n", line);
     (void)fflush(stdout); /* warnings precede the change; a closed pipe does not stop it */
-}
-
-static bool check_places(const struct meta_run *run)
-{
-    for (uint32_t i = 0; i < run->options.count; i++) {
-        AUTO_STRING why = places_examine_drive(run->directories[i], R_OK | W_OK);
-        if (why != NULL) {
-            fprintf(stderr, "shale: cannot use %s: %s\n", run->directories[i], why);
-            return false;
-        }
-    }
-    return true;
-}
-
-/* As a server does: none runs beside this. */
-static enum err lock_drives(struct io *io, struct meta_run *run)
-{
-    for (uint32_t i = 0; i < run->options.count; i++) {
-        AUTO_STRING path = mem_format("%s/superblock", run->directories[i]);
-        enum err err = io_open(io, path, FILE_WRITE, &run->locks[i]);
-        if (err == OK)
-            err = io_lock(io, run->locks[i]);
-        if (err == OK)
-            continue;
-        fprintf(stderr, "shale: %s: %s\n", run->directories[i],
-                err == ERR_NOT_FOUND ? "not a Shale drive" : err_text(err));
-        return err;
-    }
-    return OK;
 }
 
 static void print_restore(void *context, bool is_error, const char *line)
@@ -111,7 +50,7 @@ static enum err read_backup(struct io *io, const struct meta_run *run)
     struct restore_options options = {.source = run->secrets.destination,
                                       .passphrase = slice_of_text(run->secrets.passphrase),
                                       .report = print_restore,
-                                      .directories = (const char *const *)run->directories,
+                                      .directories = (const char *const *)run->drives.directories,
                                       .directory_count = run->options.count,
                                       .kv = run->options.kv,
                                       .accept_loss = run->options.accept_loss,
@@ -136,7 +75,7 @@ static enum err change_replicas(struct io *io, struct meta_run *run)
 
 static enum err reset_register(struct io *io, const struct meta_run *run)
 {
-    enum err err = node_register_reset(io, (const char *const *)run->directories,
+    enum err err = node_register_reset(io, (const char *const *)run->drives.directories,
                                        run->options.count, run->options.dry_run);
     if (err != OK) {
         fprintf(stderr, "shale: cannot reset the register: %s\n",
@@ -157,8 +96,8 @@ static enum err run_on_drives(struct io *io, struct meta_run *run)
 {
     if (run->task == TASK_RESET_REGISTER)
         return reset_register(io, run);
-    uint32_t acceptors =
-        node_register_acceptor_count(io, (const char *const *)run->directories, run->options.count);
+    uint32_t acceptors = node_register_acceptor_count(
+        io, (const char *const *)run->drives.directories, run->options.count);
     run->options.has_register = acceptors > 0;
     TRY(run->task == TASK_RESTORE ? read_backup(io, run) : change_replicas(io, run));
     if (acceptors > 0 && run->task != TASK_SET_ASIDE)
@@ -169,41 +108,15 @@ static enum err run_on_drives(struct io *io, struct meta_run *run)
     return OK;
 }
 
-static void recover_fiber(struct io *io, void *argument)
+static enum err run_task(struct io *io, void *context)
 {
-    struct meta_run *run = argument;
-    if (run->task == TASK_CHECK_BACKUP) {
-        run->err = read_backup(io, run);
-        return;
-    }
-    run->options.count = vacant_drop(io, run->directories, run->options.count);
-    run->err = ERR_NOT_FOUND;
-    if (run->options.count == 0)
-        return;
-    for (uint32_t i = 0; i < run->options.count; i++)
-        run->paths[i] = mem_format("%s/meta", run->directories[i]);
-    run->err = lock_drives(io, run);
-    if (run->err == OK)
-        run->err = run_on_drives(io, run);
-    for (uint32_t i = 0; i < run->options.count; i++)
-        file_close(run->locks[i]);
-}
-
-static void run_recover(struct meta_run *run)
-{
-    struct runtime *runtime = NULL;
-    struct runtime_options options = {.reactor_count = 1};
-    run->err = ERR_IO;
+    struct meta_run *run = context;
     run->options.kv = kv_provider_rocks();
     run->options.report = print;
-    log_set_level(LOG_WARN);
-    if (runtime_new(&options, &runtime) != OK) {
-        fprintf(stderr,
-                "shale: cannot start: out of threads, memory or file descriptors; check ulimit\n");
-        return;
-    }
-    runtime_run(runtime, recover_fiber, run);
-    runtime_free(runtime);
+    run->options.count = run->drives.count;
+    for (uint32_t i = 0; i < run->options.count; i++)
+        run->paths[i] = mem_format("%s/meta", run->drives.directories[i]);
+    return run->task == TASK_CHECK_BACKUP ? read_backup(io, run) : run_on_drives(io, run);
 }
 
 /* --- the commands --- */
@@ -214,25 +127,14 @@ static const struct command restore_command;
 static const struct command check_backup_command;
 static const struct command reset_register_command;
 
-/* Here, unlike for a server, a directory can be relative. */
-static bool take_source(struct meta_run *run, const char *source)
-{
-    char working[IO_PATH_BYTES_MAX];
-    bool is_relative =
-        backup_is_directory(source) && source[0] != '/' && getcwd(working, sizeof working) != NULL;
-    AUTO_STRING location =
-        mem_format("%s%s%s", is_relative ? working : "", is_relative ? "/" : "", source);
-    return backup_secrets_load(location, &run->secrets);
-}
-
 static bool take_operands(struct meta_run *run, const struct command_line *line)
 {
     if (run->task == TASK_CHECK_BACKUP)
-        return take_source(run, line->operands[0]);
+        return backup_secrets_load_relative(line->operands[0], &run->secrets);
     if (run->task == TASK_RESTORE && run->source == NULL)
         return command_refuse(line->command, "missing --from SOURCE") == OK;
-    return take_directories(run, line) == OK &&
-           (run->source == NULL || take_source(run, run->source));
+    return stopped_drives_parse(&run->drives, line) == OK &&
+           (run->source == NULL || backup_secrets_load_relative(run->source, &run->secrets));
 }
 
 static int run_command(const struct command *command, enum meta_task task, int argc, char **argv)
@@ -244,16 +146,13 @@ static int run_command(const struct command *command, enum meta_task task, int a
     if (!command_parse(command, argc, argv, run, &line)) {
         status = line.status;
     } else if (take_operands(run, &line)) {
-        run->err = ERR_INVALID;
-        if (check_places(run))
-            run_recover(run);
-        status = run->err == OK ? 0 : 1;
+        log_set_level(LOG_WARN);
+        status = stopped_drives_run(&run->drives, run_task, run) == OK ? 0 : 1;
     }
-    for (uint32_t i = 0; i < run->options.count; i++) {
-        mem_free(run->directories[i]);
+    for (uint32_t i = 0; i < run->options.count; i++)
         mem_free(run->paths[i]);
-    }
-    backup_secrets_deinit(&run->secrets);
+    stopped_drives_deinit(&run->drives);
+    backup_access_deinit(&run->secrets);
     mem_free(run);
     return status;
 }

@@ -219,9 +219,8 @@ static enum err add_host(void *context, const char *address)
     return host_list_add(context, slice_of_text(address));
 }
 
-static enum err set_cluster(void *settings, const struct flag_value *value)
+enum err options_parse_hosts(const struct flag_value *value, struct host_list *hosts)
 {
-    struct host_list *hosts = &((struct server_options *)settings)->cluster;
     enum err err = OK;
     hosts->count = 0;
     for (struct slice rest = slice_of_text(value->text); rest.bytes > 0 && err == OK;) {
@@ -237,6 +236,11 @@ static enum err set_cluster(void *settings, const struct flag_value *value)
     if (err != OK || hosts->count == 0)
         return flag_refuse(value, "HOST:PORT of each host, as in 's{1...3}.lan:9100'");
     return OK;
+}
+
+static enum err set_cluster(void *settings, const struct flag_value *value)
+{
+    return options_parse_hosts(value, &((struct server_options *)settings)->cluster);
 }
 
 /* Over an unauthenticated connection, an attacker could substitute the keys. */

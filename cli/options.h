@@ -88,3 +88,6 @@ extern const struct flag server_flags[];
 /* After command_parse: add the directories and check the settings that depend on each other.
  * ERR_INVALID after a usage error has been printed. */
 enum err server_options_complete(struct server_options *options, const struct command_line *line);
+
+/* The value of --cluster. ERR_INVALID after a usage error has been printed. */
+enum err options_parse_hosts(const struct flag_value *value, struct host_list *hosts);

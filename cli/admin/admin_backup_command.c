@@ -195,7 +195,7 @@ static bool add_text(json_t *body, const char *name, const char *text)
 
 static bool fill_schedule(const struct admin_run *run, json_t *body)
 {
-    AUTO_VALUE(backup_secrets) secrets = {0};
+    AUTO_VALUE(backup_access) secrets = {0};
     const struct backup_destination *to = &secrets.destination;
     uint64_t number = 0;
     if (run->word_count > 3) {

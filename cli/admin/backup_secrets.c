@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static const char *variable(const char *name)
 {
@@ -42,7 +43,7 @@ static bool load_file_of(const char *name)
     return problem == NULL;
 }
 
-static bool load_passphrase(struct backup_secrets *secrets)
+static bool load_passphrase(struct backup_access *secrets)
 {
     if (!load_file_of("SHALE_BACKUP_PASSPHRASE"))
         return false;
@@ -57,7 +58,7 @@ static bool load_passphrase(struct backup_secrets *secrets)
                      sizeof secrets->passphrase);
 }
 
-bool backup_secrets_load(const char *location, struct backup_secrets *out_secrets)
+bool backup_secrets_load(const char *location, struct backup_access *out_secrets)
 {
     struct backup_destination *to = &out_secrets->destination;
     if (!copy_text("the location", location, to->location, sizeof to->location) ||
@@ -72,7 +73,17 @@ bool backup_secrets_load(const char *location, struct backup_secrets *out_secret
             copy_variable("SHALE_BACKUP_CA", "", to->ca_path, sizeof to->ca_path));
 }
 
-void backup_secrets_deinit(struct backup_secrets *secrets)
+bool backup_secrets_load_relative(const char *source, struct backup_access *out_secrets)
+{
+    char working[IO_PATH_BYTES_MAX];
+    bool is_relative =
+        backup_is_directory(source) && source[0] != '/' && getcwd(working, sizeof working) != NULL;
+    AUTO_STRING location =
+        mem_format("%s%s%s", is_relative ? working : "", is_relative ? "/" : "", source);
+    return backup_secrets_load(location, out_secrets);
+}
+
+void backup_access_deinit(struct backup_access *secrets)
 {
     explicit_bzero(secrets, sizeof *secrets);
 }

@@ -1,8 +1,7 @@
 /* The passphrase and the S3 settings of backups. They come from the environment, never from the
  * command line, where other users could see them. */
 #pragma once
-#include "backup_file.h"
-#include "backup_store.h"
+#include "backup_access.h"
 
 /* Rows for a command's table of flags, which only document the variables. */
 /* clang-format off */
@@ -19,11 +18,9 @@
      .help = "CA certificates (PEM) of the backups' S3 service, in place of the system's."}
 /* clang-format on */
 
-struct backup_secrets {
-    struct backup_destination destination;
-    char passphrase[BACKUP_PASSPHRASE_BYTES_MAX + 1];
-};
 /* Fill zeroed secrets for the directory or URL `location`. False after a line on standard error. */
-bool backup_secrets_load(const char *location, struct backup_secrets *out_secrets);
+bool backup_secrets_load(const char *location, struct backup_access *out_secrets);
+/* The same, but a directory may be relative to the working directory. */
+bool backup_secrets_load_relative(const char *source, struct backup_access *out_secrets);
 /* Wipes them. */
-void backup_secrets_deinit(struct backup_secrets *secrets);
+void backup_access_deinit(struct backup_access *secrets);

@@ -1,0 +1,109 @@
+/* See stopped_drives.h. */
+#include "stopped_drives.h"
+
+#include "base/mem.h"
+#include "expand.h"
+#include "places.h"
+#include "runtime/runtime.h"
+#include "vacant.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+void stopped_drives_deinit(struct stopped_drives *drives)
+{
+    for (uint32_t i = 0; i < drives->count; i++)
+        mem_free(drives->directories[i]);
+}
+
+static enum err take_directory(void *context, const char *text)
+{
+    struct stopped_drives *drives = context;
+    uint32_t at = drives->count;
+    if (at == META_DRIVES_MAX)
+        return ERR_LIMIT;
+    drives->directories[at] = mem_format("%s", text);
+    drives->count++;
+    return OK;
+}
+
+enum err stopped_drives_parse(struct stopped_drives *drives, const struct command_line *line)
+{
+    AUTO_STRING expected =
+        mem_format("a directory or a range such as /mnt/d{1...6}, and at most %d directories",
+                   META_DRIVES_MAX);
+    for (uint32_t i = 0; i < line->operand_count; i++) {
+        const char *pattern = line->operands[i];
+        if (strcmp(pattern, "-") == 0 ||
+            expand_ranges(pattern, META_DRIVES_MAX, take_directory, drives) != OK)
+            return command_refuse_operand(line->command, pattern, expected);
+    }
+    return OK;
+}
+
+static bool check_places(const struct stopped_drives *drives)
+{
+    for (uint32_t i = 0; i < drives->count; i++) {
+        AUTO_STRING why = places_examine_drive(drives->directories[i], R_OK | W_OK);
+        if (why != NULL) {
+            fprintf(stderr, "shale: cannot use %s: %s\n", drives->directories[i], why);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* As a server does: none runs beside this. */
+static enum err lock_drives(struct io *io, struct stopped_drives *drives)
+{
+    for (uint32_t i = 0; i < drives->count; i++) {
+        AUTO_STRING path = mem_format("%s/superblock", drives->directories[i]);
+        enum err err = io_open(io, path, FILE_WRITE, &drives->locks[i]);
+        if (err == OK)
+            err = io_lock(io, drives->locks[i]);
+        if (err == OK)
+            continue;
+        fprintf(stderr, "shale: %s: %s\n", drives->directories[i],
+                err == ERR_NOT_FOUND ? "not a Shale drive" : err_text(err));
+        return err;
+    }
+    return OK;
+}
+
+struct locked_run {
+    struct stopped_drives *drives;
+    stopped_drives_fn *fn;
+    void *context;
+    enum err err;
+};
+
+static void run_fiber(struct io *io, void *argument)
+{
+    struct locked_run *run = argument;
+    struct stopped_drives *drives = run->drives;
+    if (drives->count > 0) {
+        drives->count = vacant_drop(io, drives->directories, drives->count);
+        run->err = drives->count > 0 ? lock_drives(io, drives) : ERR_NOT_FOUND;
+    }
+    if (run->err == OK)
+        run->err = run->fn(io, run->context);
+    for (uint32_t i = 0; i < drives->count; i++)
+        file_close(drives->locks[i]);
+}
+
+enum err stopped_drives_run(struct stopped_drives *drives, stopped_drives_fn *fn, void *context)
+{
+    struct locked_run run = {.drives = drives, .fn = fn, .context = context};
+    struct runtime_options options = {.reactor_count = 1};
+    struct runtime *runtime = NULL;
+    if (!check_places(drives))
+        return ERR_INVALID;
+    if (runtime_new(&options, &runtime) != OK) {
+        fprintf(stderr,
+                "shale: cannot start: out of threads, memory or file descriptors; check ulimit\n");
+        return ERR_IO;
+    }
+    runtime_run(runtime, run_fiber, &run);
+    runtime_free(runtime);
+    return run.err;
+}

@@ -123,18 +123,29 @@ static enum err handle_message(struct io *io, void *context, const struct rpc_ar
     return bring_home(io, context, arrival, receive_at_home, &arrived);
 }
 
+enum err metadata_peers_use_group(struct io *io, struct metadata_peers *peers,
+                                  metadata_group_fn *fn, void *context)
+{
+    assert(io == peers->home);
+    if (peers->group == NULL)
+        return ERR_CLOSED;
+    fiber_group_enter(&peers->serving);
+    enum err err = fn(io, peers->group, context);
+    fiber_group_leave(io, &peers->serving);
+    return err;
+}
+
+static enum err serve(struct io *io, struct meta_group *group, void *context)
+{
+    struct arrived *arrived = context;
+    return meta_group_serve(io, group, arrived->payload, &arrived->reply);
+}
+
 static void serve_at_home(struct io *io, void *argument)
 {
     struct arrived *arrived = argument;
-    struct metadata_peers *peers = arrived->peers;
-    if (peers->group == NULL) {
-        arrived->result = ERR_CLOSED;
-        return;
-    }
     uint64_t former_ns = io_set_deadline(io, arrived->deadline_ns);
-    fiber_group_enter(&peers->serving);
-    arrived->result = meta_group_serve(io, peers->group, arrived->payload, &arrived->reply);
-    fiber_group_leave(io, &peers->serving);
+    arrived->result = metadata_peers_use_group(io, arrived->peers, serve, arrived);
     (void)io_set_deadline(io, former_ns);
 }
 

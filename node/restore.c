@@ -19,6 +19,7 @@ struct restore {
     struct lane *lane;
     struct backup_store *store;
     char name[BACKUP_NAME_BYTES];
+    bool is_named; /* by the location */
     struct backup_header header;
     struct backup_keys keys;
     struct backup_reader reader;
@@ -35,6 +36,18 @@ static void restore_deinit(struct restore *restore)
     backup_store_free(restore->store);
     lane_free(restore->lane);
     backup_keys_deinit(&restore->keys);
+}
+
+void restore_free(struct restore *restore)
+{
+    if (restore != NULL)
+        restore_deinit(restore);
+    mem_free(restore);
+}
+
+void restore_options_deinit(struct restore_options *options)
+{
+    OPENSSL_cleanse(&options->source, sizeof options->source);
 }
 
 /* Reports an error unless `err` is OK, and returns it. */
@@ -70,6 +83,7 @@ static enum err open_store(struct io *io, struct restore *restore)
         strlen(slash + 1) < sizeof restore->name) {
         memcpy(restore->name, slash + 1, strlen(slash + 1) + 1);
         slash[slash == source.location] = '\0';
+        restore->is_named = true;
     }
     const char *fault = backup_destination_check(&source);
     enum err err = fault == NULL ? lane_new(io, "restore", 1, &restore->lane) : ERR_INVALID;
@@ -117,6 +131,21 @@ static enum err open_reader(struct io *io, struct restore *restore)
                        backup_reader_open(io, &restore->reader, restore->store, restore->name));
 }
 
+struct unwrap_job {
+    struct restore *restore;
+    enum err err;
+};
+
+/* scrypt would stall the reactor of a running host. */
+static void unwrap_on_lane(struct lane *lane, void *argument)
+{
+    struct unwrap_job *job = argument;
+    struct restore *restore = job->restore;
+    (void)lane;
+    job->err =
+        backup_key_unwrap(restore->options->passphrase, &restore->header.key, &restore->keys);
+}
+
 static enum err verify(struct io *io, struct restore *restore, const uint8_t *cluster_id)
 {
     const struct backup_header *header = &restore->header;
@@ -130,7 +159,9 @@ static enum err verify(struct io *io, struct restore *restore, const uint8_t *cl
         return say(restore, ERR_MISMATCH,
                    "cannot restore %s: it is a backup of another cluster than these drives",
                    restore->name);
-    enum err err = backup_key_unwrap(restore->options->passphrase, &header->key, &restore->keys);
+    struct unwrap_job job = {.restore = restore};
+    TRY(lane_run(io, restore->lane, unwrap_on_lane, &job));
+    enum err err = job.err;
     if (err != OK)
         return say(restore, err, "cannot decrypt %s: %s", restore->name,
                    err == ERR_MISMATCH ? "the passphrase is wrong; use the one that was set when "
@@ -158,6 +189,62 @@ enum err node_check_backup(struct io *io, const struct restore_options *options)
 {
     AUTO_VALUE(restore) restore = {.options = options};
     return verify(io, &restore, NULL);
+}
+
+/* --- a verified backup --- */
+
+enum err restore_open(struct io *io, const struct restore_options *options,
+                      const uint8_t cluster_id[16], struct restore **out_restore)
+{
+    AUTO(restore) restore = mem_new(struct restore);
+    restore->options = options;
+    TRY(verify(io, restore, cluster_id));
+    *out_restore = TAKE(restore);
+    return OK;
+}
+
+uint64_t restore_created_ms(const struct restore *restore)
+{
+    return restore->header.created_ms;
+}
+
+enum err restore_location(const struct restore *restore, char out[BACKUP_LOCATION_BYTES])
+{
+    const char *given = restore->options->source.location;
+    bool has_slash = restore->is_named || given[strlen(given) - 1] == '/';
+    int length = snprintf(out, BACKUP_LOCATION_BYTES, "%s%s%s", given, has_slash ? "" : "/",
+                          restore->is_named ? "" : restore->name);
+    return length < BACKUP_LOCATION_BYTES
+               ? OK
+               : say(restore, ERR_LIMIT, "cannot use the backup: its path is too long");
+}
+
+static enum err rewind_rows(struct io *io, void *context)
+{
+    struct restore *restore = context;
+    TRY(open_reader(io, restore));
+    if (memcmp(restore->reader.header.salt, restore->header.salt, BACKUP_SALT_BYTES) != 0)
+        return say(restore, ERR_STALE, "cannot restore: %s was replaced meanwhile", restore->name);
+    backup_reader_unlock(&restore->reader, restore->keys.backup);
+    return OK;
+}
+
+static enum err next_rows(struct io *io, void *context, struct bytes *out_rows, bool *out_ended)
+{
+    struct restore *restore = context;
+    return check_store(restore, backup_reader_next(io, &restore->reader, out_rows, out_ended));
+}
+
+struct range_backup restore_rows(struct restore *restore)
+{
+    return (struct range_backup){
+        .census = &restore->census, .rewind = rewind_rows, .next = next_rows, .context = restore};
+}
+
+enum err restore_seal_key(struct io *io, const struct restore *restore)
+{
+    const struct restore_options *options = restore->options;
+    return seal_key_spread(io, options->directories, options->directory_count, restore->keys.seal);
 }
 
 /* --- restoring --- */
@@ -201,12 +288,6 @@ static uint64_t find_term_max(struct io *io, struct restore *restore)
     return list.count > 0 ? list.entries[list.count - 1].position.term : 0;
 }
 
-static enum err next_rows(struct io *io, void *context, struct bytes *out_rows, bool *out_ended)
-{
-    struct restore *restore = context;
-    return check_store(restore, backup_reader_next(io, &restore->reader, out_rows, out_ended));
-}
-
 static enum err copy_store(struct io *io, void *context, const char *from, const char *to)
 {
     const struct restore_options *options = ((struct restore *)context)->options;
@@ -219,9 +300,8 @@ static enum err explain(const struct restore *restore, enum err err)
         return say(restore, err,
                    "cannot restore: these drives have a metadata replica, which may be newer than "
                    "the backup; start the server or run `shale meta recover`, or give the replica "
-                   "up with `shale meta set-aside`. If a key range has lost all its replicas, run "
-                   "`shale meta set-aside` on every host although the root's replicas are intact: "
-                   "a restore replaces all ranges");
+                   "up with `shale meta set-aside`. If only a key range has lost its replicas, "
+                   "`shale recover` restores it alone");
     if (err == ERR_MISMATCH)
         return say(restore, err,
                    "cannot restore: the drives and the backup went through different recoveries; "
@@ -234,15 +314,10 @@ static enum err explain(const struct restore *restore, enum err err)
 static enum err write_replica(struct io *io, struct restore *restore,
                               struct meta_restore_options *with, uint64_t *out_incarnation)
 {
-    const struct restore_options *options = restore->options;
-    TRY(open_reader(io, restore));
-    if (memcmp(restore->reader.header.salt, restore->header.salt, BACKUP_SALT_BYTES) != 0)
-        return say(restore, ERR_STALE, "cannot restore: %s was replaced meanwhile", restore->name);
-    backup_reader_unlock(&restore->reader, restore->keys.backup);
+    TRY(rewind_rows(io, restore));
     with->dry_run = false;
-    /* The key first: a server that started on the replica without it would create another. */
-    enum err err =
-        seal_key_spread(io, options->directories, options->directory_count, restore->keys.seal);
+    /* The key first: a server that started on the replica without it could not use it. */
+    enum err err = restore_seal_key(io, restore);
     return explain(restore, err == OK ? meta_restore(io, with, out_incarnation) : err);
 }
 
@@ -259,6 +334,8 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
                                         .kv = options->kv,
                                         .log_segment_bytes = options->log_segment_bytes,
                                         .dry_run = true,
+                                        .replaces_replicas = options->replaces_replicas,
+                                        .is_root_only = options->is_root_only,
                                         .snapshot = restore->root,
                                         .census = &restore->census,
                                         .backup_ms = restore->header.created_ms,

@@ -47,9 +47,9 @@ static struct key_range renumber(const struct restore *restore, const struct met
     return range;
 }
 
-static bool is_split(const struct restore *restore)
+static bool renumbers(const struct restore *restore)
 {
-    return restore->options->census->section_count > 1;
+    return restore->options->census->section_count > 1 && !restore->options->is_root_only;
 }
 
 /* --- which rows of the snapshot are kept --- */
@@ -64,7 +64,7 @@ static bool is_setting(struct slice key, enum setting_kind kind)
 static bool is_dropped(const struct restore *restore, struct slice key)
 {
     bool is_directory = key.data[0] == TABLE_DIRECTORY || key.data[0] == TABLE_DIRECTORY_HEAD;
-    return key.data[0] == TABLE_LEASE || (is_directory && is_split(restore)) ||
+    return key.data[0] == TABLE_LEASE || (is_directory && renumbers(restore)) ||
            is_setting(key, SETTING_BACKUP_STATUS) || is_setting(key, SETTING_NEWER_CATALOG) ||
            (restore->options->catalog != NULL && catalog_has_key(key));
 }
@@ -207,7 +207,7 @@ static enum err fill_root(struct io *io, struct group_clone *clone)
     if (catalog != NULL)
         TRY(group_clone_write(io, clone, bytes_slice(&catalog->rows), NULL));
     TRY(fill_section(io, clone));
-    if (is_split(restore))
+    if (renumbers(restore))
         TRY(write_directory(io, restore, &rows));
     forbid_adoption(&rows);
     append_record(restore, &rows);
@@ -238,7 +238,7 @@ static enum err build(struct io *io, const struct meta_restore_options *options,
                    .map_position = catalog != NULL ? catalog->position : section->position,
                    .map_hash = catalog != NULL ? catalog->map_hash : 0},
     };
-    restore.clone.range = renumber(&restore, section);
+    restore.clone.range = renumbers(&restore) ? renumber(&restore, section) : section->range;
     struct meta_server_options with = {.directory = directory,
                                        .replica_id = id,
                                        .kv = options->kv,
@@ -276,13 +276,29 @@ static enum err build_ranges(struct io *io, const struct meta_restore_options *o
     return OK;
 }
 
+static enum err skip_ranges(struct io *io, const struct meta_restore_options *options)
+{
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    for (uint32_t i = 0; i + 1 < options->census->section_count; i++) {
+        for (uint64_t j = 0; j < options->census->sections[i].batch_count; j++) {
+            bool ended = false;
+            bytes_clear(&rows);
+            TRY(options->next(io, options->context, &rows, &ended));
+            if (ended)
+                return FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified");
+        }
+    }
+    return OK;
+}
+
 /* What a crash leaves of the ranges belongs to no root, and the next start sets it aside. */
 static enum err build_all(struct io *io, const struct meta_restore_options *options,
                           const struct group_survey *survey, const char *root, uint64_t root_id)
 {
     uint32_t last = options->census->section_count - 1;
     char **directories = (char **)mem_alloc_array(last + 1, sizeof(char *));
-    enum err err = build_ranges(io, options, survey, directories);
+    enum err err = options->is_root_only ? skip_ranges(io, options)
+                                         : build_ranges(io, options, survey, directories);
     if (err == OK)
         err = build(io, options, survey, &options->census->sections[last], root, root_id);
     for (uint32_t i = 0; directories[i] != NULL; i++) {
@@ -369,7 +385,7 @@ enum err meta_restore(struct io *io, const struct meta_restore_options *options,
     survey.incarnation = snapshot->incarnation;
     TRY(group_survey_load_incarnation(io, &survey, snapshot->cluster_id));
     bool exists = is_restored(&survey, snapshot->position);
-    if (survey.found > 0 && !exists)
+    if (survey.found > 0 && !exists && !options->replaces_replicas)
         return FAIL(ERR_EXISTS, "the drives have replicas count=%" PRIu32, survey.found);
     if (options->dry_run) {
         *out_incarnation = survey.incarnation.number + !exists;

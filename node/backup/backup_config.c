@@ -92,7 +92,12 @@ enum err backup_config_find(struct io *io, struct meta_client *meta,
     enum err err = meta_setting_find(io, meta, SETTING_BACKUP_CONFIG, 0, &value);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    struct codec codec = codec_reader(bytes_slice(&value));
+    return backup_config_decode(bytes_slice(&value), out_config);
+}
+
+enum err backup_config_decode(struct slice value, struct backup_config *out_config)
+{
+    struct codec codec = codec_reader(value);
     walk_config(&codec, out_config);
     return codec_finish(&codec, "backup configuration");
 }

@@ -17,3 +17,9 @@ struct metadata_peers *metadata_peers_new(struct io *io, struct rpc *rpc,
 void metadata_peers_free(struct metadata_peers *peers);
 /* For struct meta_group_options. */
 struct meta_peers metadata_peers_seam(struct metadata_peers *peers, uint64_t own_host);
+
+typedef enum err metadata_group_fn(struct io *io, struct meta_group *group, void *context);
+/* Run `fn` on the root group, which may still be waiting for a leader within meta_group_start and
+ * is not freed meanwhile. From the home reactor. ERR_CLOSED: there is none. */
+enum err metadata_peers_use_group(struct io *io, struct metadata_peers *peers,
+                                  metadata_group_fn *fn, void *context);

@@ -165,6 +165,10 @@ struct meta_restore_options {
     bool dry_run;                       /* only make the checks */
     struct meta_snapshot_info snapshot; /* with the position and the hash of the root's section */
     const struct meta_census *census;   /* finished */
+    bool replaces_replicas;             /* that the drives have, which are then set aside */
+    /* Restore the root with the snapshot's directory, as if it were an outdated replica. The other
+     * groups stay as they are. */
+    bool is_root_only;
     uint64_t backup_ms;
     uint64_t term_max; /* the highest term of any backup, which may be of an abandoned restore */
     /* Supplies the snapshot's rows, like meta_snapshot_next. */

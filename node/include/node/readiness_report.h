@@ -7,4 +7,6 @@ enum { READINESS_REASON_BYTES = 1024 };
 struct readiness_report {
     char reason[READINESS_REASON_BYTES]; /* empty while the node is ready */
     bool was_removed; /* node_start failed because this host was removed from its cluster */
+    /* Why the last installation for `shale recover` failed; empty if it did not. */
+    char install_failure[READINESS_REASON_BYTES];
 };

@@ -509,6 +509,11 @@ const struct flag server_flags[] = {
      .scope = STORAGE | META,
      FIELD(accept_loss),
      .help = "Start even if more drives are missing than the redundancy tolerates."},
+    {.name = "abandon-seal-key",
+     .scope = STORAGE | META,
+     FIELD(abandon_seal_key),
+     .help = "If the seal key is lost, create a new one. Access keys, notification targets, the "
+             "backup schedule and objects under the generated master key stop working."},
     {.name = "auto-recover",
      .scope = SERVER_ONLY,
      FIELD(auto_recover),

@@ -54,6 +54,7 @@ struct server_options {
     uint8_t data_shards, parity_shards; /* of new blocks; 0 and 0 = by the number of drives */
     struct host_location location;
     bool accept_loss;
+    bool abandon_seal_key;
     bool auto_recover;
     uint32_t reactor_count; /* 0 = one per processor */
     enum io_way io_way;

@@ -326,6 +326,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .redundancy = {options->data_shards, options->parity_shards},
         .location = options->location,
         .accepts_loss = options->accept_loss,
+        .abandons_seal_key = options->abandon_seal_key,
         .auto_recover = options->auto_recover,
         .event_transport = &TARGET_TRANSPORT,
         .readiness_report = &server->admin.readiness,

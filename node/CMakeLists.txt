@@ -10,6 +10,7 @@ shale_library(node
             traffic.c node_kms.c node_register.c node_roles.c upgrade.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c
+            abandoned_key.c seal_key_search.c
     HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/lost_found.h

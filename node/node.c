@@ -1,6 +1,7 @@
 /* See node/node.h. */
 #include "node/node.h"
 
+#include "abandoned_key.h"
 #include "backup_runner.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -24,6 +25,7 @@
 #include "removal_files.h"
 #include "root_sync.h"
 #include "seal_key.h"
+#include "seal_key_search.h"
 #include "upgrade.h"
 
 #include <openssl/crypto.h>
@@ -166,6 +168,12 @@ bool node_sees_wrong_clock(const struct node *node)
     return node->cluster.clock != NULL && cluster_clock_sees_outlier(node->cluster.clock);
 }
 
+char *node_seal_key_problem(struct io *io, struct node *node)
+{
+    return node_ready(node) ? abandoned_key_problem(io, node->meta_client, node->secrets->seal_key)
+                            : NULL;
+}
+
 const char *node_root_user(const struct node *node)
 {
     return node->secrets->root.access_key;
@@ -240,18 +248,6 @@ static void spread_key(struct node *node)
         (void)fiber_group_spawn(node->home, &node->spreading, spread_fiber, node); /* next time */
 }
 
-/* All hosts have the same. */
-static enum err take_key_of_cluster(struct io *io, struct node *node,
-                                    const char *const *directories, uint32_t count)
-{
-    uint8_t *key = node->secrets->seal_key;
-    bool has_one = seal_key_is_there(io, directories, count);
-    enum err err = node_cluster_borrow_key(io, &node->cluster, has_one, key);
-    if (err == OK)
-        err = seal_key_spread(io, directories, count, key);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
 static enum err root_changed(struct io *io, void *context)
 {
     struct node *node = context;
@@ -281,17 +277,20 @@ static enum err examine_root(struct io *io, const struct node_options *options, 
                              options->root_password);
 }
 
-static enum err establish_root(struct io *io, const struct node_options *options, struct node *node)
+static enum err establish_root(struct io *io, const struct seal_key_search *search)
 {
+    const struct node_options *options = search->options;
+    struct node *node = search->node;
     const char *directories[STORAGE_DRIVES_MAX];
     struct node_secrets *secrets = node->secrets;
     uint32_t count = list_serving(io, node, directories);
     if (count == 0)
         return FAIL(ERR_FENCED, "no drive is in service");
-    if (node->cluster.cluster != NULL)
-        TRY(take_key_of_cluster(io, node, directories, count));
-    TRY(seal_key_establish(io, node->meta_client, directories, count, options->root_user != NULL,
-                           secrets->seal_key));
+    node->has_seal_key = false; /* a repeated search overwrites it */
+    node->cluster.seal_key = NULL;
+    fiber_group_wait(io, &node->spreading);
+    TRY(seal_key_search(io, search, directories, count, secrets->seal_key));
+    node->cluster.had_seal_key = true;
     node->has_seal_key = true;
     node->cluster.seal_key = secrets->seal_key;
     spread_key(node); /* to drives that came meanwhile */
@@ -327,10 +326,15 @@ static struct metadata_claim metadata_claim(void *context, const struct drive_id
 static enum err establish_root_in_time(struct io *io, const struct node_options *options,
                                        struct node *node)
 {
-    enum err err = establish_root(io, options, node);
-    while (node->cluster.cluster != NULL && meta_err_passes(err) &&
+    struct seal_key_search search = {.options = options,
+                                     .node = node,
+                                     .cluster = &node->cluster,
+                                     .readiness = node->readiness,
+                                     .begun_ns = io_now_ns(io)};
+    enum err err = establish_root(io, &search);
+    while (node->cluster.cluster != NULL && (err == ERR_WOULD_BLOCK || meta_err_passes(err)) &&
            io_sleep_ms(io, LEADER_MS) == OK)
-        err = establish_root(io, options, node);
+        err = establish_root(io, &search);
     return err;
 }
 

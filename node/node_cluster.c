@@ -13,9 +13,8 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
-enum { KIND_SEAL_KEY = 0x010, ASK_MS = 200 };
+enum { KIND_SEAL_KEY = 0x010 };
 #define ASK_NS (2 * IO_NS_PER_S)
-#define UNREACHABLE_LENDER_NS (10 * IO_NS_PER_S)
 #define FILE_NAME "host"
 #define ENDPOINTS_FILE_NAME "endpoints"
 
@@ -143,28 +142,6 @@ enum err node_cluster_ask_key(struct io *io, const struct node_cluster *cluster,
     (void)io_set_deadline(io, former_ns);
     TRY(err);
     return cluster_unseal(cluster->cluster, bytes_slice(&answer.head), out_key);
-}
-
-enum err node_cluster_borrow_key(struct io *io, struct node_cluster *cluster, bool has_one,
-                                 uint8_t out_key[META_SEAL_KEY_BYTES])
-{
-    struct connections *connections = cluster_connections(cluster->cluster);
-    uint64_t ids[CLUSTER_HOSTS_MAX];
-    uint64_t patience_ns = io_now_ns(io) + UNREACHABLE_LENDER_NS;
-    while (!cluster_founds(cluster->cluster)) {
-        uint32_t count = connections_list(io, connections, ids);
-        bool may_come = !cluster->had_metadata;
-        for (uint32_t i = 0; i < count; i++) {
-            enum err err = node_cluster_ask_key(io, cluster, ids[i], out_key);
-            if (err == OK)
-                return OK;
-            may_come |= err == ERR_BUSY || (err != ERR_NOT_FOUND && io_now_ns(io) < patience_ns);
-        }
-        if (has_one || !may_come)
-            return ERR_NOT_FOUND;
-        TRY(io_sleep_ms(io, ASK_MS));
-    }
-    return ERR_NOT_FOUND;
 }
 
 /* --- for the storage --- */

@@ -19,7 +19,8 @@ struct node_cluster {
     struct cluster *cluster;
     struct cluster_clock *clock;
     bool had_metadata;        /* at its start */
-    bool had_seal_key;        /* likewise */
+    bool had_seal_key;        /* likewise, unless that key has proved wrong */
+    bool awaits_seal_key;     /* its start waits, because no reachable host has the key */
     bool departs;             /* it was removed from the cluster, and is not ready any more */
     _Atomic bool was_removed; /* and is to be stopped now */
     uint64_t leaving[1 + CLUSTER_HOSTS_MAX]; /* members that are being removed */
@@ -53,11 +54,6 @@ enum err node_cluster_join(struct io *io, struct node_cluster *cluster, struct s
  * ERR_NOT_FOUND: it has none. Other errors as rpc_call and cluster_unseal. */
 enum err node_cluster_ask_key(struct io *io, const struct node_cluster *cluster, uint64_t host,
                               uint8_t out_key[META_SEAL_KEY_BYTES]);
-/* The key of the credentials, from whoever has it. ERR_NOT_FOUND if this host founds, or has one
- * and nobody lends one at once. A new host waits for a key. A member that has lost its key waits
- * while another host may have one, because a new key would split the cluster. */
-enum err node_cluster_borrow_key(struct io *io, struct node_cluster *cluster, bool has_one,
-                                 uint8_t out_key[META_SEAL_KEY_BYTES]);
 /* Before the storage stops, on whose drives the list of hosts is kept. */
 void node_cluster_leave_storage(struct io *io, struct node_cluster *cluster);
 void node_cluster_stop(struct io *io, struct node_cluster *cluster);

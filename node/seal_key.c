@@ -134,46 +134,43 @@ enum err seal_key_spread(struct io *io, const char *const *directories, uint32_t
     return io_canceled(io) ? ERR_CANCELED : result;
 }
 
-/* A drive that was away may have an older one. */
-static enum err find_key(struct io *io, struct meta_client *meta, const char *const *directories,
-                         uint32_t count, struct identity *root, uint8_t key[META_SEAL_KEY_BYTES])
-{
-    enum err found = ERR_NOT_FOUND;
-    for (uint32_t i = 0; i < count; i++) {
-        enum err err = seal_key_read(io, directories[i], key);
-        if (err != OK) { /* the next has it, too */
-            if (err != ERR_NOT_FOUND && err != ERR_CORRUPT && found != ERR_MISMATCH)
-                found = err; /* it may be good */
-            continue;
-        }
-        err = meta_identity_root(io, meta, root);
-        if (err != ERR_MISMATCH)
-            return err == ERR_NOT_FOUND ? OK : err;
-        found = ERR_MISMATCH;
-    }
-    return found;
-}
-
-enum err seal_key_establish(struct io *io, struct meta_client *meta, const char *const *directories,
-                            uint32_t count, bool renews, uint8_t key[META_SEAL_KEY_BYTES])
+enum err seal_key_try(struct io *io, struct meta_client *meta,
+                      const uint8_t key[META_SEAL_KEY_BYTES])
 {
     struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
-    assert(root != NULL); /* its size is reckoned with */
+    assert(root != NULL); /* the secure heap is sized for it */
     meta_client_seal(meta, key);
-    enum err err = find_key(io, meta, directories, count, root, key);
-    bool creates = err == ERR_NOT_FOUND || (err == ERR_MISMATCH && renews);
-    if (creates)
-        io_random(io, key, META_SEAL_KEY_BYTES);
-    if (creates && meta_identity_root(io, meta, root) == ERR_MISMATCH)
-        log_error(
-            "node: cannot decrypt the stored credentials: no drive has their seal-key file; "
-            "put it back, restore a backup (docs/recovery.md), or create the access keys again");
+    enum err err = meta_identity_root(io, meta, root);
     OPENSSL_secure_clear_free(root, sizeof *root);
-    if (err == ERR_MISMATCH && !renews)
-        return OK; /* whoever reads the identity says so */
-    if (!creates)
-        TRY(err);
-    return seal_key_spread(io, directories, count, key);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* A drive that was offline may have an earlier key. */
+enum err seal_key_find(struct io *io, struct meta_client *meta, const char *const *directories,
+                       uint32_t count, uint8_t key[META_SEAL_KEY_BYTES])
+{
+    AUTO_VALUE(former_seal_keys) former = {0};
+    enum err drive_err = OK;
+    enum err err = ERR_MISMATCH;
+    for (uint32_t i = 0; i < count && err == ERR_MISMATCH; i++) {
+        enum err read_err = seal_key_read(io, directories[i], key);
+        if (read_err == OK)
+            err = seal_key_try(io, meta, key);
+        else if (read_err != ERR_NOT_FOUND && read_err != ERR_CORRUPT)
+            drive_err = read_err;
+    }
+    for (uint32_t i = 0; i < count && err == ERR_MISMATCH; i++)
+        (void)seal_key_read_former(io, directories[i], &former); /* other drives have them too */
+    for (uint32_t i = 0; i < former.count && err == ERR_MISMATCH; i++) {
+        memcpy(key, former.keys[i], META_SEAL_KEY_BYTES);
+        err = seal_key_try(io, meta, key);
+    }
+    if (err != ERR_MISMATCH)
+        return err;
+    TRY(drive_err);
+    OPENSSL_cleanse(key, META_SEAL_KEY_BYTES);
+    TRY(seal_key_try(io, meta, key)); /* any key passes while nothing is sealed */
+    return ERR_NOT_FOUND;
 }
 
 void seal_key_derive(const uint8_t key[META_SEAL_KEY_BYTES], const char *purpose,

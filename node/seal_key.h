@@ -3,12 +3,14 @@
 #pragma once
 #include "meta/client.h"
 
-/* Fill `key` with the one that opens the root identity, or with the one there is, or a new one when
- * no drive has any, and give it to the client. It is on all of `directories` then, but for drives
- * that fail. `renews`: the operator gives a new root identity, so a key that does not open the old
- * one may go; else all stay as they are. Also when one cannot be read, which is the error then. */
-enum err seal_key_establish(struct io *io, struct meta_client *meta, const char *const *directories,
-                            uint32_t count, bool renews, uint8_t key[META_SEAL_KEY_BYTES]);
+/* Give `key` to the client. ERR_MISMATCH: the root identity is sealed with another one. */
+enum err seal_key_try(struct io *io, struct meta_client *meta,
+                      const uint8_t key[META_SEAL_KEY_BYTES]);
+/* Fill `key` with a current or former key of the drives that passes seal_key_try. ERR_MISMATCH: none
+ * does. ERR_NOT_FOUND: there is none, and nothing is sealed yet. Another error of a drive means that
+ * it may have the key. */
+enum err seal_key_find(struct io *io, struct meta_client *meta, const char *const *directories,
+                       uint32_t count, uint8_t key[META_SEAL_KEY_BYTES]);
 /* A drive has a key, whether or not it is the one in force. */
 bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t count);
 /* Write it where it is missing or differs; another key is first added to `seal-key.former`. OK when

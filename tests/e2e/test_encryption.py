@@ -367,8 +367,8 @@ def test_another_form_of_a_key_id_does_not_evade_a_deny(site, bucket):
 
 
 def test_a_seal_key_that_is_put_back_is_not_overwritten_and_opens_the_objects(tmp_path):
-    """Without the key, the server creates another one, which then wins over the one that returns."""
-    server = Server(tmp_path / "drive", tmp_path / "log")
+    """A server that abandons the key creates another one, which then wins over the one that returns."""
+    server = Server(tmp_path / "drive", tmp_path / "log", ["--abandon-seal-key"])
     path = tmp_path / "drive" / "seal-key"
     where = {"Bucket": "kept", "Key": "k"}
     try:
@@ -383,6 +383,7 @@ def test_a_seal_key_that_is_put_back_is_not_overwritten_and_opens_the_objects(tm
         unavailable = (503, "KMS.KeyUnavailableException")
         assert failure(s3.get_object, **where) == failure(s3.put_object, **where, **MODES["s3"]) == unavailable
         assert s3.head_object(**where)["ContentLength"] == 4
+        assert eventually(lambda: json.loads(server.admin("/kms")[1])["state"] != "ok", 60)
         server.stop()
         path.with_suffix(".former").write_bytes(original)
         subprocess.run([BINARY, "extract", "-o", tmp_path / "out", path.parent, "kept/k"], check=True)

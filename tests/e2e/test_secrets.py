@@ -155,10 +155,15 @@ def test_the_key_of_the_secrets_is_on_every_drive(tmp_path):
         assert len({key.read_bytes() for key in keys}) == 1
     for key in keys:
         key.unlink()
-    with without_credentials(*drives) as (process, ready):
+    root = {"SHALE_ROOT_USER": "operator", "SHALE_ROOT_PASSWORD": "a-new-password"}
+    with without_credentials(*drives, **root) as (process, ready):
+        assert not ready
+        assert b"shale recover --from BACKUP" in process.stderr.read()
+    with without_credentials("--abandon-seal-key", *drives) as (process, ready):
         assert not ready
         assert b"set new credentials with SHALE_ROOT_USER" in process.stderr.read()
-    with without_credentials(*drives, SHALE_ROOT_USER="operator", SHALE_ROOT_PASSWORD="a-new-password") as (_, ready):
+    assert not any(key.exists() for key in keys)
+    with without_credentials("--abandon-seal-key", *drives, **root) as (_, ready):
         assert ready
 
 
@@ -172,7 +177,7 @@ def test_a_key_of_another_node_does_not_replace_ours(tmp_path):
     (ours / "seal-key").write_bytes(wrong)
     with without_credentials(ours) as (process, ready):
         assert not ready
-        assert b"set new credentials with SHALE_ROOT_USER" in process.stderr.read()
+        assert b"--abandon-seal-key" in process.stderr.read()
     assert (ours / "seal-key").read_bytes() == wrong  # nothing was made up in its place
     (ours / "seal-key").write_bytes(key)
     with without_credentials(ours) as (_, ready):

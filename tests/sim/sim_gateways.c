@@ -360,6 +360,7 @@ static void a_gateway_follows_a_new_seal_key(struct world *world)
         cut_power(&world->hosts[i]);
         CHECK(world, on(&world->hosts[i], lose_seal_key, NULL) == OK);
     }
+    world->abandons_seal_key = true;
     start(&world->hosts[0]);
     wait_until(world, is_ready, &world->hosts[0]);
     start(&world->hosts[1]);

@@ -34,6 +34,7 @@ enum setting_kind {
     SETTING_RANGES_OFFERED = 66, /* id: node id; meta/client_adoption.c */
     SETTING_ADOPTION = 67,       /* meta/state/state_range_recovery.h */
     SETTING_RANGES = 70,         /* id: enum range_threshold; node/ranges/range_settings.h */
+    SETTING_ABANDONED_KEY = 81,  /* id 0; node/abandoned_key.h */
     SETTING_REPLICA_HOLDS = 82,  /* id: group; meta/replica_holds.h */
     SETTING_KEYS_CHANGED = 83,   /* id 0; meta/state/state_backup.h */
 };

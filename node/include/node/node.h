@@ -51,6 +51,7 @@ struct node_options {
     struct redundancy redundancy;   /* of new blocks; zeros = by the number of drives */
     struct host_location location;  /* --zone, --rack */
     bool accepts_loss;              /* start although more drives are gone than can be borne */
+    bool abandons_seal_key;         /* create a new one if it is lost */
     /* Borrowed; see gateway/event_sender.h. NULL: this host delivers no events. */
     const struct event_transport *event_transport;
     bool auto_recover;                          /* meta_group_options.auto_recover */
@@ -97,6 +98,8 @@ bool node_has_recovery_conflict(struct io *io, const struct node *node);
 bool node_has_recovery_hold(const struct node *node);
 /* The clocks of the reachable hosts differ by more than the cluster tolerates. */
 bool node_sees_wrong_clock(const struct node *node);
+/* What an abandoned seal key has left unusable, or NULL. The caller frees it. From reactor 0. */
+char *node_seal_key_problem(struct io *io, struct node *node);
 /* Access key id of the root identity, and the file that holds a copy of its secret ("" when
  * the operator gave it). */
 const char *node_root_user(const struct node *node);

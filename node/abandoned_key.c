@@ -1,0 +1,112 @@
+/* See abandoned_key.h. */
+#include "abandoned_key.h"
+
+#include "backup_config.h"
+#include "base/mem.h"
+#include "meta/events.h"
+#include "meta/features.h"
+#include "meta/settings.h"
+
+#include <openssl/crypto.h>
+
+enum { TEXT_BYTES_MAX = 16 << 10 };
+#define SURVEY_NS IO_NS_PER_S
+
+enum err abandoned_key_record(struct io *io, struct meta_client *meta)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    if (level < FEATURE_LEVEL_11)
+        return OK;
+    return meta_setting_put(io, meta, SETTING_ABANDONED_KEY, 0, NULL, SLICE_LITERAL("\1"));
+}
+
+/* --- each of these appends the first secret of its kind that cannot be decrypted --- */
+
+static enum err survey_access_keys(struct io *io, struct meta_client *meta, struct bytes *out)
+{
+    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
+    for (bool more = true; more;) {
+        AUTO(access_page) page = NULL;
+        TRY(meta_access_list(io, meta, ACCESS_KEY, bytes_slice(&after), &page));
+        for (uint32_t i = 0; i < page->count; i++) {
+            struct slice name = page->records[i].name;
+            struct identity identity;
+            enum err err = meta_identity_find(io, meta, name, &identity);
+            OPENSSL_cleanse(&identity, sizeof identity);
+            if (err == ERR_MISMATCH) {
+                bytes_append_format(
+                    out, "; earlier access keys, such as %.*s, do not work: replace or delete them",
+                    SLICE_PRINT(name));
+                return OK;
+            }
+            if (err != ERR_NOT_FOUND)
+                TRY(err);
+            bytes_clear(&after);
+            bytes_append(&after, name);
+        }
+        more = page->truncated && page->count > 0;
+    }
+    return OK;
+}
+
+static enum err survey_targets(struct io *io, struct meta_client *meta, struct bytes *out)
+{
+    AUTO(event_target_list) list = NULL;
+    TRY(meta_event_target_list(io, meta, &list));
+    for (uint32_t i = 0; i < list->count; i++) {
+        const char *name = list->targets[i].name;
+        AUTO_VALUE(bytes) config = {.max = EVENT_TARGET_CONFIG_BYTES_MAX};
+        struct event_target target;
+        enum err err = meta_event_target_find(io, meta, slice_of_text(name), &target, &config);
+        OPENSSL_cleanse(config.data, config.bytes);
+        if (err == ERR_MISMATCH) {
+            bytes_append_format(
+                out,
+                "; earlier notification targets, such as %s, receive nothing: define them again",
+                name);
+            return OK;
+        }
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
+    }
+    return OK;
+}
+
+static enum err survey_backups(struct io *io, struct meta_client *meta, const uint8_t *seal_key,
+                               struct bytes *out)
+{
+    struct backup_config config;
+    struct backup_destination destination;
+    TRY(backup_config_find(io, meta, &config));
+    if (config.id != 0 && backup_config_unseal(&config, seal_key, &destination) != OK)
+        bytes_append_text(out, "; no backups are taken: save the last one, which holds the lost "
+                               "key, and set the schedule again");
+    OPENSSL_cleanse(&destination, sizeof destination);
+    return OK;
+}
+
+static void survey(struct io *io, struct meta_client *meta, const uint8_t *seal_key,
+                   struct bytes *out)
+{
+    AUTO_VALUE(bytes) mark = {.max = META_SETTING_BYTES_MAX};
+    if (meta_setting_find(io, meta, SETTING_ABANDONED_KEY, 0, &mark) != OK)
+        return;
+    if (survey_backups(io, meta, seal_key, out) != OK || survey_targets(io, meta, out) != OK ||
+        survey_access_keys(io, meta, out) != OK)
+        bytes_append_text(out, "; not all access keys and notification targets could be checked");
+    if (out->bytes == 0) /* after an error, the next call tries again */
+        (void)meta_setting_put(io, meta, SETTING_ABANDONED_KEY, 0, NULL, slice_of(NULL, 0));
+}
+
+char *abandoned_key_problem(struct io *io, struct meta_client *meta,
+                            const uint8_t seal_key[META_SEAL_KEY_BYTES])
+{
+    AUTO_VALUE(bytes) text = {.max = TEXT_BYTES_MAX};
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + SURVEY_NS);
+    survey(io, meta, seal_key, &text);
+    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    return text.bytes == 0
+               ? NULL
+               : mem_format("the seal key was abandoned%.*s", SLICE_PRINT(bytes_slice(&text)));
+}

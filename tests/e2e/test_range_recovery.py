@@ -248,3 +248,29 @@ def test_a_recovery_is_not_accepted_while_another_range_is_unavailable(split):
     settle(survivor, 3)
     assert "nothing remains to be accepted" in admin(survivor, "recovery", "accept")
     check(cluster.hosts[0], bodies)
+
+
+def test_one_batch_recovers_the_halves_of_a_missed_split_and_a_lost_range_is_abandoned(split):
+    cluster, bodies = split
+    first, _, survivor = cluster.hosts
+    check(survivor, bodies)
+    survivor.kill9()
+    assert eventually(lambda: all(request(first, "HEAD", "data", key).status == 200 for key in ("a", "m/3")), 60)
+    admin(first, "ranges", "split", "data/m/3")
+    _, left, right, last = (one["id"] for one in eventually(lambda: ranges(first), 60))
+    cluster.kill9()
+    for host in cluster.hosts[:2]:
+        shutil.rmtree(host.directories[0] / "ranges")
+    shutil.rmtree(survivor.directories[0] / "ranges" / f"{last:016x}")
+    cluster.start()
+
+    says = admin(survivor, "ranges", "recover", left, right, last, "--accept-loss", status=1)
+    assert says.count("done: ") == 2 and f"range {right}: from a replica of range {left}," in says, says
+    assert f"cannot recover range {last}: this host runs no replica" in says, says
+    assert "--accept-loss" in admin(first, "ranges", "abandon", last, status=2)
+    answer = json.loads(admin(first, "ranges", "abandon", last, "--accept-loss", "--json"))
+    jsonschema.validate(answer, API["components"]["schemas"]["RangeRecovery"])
+    assert "it is available" in admin(first, "ranges", "abandon", answer["successor"], "--accept-loss", status=1)
+    check(first, {key: body for key, body in bodies.items() if key < "x"})
+    first.client().create_bucket(Bucket="fresh")
+    settle(first, 4)

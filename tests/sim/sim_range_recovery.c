@@ -1,10 +1,14 @@
-/* Forced recoveries in a cluster with several key ranges (I106, I107).
+/* Forced recoveries in a cluster with several key ranges (I106, I107, I121 to I123).
  *
  * sim_range_recovery [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/mem.h"
+#include "meta/quota.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "node/health.h"
 #include "sim_story_ranges.h"
+
+#include <inttypes.h>
 
 static enum err recover_range(struct io *io, struct host *host, void *order)
 {
@@ -55,6 +59,146 @@ static void accept_recovery(struct host *host)
 static enum err assess(struct io *io, struct host *host, void *assessment)
 {
     *(struct assessment *)assessment = node_metadata_health(io, host->node);
+    return OK;
+}
+
+/* --- batches --- */
+
+enum { BATCHES_MAX = 8 };
+
+struct stored_backup {
+    struct meta_census census;
+    struct bytes batches[BATCHES_MAX];
+    uint32_t count, next;
+};
+
+static void stored_backup_deinit(struct stored_backup *backup)
+{
+    meta_census_deinit(&backup->census);
+    for (uint32_t i = 0; i < backup->count; i++)
+        bytes_deinit(&backup->batches[i]);
+}
+
+static enum err take_backup(struct io *io, struct host *host, void *argument)
+{
+    struct stored_backup *backup = argument;
+    struct meta_snapshot_info info;
+    struct meta_snapshot *snapshot = NULL;
+    TRY(meta_snapshot_open(io, node_meta_client(host->node), node_meta(host->node), &info,
+                           &snapshot));
+    for (bool ended = false; !ended;) {
+        CHECK(host->world, backup->count < BATCHES_MAX);
+        struct bytes *rows = &backup->batches[backup->count++];
+        rows->max = META_ROWS_BYTES_MAX;
+        CHECK(host->world, meta_snapshot_next(io, snapshot, rows, &ended) == OK);
+        CHECK(host->world, meta_census_add(&backup->census, bytes_slice(rows)) == OK);
+    }
+    meta_snapshot_close(io, snapshot);
+    return meta_census_finish(&backup->census);
+}
+
+static enum err rewind_backup(struct io *io, void *backup)
+{
+    (void)io;
+    ((struct stored_backup *)backup)->next = 0;
+    return OK;
+}
+
+static enum err read_backup(struct io *io, void *context, struct bytes *out_rows, bool *out_ended)
+{
+    struct stored_backup *backup = context;
+    (void)io;
+    bytes_append(out_rows, bytes_slice(&backup->batches[backup->next++]));
+    *out_ended = backup->next == backup->count;
+    return OK;
+}
+
+struct batch {
+    enum range_order_kind kind;
+    struct stored_backup *backup;
+    uint32_t count; /* of the orders that were given */
+};
+
+/* Recover every range that is down. */
+static enum err recover_batch(struct io *io, struct host *host, void *argument)
+{
+    struct batch *batch = argument;
+    struct meta_client *meta = node_meta_client(host->node);
+    struct meta_group *root = node_meta(host->node);
+    AUTO(range_directory) directory = NULL;
+    struct range_order orders[META_RANGES_MAX];
+    bool is_down[META_RANGES_MAX];
+    TRY(meta_ranges_find_down(io, meta, &directory, is_down));
+    batch->count = 0;
+    for (uint32_t i = 0; i < directory->count; i++) {
+        if (is_down[i])
+            orders[batch->count++] = (struct range_order){
+                .group = directory->entries[i].range.group, .kind = batch->kind};
+    }
+    if (batch->backup == NULL)
+        return meta_ranges_recover_with_parts(io, meta, root, orders, &batch->count);
+    struct range_backup backup = {&batch->backup->census, rewind_backup, read_backup,
+                                  batch->backup};
+    return meta_ranges_recover(io, meta, root, orders, batch->count, &backup);
+}
+
+static void recover_down(struct host *host, struct batch batch, uint32_t expected_count)
+{
+    CHECK(host->world, on(host, recover_batch, &batch) == OK && batch.count == expected_count);
+}
+
+static enum err remove_group(struct io *io, struct host *host, void *group)
+{
+    (void)host;
+    AUTO_STRING path = mem_format("/d1/ranges/%016" PRIx64, *(const uint64_t *)group);
+    TRY(io_remove_tree(io, path));
+    return io_sync_parent(io, path);
+}
+
+/* Destroy its replicas on the first hosts, which are stopped. */
+static void lose_group(struct world *world, uint64_t group, uint32_t host_count)
+{
+    for (uint32_t i = 0; i < host_count; i++)
+        CHECK(world, on(&world->hosts[i], remove_group, &group) == OK);
+}
+
+static enum err find_usage(struct io *io, struct host *host, void *report)
+{
+    struct bucket bucket;
+    TRY(meta_bucket_find(io, node_meta_client(host->node), SLICE_LITERAL("bucket"), &bucket));
+    return meta_bucket_usage_find(io, node_meta_client(host->node), &bucket, report);
+}
+
+static void wait_for_object_count(struct host *host, uint64_t count)
+{
+    struct bucket_report report;
+    for (unsigned i = 0; on(host, find_usage, &report) != OK || report.usage.objects != count;
+         i++) {
+        CHECK(host->world, i < PATIENCE_S);
+        pass_time(host->world, SECOND_NS);
+    }
+}
+
+static enum err copy_large(struct io *io, struct host *host, void *argument)
+{
+    struct requester requester = {.sim = host->world->sim, .node = host->node, .at_once = true};
+    struct request request = {.method = "PUT",
+                              .target = "/bucket/z",
+                              .headers = {{"x-amz-copy-source", "/bucket/large"}}};
+    struct memory_exchange memory;
+    unsigned status = 0;
+    (void)argument;
+    request_perform(io, &requester, &request, &memory, &status);
+    memory_exchange_deinit(&memory);
+    return status == 200 ? OK : ERR_IO;
+}
+
+/* Includes any that are left in deleted buckets. */
+static enum err count_stored_objects(struct io *io, struct host *host, void *count)
+{
+    AUTO_VALUE(stored_backup) backup = {0};
+    TRY(take_backup(io, host, &backup));
+    *(uint64_t *)count = backup.census.objects;
     return OK;
 }
 
@@ -209,12 +353,185 @@ static void a_recovered_root_learns_what_the_ranges_know(struct world *world)
     CHECK(world, has(last, "/bucket/x", 4, LARGE) && has(last, "/bucket/large", 2, LARGE));
 }
 
+/* It has also missed the deletion of one bucket and the creation of another. */
+static void one_replica_seeds_the_ranges_whose_splits_it_missed(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    split_at(first, "c");
+    CHECK(world, put(first, "/old", 0, 0) && put(first, "/old/key", 5, SMALL));
+    CHECK(world, put(first, "/bucket/x", 3, LARGE) && has(last, "/bucket/x", 3, LARGE));
+    pass_time(world, SECOND_NS);
+    stop(last);
+    CHECK(world, call_s3(first, "DELETE", "/old/key", 0, 0) == 204);
+    CHECK(world, call_s3(first, "DELETE", "/old", 0, 0) == 204 && put(first, "/new", 0, 0));
+    begin_split_at(first, "m");
+    wait_for_ranges(first, 3);
+    begin_split_at(first, "t");
+    wait_for_ranges(first, 4);
+    stop_all(world);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    start_and_unite(world, 0, 3);
+
+    recover_down(last, (struct batch){.kind = RANGE_FROM_REPLICA}, 3);
+    CHECK(world, has(first, "/bucket/large", 2, LARGE) && has(first, "/bucket/small", 1, SMALL));
+    CHECK(world, has(first, "/bucket/x", 3, LARGE) && put(first, "/new/key", 6, SMALL));
+    settle_ranges(first);
+    wait_for_object_count(first, 3);
+    uint64_t count = 0;
+    CHECK(world, on(first, count_stored_objects, &count) == OK && count == 4);
+}
+
+static void an_abandoned_range_is_empty_and_usable(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    split_at(first, "m");
+    uint64_t lost = group_of_key(first, "m");
+    stop_all(world);
+    lose_group(world, lost, 3);
+    start_and_unite(world, 0, 3);
+
+    recover_down(first, (struct batch){.kind = RANGE_FROM_NOTHING}, 1);
+    CHECK(world, lacks(first, "/bucket/small") && has(first, "/bucket/large", 2, LARGE));
+    CHECK(world, put(first, "/new", 0, 0) && put(first, "/new/key", 3, LARGE));
+    CHECK(world,
+          put(first, "/bucket/x", 4, SMALL) && call_s3(first, "GET", "/bucket", 0, 0) == 200);
+    wait_for_object_count(first, 2);
+    settle_ranges(first);
+    split_at(first, "t");
+    CHECK(world, has(&world->hosts[1], "/new/key", 3, LARGE));
+}
+
+/* The backup precedes the splits. It brings back a copy whose block the live range takes for its
+ * own. */
+static void ranges_are_restored_beside_one_that_lives_on(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    AUTO_VALUE(stored_backup) backup = {0};
+    if (world->seed % 2 == 0) /* otherwise the section is the root's */
+        split_at(first, "c");
+    CHECK(world, on(first, copy_large, NULL) == OK && on(first, take_backup, &backup) == OK);
+    CHECK(world, call_s3(first, "DELETE", "/bucket/z", 0, 0) == 204);
+    split_at(first, "m");
+    split_at(first, "t");
+    CHECK(world, put(first, "/bucket/d", 3, SMALL));
+    uint64_t lost[] = {group_of_key(first, "m"), group_of_key(first, "t")};
+    stop_all(world);
+    lose_group(world, lost[0], 3);
+    lose_group(world, lost[1], 3);
+    start_and_unite(world, 0, 3);
+
+    recover_down(first, (struct batch){.kind = RANGE_FROM_BACKUP, .backup = &backup}, 2);
+    CHECK(world, has(first, "/bucket/d", 3, SMALL) && has(first, "/bucket/small", 1, SMALL));
+    wait_for_object_count(first, 4);
+    accept_recovery(first);
+    pass_time(world, 5 * SECOND_NS);
+    CHECK(world, call_s3(first, "DELETE", "/bucket/large", 0, 0) == 204);
+    CHECK(world, count_reclaimed(world) == 0 && has(first, "/bucket/z", 2, LARGE));
+    CHECK(world, call_s3(first, "DELETE", "/bucket/z", 0, 0) == 204);
+    CHECK(world, count_reclaimed(world) > 0);
+}
+
+/* The range fails at some point of a split, and the first attempt at some point after its wait. */
+static void an_interrupted_batch_leaves_no_half_unavailable(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    split_at(last, "c");
+    begin_split_at(last, "m");
+    pass_time(world, world->seed % 3 * (world->seed * 137 % 700) * IO_NS_PER_MS);
+    stop_all(world);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    start_and_unite(world, 0, 3);
+    struct batch batch = {.kind = RANGE_FROM_REPLICA};
+    struct task task = {.host = last, .run = recover_batch, .argument = &batch};
+    task_begin(&task);
+    pass_time(world, 18 * SECOND_NS + world->seed * 41 % 400 * IO_NS_PER_MS);
+    stop(last);
+    start_and_unite(world, 2, 3);
+
+    CHECK(world, on(last, recover_batch, &batch) == OK && count_ranges(last) == 3);
+    CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/small", 1, SMALL));
+    settle_ranges(last);
+}
+
+/* The root has missed its first split. That child survives, but the grandchild is lost. */
+static void the_root_seeds_a_lost_range_beside_one_that_it_adopts(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    pass_time(world, SECOND_NS);
+    stop(last);
+    begin_split_at(first, "c");
+    wait_for_ranges(first, 2);
+    begin_split_at(first, "m");
+    wait_for_ranges(first, 3);
+    CHECK(world, put(first, "/bucket/d", 3, SMALL));
+    uint64_t lost = group_of_key(first, "m");
+    stop_all(world);
+    lose_group(world, lost, 2);
+    CHECK(world, on(last, recover, NULL) == OK);
+    start_and_unite(world, 0, 3);
+    CHECK(world, has(last, "/bucket/d", 3, SMALL));
+    pass_time(world, 10 * SECOND_NS); /* a cleanup would be complete */
+
+    recover_down(first, (struct batch){.kind = RANGE_FROM_REPLICA}, 1);
+    CHECK(world, has(last, "/bucket/small", 1, SMALL) && has(last, "/bucket/large", 2, LARGE));
+    settle_ranges(first);
+    wait_for_object_count(first, 3);
+}
+
+static void a_recovered_root_adopts_the_successor_of_a_range(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    split_at(first, "m");
+    uint64_t old = group_of_key(last, "m");
+    stop_all(world);
+    lose_group(world, old, 1);
+    start(first);
+    start(&world->hosts[1]);
+    recover_key(&world->hosts[1], "m");
+    CHECK(world, put(first, "/bucket/x", 3, SMALL));
+    stop_all(world);
+
+    CHECK(world, on(last, recover, NULL) == OK);
+    start_and_unite(world, 0, 3);
+    CHECK(world, has(last, "/bucket/x", 3, SMALL) && put(last, "/bucket/y", 4, SMALL));
+    wait_until_aside(last, 1);
+}
+
+static void a_child_that_returns_after_the_root_has_served_is_set_aside(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    stop(last);
+    begin_split_at(first, "m");
+    wait_for_ranges(first, 2);
+    CHECK(world, put(first, "/bucket/x", 3, SMALL));
+    stop_all(world);
+    CHECK(world, on(last, recover, NULL) == OK);
+    start(last);
+    CHECK(world, put(last, "/bucket/x", 4, SMALL));
+    start_and_unite(world, 0, 2);
+    wait_until_aside(first, 1);
+    CHECK(world, count_ranges(first) == 1 && has(first, "/bucket/x", 4, SMALL));
+}
+
 static const struct story stories[] = {
     STORY(the_last_host_recovers_every_range, 3, 1),
     STORY(blocks_of_lost_writes_stay_until_the_loss_is_accepted, 3, 1),
     STORY(a_retired_group_never_serves_again, 3, 1),
     STORY(a_recovery_without_space_changes_nothing, 3, 1),
     STORY(a_recovered_root_learns_what_the_ranges_know, 3, 1),
+    STORY(one_replica_seeds_the_ranges_whose_splits_it_missed, 3, 1),
+    STORY(an_abandoned_range_is_empty_and_usable, 3, 1),
+    STORY(ranges_are_restored_beside_one_that_lives_on, 3, 1),
+    STORY(an_interrupted_batch_leaves_no_half_unavailable, 3, 1),
+    STORY(the_root_seeds_a_lost_range_beside_one_that_it_adopts, 3, 1),
+    STORY(a_recovered_root_adopts_the_successor_of_a_range, 3, 1),
+    STORY(a_child_that_returns_after_the_root_has_served_is_set_aside, 3, 1),
 };
 
 int main(int argc, char **argv)

@@ -438,6 +438,7 @@ static bool frees_space(struct slice command)
     case COMMAND_SPLIT_END: /* until then no voter can leave a full drive */
     case COMMAND_SPLIT_COMMIT:
     case COMMAND_CLEANUP:
+    case COMMAND_RANGE_OFFER:
     case COMMAND_EVENT_ACK: /* this and the next two: a full queue would refuse deletions */
     case COMMAND_EVENT_DISCARD:
     case COMMAND_TARGET_PUT:

@@ -5,6 +5,7 @@
 #include "group_survey.h"
 #include "log_files.h"
 #include "meta/chunks.h"
+#include "meta/server.h"
 #include "offline_log.h"
 #include "raft/raft.h"
 #include "read.h"
@@ -13,6 +14,7 @@
 #include "state_split.h"
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum {
     COPY_BYTES = 4 << 20,
@@ -76,7 +78,8 @@ static enum err copy_file(struct io *io, const char *from_path, const char *to_p
 }
 
 /* A store is one flat directory. */
-static enum err copy_directory(struct io *io, const char *from, const char *to)
+static enum err copy_directory(struct io *io, const char *from, const char *to,
+                               uint64_t spare_bytes)
 {
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
     TRY(io_list_directory(io, from, &names));
@@ -86,6 +89,10 @@ static enum err copy_directory(struct io *io, const char *from, const char *to)
         AUTO_STRING to_path = mem_format("%s/%s", to, (const char *)names.data + at);
         struct file_info info;
         TRY(io_stat(io, from_path, &info));
+        struct space_info space;
+        if (spare_bytes > 0 && io_space(io, to, &space) == OK &&
+            space.free_bytes < info.bytes + spare_bytes)
+            return FAIL(ERR_NO_SPACE, "no room for a copy of the store path=%s", to);
         if (!info.is_directory)
             TRY(copy_file(io, from_path, to_path));
     }
@@ -113,7 +120,7 @@ static enum err copy_store(struct io *io, const struct meta_offline_options *opt
     TRY(io_make_directory(io, options->scratch));
     offline->scratch = mem_format("%s", options->scratch);
     enum err err = options->copy_store != NULL ? options->copy_store(options->context, from, to)
-                                               : copy_directory(io, from, to);
+                                               : copy_directory(io, from, to, options->spare_bytes);
     if (err == ERR_NOT_FOUND)
         return FAIL(ERR_CORRUPT, "store is missing path=%s", from);
     return err;
@@ -294,6 +301,71 @@ enum err meta_offline_superseded_paths(struct io *io, const char *root_directory
     return OK;
 }
 
+static enum err list_if_readable(struct io *io, const char *directory, struct bytes *names)
+{
+    enum err err = io_list_directory(io, directory, names);
+    if (err != OK)
+        bytes_clear(names);
+    return err == ERR_CANCELED || err == ERR_BUSY ? err : OK;
+}
+
+static enum err add_former_roots(struct io *io, const char *root_directory, struct bytes *paths)
+{
+    AUTO_STRING drive = replica_path_parent(root_directory);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    TRY(list_if_readable(io, drive, &names));
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        if (strstr(name, "." ASIDE_SUPERSEDED "-") == NULL &&
+            strstr(name, "." ASIDE_OLD "-") == NULL)
+            continue;
+        bytes_append_format(paths, "%s/%s", drive, name);
+        bytes_append_byte(paths, 0);
+    }
+    return OK;
+}
+
+static bool lacks_group(const struct range_directory *directory, uint64_t group)
+{
+    for (uint32_t i = 0; i < directory->count; i++) {
+        if (directory->entries[i].range.group == group ||
+            directory->entries[i].pending_child == group)
+            return false;
+    }
+    return true;
+}
+
+static enum err add_former_ranges(struct io *io, const char *root_directory,
+                                  const struct range_directory *directory, struct bytes *paths,
+                                  bool *partial)
+{
+    AUTO_STRING ranges = replica_path_ranges(root_directory);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    TRY(list_if_readable(io, ranges, &names));
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        AUTO_STRING path = mem_format("%s/%s/meta", ranges, name);
+        bool exists = false;
+        if (strstr(name, "." ASIDE_SUPERSEDED "-") != NULL)
+            bytes_append(paths, slice_of(path, strlen(path) + 1));
+        else if (directory != NULL && lacks_group(directory, strtoull(name, NULL, 16)))
+            *partial |= meta_server_probe(io, path, &exists) == OK && exists;
+    }
+    return OK;
+}
+
+enum err meta_offline_set_aside_paths(struct io *io, const char *const *root_directories,
+                                      uint32_t count, const struct range_directory *directory,
+                                      struct bytes *out_paths, bool *out_partial)
+{
+    *out_partial = false;
+    for (uint32_t i = 0; i < count; i++)
+        TRY(add_former_roots(io, root_directories[i], out_paths));
+    for (uint32_t i = 0; i < count; i++)
+        TRY(add_former_ranges(io, root_directories[i], directory, out_paths, out_partial));
+    return out_paths->overflow ? FAIL(ERR_LIMIT, "too many replicas are set aside") : OK;
+}
+
 bool meta_offline_has_foreign_blocks(const struct meta_offline *offline)
 {
     return state_bounds(offline->state)->is_cleaning;
@@ -369,6 +441,24 @@ enum err meta_offline_bucket_list(struct io *io, struct meta_offline *offline, s
     TRY(on_lane(io, offline, list_buckets, &query));
     *out_page = query.page;
     return OK;
+}
+
+static enum err next_bucket(struct lane *lane, struct meta_offline *offline, void *argument)
+{
+    uint64_t *bucket_id = argument;
+    struct row_key prefix = row_key_table(TABLE_BUCKET);
+    struct row_key from = row_key_1(TABLE_BUCKET, *bucket_id + 1);
+    AUTO(kv_iterator) iterator = read_prefix(lane, offline->state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&from));
+    TRY(kv_iterator_error(iterator));
+    return kv_iterator_valid(iterator)
+               ? row_key_read_numbers(kv_iterator_key(iterator), TABLE_BUCKET, 1, bucket_id)
+               : ERR_NOT_FOUND;
+}
+
+enum err meta_offline_next_bucket(struct io *io, struct meta_offline *offline, uint64_t *bucket_id)
+{
+    return on_lane(io, offline, next_bucket, bucket_id);
 }
 
 struct object_query {

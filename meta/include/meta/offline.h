@@ -54,6 +54,7 @@ struct meta_offline_options {
     const char *directory; /* DIR/meta */
     const char *scratch;   /* a directory that does not exist yet; removed by close */
     struct kv_provider *kv;
+    uint64_t spare_bytes; /* that the copy must leave free */
     /* For the replica of another key range: the root's, which says where blocks are stored now and
      * must stay open. Otherwise NULL. */
     struct meta_offline *root;
@@ -81,6 +82,12 @@ char *meta_offline_group_path(const char *root_directory, uint64_t group);
  * drive, each with its terminating zero. */
 enum err meta_offline_superseded_paths(struct io *io, const char *root_directory, uint64_t group,
                                        struct bytes *out_paths);
+/* The same for all groups on several drives, those of the root first. A drive that cannot be read is
+ * skipped. *out_partial: a replica of a group that `directory`, which may be NULL, lacks has yet to be
+ * set aside. */
+enum err meta_offline_set_aside_paths(struct io *io, const char *const *root_directories,
+                                      uint32_t count, const struct range_directory *directory,
+                                      struct bytes *out_paths, bool *out_partial);
 /* Whether a split has left it with blocks of another range, which may have freed them since. */
 bool meta_offline_has_foreign_blocks(const struct meta_offline *offline);
 /* Read every block of the store and compare checksums; ERR_CORRUPT names the file in the log. */
@@ -91,6 +98,8 @@ enum err meta_offline_bucket_find(struct io *io, struct meta_offline *offline, s
                                   struct bucket *out_bucket);
 enum err meta_offline_bucket_list(struct io *io, struct meta_offline *offline, struct slice after,
                                   struct bucket_page **out_page);
+/* Advance to the next bucket id that the replica of any group knows. ERR_NOT_FOUND at the end. */
+enum err meta_offline_next_bucket(struct io *io, struct meta_offline *offline, uint64_t *bucket_id);
 enum err meta_offline_object_find(struct io *io, struct meta_offline *offline, uint64_t bucket_id,
                                   struct slice key, const struct version_ref *ref,
                                   struct object **out_object);

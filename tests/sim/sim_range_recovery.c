@@ -374,7 +374,9 @@ static void one_replica_seeds_the_ranges_whose_splits_it_missed(struct world *wo
         CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
     start_and_unite(world, 0, 3);
 
-    recover_down(last, (struct batch){.kind = RANGE_FROM_REPLICA}, 3);
+    recover_key(last, "c");
+    pass_time(world, 10 * SECOND_NS); /* the replica is retired, and must not be set aside yet */
+    recover_down(last, (struct batch){.kind = RANGE_FROM_REPLICA}, 2);
     CHECK(world, has(first, "/bucket/large", 2, LARGE) && has(first, "/bucket/small", 1, SMALL));
     CHECK(world, has(first, "/bucket/x", 3, LARGE) && put(first, "/new/key", 6, SMALL));
     settle_ranges(first);
@@ -519,6 +521,30 @@ static void a_child_that_returns_after_the_root_has_served_is_set_aside(struct w
     CHECK(world, count_ranges(first) == 1 && has(first, "/bucket/x", 4, SMALL));
 }
 
+/* Only the link tells of the child. With an even seed, the parent has lost its majority too. */
+static void a_late_split_of_another_range_is_kept(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    split_at(first, "m");
+    uint64_t parent = group_of_key(last, "m");
+    stop(last);
+    begin_split_at(first, "t");
+    wait_for_ranges(first, 3);
+    CHECK(world, put(first, "/bucket/x", 3, SMALL));
+    stop_all(world);
+    for (uint32_t i = 1; world->seed % 2 == 0 && i < 3; i++)
+        CHECK(world, on(&world->hosts[i], remove_group, &parent) == OK);
+    CHECK(world, on(last, recover, NULL) == OK);
+    start(last);
+    CHECK(world, count_ranges(last) == 2);
+    start_and_unite(world, 0, 2);
+    if (world->seed % 2 == 0)
+        recover_key(first, "m");
+    wait_for_ranges(first, 3);
+    CHECK(world, has(last, "/bucket/x", 3, SMALL) && has(last, "/bucket/small", 1, SMALL));
+}
+
 static const struct story stories[] = {
     STORY(the_last_host_recovers_every_range, 3, 1),
     STORY(blocks_of_lost_writes_stay_until_the_loss_is_accepted, 3, 1),
@@ -532,6 +558,7 @@ static const struct story stories[] = {
     STORY(the_root_seeds_a_lost_range_beside_one_that_it_adopts, 3, 1),
     STORY(a_recovered_root_adopts_the_successor_of_a_range, 3, 1),
     STORY(a_child_that_returns_after_the_root_has_served_is_set_aside, 3, 1),
+    STORY(a_late_split_of_another_range_is_kept, 3, 1),
 };
 
 int main(int argc, char **argv)

@@ -4,6 +4,8 @@
 #include "raft/raft.h"
 #include "split_fixture.h"
 #include "state_recovery.h"
+#include "state_successor.h"
+#include "state_usage.h"
 
 FIXTURE_SERVER
 
@@ -398,6 +400,51 @@ static void restored_ranges_issue_different_stamps(void **state)
     }
 }
 
+/* The source has the Split and its cleanup in its log, but its host never created the child. */
+static void a_successor_keeps_the_rows_that_the_log_of_its_source_would_drop(void **state)
+{
+    struct cluster *cluster = *state;
+    struct store *source = &cluster->stores[0];
+    EXPECT_OK(cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = {AT("n")})).err);
+    EXPECT_OK(cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = {AT("z")})).err);
+    const struct command *log[] = {COMMAND(OBJECT_PUT, .put = {AT("a")}),
+                                   COMMAND(OBJECT_PUT, .put = {AT("o")}), FIRST_SPLIT,
+                                   &(struct command){.type = COMMAND_CLEANUP}};
+    for (size_t i = 0; i < sizeof log / sizeof log[0]; i++) {
+        AUTO_VALUE(bytes) entry = {.max = ENTRY_BYTES_MAX};
+        entry_header_encode(&entry, &(struct entry_header){.session = source->session,
+                                                           .sequence = ++source->sequence});
+        EXPECT_OK(command_encode(&entry, log[i]));
+        EXPECT_OK(state_successor_replay(the_lane(), source->state, 1, bytes_slice(&entry)));
+    }
+    struct successor_trim trim = {.range = {.group = 5, .next_group = 3}};
+    key_bound_set(&trim.range.start, MIDDLE);
+    key_bound_set(&trim.range.end, POSITION(1, "t"));
+    while (trim.stage != TRIM_DONE)
+        EXPECT_OK(state_successor_trim(the_lane(), source->state, &trim));
+    assert_int_equal(store_count_rows(source, TABLE_CURRENT), 2);
+    assert_false(store_bounds(source)->is_cleaning);
+}
+
+static void a_recount_skips_foreign_rows_and_includes_concurrent_writes(void **state)
+{
+    enum { COUNT = USAGE_COUNT_ROWS_MAX + 10 };
+    struct cluster *cluster = *state;
+    struct store *root = &cluster->stores[0];
+    for (unsigned i = 0; i < COUNT; i++)
+        put_empty(cluster, 1, i);
+    EXPECT_OK(cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = {AT("z")})).err);
+    (void)cluster_split(cluster, MIDDLE);
+    struct command *recount = COMMAND(USAGE_RECOUNT, .scope = {.scope = 1});
+    assert_int_equal(store_propose(cluster, root, recount).err, ERR_WOULD_BLOCK);
+    EXPECT_OK(cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = {AT("a")})).err);
+    EXPECT_OK(cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = {AT("b")})).err);
+    EXPECT_OK(store_propose(cluster, root, recount).err);
+    struct usage_row row;
+    EXPECT_OK(state_usage_find(the_lane(), root->state, 1, &row));
+    assert_int_equal(row.usage.objects, COUNT + 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -415,6 +462,8 @@ int main(void)
         TEST(the_middle_halves_a_range_and_the_cleanup_takes_bounded_steps),
         TEST(a_range_recovery_retires_the_child_that_the_survivor_lacks),
         TEST(a_range_recovery_holds_vacated_blocks_and_outdates_the_backup),
+        TEST(a_successor_keeps_the_rows_that_the_log_of_its_source_would_drop),
+        TEST(a_recount_skips_foreign_rows_and_includes_concurrent_writes),
         TEST(restored_ranges_issue_different_stamps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,7 @@ shale_headers(meta_headers
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
-            meta/collection.h meta/best_effort_list.h meta/replica_holds.h meta/lost_found_bucket.h meta/witness.h
+            meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h meta/lost_found_bucket.h meta/witness.h
             meta/event_streams.h meta/install.h meta/claim.h
     EXPORTS runtime kv)
 
@@ -23,7 +23,7 @@ add_subdirectory(group)
 shale_library(meta
     SOURCES client.c client_access.c client_backup.c client_snapshot.c
             client_range_recovery.c client_reconcile.c client_adoption.c fan_out.c
-            client_calls.c client_class_names.c client_replica_holds.c
+            client_calls.c client_catalog.c client_class_names.c client_replica_holds.c
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c
             client_repair.c client_setting.c client_volume.c offline.c seal.c

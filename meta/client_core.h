@@ -1,6 +1,7 @@
 /* The client itself, for the files that carry its calls to groups. */
 #pragma once
 #include "calls.h"
+#include "meta/catalog.h"
 #include "meta/events.h"
 #include "range_cache.h"
 
@@ -11,6 +12,8 @@ struct meta_client {
     struct meta_client *parent;
     _Atomic uint32_t known_level;
     struct range_cache *ranges;
+    meta_catalog_flush_fn *flush_catalog; /* may be NULL */
+    void *flush_context;
     /* Of meta_client_with_origin. */
     bool has_origin;
     struct event_origin origin;

@@ -2,6 +2,7 @@
 #include "meta/install.h"
 
 #include "install_calls.h"
+#include "meta/catalog.h"
 #include "meta/features.h"
 #include "query_install.h"
 #include "state_events.h"
@@ -207,6 +208,8 @@ enum err client_command_installed(struct io *io, struct meta_client *client,
     TRY(client_propose(io, client, command, &result));
     if (result.kind != RESULT_STAMP)
         return OK; /* nothing was marked */
+    if (scope != CLUSTER_SCOPE)
+        meta_catalog_flush(io, client); /* I118 */
     enum err err = client_install(io, client, scope);
     if (err == OK || err == ERR_CANCELED)
         return err;

@@ -2,6 +2,7 @@
  * is. */
 #include "calls.h"
 #include "install_calls.h"
+#include "meta/catalog.h"
 #include "meta/features.h"
 #include "query_split.h"
 
@@ -54,6 +55,8 @@ static enum err commit(struct io *io, struct meta_client *client, const struct r
     if (err == ERR_STALE)
         return FAIL(ERR_BUSY, "group=%" PRIu64 " has split meanwhile", entry->range.group);
     TRY(err);
+    if (entry->range.group == META_ROOT_GROUP)
+        meta_catalog_flush(io, client); /* buckets did not need it before the first split (I118) */
     command.type = COMMAND_SPLIT_COMMIT;
     command.split.at = KEY_POSITION_FIRST;
     return client_command(io, client, &command);

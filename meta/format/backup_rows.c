@@ -91,16 +91,19 @@ enum err meta_rows_next(struct slice *rows, struct slice *out_key, struct slice 
 /* --- the catalog --- */
 
 const struct catalog_prefix catalog_prefixes[] = {
-    {TABLE_DRIVE, 0, 0},
-    {TABLE_VOLUME, 0, 0},
-    {TABLE_SETTING, SETTING_FEATURE_LEVEL, SETTING_FEATURE_LEVEL},
-    {TABLE_SETTING, SETTING_HOST, SETTING_HOST_TOMBSTONE}, /* hosts, profiles and classes */
-    {TABLE_VOLUME_REMOVED, 0, 0},
-    {TABLE_RANGE, 0, 0},
+    {TABLE_BUCKET_NAME, 0, 0, false},
+    {TABLE_DRIVE, 0, 0, true},
+    {TABLE_VOLUME, 0, 0, true},
+    {TABLE_SETTING, SETTING_FEATURE_LEVEL, SETTING_FEATURE_LEVEL, true},
+    {TABLE_SETTING, SETTING_HOST, SETTING_HOST_TOMBSTONE, true}, /* hosts, profiles and classes */
+    {TABLE_SETTING, SETTING_KMS_KEY, SETTING_KMS_MASTER, false},
+    {TABLE_VOLUME_REMOVED, 0, 0, true},
+    {TABLE_RANGE, 0, 0, true},
+    {TABLE_BUCKET_CONFIG, 0, 0, false}, /* only some kinds */
 };
 const unsigned catalog_prefix_count = sizeof catalog_prefixes / sizeof catalog_prefixes[0];
 
-bool catalog_has_key(struct slice key)
+static const struct catalog_prefix *find_prefix(struct slice key)
 {
     struct decoder in = decoder_of(key);
     uint8_t table = decode_key_u8(&in);
@@ -108,9 +111,24 @@ bool catalog_has_key(struct slice key)
     for (unsigned i = 0; i < catalog_prefix_count; i++) {
         const struct catalog_prefix *prefix = &catalog_prefixes[i];
         if (prefix->table == table && prefix->first_kind <= kind && kind <= prefix->last_kind)
-            return true;
+            return prefix;
     }
-    return false;
+    return NULL;
+}
+
+bool catalog_has_key(struct slice key)
+{
+    if (key.data[0] != TABLE_BUCKET_CONFIG)
+        return find_prefix(key) != NULL;
+    uint8_t kind = key.data[key.bytes - 1];
+    return kind == BUCKET_CONFIG_VERSIONING || kind == BUCKET_CONFIG_OBJECT_LOCK ||
+           kind == BUCKET_CONFIG_ENCRYPTION;
+}
+
+bool catalog_is_layout(struct slice key)
+{
+    const struct catalog_prefix *prefix = find_prefix(key);
+    return prefix != NULL && prefix->is_layout;
 }
 
 static void fold(uint64_t *hash, struct slice data)

@@ -20,11 +20,14 @@ void rows_append(struct bytes *rows, struct slice key, struct slice value);
 struct catalog_prefix {
     enum row_table table;
     uint8_t first_kind, last_kind; /* of TABLE_SETTING */
+    bool is_layout;                /* otherwise it is in the catalog from FEATURE_LEVEL_11 */
 };
 extern const struct catalog_prefix catalog_prefixes[];
 extern const unsigned catalog_prefix_count;
 /* Whether a row belongs to the catalog. */
 bool catalog_has_key(struct slice key);
+/* Whether it belongs to the part that a restore takes in place of the backup's rows. */
+bool catalog_is_layout(struct slice key);
 
 /* Fold a row into meta_catalog.map_hash, which starts at 0, if it is a volume's. ERR_CORRUPT. */
 enum err catalog_hash_volume(uint64_t *hash, struct slice key, struct slice value);

@@ -110,6 +110,7 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_VOLUME_CREATE_IN_CLASS:
     case COMMAND_HOST_STOP:
     case COMMAND_HOST_REMOVE:
+    case COMMAND_CATALOG_MERGE:
     case COMMAND_BUCKET_OPEN:
     case COMMAND_BUCKET_CONFIG:
     case COMMAND_QUOTA_PUT:

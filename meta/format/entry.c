@@ -471,6 +471,10 @@ static void walk_fields(struct codec *codec, struct command *command)
         codec_u64(codec, &command->host.host);
         codec_number(codec, &command->host.term, UINT64_MAX);
         return;
+    case COMMAND_CATALOG_MERGE:
+        codec_number(codec, &command->catalog.term, UINT64_MAX);
+        codec_slice(codec, &command->catalog.rows, CATALOG_MERGE_BYTES_MAX);
+        return;
     case COMMAND_RECOVERED:
         codec_number(codec, &command->recovered.incarnation, UINT64_MAX);
         codec_u64(codec, &command->recovered.id);

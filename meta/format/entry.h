@@ -31,6 +31,7 @@ enum {
     FREE_DONE_MAX = 4096,     /* positions of one entry */
     BLOCKS_REPAIRED_MAX = 1024,
     LEASE_BATCH_MAX = 256,
+    CATALOG_MERGE_BYTES_MAX = 256 << 10,
 };
 
 struct entry_header {
@@ -83,7 +84,8 @@ enum command_type {
     COMMAND_SPLIT_BEGIN = 45, /* 45 to 47 change the directory; feature level 10 */
     COMMAND_SPLIT_COMMIT = 46,
     COMMAND_RANGE_HINT = 47,
-    COMMAND_RANGE_ADOPT = 50, /* 50 to 53: state_range_recovery.h; feature level 10 */
+    COMMAND_CATALOG_MERGE = 49, /* feature level 11; also opens buckets */
+    COMMAND_RANGE_ADOPT = 50,   /* 50 to 53: state_range_recovery.h; feature level 10 */
     COMMAND_RANGE_RETIRE = 51,
     COMMAND_RANGE_REPLACE = 52,
     COMMAND_RANGE_RELINK = 53,
@@ -204,6 +206,10 @@ struct command_setting {
 struct command_recovered {
     uint64_t incarnation, id;
     bool holds;
+};
+struct command_catalog {
+    uint64_t term;     /* of the catalog */
+    struct slice rows; /* meta_rows_next */
 };
 struct command_host {
     uint64_t host, term;
@@ -376,6 +382,7 @@ struct command {
         struct command_access access;
         struct command_setting setting;
         struct command_recovered recovered;
+        struct command_catalog catalog;
         struct command_host host;
         struct drive_record drive;
         struct command_repair repair;

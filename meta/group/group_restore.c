@@ -66,7 +66,7 @@ static bool is_dropped(const struct restore *restore, struct slice key)
     bool is_directory = key.data[0] == TABLE_DIRECTORY || key.data[0] == TABLE_DIRECTORY_HEAD;
     return key.data[0] == TABLE_LEASE || (is_directory && renumbers(restore)) ||
            is_setting(key, SETTING_BACKUP_STATUS) || is_setting(key, SETTING_NEWER_CATALOG) ||
-           (restore->options->catalog != NULL && catalog_has_key(key));
+           (restore->options->catalog != NULL && catalog_is_layout(key));
 }
 
 /* A row of the repair list names slots of one volume. It is void once the block has been re-encoded
@@ -128,6 +128,16 @@ static enum err put_row(struct lane *lane, struct group_clone *clone, struct kv_
     if (clone->range.group == META_ROOT_GROUP)
         return put_root_row(lane, restore, batch, key, value);
     kv_batch_put(batch, key, value);
+    return OK;
+}
+
+/* Keys and buckets are merged once the servers run (meta/catalog.h). */
+static enum err put_layout_row(struct lane *lane, struct group_clone *clone, struct kv_batch *batch,
+                               struct slice key, struct slice value)
+{
+    (void)lane, (void)clone;
+    if (catalog_is_layout(key))
+        kv_batch_put(batch, key, value);
     return OK;
 }
 
@@ -205,7 +215,7 @@ static enum err fill_root(struct io *io, struct group_clone *clone)
     const struct meta_catalog *catalog = restore->options->catalog;
     AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
     if (catalog != NULL)
-        TRY(group_clone_write(io, clone, bytes_slice(&catalog->rows), NULL));
+        TRY(group_clone_write(io, clone, bytes_slice(&catalog->rows), put_layout_row));
     TRY(fill_section(io, clone));
     if (renumbers(restore))
         TRY(write_directory(io, restore, &rows));

@@ -32,6 +32,8 @@ enum err apply_access_replace(struct change *change, const struct command_access
 enum err apply_identity_put(struct change *change, const struct identity *command);
 enum err apply_drive_register(struct change *change, const struct drive_record *command);
 enum err apply_drive_standing(struct change *change, const struct drive_record *command);
+/* Whether a volume that is not retired has a slot on the drive, or is moving one there. */
+bool drive_has_slot(struct change *change, const struct drive_id *drive);
 enum err apply_drive_forget(struct change *change, const struct drive_record *command);
 enum err apply_volume_create(struct change *change, const struct command_volume *command,
                              struct result *result);

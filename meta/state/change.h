@@ -67,7 +67,8 @@ struct change {
     const struct bounds *bounds;     /* before the entry; split_rows.h */
     enum drop_mode drop_mode;
     enum err broken;
-    bool keep; /* the writes stand although the verdict is an error */
+    bool keep;        /* the writes stand although the verdict is an error */
+    bool opens_lease; /* which changes a volume's row, but nothing that the catalog needs */
     /* sorted by key; each row is one allocation */
     struct change_row **rows;
     uint32_t count, capacity;

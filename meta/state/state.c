@@ -8,6 +8,7 @@
 #include "read.h"
 #include "session.h"
 #include "state_backup.h"
+#include "state_catalog.h"
 #include "state_events.h"
 #include "state_install.h"
 #include "state_pack.h"
@@ -274,6 +275,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
         return apply_access_replace(change, &command->access);
     case COMMAND_SETTING_PUT:
         return apply_setting_put(change, &command->setting);
+    case COMMAND_CATALOG_MERGE:
+        return apply_catalog_merge(change, &command->catalog);
     case COMMAND_HOST_STOP:
         return apply_host_stop(change, &command->host);
     case COMMAND_HOST_REMOVE:
@@ -568,6 +571,8 @@ static enum err apply_incarnation(struct state *state, struct change *change,
                                   const struct command_recovered *command, struct bytes *out_result)
 {
     TRY(apply_recovered(change, command));
+    if (command->holds && change->bounds->range.group == META_ROOT_GROUP)
+        TRY(catalog_seal_volumes(change));
     TRY(replaced_release(change, change->index)); /* all other replicas are superseded */
     TRY(scopes_note_recovered(change));
     TRY(change_commit(state, change));

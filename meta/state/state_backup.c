@@ -189,22 +189,24 @@ enum err state_holds_find(struct lane *lane, struct state *state, struct meta_ho
 
 /* --- the catalog --- */
 
-/* Gateways rewrite their records every few seconds, and each host would read the catalog again. */
-static bool is_gateway_record(struct slice key)
+static bool is_setting(struct slice key, enum setting_kind kind)
 {
-    struct row_key prefix = row_key_1(TABLE_SETTING, SETTING_GATEWAY);
+    struct row_key prefix = row_key_1(TABLE_SETTING, kind);
     return slice_starts_with(key, row_key_slice(&prefix));
 }
 
 bool change_affects_catalog(const struct change *change)
 {
-    /* Rows are sorted, and the tables of the object role, which most entries write, come last. */
-    for (uint32_t i = 0; i < change->count && change->rows[i]->key.data[0] < TABLE_BUCKET; i++) {
-        uint8_t table = change->rows[i]->key.data[0];
-        /* A completed backup changes a setting, and with it `released_through`. */
-        if ((table == TABLE_SETTING && !is_gateway_record(change->rows[i]->key)) ||
-            (table >= TABLE_DRIVE && catalog_has_key(change->rows[i]->key)))
-            return true;
+    /* Rows are sorted, and the tables of objects, which most entries write, come last. */
+    for (uint32_t i = 0; i < change->count && change->rows[i]->key.data[0] <= TABLE_BUCKET_CONFIG;
+         i++) {
+        struct slice key = change->rows[i]->key;
+        if (key.data[0] < TABLE_BUCKET_NAME)
+            continue;
+        /* Backups change `released_through`, and the recovery hold decides which file is written. */
+        if (catalog_has_key(key) || is_setting(key, SETTING_BACKUP_CONFIG) ||
+            is_setting(key, SETTING_BACKUP_STATUS) || is_setting(key, SETTING_RECOVERY))
+            return !change->opens_lease;
     }
     return false;
 }
@@ -219,8 +221,10 @@ static enum err copy_prefix(struct lane *lane, struct state *state, struct kv_sn
     AUTO(kv_iterator) iterator =
         kv_iterator_new(lane, state_kv(state), snapshot, row_key_slice(&from), row_key_slice(&to));
     kv_iterator_seek(iterator, row_key_slice(&from));
-    for (; kv_iterator_valid(iterator); kv_iterator_next(iterator))
-        rows_append(rows, kv_iterator_key(iterator), kv_iterator_value(iterator));
+    for (; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
+        if (catalog_has_key(kv_iterator_key(iterator)))
+            rows_append(rows, kv_iterator_key(iterator), kv_iterator_value(iterator));
+    }
     TRY(kv_iterator_error(iterator));
     return rows->overflow ? FAIL(ERR_LIMIT, "the catalog is too large") : OK;
 }
@@ -242,8 +246,13 @@ enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t kno
                             bool always, struct meta_catalog *catalog)
 {
     struct meta_holds holds = {0};
-    enum err err = read_holds(lane, state, &holds);
-    if (err != ERR_NOT_FOUND || !always)
+    AUTO_VALUE(bytes) level = {.max = META_SETTING_BYTES_MAX};
+    enum err err = state_setting_find(lane, state, SETTING_FEATURE_LEVEL, 0, &level);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    bool is_complete = level.bytes == 1 && level.data[0] >= FEATURE_LEVEL_11;
+    err = read_holds(lane, state, &holds);
+    if (err != ERR_NOT_FOUND || !(always || is_complete))
         TRY(err);
     if (known_index >= state_catalog_index(state))
         return ERR_EXISTS;
@@ -254,7 +263,9 @@ enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t kno
     catalog->rows.max = META_CATALOG_BYTES_MAX;
     bytes_clear(&catalog->rows);
     TRY(read_position(lane, state, snapshot, &catalog->position));
-    for (unsigned i = 0; i < catalog_prefix_count; i++)
-        TRY(copy_prefix(lane, state, snapshot, &catalog_prefixes[i], &catalog->rows));
+    for (unsigned i = 0; i < catalog_prefix_count; i++) {
+        if (is_complete || catalog_prefixes[i].is_layout)
+            TRY(copy_prefix(lane, state, snapshot, &catalog_prefixes[i], &catalog->rows));
+    }
     return catalog_set_hashes(catalog);
 }

@@ -1,6 +1,7 @@
 /* The rest of the cluster role: identities, drives, volumes, leases. */
 #include "apply.h"
 #include "state_backup.h"
+#include "state_catalog.h"
 #include <inttypes.h>
 
 /* The root identity is the one that the root row names. When it moves, the former one ends: its
@@ -117,6 +118,22 @@ static bool volume_names(const struct volume *volume, const struct drive_id *dri
     return names;
 }
 
+bool drive_has_slot(struct change *change, const struct drive_id *drive)
+{
+    struct row_key prefix = row_key_table(TABLE_VOLUME);
+    struct change_scan scan;
+    bool named = false;
+    change_scan_init(&scan, change, &prefix);
+    while (!named && change_scan_next(&scan)) {
+        struct volume_row volume;
+        if (change_check(change, volume_row_decode(scan.value, &volume)) != OK)
+            break;
+        named = volume.volume.state != VOLUME_RETIRED && volume_names(&volume.volume, drive);
+    }
+    change_scan_deinit(&scan);
+    return named;
+}
+
 enum err apply_drive_forget(struct change *change, const struct drive_record *command)
 {
     struct row_key key = drive_key(&command->id);
@@ -127,17 +144,7 @@ enum err apply_drive_forget(struct change *change, const struct drive_record *co
     TRY(err);
     if (row.standing != DRIVE_LOST)
         return FAIL(ERR_NOT_EMPTY, "drive is in service");
-    struct row_key prefix = row_key_table(TABLE_VOLUME);
-    struct change_scan scan;
-    bool named = false;
-    change_scan_init(&scan, change, &prefix);
-    while (!named && change_scan_next(&scan)) {
-        struct volume_row volume;
-        if (change_check(change, volume_row_decode(scan.value, &volume)) != OK)
-            break;
-        named = volume.volume.state != VOLUME_RETIRED && volume_names(&volume.volume, &command->id);
-    }
-    change_scan_deinit(&scan);
+    bool named = drive_has_slot(change, &command->id);
     TRY(change->broken);
     if (named)
         return FAIL(ERR_NOT_EMPTY, "a placement group has a slot on the drive");
@@ -237,6 +244,7 @@ enum err apply_repair_start(struct change *change, const struct command_repair *
     if (volume->state == VOLUME_RETIRED || volume->state == VOLUME_FILLING)
         return FAIL(ERR_STALE, "volume=%" PRIu64 " has no blocks to repair", command->volume);
     TRY(targets_check(change, volume, command));
+    TRY(catalog_raise_epoch(change, volume));
     volume->epoch++;
     volume->state = VOLUME_REPAIRING;
     volume->repair = (struct volume_repair){
@@ -322,6 +330,7 @@ enum err apply_lease_open(struct change *change, const struct command_lease *com
                           .data_shards = volume.volume.data_shards,
                           .parity_shards = volume.volume.parity_shards};
     volume.next_sequence = lease.to;
+    change->opens_lease = true;
     CHANGE_WRITE(change, &key, volume_row, &volume);
     struct lease_row row = {.state = LEASE_OPEN,
                             .to = lease.to,

@@ -38,6 +38,8 @@ void scope_write(struct change *change, uint64_t scope, const struct scope_row *
 enum err scopes_commit(struct change *change, const struct command *command, struct result *result);
 /* The same for COMMAND_RECOVERED, which changes the recovery record. */
 enum err scopes_note_recovered(struct change *change);
+/* The same for a bucket that COMMAND_CATALOG_MERGE has changed. */
+enum err scopes_note_bucket(struct change *change, uint64_t bucket_id);
 
 /* Clear the mark, if the scope still has this version and no undecided deletion. If the version is
  * higher than the scope's, a range has it from another root: mark the scope with one above it. */

@@ -189,7 +189,7 @@ static enum err strand(struct change *change, const struct reencode_outcome *com
 
 /* The new volume has every shard. Hence the repair list names only blocks that their origin stores,
  * whose logical and physical ids are equal. The other groups are cleared by meta_repair_list. */
-static enum err repair_list_clear(struct change *change, struct volume_range range)
+enum err reencode_clear_repairs(struct change *change, struct volume_range range)
 {
     struct row_key prefix = row_key_1(TABLE_REPAIR, range.origin);
     struct change_scan scan;
@@ -245,7 +245,7 @@ enum err apply_reencode_done(struct change *change, const struct reencode_outcom
     struct volume_range range = job.volume.range;
     bool has_stranded = false;
     TRY(strand(change, command, range, &has_stranded));
-    TRY(repair_list_clear(change, range));
+    TRY(reencode_clear_repairs(change, range));
     TRY(source_shrink(change, &source, range.to, has_stranded));
 
     struct row_key job_key = range_key(RANGE_ROW_JOB, range.origin, range.from);

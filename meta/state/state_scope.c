@@ -120,6 +120,11 @@ enum err scopes_note_recovered(struct change *change)
     return has_split(change) ? mark(change, CLUSTER_SCOPE) : OK;
 }
 
+enum err scopes_note_bucket(struct change *change, uint64_t bucket_id)
+{
+    return has_split(change) ? mark_with_round(change, bucket_id) : OK;
+}
+
 /* A range has a version from a root that was recovered independently and then given up. The scope
  * continues after all versions of that epoch (I98). */
 static enum err overtake(struct change *change, const struct scope_version *found,

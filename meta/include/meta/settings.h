@@ -38,6 +38,7 @@ enum setting_kind {
     SETTING_REPLICA_HOLDS = 82,  /* id: group; meta/replica_holds.h */
     SETTING_KEYS_CHANGED = 83,   /* id 0; meta/state/state_backup.h */
     SETTING_LOST_FOUND = 90,     /* id: node id, or 0; node/lost_found_task.h */
+    SETTING_CATALOG_MERGED = 84, /* id: node id; node/catalog_merger.c */
 };
 
 enum {

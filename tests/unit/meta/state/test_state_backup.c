@@ -111,7 +111,8 @@ static void the_catalog_changes_with_the_map_and_not_with_objects_or_leases(void
     (void)free_blocks(&world, 1);
     assert_int_equal(meta_catalog_read(NULL, world.client, known, false, &next), ERR_EXISTS);
     assert_int_equal(meta_lease_open(NULL, world.client, world.volume.id, 1, 1, &world.lease), OK);
-    assert_int_equal(meta_catalog_read(NULL, world.client, known, false, &next), OK);
+    assert_int_equal(meta_catalog_read(NULL, world.client, known, false, &next), ERR_EXISTS);
+    assert_int_equal(meta_catalog_read(NULL, world.client, 0, false, &next), OK);
     assert_int_equal(next.content_hash, first.content_hash);
     assert_int_equal(meta_volume_seal(NULL, world.client, world.volume.id, &world.volume), OK);
     assert_int_equal(meta_catalog_read(NULL, world.client, next.position.index, false, &next), OK);

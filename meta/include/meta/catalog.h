@@ -1,0 +1,33 @@
+/* Keeping the catalog (meta/backup.h) ahead of the key ranges, and merging catalogs of a lost
+ * history into a recovered or restored root. From FEATURE_LEVEL_11.
+ *
+ * A merge only adds to what the root knows. Catalogs can therefore be merged in any order, in part
+ * and repeatedly (I119). Errors beside those named: meta/client.h. */
+#pragma once
+#include "meta/backup.h"
+
+/* --- before something is referred to (I118) --- */
+
+typedef void meta_catalog_flush_fn(struct io *io, void *context);
+/* Supply the storage service's implementation of meta_catalog_flush, before requests are served. */
+void meta_catalog_attach(struct meta_client *client, meta_catalog_flush_fn *flush, void *context);
+/* Wait, for a bounded time, until the online hosts have stored the current catalog. */
+void meta_catalog_flush(struct io *io, struct meta_client *client);
+
+/* --- merging; ERR_PRECONDITION: the recovery hold is off --- */
+
+/* The feature level of the catalog's history. */
+uint32_t meta_catalog_level(const struct meta_catalog *catalog);
+/* Take rows off `rows` up to the next setting of this kind, whose value is borrowed. False at the
+ * end. */
+bool meta_catalog_next_setting(struct slice *rows, enum setting_kind kind, uint64_t *out_id,
+                               struct slice *out_value);
+
+/* Merge the volumes, their drives and the storage classes. Needs only the root. Sets *conflict if a
+ * move was left out because the root has written to the former place since. */
+enum err meta_catalog_merge_layout(struct io *io, struct meta_client *client,
+                                   const struct meta_catalog *catalog, bool *conflict);
+/* Bring back the buckets that the root lacks and of which a key range has versions (I120). Fails,
+ * after handling the others, if the range of such a bucket is unavailable. */
+enum err meta_catalog_merge_buckets(struct io *io, struct meta_client *client,
+                                    const struct meta_catalog *catalog);

@@ -1,0 +1,26 @@
+/* Merging rows of a lost history into the root (meta/catalog.h, I119).
+ *
+ * Two rules make the histories of a volume comparable. A recovery that may have lost entries seals
+ * all volumes, so they gain no block that a lost move has not seen. And each incarnation repairs
+ * under epochs above those of its predecessors, so the higher epoch of a slot is the later move. */
+#pragma once
+#include "change.h"
+#include "entry.h"
+
+/* --- state_catalog.c --- */
+
+/* COMMAND_CATALOG_MERGE. ERR_PRECONDITION: the hold is off. ERR_INVALID: a row is malformed.
+ * ERR_MISMATCH: a volume conflicts with the root's, and only the other rows were merged. */
+enum err apply_catalog_merge(struct change *change, const struct command_catalog *command);
+
+/* --- state_catalog_volume.c; the first two have no effect below FEATURE_LEVEL_11 --- */
+
+/* The first rule. It also cancels the re-encodings, which the lost history may have ended. */
+enum err catalog_seal_volumes(struct change *change);
+/* The second rule: raise the epoch to the range of the current incarnation. */
+enum err catalog_raise_epoch(struct change *change, struct volume *volume);
+
+/* A row of TABLE_VOLUME from a catalog of `term`. Writes nothing if it returns ERR_MISMATCH. */
+enum err catalog_merge_volume(struct change *change, uint64_t term, struct slice value);
+/* A row of TABLE_RANGE. */
+enum err catalog_merge_stranded(struct change *change, struct slice key, struct slice value);

@@ -1,0 +1,273 @@
+/* Merging the catalogs of a lost history into a recovered root (I119). */
+#include "fixture.h"
+#include "meta/catalog.h"
+#include "meta/features.h"
+#include "meta/volumes.h"
+
+FIXTURE_SERVER
+
+#define MUST(function, world, ...)                                                                 \
+    assert_int_equal(function(NULL, (world)->client, __VA_ARGS__), OK)
+
+enum { SEEDS = 60, STEPS = 40, BLOCKS = 6, ORIGINS_MAX = 3, DRIVES = 6, CATALOGS = 4 };
+#define FIRST_BLOCK (UINT64_C(1) << TERM_SEQUENCES_BITS)
+
+static void fill_and_seal(struct world *world)
+{
+    uint64_t intent = 0;
+    for (unsigned i = 0; i < BLOCKS; i++) {
+        struct block_ref ref = block_next(world, 100);
+        MUST(meta_block_stage, world, world->bucket_id, SLICE_LITERAL("key"), &world->lease, &ref,
+             &intent);
+    }
+    MUST(meta_lease_close, world, &world->lease);
+    MUST(meta_volume_seal, world, world->volume.id, &world->volume);
+}
+
+static void begin(struct world *world)
+{
+    world_init(world);
+    MUST(meta_feature_level_raise, world, FEATURE_LEVEL_11);
+    fill_and_seal(world);
+}
+
+static void recover(struct world *world)
+{
+    struct command command = {.type = COMMAND_RECOVERED,
+                              .recovered = {.incarnation = 1, .id = 1, .holds = true}};
+    world->server->term += (uint64_t)META_EPOCH_SPAN << META_EPOCH_TERM_BITS;
+    assert_int_equal(server_entry(world->server, &(struct entry_header){0}, &command).err, OK);
+}
+
+/* Returns whether there was a conflict. */
+static bool merge(struct world *world, struct world *lost)
+{
+    AUTO_VALUE(meta_catalog) catalog = {0};
+    bool conflict = false;
+    MUST(meta_catalog_read, lost, 0, true, &catalog);
+    MUST(meta_catalog_merge_layout, world, &catalog, &conflict);
+    return conflict;
+}
+
+static struct volume holder_of(struct world *world, uint64_t origin, uint64_t block)
+{
+    struct block_id id = {origin, FIRST_BLOCK + block};
+    struct volume volume;
+    MUST(meta_block_locate, world, id, &id);
+    MUST(meta_volume_find, world, id.volume, &volume);
+    return volume;
+}
+
+static void move(struct world *world, uint64_t id, unsigned slot, uint8_t drive)
+{
+    struct drive_record record = {.id = drive_of(drive), .node_id = 1};
+    struct drive_id drives[META_SHARDS_MAX] = {record.id, record.id};
+    struct volume volume;
+    MUST(meta_drive_register, world, &record);
+    if (meta_repair_start(NULL, world->client, id, 1u << slot, drives, &volume) == OK)
+        MUST(meta_repair_done, world, id, volume.repair.id, &volume);
+}
+
+static struct reencode_outcome start_job(struct world *world, uint64_t source, uint64_t end)
+{
+    struct reencode_request request = {source, end, 1, 1, {drive_of(2), drive_of(1)}};
+    struct volume job;
+    MUST(meta_reencode_start, world, &request, &job);
+    return (struct reencode_outcome){.job = job.id, .source = source};
+}
+
+/* --- random histories --- */
+
+struct history {
+    struct world world;
+    uint64_t random;
+    uint64_t origins[ORIGINS_MAX];
+    unsigned origin_count;
+    struct reencode_outcome job;
+    uint64_t job_block;
+};
+
+static unsigned draw(uint64_t *random, unsigned bound)
+{
+    *random = *random * 6364136223846793005u + 1442695040888963407u;
+    return (unsigned)(*random >> 33) % bound;
+}
+
+static void end_job(struct history *history)
+{
+    struct world *world = &history->world;
+    struct volume volume;
+    unsigned outcome = draw(&history->random, 5);
+    history->job.stranded = &history->job_block;
+    history->job.stranded_count = outcome == 1;
+    if (outcome == 0)
+        MUST(meta_reencode_cancel, world, history->job.job, &volume);
+    else
+        MUST(meta_reencode_done, world, &history->job, &volume);
+    if (outcome == 2)
+        (void)meta_volume_remove(NULL, world->client, history->job.source); /* if it has retired */
+    history->job.job = 0;
+}
+
+static void step(struct history *history)
+{
+    struct world *world = &history->world;
+    uint64_t *random = &history->random;
+    unsigned block = draw(random, BLOCKS);
+    struct volume volume =
+        holder_of(world, history->origins[draw(random, history->origin_count)], block);
+    struct volume_range range = volume_range(&volume);
+    unsigned action = draw(random, 10);
+    if (action == 0 && history->origin_count < ORIGINS_MAX) {
+        MUST(meta_volume_create, world, 1, 1, volume.slots, &world->volume);
+        MUST(meta_lease_open, world, world->volume.id, 1, 1, &world->lease);
+        world->sequence = world->lease.from;
+        fill_and_seal(world);
+        history->origins[history->origin_count++] = world->volume.id;
+    } else if (action < 5) {
+        move(world, volume.id, action % 2, (uint8_t)(1 + draw(random, DRIVES)));
+    } else if (history->job.job != 0) {
+        end_job(history);
+    } else if (range.from <= FIRST_BLOCK + block) {
+        history->job_block = FIRST_BLOCK + block;
+        history->job = start_job(world, volume.id, action < 7 ? range.to : history->job_block + 1);
+    }
+}
+
+static void run_history(struct history *history, uint64_t seed, unsigned steps,
+                        struct meta_catalog *catalogs)
+{
+    *history = (struct history){.random = seed, .origins = {1}, .origin_count = 1};
+    begin(&history->world);
+    for (unsigned i = 0; i < steps; i++) {
+        step(history);
+        if (catalogs != NULL && (i + 1) % (STEPS / CATALOGS) == 0)
+            MUST(meta_catalog_read, &history->world, 0, false, catalogs++);
+    }
+}
+
+static void assert_same_places(struct world *world, struct history *lost)
+{
+    for (unsigned i = 0; i < lost->origin_count * BLOCKS; i++) {
+        struct volume expected = holder_of(&lost->world, lost->origins[i / BLOCKS], i % BLOCKS);
+        struct volume found = holder_of(world, lost->origins[i / BLOCKS], i % BLOCKS);
+        assert_int_equal(found.id, expected.id);
+        assert_int_equal(found.state, VOLUME_SEALED);
+        assert_true(found.epoch >= expected.epoch);
+        for (unsigned slot = 0; slot < 2; slot++) {
+            assert_true(drive_id_equal(&found.slots[slot], &expected.slots[slot]));
+            assert_int_equal(found.slot_epochs[slot], expected.slot_epochs[slot]);
+            MUST(meta_drive_set_standing, world, &found.slots[slot], DRIVE_IN_SERVICE);
+        }
+    }
+}
+
+static void catalogs_merge_in_any_order_and_repeatedly(void **unused)
+{
+    (void)unused;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct history lost;
+        struct history stale;
+        struct meta_catalog catalogs[CATALOGS] = {0};
+        struct meta_catalog results[2] = {0};
+        bool conflict = false;
+        run_history(&lost, seed, STEPS, catalogs);
+        run_history(&stale, seed, draw(&lost.random, STEPS), NULL);
+        recover(&stale.world);
+        for (unsigned round = 0; round < 2; round++) {
+            unsigned order = draw(&lost.random, CATALOGS);
+            for (unsigned i = 0; i < CATALOGS; i++) {
+                MUST(meta_catalog_merge_layout, &stale.world, &catalogs[i ^ order], &conflict);
+                if ((i ^ order) == CATALOGS - 1)
+                    assert_same_places(&stale.world, &lost);
+            }
+            assert_same_places(&stale.world, &lost);
+            MUST(meta_catalog_read, &stale.world, 0, false, &results[round]);
+            meta_catalog_deinit(&results[round]);
+        }
+        assert_false(conflict);
+        assert_int_equal(results[0].map_hash, results[1].map_hash);
+        for (unsigned i = 0; i < CATALOGS; i++)
+            meta_catalog_deinit(&catalogs[i]);
+        world_deinit(&lost.world);
+        world_deinit(&stale.world);
+    }
+}
+
+/* --- work of the recovered root before the merge --- */
+
+static void the_later_move_of_each_slot_wins(void **unused)
+{
+    (void)unused;
+    static const struct {
+        uint8_t repaired_to, second_slot;
+    } cases[] = {{6, 5}, {5, 2} /* I25 */};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        AUTO_VALUE(world) lost;
+        AUTO_VALUE(world) own;
+        begin(&lost);
+        begin(&own);
+        move(&lost, 1, 0, 3);
+        move(&lost, 1, 0, 4);
+        move(&lost, 1, 1, 5);
+        recover(&own);
+        move(&own, 1, 0, cases[i].repaired_to);
+        assert_false(merge(&own, &lost));
+        assert_int_equal(holder_of(&own, 1, 0).slots[0].bytes[0], cases[i].repaired_to);
+        assert_int_equal(holder_of(&own, 1, 0).slots[1].bytes[0], cases[i].second_slot);
+    }
+}
+
+static void a_block_that_was_stranded_for_lack_of_the_catalog_is_found(void **unused)
+{
+    (void)unused;
+    AUTO_VALUE(world) lost;
+    AUTO_VALUE(world) own;
+    struct volume volume;
+    begin(&lost);
+    begin(&own);
+    struct reencode_outcome missed = start_job(&lost, 1, UINT64_MAX);
+    MUST(meta_reencode_done, &lost, &missed, &volume);
+    recover(&own);
+    struct reencode_outcome later = start_job(&own, 1, FIRST_BLOCK + 2);
+    later.stranded = &(uint64_t){FIRST_BLOCK};
+    later.stranded_count = 1;
+    MUST(meta_reencode_done, &own, &later, &volume);
+    struct reencode_outcome running = start_job(&own, 1, UINT64_MAX);
+    assert_false(merge(&own, &lost));
+    assert_int_equal(meta_reencode_done(NULL, own.client, &running, &volume), ERR_STALE);
+    for (unsigned block = 0; block < BLOCKS; block++)
+        assert_int_equal(holder_of(&own, 1, block).id, block == 1 ? later.job : missed.job);
+}
+
+static void a_merge_never_takes_a_slot_from_under_new_blocks(void **unused)
+{
+    (void)unused;
+    for (uint32_t level = FEATURE_LEVEL_10; level <= FEATURE_LEVEL_11; level++) {
+        AUTO_VALUE(world) lost;
+        AUTO_VALUE(world) own;
+        world_init(&lost);
+        world_init(&own);
+        MUST(meta_feature_level_raise, &lost, FEATURE_LEVEL_10);
+        MUST(meta_feature_level_raise, &own, level);
+        fill_and_seal(&lost);
+        move(&lost, 1, 0, 3);
+        recover(&own);
+        bool is_leased = meta_lease_open(NULL, own.client, 1, 1, 2, &own.lease) == OK;
+        assert_int_equal(is_leased, level == FEATURE_LEVEL_10);
+        MUST(meta_feature_level_raise, &own, FEATURE_LEVEL_11);
+        assert_int_equal(merge(&own, &lost), is_leased);
+        assert_int_equal(holder_of(&own, 1, 0).slots[0].bytes[0], is_leased ? 1 : 3);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(catalogs_merge_in_any_order_and_repeatedly),
+        cmocka_unit_test(the_later_move_of_each_slot_wins),
+        cmocka_unit_test(a_block_that_was_stranded_for_lack_of_the_catalog_is_found),
+        cmocka_unit_test(a_merge_never_takes_a_slot_from_under_new_blocks),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

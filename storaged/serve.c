@@ -2,6 +2,7 @@
 #include "serve.h"
 
 #include "base/mem.h"
+#include "catalog_writer.h"
 #include "collector.h"
 #include "damage.h"
 #include "health.h"
@@ -454,6 +455,17 @@ static enum err serve_place(const struct request *request)
     return at_home(request, place);
 }
 
+static enum err store_catalog(struct io *io, const struct request *request)
+{
+    catalog_catch_up(io, request->storage);
+    return OK;
+}
+
+static enum err serve_catalog(const struct request *request)
+{
+    return at_home(request, store_catalog);
+}
+
 static enum err take_load_report(struct io *io, const struct request *request)
 {
     return host_load_serve(io, request->storage, request->arrival->head, &request->answer->head);
@@ -567,6 +579,7 @@ HANDLER(report)
 HANDLER(damage)
 HANDLER(lacking)
 HANDLER(place)
+HANDLER(catalog)
 HANDLER(load_report)
 HANDLER(job_report)
 HANDLER(job_news)
@@ -600,6 +613,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_DAMAGE, handle_damage, service);
     rpc_handle(rpc, WIRE_LACKING, handle_lacking, service);
     rpc_handle(rpc, WIRE_PLACE, handle_place, service);
+    rpc_handle(rpc, WIRE_CATALOG, handle_catalog, service);
     rpc_handle(rpc, WIRE_LOAD_REPORT, handle_load_report, service);
     rpc_handle(rpc, WIRE_JOB_REPORT, handle_job_report, service);
     rpc_handle(rpc, WIRE_JOB_NEWS, handle_job_news, service);

@@ -83,6 +83,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     fiber_group_init(&storage->background);
     fiber_mutex_init(&storage->collecting);
     fiber_mutex_init(&storage->catalog.mutex);
+    signal_init(&storage->catalog.caught_up);
     fiber_mutex_init(&storage->placing);
     fiber_mutex_init(&storage->membership);
     atomic_store(&storage->guard_epoch, 1);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
+#include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 
@@ -13,17 +14,18 @@
 
 enum {
     PIECE_BYTES = 1 << 20,
+    NAMES_BYTES_MAX = 1 << 20,
     FILE_OVERHEAD_BYTES = 128,
     REFRESH_MS = 1000,
     /* Bounds the work when a large map keeps changing: one round then covers many changes. */
     BYTES_PER_MS = 4096,
 };
+#define HELD_PREFIX "catalog-"
 
 /* --- the file --- */
 
-static enum err read_file(struct io *io, const char *directory, struct meta_catalog *out_catalog)
+static enum err read_file(struct io *io, const char *path, struct meta_catalog *out_catalog)
 {
-    AUTO_STRING path = mem_format("%s/catalog", directory);
     AUTO(file) file = NULL;
     TRY(io_open(io, path, 0, &file));
     AUTO(buf) buf = buf_new(PIECE_BYTES);
@@ -35,22 +37,52 @@ static enum err read_file(struct io *io, const char *directory, struct meta_cata
     return meta_catalog_decode(bytes_slice(&content), out_catalog);
 }
 
-enum err catalog_load(struct io *io, const char *const *directories, uint32_t count,
-                      const uint8_t cluster_id[16], struct meta_catalog *out_catalog)
+static void append_path(struct bytes *paths, const char *directory, const char *name)
 {
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
+    bytes_append(paths, slice_of(path, strlen(path) + 1));
+}
+
+/* Append the paths of the catalogs that were written during holds, each with its NUL. */
+static enum err list_held(struct io *io, const char *directory, struct bytes *paths)
+{
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    TRY(io_list_directory(io, directory, &names));
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        if (slice_starts_with(slice_of_text(name), SLICE_LITERAL(HELD_PREFIX)))
+            append_path(paths, directory, name);
+    }
+    return OK;
+}
+
+enum err catalog_load_before(struct io *io, const char *const *directories, uint32_t count,
+                             const uint8_t cluster_id[16], uint64_t term_end,
+                             struct meta_catalog *out_catalog)
+{
+    AUTO_VALUE(bytes) paths = {.max = NAMES_BYTES_MAX};
+    for (uint32_t i = 0; i < count; i++) {
+        append_path(&paths, directories[i], "catalog");
+        enum err err = list_held(io, directories[i], &paths);
+        if (err == ERR_CANCELED || err == ERR_BUSY)
+            return err;
+    }
+    if (paths.overflow)
+        return FAIL(ERR_LIMIT, "too many catalogs");
     AUTO_VALUE(meta_catalog) newest = {0};
     enum err result = ERR_NOT_FOUND;
-    for (uint32_t i = 0; i < count; i++) {
+    for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1) {
+        const char *path = (const char *)paths.data + at;
         AUTO_VALUE(meta_catalog) found = {0};
-        enum err err = read_file(io, directories[i], &found);
+        enum err err = read_file(io, path, &found);
         if (err == ERR_UNSUPPORTED || err == ERR_CANCELED || err == ERR_BUSY)
             return err;
         if (err != OK && err != ERR_NOT_FOUND) {
-            log_warn("catalog: cannot read the catalog directory=%s cause=%s", directories[i],
-                     err_text(err));
+            log_warn("catalog: cannot read the catalog path=%s cause=%s", path, err_text(err));
             result = result == OK ? OK : ERR_CORRUPT;
         }
         if (err != OK || memcmp(found.cluster_id, cluster_id, sizeof found.cluster_id) != 0 ||
+            found.position.term >= term_end ||
             !meta_position_before(newest.position, found.position))
             continue;
         struct meta_catalog older = newest;
@@ -62,6 +94,12 @@ enum err catalog_load(struct io *io, const char *const *directories, uint32_t co
     *out_catalog = newest;
     newest.rows = (struct bytes){0};
     return OK;
+}
+
+enum err catalog_load(struct io *io, const char *const *directories, uint32_t count,
+                      const uint8_t cluster_id[16], struct meta_catalog *out_catalog)
+{
+    return catalog_load_before(io, directories, count, cluster_id, UINT64_MAX, out_catalog);
 }
 
 static enum err write_content(struct io *io, const char *path, struct slice content)
@@ -78,9 +116,10 @@ static enum err write_content(struct io *io, const char *path, struct slice cont
     return io_sync(io, file);
 }
 
-static enum err write_file(struct io *io, const char *directory, struct slice content)
+static enum err write_file(struct io *io, const char *directory, const char *name,
+                           struct slice content)
 {
-    AUTO_STRING path = mem_format("%s/catalog", directory);
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
     AUTO_STRING path_new = mem_format("%s/catalog.new", directory);
     enum err err = write_content(io, path_new, content);
     if (err == ERR_NO_SPACE)
@@ -90,7 +129,38 @@ static enum err write_file(struct io *io, const char *directory, struct slice co
     return io_sync_directory(io, directory);
 }
 
-/* --- after a restore --- */
+static void remove_held(struct io *io, const char *directory)
+{
+    AUTO_VALUE(bytes) paths = {.max = NAMES_BYTES_MAX};
+    if (list_held(io, directory, &paths) != OK || paths.overflow)
+        return;
+    for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1)
+        (void)io_unlink(io, (const char *)paths.data + at); /* or after the next write */
+}
+
+/* --- after a recovery or a restore --- */
+
+enum err catalog_is_awaited(struct io *io, struct storage *storage, bool *out_awaited)
+{
+    struct meta_recovery recovery;
+    uint64_t hosts[META_HOSTS_MAX];
+    uint32_t level = 0;
+    *out_awaited = false;
+    TRY(meta_recovery_find(io, storage->meta, &recovery));
+    if (!recovery.holds || recovery.incarnation == 0 || storage->peers.list == NULL)
+        return OK;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    uint32_t count = storage->peers.list(io, storage->peers.context, hosts);
+    for (uint32_t i = 0; level >= FEATURE_LEVEL_11 && i < count && !*out_awaited; i++) {
+        AUTO_VALUE(bytes) mark = {.max = META_SETTING_BYTES_MAX};
+        enum err err =
+            meta_setting_find(io, storage->meta, SETTING_CATALOG_MERGED, hosts[i], &mark);
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
+        *out_awaited = mark.bytes < sizeof recovery.id || load_u64(mark.data) != recovery.id;
+    }
+    return OK;
+}
 
 enum err catalog_report(struct io *io, struct meta_client *meta, uint64_t host,
                         struct meta_position position)
@@ -123,12 +193,12 @@ static enum err report_if_newer(struct io *io, struct storage *storage,
     return OK;
 }
 
-/* ERR_PRECONDITION: the catalogs must stay as they are. */
-static enum err check_hold(struct io *io, struct storage *storage)
+/* During a hold. ERR_PRECONDITION: the feature level allows no second catalog. */
+static enum err check_level(struct io *io, struct storage *storage)
 {
-    struct meta_recovery recovery;
-    TRY(meta_recovery_find(io, storage->meta, &recovery));
-    if (!recovery.holds)
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    if (level >= FEATURE_LEVEL_11)
         return OK;
     struct meta_restored restored;
     enum err err = meta_restored_find(io, storage->meta, &restored);
@@ -147,13 +217,53 @@ static bool serves(struct storage *storage, uint32_t at)
     return drive_check(storage->drives[at]) == OK;
 }
 
+/* One catalog on its way to the drives, which write it concurrently. */
+struct catalog_write {
+    struct storage *storage;
+    struct slice content;
+    const char *held_name; /* NULL without a hold */
+    uint32_t drive;        /* of the fiber that starts next */
+    enum err err;
+};
+
 /* A directory whose drive was removed or emptied must stay empty, so that it can be reused. */
-static enum err write_to_drive(struct io *io, const struct drive *drive, struct slice content)
+static void write_to_drive(struct io *io, void *argument)
 {
-    AUTO_STRING superblock = mem_format("%s/superblock", drive->directory);
+    struct catalog_write *write = argument;
+    struct storage *storage = write->storage;
+    uint32_t drive = write->drive;
+    const char *directory = storage->drives[drive]->directory;
+    AUTO_STRING superblock = mem_format("%s/superblock", directory);
     struct file_info info;
-    TRY(io_stat(io, superblock, &info));
-    return write_file(io, drive->directory, content);
+    enum err err = io_stat(io, superblock, &info);
+    if (err == OK)
+        err = write_file(io, directory, write->held_name != NULL ? write->held_name : "catalog",
+                         write->content);
+    if (err == OK && write->held_name == NULL)
+        remove_held(io, directory);
+    if (err == OK)
+        storage->catalog.written[drive] = storage->catalog.hash;
+    else
+        write->err = err;
+}
+
+static enum err write_to_drives(struct io *io, struct catalog_write *write,
+                                const struct drive *only)
+{
+    struct storage *storage = write->storage;
+    struct fiber_group writing;
+    fiber_group_init(&writing);
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count) && !atomic_load(&storage->stopping);
+         i++) {
+        if (storage->catalog.written[i] == storage->catalog.hash ||
+            (only != NULL ? storage->drives[i] != only : !serves(storage, i)))
+            continue;
+        write->drive = i;
+        if (fiber_group_spawn(io, &writing, write_to_drive, write) != OK)
+            write->err = ERR_BUSY;
+    }
+    fiber_group_wait(io, &writing);
+    return atomic_load(&storage->stopping) ? ERR_CANCELED : write->err;
 }
 
 /* Afterwards drives[i] is current if written[i] == catalog.hash. `only` may be NULL. */
@@ -169,32 +279,29 @@ static enum err refresh(struct io *io, struct storage *storage, const struct dri
     AUTO_VALUE(meta_catalog) catalog = {0};
     enum err err =
         meta_catalog_read(io, storage->meta, behind ? 0 : progress->index, only != NULL, &catalog);
-    if (err == ERR_NOT_FOUND)
+    if (err == ERR_NOT_FOUND || (err == ERR_EXISTS && only == NULL))
         return OK;
     if (err != ERR_EXISTS)
         TRY(err);
-    TRY(check_hold(io, storage));
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, storage->meta, &recovery));
+    if (recovery.holds)
+        TRY(only != NULL ? ERR_PRECONDITION : check_level(io, storage));
     if (err == ERR_EXISTS)
         return OK;
     progress->rest_until_ns = io_now_ns(io) + catalog.rows.bytes / BYTES_PER_MS * IO_NS_PER_MS;
     progress->has_backups = catalog.released_through != 0;
     progress->index = catalog.position.index;
-    progress->hash = catalog.content_hash | 1; /* never that of a drive without a catalog */
+    /* It differs between the two files, and from that of a drive without a catalog. */
+    progress->hash = catalog.content_hash << 2 | (recovery.holds ? 2 : 1);
     memcpy(catalog.cluster_id, storage->identity.cluster_id, sizeof catalog.cluster_id);
     AUTO_VALUE(bytes) content = {.max = META_CATALOG_BYTES_MAX + FILE_OVERHEAD_BYTES};
     meta_catalog_encode(&catalog, &content);
-    enum err result = OK;
-    for (uint32_t i = 0; i < count && !atomic_load(&storage->stopping); i++) {
-        if (progress->written[i] == progress->hash ||
-            (only != NULL ? storage->drives[i] != only : !serves(storage, i)))
-            continue;
-        err = write_to_drive(io, storage->drives[i], bytes_slice(&content));
-        if (err == OK)
-            progress->written[i] = progress->hash;
-        else
-            result = err;
-    }
-    return atomic_load(&storage->stopping) ? ERR_CANCELED : result;
+    AUTO_STRING held_name =
+        recovery.holds ? mem_format(HELD_PREFIX "%016" PRIx64, recovery.id) : NULL;
+    struct catalog_write write = {
+        .storage = storage, .content = bytes_slice(&content), .held_name = held_name};
+    return write_to_drives(io, &write, only);
 }
 
 static enum err refresh_exclusively(struct io *io, struct storage *storage,
@@ -223,11 +330,38 @@ enum err catalog_secure(struct io *io, struct storage *storage, struct drive *dr
     enum err err = refresh_exclusively(io, storage, drive);
     if (err != ERR_NO_SPACE)
         return err;
-    if (!storage->catalog.has_backups)
-        return OK; /* it would only serve to warn after a forced recovery */
     /* A full drive must be able to free space: another drive of the host takes its part. */
     (void)refresh_exclusively(io, storage, NULL); /* it fails for the full one */
-    return any_drive_is_current(storage) ? OK : err;
+    return any_drive_is_current(storage) || !storage->catalog.has_backups ? OK : err;
+}
+
+/* On a fiber of its own, so that no caller's deadline interrupts a write. */
+static void serve_requests(struct io *io, void *argument)
+{
+    struct storage *storage = argument;
+    struct catalog_progress *progress = &storage->catalog;
+    while (progress->served < progress->requested) {
+        uint64_t requested = progress->requested;
+        progress->serving_since_ns = io_now_ns(io);
+        (void)refresh_exclusively(io, storage, NULL); /* catalog_fiber tries again */
+        progress->served = requested;
+        signal_wake_all(io, &progress->caught_up);
+    }
+}
+
+void catalog_catch_up(struct io *io, struct storage *storage)
+{
+    struct catalog_progress *progress = &storage->catalog;
+    if (atomic_load(&storage->stopping))
+        return;
+    uint64_t request = ++progress->requested;
+    if (request == progress->served + 1 &&
+        fiber_group_spawn(io, &storage->background, serve_requests, storage) != OK)
+        progress->served = request;
+    /* A write that hangs delays only the first callers. */
+    uint64_t until_ns = progress->serving_since_ns + CATALOG_WAIT_NS;
+    while (progress->served < request && signal_wait(io, &progress->caught_up, until_ns) == OK)
+        ;
 }
 
 void catalog_fiber(struct io *io, void *argument)

@@ -141,7 +141,7 @@ static const char *const notes[] = {"metadata-made",
 
 static bool is_note(const char *name)
 {
-    bool found = false;
+    bool found = slice_starts_with(slice_of_text(name), SLICE_LITERAL("catalog-"));
     for (size_t i = 0; notes[i] != NULL; i++)
         found = found || strcmp(name, notes[i]) == 0;
     return found;

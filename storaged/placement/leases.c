@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "catalog_writer.h"
 #include <assert.h>
 
 enum { LEASE_IDLE_S = 60, LEASE_AGE_S_MAX = 600, CLOSE_TIMEOUT_S = 10, OPEN_TRIES = 64 };
@@ -29,6 +30,18 @@ static void retire(struct reactor_store *reactor, struct reactor_volume *volume)
         list_push_back(&reactor->retired, &TAKE(volume->lease)->node);
 }
 
+/* A key range may outlive the root's knowledge of where its blocks are (I118). */
+static void ensure_cataloged(struct io *io, struct storage *storage, const struct lease *lease)
+{
+    AUTO(volume_entry) entry = volumes_peek(storage, lease->volume);
+    if (entry == NULL || entry->volume.epoch != lease->epoch) {
+        catalog_flush_volume(io, storage, NULL);
+    } else if (!atomic_load(&entry->is_cataloged)) {
+        catalog_flush_volume(io, storage, entry);
+        atomic_store(&entry->is_cataloged, true);
+    }
+}
+
 /* A fresh lease in the place of what is left of the old one. One fiber at a time. */
 static enum err open_lease(struct io *io, struct storage *storage, uint64_t id)
 {
@@ -38,6 +51,8 @@ static enum err open_lease(struct io *io, struct storage *storage, uint64_t id)
     struct lease lease = {.volume = 0};
     enum err err =
         meta_lease_open(io, storage->meta, id, storage->identity.node_id, storage->boot, &lease);
+    if (err == OK)
+        ensure_cataloged(io, storage, &lease);
     struct reactor_volume *volume = volume_at(reactor, id);
     volume->opening = false;
     if (err == OK) {

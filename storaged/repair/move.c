@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "block_reader.h"
+#include "catalog_writer.h"
 #include "drain.h"
 #include "gone.h"
 #include "placement.h"
@@ -138,6 +139,8 @@ static enum err note_unreadable(struct io *io, struct pass *pass, const struct r
     pass->knows_gone = true;
     repair_note_unreadable(pass->storage, rebuild->ref->id, true);
     bool waits = !is_lost_for_good(pass, rebuild);
+    if (!waits) /* this move would supersede the one that took the block away (I119) */
+        TRY(catalog_is_awaited(io, pass->storage, &waits));
     if (!waits)
         TRY(needs_old_records(io, pass, rebuild->ref, &waits));
     pass->incomplete = pass->incomplete || waits;

@@ -1,15 +1,12 @@
-/* The catalog on the drives: the copy of the volume map that a restore needs (meta/backup.h).
+/* The catalog on the drives: the root's rows that objects depend on (meta/backup.h).
  *
- * Once backups have been enabled, every drive has the file `catalog`. It follows the metadata
- * within seconds, and is brought up to date before the drive gives up records that the map has
- * superseded (I63). The newest catalog of all drives therefore agrees with every drive.
+ * Every drive has the file `catalog`. It follows the metadata within seconds, and is brought up to
+ * date before something in it is first used (I118) and before the drive gives up records that the
+ * map has superseded (I63). During a recovery hold it stays as it is, to be merged
+ * (meta/catalog.h), and the current catalog is written to `catalog-ID`, named after the recovery.
  *
- * Without backups it is written only for that purpose, and shows after a forced recovery that
- * records were collected under a map which the recovered metadata may lack.
- *
- * After a restore or a forced recovery the catalogs stay as they are until the operator accepts the
- * loss, so that a restore can still use them. A host whose catalog is newer than the map that was
- * restored says so in SETTING_NEWER_CATALOG. */
+ * Below FEATURE_LEVEL_11 it follows the metadata only once backups have been enabled, and not
+ * during a hold. A newer catalog is then reported in SETTING_NEWER_CATALOG instead of merged. */
 #pragma once
 #include "meta/backup.h"
 
@@ -17,7 +14,14 @@
  * ERR_CORRUPT: there are only damaged or unreadable ones. ERR_UNSUPPORTED. */
 enum err catalog_load(struct io *io, const char *const *directories, uint32_t count,
                       const uint8_t cluster_id[16], struct meta_catalog *out_catalog);
+/* The same among the catalogs of terms below `term_end`. */
+enum err catalog_load_before(struct io *io, const char *const *directories, uint32_t count,
+                             const uint8_t cluster_id[16], uint64_t term_end,
+                             struct meta_catalog *out_catalog);
 
-/* Record that `host` has a catalog which is newer than the recovered or restored map. */
+/* The meta_catalog_flush_fn of a storage that has started. From any reactor. */
+void catalog_flush(struct io *io, void *storage);
+
+/* Record that `host` has a catalog with changes that the root lacks and cannot merge. */
 enum err catalog_report(struct io *io, struct meta_client *meta, uint64_t host,
                         struct meta_position position);

@@ -2,6 +2,7 @@
 #include "key_cache.h"
 
 #include "base/mem.h"
+#include "meta/catalog.h"
 #include "runtime/sync.h"
 
 #include <assert.h>
@@ -20,6 +21,7 @@ struct entry {
     char name[KMS_NAME_BYTES_MAX + 1];
     uint32_t version;
     bool is_current;
+    bool is_cataloged;
     bool was_used;      /* since it was unwrapped */
     bool is_unwrapping; /* by one fiber, for which the others wait */
     uint64_t record_until_ns, secret_until_ns;
@@ -124,6 +126,9 @@ static enum err unwrap(struct io *io, struct kms *kms, struct entry *entry)
     entry->is_unwrapping = true;
     enum err err =
         key_store_unwrap(io, kms, slice_of_text(entry->name), entry->version, &secret, &failure);
+    if (err == OK && !entry->is_cataloged)
+        meta_catalog_flush(io, kms->meta); /* before the first envelope (I118) */
+    entry->is_cataloged |= err == OK;
     entry->is_unwrapping = false;
     uint64_t now_ns = io_now_ns(io);
     lock(cache);

@@ -2,10 +2,11 @@
 #include "base/log.h"
 #include "key_cache.h"
 #include "kms/master_keys.h"
+#include "meta/recovery.h"
 #include "meta/settings.h"
 #include "service.h"
 
-enum { UPDATE_ATTEMPTS_MAX = 16 };
+enum { UPDATE_ATTEMPTS_MAX = 16, INCARNATION_VERSIONS = 1000 };
 
 enum err key_store_find(struct io *io, struct kms *kms, struct slice name, struct kms_key *out_key,
                         struct kms_failure *failure)
@@ -69,6 +70,18 @@ static enum err add_version(struct io *io, struct kms *kms, struct slice name, u
                                    : err;
 }
 
+/* Until a recovery is accepted, a catalog can still bring versions that it has lost (kms/merge.h).
+ * New ones leave their numbers free. */
+static enum err next_number(struct io *io, struct kms *kms, uint32_t last, uint32_t *out_number)
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, kms->meta, &recovery));
+    uint64_t reserved = recovery.holds ? recovery.incarnation * INCARNATION_VERSIONS : 0;
+    *out_number =
+        1 + (last < reserved && reserved < KMS_KEY_VERSION_MAX ? (uint32_t)reserved : last);
+    return OK;
+}
+
 static enum err count_keys(struct io *io, struct kms *kms, uint32_t *out_count)
 {
     *out_count = 0;
@@ -107,8 +120,11 @@ enum err key_store_create(struct io *io, struct kms *kms, struct slice name,
     if (count >= KMS_KEYS_MAX && !slice_equal_text(name, KMS_DEFAULT_KEY))
         return kms_fail(failure, ERR_LIMIT, "cannot create key %.*s: the limit is %d keys",
                         SLICE_PRINT(name), KMS_KEYS_MAX);
-    TRY(add_version(io, kms, name, 1, failure));
-    key = (struct kms_key){.created_ms = io_wall_ms(io), .version = 1, .rewrapped_version = 1};
+    uint32_t number = 0;
+    TRY(next_number(io, kms, 0, &number));
+    TRY(add_version(io, kms, name, number, failure));
+    key = (struct kms_key){
+        .created_ms = io_wall_ms(io), .version = number, .rewrapped_version = number};
     memcpy(key.name, name.data, name.bytes);
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     kms_key_encode(&value, &key);
@@ -152,7 +168,8 @@ enum err key_store_rotate(struct io *io, struct kms *kms, const struct kms_key *
                           struct kms_failure *failure)
 {
     struct slice name = slice_of_text(key->name);
-    uint32_t number = key->version + 1;
+    uint32_t number = 0;
+    TRY(next_number(io, kms, key->version, &number));
     if (number > KMS_KEY_VERSION_MAX)
         return kms_fail(failure, ERR_LIMIT,
                         "cannot rotate key %s: it has %d versions; create another key", key->name,

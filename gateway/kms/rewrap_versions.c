@@ -1,6 +1,7 @@
 /* Wrapping the versions of named keys with the cluster's current master key. The stored versions
  * show what remains to be done, so another coordinator simply continues. */
 #include "base/log.h"
+#include "meta/catalog.h"
 #include "service.h"
 
 #include <stdio.h>
@@ -68,6 +69,8 @@ bool rewrap_versions(struct io *io, struct kms *kms, const struct kms_inventory 
                      version->key->name, version->number,
                      failure.detail[0] != '\0' ? failure.detail : failure.message);
     }
+    if (has_worked)
+        meta_catalog_flush(io, kms->meta); /* the former master key may be removed now */
     bool has_failed = sweep->has_failed;
     if (!sweep->has_noted)
         sweep->problem[0] = '\0';

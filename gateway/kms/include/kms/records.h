@@ -28,7 +28,7 @@ struct kms_key {
     char name[KMS_NAME_BYTES_MAX + 1];
     uint64_t created_ms;
     bool disabled;
-    uint32_t version; /* the current one; all from 1 to this one exist */
+    uint32_t version; /* the current one; a recovery can leave a gap below it */
     /* The last rewrapping pass found no envelope with a version below this one. */
     uint32_t rewrapped_version;
     uint32_t rewrapped_epoch; /* of the cluster's master key during that pass */

@@ -4,7 +4,7 @@ add_subdirectory(register)
 
 # All roles of one host, assembled.
 shale_library(node
-    SOURCES credentials.c decommission.c gateway_registry.c gateway_start.c
+    SOURCES catalog_merger.c credentials.c decommission.c gateway_registry.c gateway_start.c
             health.c health_advice.c node.c node_cluster.c node_fence.c node_metadata.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c upgrade.c
@@ -13,7 +13,7 @@ shale_library(node
             abandoned_key.c seal_key_search.c
     HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
-            node/health_advice.h node/lost_found.h
+            node/health_advice.h node/catalog_merge.h node/lost_found.h
     USES node_register cluster cluster_metadata PkgConfig::CRYPTO
     EXPORTS node_backup node_ranges gateway kv meta storaged runtime)
 

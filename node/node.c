@@ -6,10 +6,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "catalog_merger.h"
 #include "decommission.h"
 #include "gateway/event_dispatcher.h"
 #include "gateway/expiry.h"
 #include "gateway_start.h"
+#include "meta/catalog.h"
 #include "node/credentials.h"
 #include "node/health.h"
 #include "node/removal.h"
@@ -26,6 +28,7 @@
 #include "root_sync.h"
 #include "seal_key.h"
 #include "seal_key_search.h"
+#include "storaged/catalog.h"
 #include "upgrade.h"
 
 #include <openssl/crypto.h>
@@ -46,6 +49,7 @@ struct node {
     struct node_fence fence;
     struct node_register reg;
     struct node_recovery *recovery;
+    struct catalog_merger *merger;
     struct backup_runner *backup;
     struct packer *packer;
     struct range_coordinator *ranges;
@@ -473,6 +477,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
                                 &node->recovery));
         if (meta_group_incarnation(metadata->group)->number > 0)
             TRY(backup_release_restored_holds(io, node->meta_client));
+        TRY(catalog_merger_prepare(io, node));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
         node_register_allow_maintenance(&node->reg);
@@ -512,7 +517,11 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(join_as_gateway(io, options, node));
     else
         TRY(join_as_member(io, options, node));
+    if (!node->reads_only)
+        meta_catalog_attach(node->meta_client, catalog_flush, node->storage);
     TRY(start_kms(io, options, node));
+    if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
+        TRY(catalog_merger_start(io, node, &node->merger));
     struct gateway_options gateway = {
         .meta = node->meta_client,
         .storage = node->storage_client,
@@ -709,6 +718,7 @@ void node_stop(struct io *io, struct node *node)
     backup_runner_stop(io, TAKE(node->backup));
     packer_stop(io, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));
+    catalog_merger_stop(io, TAKE(node->merger));
     kms_stop(io, node->kms);
     readiness_stop(io, node->readiness);
     root_sync_stop(io, &node->root_sync);

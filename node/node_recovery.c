@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/features.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "storaged/catalog.h"
@@ -26,7 +27,8 @@ struct node_recovery {
 };
 
 /* A catalog from the history that a forced recovery left behind can show that data has moved to
- * places which the recovered map does not know. The storage makes the comparison for a restore. */
+ * places which the recovered map does not know. The storage makes the comparison for a restore.
+ * From FEATURE_LEVEL_11 the catalog is merged instead (catalog_merger.h). */
 static enum err report_catalog(struct io *io, const struct node_recovery *recovery,
                                const struct drive_status *drives, uint32_t count)
 {
@@ -36,6 +38,10 @@ static enum err report_catalog(struct io *io, const struct node_recovery *recove
     AUTO_VALUE(meta_catalog) own = {0};
     struct meta_recovery record;
     struct meta_restored restored;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, recovery->meta, &level));
+    if (level >= FEATURE_LEVEL_11)
+        return OK;
     for (uint32_t i = 0; i < count; i++)
         directories[i] = drives[i].directory;
     struct meta_position kept = {.term = fork->last_term, .index = fork->last_index};

@@ -322,41 +322,24 @@ static enum err remove_catalog(struct io *io, struct host *host, void *argument)
 }
 
 /* The operator restores on a host that does not know where the data has gone. */
-static void a_restore_with_an_outdated_map_is_reported_and_repeated(struct world *world)
+static void a_restore_with_an_outdated_map_learns_from_the_other_hosts(struct world *world)
 {
     struct host *first = &world->hosts[0];
-    struct backup_view view;
     grow_after_a_backup(world);
     pass_time(world, 30 * SECOND_NS);
-    CHECK(world, on(first, read_view, &view) == OK);
-    struct backup_success original = view.status.last;
     destroy_all_replicas(world);
     uint64_t punched = count_punched(world);
     CHECK(world, on(first, remove_catalog, NULL) == OK && on(first, restore, NULL) == OK);
-    start_all(world);
+    start(first);
+    pass_time(world, sim_draw(world->sim, 60 * SECOND_NS));
+    start(&world->hosts[1]);
+    start(&world->hosts[2]);
     wait_until(world, is_united, world);
+    check_objects(first);
     CHECK(world, count_reclaimed(world) == punched);
-    CHECK(world, on(first, read_view, &view) == OK && view.newer_catalog_host != 0);
-    CHECK(world, backup_runner_problem(node_backup(first->node)) != NULL);
-
-    struct host *named = first;
-    for (uint32_t i = 0; i < world->host_count; i++) {
-        struct host *host = &world->hosts[i];
-        if (storage_identity_of(node_storage(host->node))->node_id == view.newer_catalog_host)
-            named = host;
-    }
-    for (uint32_t i = 0; i < world->host_count; i++)
-        cut_power(&world->hosts[i]);
-    struct parcel parcel = {.content = {.max = BACKUP_READ_BYTES_MAX}};
-    memcpy(parcel.entry.name, original.name, sizeof original.name);
-    CHECK(world, on(first, pick_up, &parcel) == OK && on(named, deliver, &parcel) == OK);
-    bytes_deinit(&parcel.content);
-    CHECK(world, on(named, restore, original.name) == ERR_EXISTS);
-    for (uint32_t i = 0; i < world->host_count; i++)
-        CHECK(world, on(&world->hosts[i], set_aside, NULL) == OK);
-    CHECK(world, on(named, restore, original.name) == OK);
-    start_all(world);
-    wait_until(world, is_united, world);
+    CHECK(world, backup_runner_problem(node_backup(first->node)) == NULL);
+    accept_restore(first);
+    CHECK(world, count_reclaimed(world) > punched); /* "later" */
     check_objects(first);
 }
 
@@ -513,6 +496,16 @@ static void backups_of_an_abandoned_recovery_displace_no_others(struct world *wo
     CHECK(world, has(host, "/bucket/later", 20, LARGE));
 }
 
+static enum err find_first_catalog(struct io *io, struct host *host, void *position)
+{
+    AUTO_VALUE(meta_catalog) catalog = {0};
+    TRY(catalog_load_before(io, drives, 1,
+                            storage_identity_of(node_storage(host->node))->cluster_id,
+                            UINT64_C(1) << META_EPOCH_TERM_BITS, &catalog));
+    *(struct meta_position *)position = catalog.position;
+    return OK;
+}
+
 /* They are the remedy if the recovered replica has missed a move. */
 static void a_forced_recovery_keeps_catalogs_and_backups_until_accepted(struct world *world)
 {
@@ -531,7 +524,7 @@ static void a_forced_recovery_keeps_catalogs_and_backups_until_accepted(struct w
     for (unsigned i = 0; i < KEEP; i++)
         back_up(first);
     pass_time(world, 3 * SECOND_NS);
-    CHECK(world, on(first, find_catalog, &after) == OK && !meta_position_before(before, after));
+    CHECK(world, on(first, find_first_catalog, &after) == OK && after.index == before.index);
     struct parcel parcel = {.content = {.max = BACKUP_READ_BYTES_MAX}};
     memcpy(parcel.entry.name, original.status.last.name, sizeof parcel.entry.name);
     CHECK(world, on(first, pick_up, &parcel) == OK);
@@ -540,6 +533,7 @@ static void a_forced_recovery_keeps_catalogs_and_backups_until_accepted(struct w
     accept_restore(first);
     back_up(first);
     pass_time(world, 3 * SECOND_NS);
+    CHECK(world, on(first, find_first_catalog, &after) == ERR_NOT_FOUND);
     CHECK(world, on(first, find_catalog, &after) == OK && meta_position_before(before, after));
     CHECK(world, on(first, list_backups, &list) == OK && list.count == KEEP);
 }
@@ -695,12 +689,14 @@ static void a_split_cluster_is_restored(struct world *world)
     for (unsigned i = 0; i < OBJECTS; i++)
         CHECK(world, call_s3(client, "DELETE", key_of(i), 0, 0) == 204);
     CHECK(world, put(client, "/bucket/later", 20, LARGE));
+    CHECK(world, put(client, "/later", 0, 0) && put(client, "/later/small", 21, SMALL));
     CHECK(world, count_reclaimed(world) == 0);
 
     destroy_all_replicas(world);
     restore_cluster(world);
     check_objects(client);
     CHECK(world, lacks(client, "/bucket/later") && count_reclaimed(world) == 0);
+    CHECK(world, lacks(client, "/later")); /* although the catalogs have it */
     wait_until_aside(client, 3);
     settle_ranges(client);
     accept_restore(&world->hosts[0]);
@@ -819,7 +815,7 @@ static const struct story stories[] = {
     STORY(packed_objects_are_restored, 3, 1),
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(superseded_records_stay_while_the_catalog_cannot_be_written, 1, 1),
-    STORY(a_restore_with_an_outdated_map_is_reported_and_repeated, 1, 1),
+    STORY(a_restore_with_an_outdated_map_learns_from_the_other_hosts, 1, 1),
     STORY(scheduled_backups_survive_power_cuts, 3, 1),
     STORY(an_old_replica_is_fenced_after_a_restore, 3, 1),
     STORY(an_interrupted_restore_can_be_repeated, 1, 2),

@@ -148,7 +148,7 @@ static enum err transition(struct io *io, struct scan *scan, const struct list_e
     };
     const struct lifecycle_transition *due =
         lifecycle_due_transition(scan->rules, object, &age, scan->options->day_ms, scan->now_ms);
-    if (due == NULL)
+    if (due == NULL || scan->options->defers_transitions(scan->options->context))
         return OK;
     request->kind = entry->is_latest ? EXPIRE_CURRENT : EXPIRE_NONCURRENT;
     request->bucket_id = scan->bucket->id;

@@ -364,6 +364,11 @@ static bool runs_expiry(void *context)
            time_is_confirmed(context);
 }
 
+static bool defers_transitions(void *context)
+{
+    return backup_runner_defers_rewrites(node_backup(context));
+}
+
 static void expire(struct io *io, void *argument)
 {
     struct node *node = argument;
@@ -372,6 +377,7 @@ static void expire(struct io *io, void *argument)
         .day_ms = node->day_ms == 0 ? EXPIRY_DAY_MS : node->day_ms,
         .gateway = node->gateway,
         .is_ours = runs_expiry,
+        .defers_transitions = defers_transitions,
         .context = node,
     };
     node->expirer = io_self(io);

@@ -1,6 +1,7 @@
 /* See packer.h. */
 #include "packer.h"
 
+#include "backup_runner.h"
 #include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -262,6 +263,8 @@ static enum err scan_queue(struct io *io, struct packer *packer, struct pack_dra
         .repack = repack, .bucket_id = draft->bucket->id, .key = from};
     for (;;) {
         AUTO(pack_queue_page) page = NULL;
+        if (repack && backup_runner_defers_rewrites(node_backup(packer->options.node)))
+            return OK;
         TRY(meta_pack_queue_list(io, packer->meta, &after, &page));
         if (page->count == 0)
             return OK;

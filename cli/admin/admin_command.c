@@ -5,6 +5,7 @@
 #include "admin_backup_command.h"
 #include "admin_bucket_class_command.h"
 #include "admin_connect.h"
+#include "admin_holds_command.h"
 #include "admin_kms_command.h"
 #include "admin_people.h"
 #include "admin_profile_command.h"
@@ -338,6 +339,10 @@ static const struct action actions[] = {
      .help =
          "Discard what the recovery left behind, and reclaim the space held for it. `force` "
          "does so even if data may have moved, a host is offline or a key range is unavailable."},
+    {.name = "holds release",
+     RUN(admin_release_holds_command, .once = true),
+     .help = "Reclaim the space that is held for lagging metadata replicas. A recovery from such a "
+             "replica then loses the objects that were repacked or transitioned without it."},
     {.name = "log-level",
      .operands = "[LEVEL]",
      RUN(run_log_level),

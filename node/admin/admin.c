@@ -4,6 +4,7 @@
 #include "admin_audit.h"
 #include "admin_backup.h"
 #include "admin_bucket_class.h"
+#include "admin_holds.h"
 #include "admin_json.h"
 #include "admin_keys.h"
 #include "admin_kms.h"
@@ -139,6 +140,7 @@ static const struct route {
     {"/ranges/recover", NULL, admin_recover_range, false, true, false},
     {"/recovery", admin_show_recovery, NULL, false, true, false},
     {"/recovery/accept", NULL, admin_accept_recovery, false, true, false},
+    {"/holds/release", NULL, admin_release_holds, false, true, false},
     {"/backup", admin_show_backup, NULL, false, true, true},
     {"/backup/list", admin_list_backups, NULL, false, true, true},
     {"/backup/now", NULL, admin_request_backup, false, true, true},

@@ -1,6 +1,7 @@
 /* Which hosts there are and how they are, who leads, how far the data is from its redundancy. */
 #include "admin.h"
 #include "admin_health.h"
+#include "admin_holds.h"
 #include "admin_ids.h"
 #include "admin_json.h"
 #include "admin_recovery.h"
@@ -175,6 +176,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
         admin_describe_health(&health, false));
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
+    admin_describe_holds(admin->node, response);
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);
 }

@@ -113,6 +113,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/ranges/settings": "ranges split-size default",
         "/ranges/recover": "ranges recover 1 --dry-run",
         "/recovery": "recovery",
+        "/holds/release": "holds release",
         "/recovery/accept": "recovery accept",
         "/backup/schedule": f"backup schedule {tmp_path}",
         "/backup/now": "backup now",

@@ -39,6 +39,7 @@ ROUTES = {
     "POST ranges/settings?split_bytes=default": "ConfigUpdate",
     "POST ranges/recover?id=1&dry_run=true": "AcceptRecovery",
     "GET recovery": "ServerInfo",
+    "POST holds/release": "AcceptRecovery",
     "POST recovery/accept": "AcceptRecovery",
     "GET backup": "ServerInfo",
     "GET backup/list": "ServerInfo",

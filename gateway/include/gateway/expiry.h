@@ -18,7 +18,8 @@ struct expiry_options {
     struct meta_client *meta;
     struct gateway *gateway; /* transitions use its storage client and its memory for bodies */
     uint64_t day_ms; /* the length of a day, for tests; rules are looked at 24 times in one */
-    bool (*is_ours)(void *context); /* this host does it */
+    bool (*is_ours)(void *context);            /* this host does it */
+    bool (*defers_transitions)(void *context); /* they wait for a later pass */
     void *context;
 };
 /* Until the fiber is canceled. */

@@ -1,0 +1,51 @@
+/* See admin_holds.h. */
+#include "admin_holds.h"
+
+#include "admin_ids.h"
+#include "admin_json.h"
+#include "backup_runner.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+#define CALL_NS (20 * IO_NS_PER_S)
+
+void admin_describe_holds(struct node *node, json_t *response)
+{
+    struct replica_holds holds = backup_runner_replica_holds(node_backup(node));
+    json_t *address = holds.host != 0 ? admin_describe_address(node, holds.host) : json_null();
+    if (holds.bytes > 0) {
+        bool is_named = json_is_string(address);
+        AUTO_STRING text = mem_format(
+            "%" PRIu64 " bytes are held for a lagging metadata replica%s%s%s: bring back, replace "
+            "or remove its host or drive, or run `shale admin holds release`",
+            holds.bytes, is_named ? " on " : "", is_named ? json_string_value(address) : "",
+            backup_runner_defers_rewrites(node_backup(node))
+                ? ", and repacking and transitions wait for space"
+                : "");
+        (void)json_array_append_new(json_object_get(response, "actions"), admin_json_text(text));
+    }
+    (void)json_object_set_new(
+        response, "replica_holds",
+        json_pack("{s:o, s:o, s:o}", "bytes", admin_json_number(holds.bytes), "host",
+                  holds.host != 0 ? admin_describe_id(holds.host) : json_null(), "address",
+                  address));
+}
+
+void admin_release_holds(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    uint64_t bytes = backup_runner_replica_holds(node_backup(admin->node)).bytes;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = meta_replica_holds_give_up(io, node_meta_client(admin->node));
+    (void)io_set_deadline(io, former_ns);
+    if (err != OK && err != ERR_UNSUPPORTED) { /* earlier format versions hold nothing */
+        AUTO_STRING text = mem_format("cannot release all held space: %s; try again when `shale "
+                                      "admin ranges` shows every range as available",
+                                      err_text(err));
+        admin_respond_error(io, exchange, 503, text);
+        return;
+    }
+    log_info("admin: released the space held for lagging replicas bytes=%" PRIu64, bytes);
+    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "bytes", admin_json_number(bytes)));
+}

@@ -2,6 +2,7 @@
  * Whatever is accepted is encoded again to the same bytes: there is one form of each value, so
  * that replicas agree on hashes. */
 #include "entry.h"
+#include "replaced_rows.h"
 #include "rows.h"
 #include "usage_rows.h"
 #include <assert.h>
@@ -53,12 +54,16 @@ ROW_TYPES(DEFINE_TRY)
 DEFINE_TRY(count_row)
 DEFINE_TRY(usage_row)
 DEFINE_TRY(version_row)
+DEFINE_TRY(replica_holds_row)
+DEFINE_TRY(replaced_row)
 SPLIT_ROW_TYPES(DEFINE_TRY)
 
 #define LIST_TRY(type) try_##type,
 typedef void try_fn(struct slice input);
-static try_fn *const kinds[] = {try_entry,     try_result,      ROW_TYPES(LIST_TRY) try_count_row,
-                                try_usage_row, try_version_row, SPLIT_ROW_TYPES(LIST_TRY)};
+static try_fn *const kinds[] = {
+    try_entry,       try_result,      ROW_TYPES(LIST_TRY) try_count_row,
+    try_usage_row,   try_version_row, SPLIT_ROW_TYPES(LIST_TRY) try_replica_holds_row,
+    try_replaced_row};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {

@@ -30,6 +30,10 @@ add_executable(sim_availability sim_availability.c sim_story.c sim_story_ranges.
 target_link_libraries(sim_availability PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
 add_dependencies(seeded sim_availability)
+add_executable(sim_holds sim_holds.c sim_story.c sim_story_ranges.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_holds PRIVATE node cluster gateway s3 kms meta storaged kv runtime_sim
+                      base)
+add_dependencies(seeded sim_holds)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
@@ -44,7 +48,7 @@ add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fe
 # `quick` in the release build, which the target `quick` builds. `./dev full` runs the rest. They
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
-add_dependencies(quick sim_register sim_availability)
+add_dependencies(quick sim_register sim_holds sim_availability)
 add_dependencies(quick sim_range_recovery)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
@@ -119,6 +123,8 @@ shale_sim_test(backup_split "quick;full" sim_backup 1 1 a_split_cluster)
 shale_sim_test(range_recovered "quick;full" sim_range_recovery 1 1 the_last_host)
 shale_sim_test(range_recovery full sim_range_recovery 1 4)
 shale_sim_test(backup full sim_backup 1 4)
+shale_sim_test(holds_0 quick sim_holds 1 1 a_lagging_survivor)
+shale_sim_test(holds full sim_holds 1 2)
 shale_sim_test(load_0 quick sim_load 1 1 four_hosts)
 shale_sim_test(load_2 "quick;full" sim_load 2 1)
 foreach(seed 3 4 5)

@@ -5,6 +5,7 @@
 #include "backup_transfer.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "kms/manage.h"
 #include "meta/recovery.h"
 #include "node/restore.h"
 #include "sim_story_ranges.h"
@@ -644,27 +645,27 @@ static void packed_objects_are_restored(struct world *world)
     enable_backups(world, 0);
     for (unsigned i = OBJECTS; i < 2 * OBJECTS; i++)
         CHECK(world, put(client, key_of(i), 100 + i, PACKABLE));
+    wait_until_packed(world, 2 * OBJECTS);
+    for (unsigned i = 2 * OBJECTS; i < 3 * OBJECTS; i++)
+        CHECK(world, put(client, key_of(i), 100 + i, PACKABLE));
     back_up(client);
 
     for (unsigned i = 1; i < OBJECTS; i++)
         CHECK(world, call_s3(client, "DELETE", key_of(i), 0, 0) == 204);
-    wait_until_packed(world, OBJECTS + 1);
-    pass_time(world, 10 * SECOND_NS);
-    CHECK(world, count_packed(world) == OBJECTS + 1); /* I86 */
-    restart_with_packing(world, PACK_MODE_ALWAYS);
-    wait_until_packed(world, 2 * OBJECTS + 1);
-    (void)count_reclaimed(world); /* only to let the collectors run */
+    wait_until_packed(world, 3 * OBJECTS + 1);
+    pass_time(world, 10 * SECOND_NS); /* only the backup holds the first pack now */
+    (void)count_reclaimed(world);     /* only to let the collectors run */
 
     destroy_all_replicas(world);
     restore_cluster(world);
-    for (unsigned i = 0; i < 2 * OBJECTS; i++)
+    for (unsigned i = 0; i < 3 * OBJECTS; i++)
         CHECK(world, has(client, key_of(i), 100 + i, PACKABLE));
     uint64_t packed = count_packed(world);
     accept_restore(&world->hosts[0]);
     wait_until_packed(world, packed + OBJECTS);
     CHECK(world, count_reclaimed(world) > 0); /* the packs that the backup does not know */
     cut_power(&world->hosts[0]);
-    for (unsigned i = 0; i < 2 * OBJECTS; i++)
+    for (unsigned i = 0; i < 3 * OBJECTS; i++)
         CHECK(world, has(client, key_of(i), 100 + i, PACKABLE));
     start(&world->hosts[0]);
     wait_until(world, is_united, world);
@@ -806,12 +807,57 @@ static void a_backup_fails_while_a_range_is_unavailable(struct world *world)
     CHECK(world, on(first, list_backups, &list) == OK && list.count == 1);
 }
 
+static enum err store_root(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    struct identity root;
+    TRY(meta_identity_root(io, node_meta_client(host->node), &root));
+    return meta_identity_put(io, node_meta_client(host->node), &root);
+}
+
+static enum err create_key(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    return kms_key_create(io, node_kms(host->node), SLICE_LITERAL("key"), &(struct kms_failure){0});
+}
+
+static enum err renew_master_key(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    return kms_rewrap_all(io, node_kms(host->node), false, &(struct kms_failure){0});
+}
+
+/* Cut the power, and tell whether a backup follows unasked. */
+static bool backs_up_after_a_crash(struct host *host)
+{
+    struct backup_view before;
+    struct backup_view after;
+    CHECK(host->world, on(host, read_view, &before) == OK);
+    cut_power(host);
+    start(host);
+    pass_time(host->world, 40 * SECOND_NS);
+    CHECK(host->world, on(host, read_view, &after) == OK);
+    return after.status.last.index > before.status.last.index;
+}
+
+/* I116 */
+static void changed_keys_are_backed_up(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    enable_backups(world, 0);
+    CHECK(world, on(host, store_root, NULL) == OK && backs_up_after_a_crash(host));
+    CHECK(world, on(host, create_key, NULL) == OK && backs_up_after_a_crash(host));
+    CHECK(world, on(host, renew_master_key, NULL) == OK && backs_up_after_a_crash(host));
+    CHECK(world, !backs_up_after_a_crash(host));
+}
+
 static const struct story stories[] = {
     STORY(a_split_cluster_is_restored, 3, 1),
     STORY(an_interrupted_restore_of_ranges_can_be_repeated, 3, 1),
     STORY(splits_during_a_snapshot_leave_each_key_in_one_section, 3, 1),
     STORY(a_backup_releases_what_the_ranges_hold, 3, 1),
     STORY(a_backup_fails_while_a_range_is_unavailable, 3, 1),
+    STORY(changed_keys_are_backed_up, 1, 1),
     STORY(packed_objects_are_restored, 3, 1),
     STORY(reencoded_and_deleted_objects_are_restored, 1, 1),
     STORY(superseded_records_stay_while_the_catalog_cannot_be_written, 1, 1),

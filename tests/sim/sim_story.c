@@ -38,6 +38,7 @@ static void host_fiber(struct io *io, void *argument)
     struct node_options options =
         sim_node_options(drives, world->drive_count, host->stores, host->metrics);
     options.pack = world->pack;
+    options.day_ms = world->day_ms;
     options.abandons_seal_key = world->abandons_seal_key;
     options.cluster = world->host_count > 1 ? &cluster : NULL;
     if (host->is_gateway)

@@ -30,6 +30,7 @@ struct world {
     const char *story;
     uint32_t host_count, drive_count, machine_count;
     struct pack_options pack; /* of each later start */
+    uint64_t day_ms;          /* likewise, of lifecycle rules; 0: a day */
     bool abandons_seal_key;   /* likewise */
     struct host hosts[HOSTS_MAX];
     struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */

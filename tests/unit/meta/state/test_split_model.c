@@ -5,6 +5,7 @@
  * row may remain. Stamps differ between the two sides, so a version is known by its ETag. */
 #include "base/crc.h"
 #include "base/hash.h"
+#include "meta/features.h"
 #include "seeds.h"
 #include "split_fixture.h"
 
@@ -523,6 +524,13 @@ static void split(struct model *model, unsigned key)
         (void)cluster_split(&model->sides[SPLIT], at);
 }
 
+static void release_replaced(struct cluster *cluster, struct store *store, uint64_t through)
+{
+    EXPECT_OK(
+        store_propose(cluster, store, COMMAND(HOLDS, .holds = {HOLDS_RELEASE_REPLACED, through}))
+            .err);
+}
+
 static void maintain(struct model *model, struct store *store)
 {
     struct cluster *cluster = &model->sides[SPLIT];
@@ -532,6 +540,7 @@ static void maintain(struct model *model, struct store *store)
     } else if (choice < 6) {
         EXPECT_OK(store_propose(cluster, store, COMMAND(EXPAND)).err);
     } else if (choice < 7) {
+        release_replaced(cluster, store, state_position(store->state).index * 3 / 4);
         collect(model, store);
     } else {
         state_free(store->state);
@@ -611,15 +620,30 @@ static void delete_everything(struct model *model)
 
 static void expect_nothing_remains(struct model *model)
 {
-    static const enum row_table tables[] = {
-        TABLE_CURRENT,  TABLE_HISTORY,      TABLE_NULL,           TABLE_INLINE,
-        TABLE_UPLOAD,   TABLE_PART,         TABLE_MANIFEST,       TABLE_MANIFEST_REFERRER,
-        TABLE_REFERRER, TABLE_INTENT,       TABLE_INTENT_BLOCK,   TABLE_FREE,
-        TABLE_HELD,     TABLE_PACK,         TABLE_PACK_QUEUE,     TABLE_REPACK_QUEUE,
-        TABLE_CLEANUP,  TABLE_SHARED_BLOCK, TABLE_SHARED_MANIFEST};
+    static const enum row_table tables[] = {TABLE_CURRENT,
+                                            TABLE_HISTORY,
+                                            TABLE_NULL,
+                                            TABLE_INLINE,
+                                            TABLE_UPLOAD,
+                                            TABLE_PART,
+                                            TABLE_MANIFEST,
+                                            TABLE_MANIFEST_REFERRER,
+                                            TABLE_REFERRER,
+                                            TABLE_INTENT,
+                                            TABLE_INTENT_BLOCK,
+                                            TABLE_FREE,
+                                            TABLE_HELD,
+                                            TABLE_PACK,
+                                            TABLE_PACK_QUEUE,
+                                            TABLE_REPACK_QUEUE,
+                                            TABLE_CLEANUP,
+                                            TABLE_SHARED_BLOCK,
+                                            TABLE_SHARED_MANIFEST,
+                                            TABLE_REPLACED};
     struct cluster *cluster = &model->sides[SPLIT];
     for (struct store *store = cluster->stores; store < cluster->stores + cluster->count; store++) {
         (void)store_clean(cluster, store);
+        release_replaced(cluster, store, UINT64_MAX);
         store_run_jobs(cluster, store);
         check(model);
     }
@@ -652,6 +676,10 @@ static uint32_t run_seed(uint64_t seed)
     for (enum side side = SPLIT; side < SIDES && seed % 4 == 1; side++)
         cluster_configure(&model->sides[side], VERSIONED_BUCKET, BUCKET_CONFIG_VERSIONING,
                           slice_of(&suspended, 1));
+    uint8_t level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
+    run(model, SPLIT,
+        COMMAND(SETTING_PUT,
+                .setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)}));
     model->backup.is_enabled = seed % 2 == 0;
     if (model->backup.is_enabled)
         EXPECT_OK(

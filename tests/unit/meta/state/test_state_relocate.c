@@ -1,4 +1,5 @@
 /* Storage classes in the state machine: a relocation changes only blocks and class (I61). */
+#include "calls.h"
 #include "fixture.h"
 #include "meta/features.h"
 #include "meta/relocate.h"
@@ -198,6 +199,39 @@ static void more_parts_than_a_segment_and_more_blocks_than_an_intent_move(void *
     expect_move_beside_a_copy(*state, 2 * (MANIFEST_SEGMENT_PARTS + 2));
 }
 
+/* I115: the client's deletion of the copy drops the last ordinary reference to the old blocks. */
+static void expect_hold_beyond_the_copy(struct world *world, uint32_t block_count)
+{
+    AUTO(object) object = find(world, KEY);
+    struct move move;
+    EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_11));
+    EXPECT_OK(copy(world, object->stamp, STORAGE_CLASS_STANDARD));
+    prepare(world, object, 0, &move);
+    EXPECT_OK(meta_relocate(NULL, world->client, &move.command));
+    EXPECT_OK(meta_object_delete(NULL, world->client, world->bucket_id, COPY,
+                                 &(struct write_conditions){0}, &(bool){false}));
+    assert_int_equal(live_block_count(world), 2 * block_count);
+
+    struct command release = {.type = COMMAND_HOLDS, .holds = {HOLDS_RELEASE_REPLACED, UINT64_MAX}};
+    EXPECT_OK(meta_holds_enable(NULL, world->client, &(uint64_t){0}));
+    EXPECT_OK(client_command(NULL, world->client, &release));
+    assert_int_equal(live_block_count(world), 2 * block_count);
+    EXPECT_OK(meta_holds_disable(NULL, world->client));
+    assert_int_equal(live_block_count(world), block_count);
+}
+
+static void old_blocks_are_held_for_replicas_and_then_for_the_backup(void **state)
+{
+    (void)put_blocks(*state, 0, 0, false);
+    expect_hold_beyond_the_copy(*state, 2);
+}
+
+static void old_parts_are_held_for_replicas_and_then_for_the_backup(void **state)
+{
+    put_parts(*state, 3);
+    expect_hold_beyond_the_copy(*state, 6);
+}
+
 static void an_inline_object_changes_only_its_class(void **state)
 {
     struct world *world = *state;
@@ -330,6 +364,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(an_object_moves_and_its_copy_stays),
+        TEST(old_blocks_are_held_for_replicas_and_then_for_the_backup),
+        TEST(old_parts_are_held_for_replicas_and_then_for_the_backup),
         TEST(more_parts_than_a_segment_and_more_blocks_than_an_intent_move),
         TEST(an_inline_object_changes_only_its_class),
         TEST(a_move_that_loses_a_race_leaves_nothing),

@@ -61,10 +61,10 @@ static enum err survey_targets(struct io *io, struct meta_client *meta, struct b
         enum err err = meta_event_target_find(io, meta, slice_of_text(name), &target, &config);
         OPENSSL_cleanse(config.data, config.bytes);
         if (err == ERR_MISMATCH) {
-            bytes_append_format(
-                out,
-                "; earlier notification targets, such as %s, receive nothing: define them again",
-                name);
+            bytes_append_format(out,
+                                "; earlier notification targets, such as %s, receive nothing: "
+                                "remove and add them again",
+                                name);
             return OK;
         }
         if (err != ERR_NOT_FOUND)

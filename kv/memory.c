@@ -559,9 +559,35 @@ static enum err memory_open(struct kv_provider *provider, struct lane *lane, con
 
 /* --- worlds --- */
 
+/* A store keeps its path when one of its directories is renamed to NAME.SUFFIX. */
+static struct store *find_renamed(struct kv_memory_world *world, const char *path)
+{
+    struct store *store = find(world, path);
+    const char *dot = strrchr(path, '.');
+    if (store != NULL || dot == NULL)
+        return store;
+    AUTO_STRING former = mem_format("%.*s%s", (int)(dot - path), path, dot + strcspn(dot, "/"));
+    return find(world, former);
+}
+
+static enum err memory_copy(struct kv_provider *provider, const char *from, const char *to)
+{
+    struct kv_memory_world *world = CONTAINER_OF(provider, struct kv_memory_world, provider);
+    lock(world);
+    struct store *replaced = find(world, to);
+    if (replaced != NULL)
+        store_free(world, replaced);
+    struct store *store = find_renamed(world, from);
+    if (store != NULL)
+        store_new(world, to, treap_ref(current(store)))->durable = true;
+    unlock(world);
+    return store != NULL ? OK : ERR_NOT_FOUND;
+}
+
 struct kv_memory_world *kv_memory_world_new(void)
 {
     struct kv_memory_world *world = mem_new(struct kv_memory_world);
+    world->provider.copy = memory_copy;
     world->provider.open = memory_open;
     int result = pthread_mutex_init(&world->mutex, NULL);
     assert(result == 0);

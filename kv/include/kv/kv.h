@@ -49,6 +49,8 @@ struct kv_options {
 struct kv_provider {
     enum err (*open)(struct kv_provider *provider, struct lane *lane, const char *path,
                      const struct kv_options *options, struct kv **out_kv);
+    /* Copy a closed store, replacing any at `to`. NULL: a store is the files of its directory. */
+    enum err (*copy)(struct kv_provider *provider, const char *from, const char *to);
     uint64_t open_bytes; /* disk space to keep free so that its stores can be opened again */
 };
 /* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.

@@ -9,12 +9,12 @@ shale_library(node
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c upgrade.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
-            lost_found.c
+            lost_found.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c
     HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/catalog_merge.h node/lost_found.h
-    USES node_register cluster cluster_metadata PkgConfig::CRYPTO
+    USES chunk_cipher node_register cluster cluster_metadata PkgConfig::CRYPTO
     EXPORTS node_backup node_ranges gateway kv meta storaged runtime)
 
 add_subdirectory(provision)

@@ -1,10 +1,411 @@
-/* See node/lost_found.h. */
+/* See node/lost_found.h and lost_found_task.h. */
 #include "node/lost_found.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "cluster/cluster.h"
+#include "lost_found_task.h"
+#include "meta/features.h"
+#include "meta/offline.h"
+#include "meta/quota.h"
+#include "meta/range_recovery.h"
+#include "meta/recovery.h"
+#include "node/catalog_merge.h"
+#include "rescue.h"
+#include "rpc/gateway_id.h"
+#include "runtime/sync.h"
+
+#include <inttypes.h>
+
+enum {
+    REPORT_VERSION = 1,
+    RECORDS_ID = 0, /* of the coordinator's report */
+    PENDING_MS = 250,
+    IDLE_MS = 1000,
+    PATHS_BYTES_MAX = 16 << 20,
+};
+#define RETRY_NS (15 * IO_NS_PER_S)     /* of postponed copies, and of the look for late replicas */
+#define SET_ASIDE_NS (30 * IO_NS_PER_S) /* the wait for replaced key ranges to be set aside */
+#define SEARCHED "searched"             /* a file in a replica that is not to be offered again */
+
+/* --- the progress of the cluster --- */
+
+void search_report_walk(struct codec *codec, struct search_report *report)
+{
+    codec_version(codec, REPORT_VERSION);
+    codec_u64(codec, &report->recovery);
+    codec_u64(codec, &report->sources);
+    CODEC_NUMBER(codec, report->drive_count, UINT32_MAX);
+    codec_number(codec, &report->failed, UINT64_MAX);
+    codec_number(codec, &report->postponed, UINT64_MAX);
+}
+
+struct progress {
+    bool holds;                  /* and the feature level allows a search */
+    bool is_merging;             /* catalogs */
+    struct search_report wanted; /* of the records, without its counts */
+    struct search_report own, records;
+    uint64_t next_host;         /* the lowest online one whose search is due; 0: none */
+    uint64_t failed, postponed; /* the highest of any search, since searches overlap */
+};
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    uint8_t bytes[2 * sizeof value];
+    store_u64(bytes, hash);
+    store_u64(bytes + sizeof value, value);
+    return hash64_of(slice_of(bytes, sizeof bytes));
+}
+
+/* The acceptance resets the count of range recoveries, but retired groups stay. */
+static enum err read_recovery(struct io *io, struct node *node, struct progress *progress)
+{
+    struct meta_client *meta = node_meta_client(node);
+    struct meta_recovery record;
+    struct catalog_merge_status merge;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    TRY(meta_recovery_find(io, meta, &record));
+    progress->holds = record.holds && level >= FEATURE_LEVEL_11;
+    if (!progress->holds)
+        return OK;
+    TRY(catalog_merge_find(io, node, &merge));
+    progress->is_merging = merge.pending_host != 0;
+    uint64_t hash = mix(mix(record.id, record.range_count), merge.generation);
+    for (uint32_t i = 0; i < record.set_aside_count; i++)
+        hash = mix(hash, record.set_aside[i].replica);
+    for (uint64_t from = 1; from != 0;) {
+        AUTO(setting_page) page = NULL;
+        TRY(meta_setting_list(io, meta, SETTING_RETIRED_GROUP, from, &page));
+        hash = mix(hash, page->count);
+        from = page->truncated ? page->settings[page->count - 1].id + 1 : 0;
+    }
+    progress->wanted.recovery = hash;
+    return OK;
+}
+
+/* Zeros if there is none. */
+static enum err read_report(struct io *io, struct node *node, uint64_t id,
+                            struct search_report *out_report)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    *out_report = (struct search_report){0};
+    enum err err = meta_setting_find(io, node_meta_client(node), SETTING_LOST_FOUND, id, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    struct codec codec = codec_reader(bytes_slice(&value));
+    search_report_walk(&codec, out_report);
+    return codec_finish(&codec, "search report");
+}
+
+/* Drives that have returned may have what a search was missing. */
+static bool is_current(const struct progress *progress, const struct search_report *report)
+{
+    return report->recovery == progress->wanted.recovery &&
+           (report->failed == 0 || report->drive_count >= progress->wanted.drive_count);
+}
+
+static void add_counts(struct progress *progress, const struct search_report *report)
+{
+    if (report->recovery != progress->wanted.recovery)
+        return;
+    if (report->failed > progress->failed)
+        progress->failed = report->failed;
+    if (report->postponed > progress->postponed)
+        progress->postponed = report->postponed;
+}
+
+static void add_host(struct progress *progress, uint64_t host, bool is_online,
+                     const struct search_report *report)
+{
+    add_counts(progress, report);
+    if (report->recovery == progress->wanted.recovery) /* in any order */
+        progress->wanted.sources += mix(mix(host, report->sources), report->failed);
+    if (is_online && !is_current(progress, report) &&
+        (progress->next_host == 0 || host < progress->next_host))
+        progress->next_host = host;
+}
+
+static uint64_t own_id(struct node *node)
+{
+    return storage_identity_of(node_storage(node))->node_id;
+}
+
+static enum err read_own_progress(struct io *io, struct node *node, struct progress *progress)
+{
+    *progress = (struct progress){0};
+    mem_free(storage_online_drives(node_storage(node), &progress->wanted.drive_count));
+    TRY(read_recovery(io, node, progress));
+    TRY(read_report(io, node, own_id(node), &progress->own));
+    TRY(read_report(io, node, RECORDS_ID, &progress->records));
+    if (!progress->holds)
+        progress->wanted.recovery = progress->records.recovery;
+    add_counts(progress, &progress->records);
+    add_host(progress, own_id(node), !node_id_is_gateway(own_id(node)), &progress->own);
+    return OK;
+}
+
+static enum err add_other_hosts(struct io *io, struct node *node, struct progress *progress)
+{
+    if (node_cluster(node) == NULL)
+        return OK;
+    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    uint32_t count = connections_show(cluster_connections(node_cluster(node)), hosts);
+    enum err err = OK;
+    for (uint32_t i = 0; err == OK && i < count; i++) {
+        struct search_report report;
+        if (hosts[i].node_id == own_id(node))
+            continue;
+        err = read_report(io, node, hosts[i].node_id, &report);
+        add_host(progress, hosts[i].node_id, hosts[i].here, &report);
+    }
+    mem_free(hosts);
+    return err;
+}
+
+static bool records_are_due(const struct progress *progress)
+{
+    return progress->records.recovery != progress->wanted.recovery ||
+           progress->records.sources != progress->wanted.sources ||
+           progress->records.drive_count < progress->wanted.drive_count;
+}
 
 enum err lost_found_find(struct io *io, struct node *node, struct lost_found_status *out_status)
 {
-    (void)io;
-    (void)node;
-    *out_status = (struct lost_found_status){0};
+    struct progress progress;
+    struct bucket bucket;
+    struct bucket_report usage = {0};
+    TRY(read_own_progress(io, node, &progress));
+    TRY(add_other_hosts(io, node, &progress));
+    TRY(rescue_find_bucket(io, node_meta_client(node), &bucket));
+    /* The status is needed most while a key range is down. */
+    bool is_counted =
+        bucket.id == 0 || meta_bucket_usage_find(io, node_meta_client(node), &bucket, &usage) == OK;
+    *out_status = (struct lost_found_status){
+        .is_pending = progress.holds && (progress.is_merging || progress.next_host != 0 ||
+                                         records_are_due(&progress) || !is_counted),
+        .rescued = usage.usage.objects,
+        .not_rescued = progress.failed,
+        .no_space = progress.holds ? progress.postponed : 0,
+    };
+    static_assert(sizeof out_status->bucket == sizeof bucket.name);
+    memcpy(out_status->bucket, bucket.name, sizeof bucket.name);
     return OK;
+}
+
+static enum err refuse_during_hold(struct io *io, struct meta_client *meta)
+{
+    struct meta_recovery record;
+    TRY(meta_recovery_find(io, meta, &record));
+    return record.holds ? FAIL(ERR_PRECONDITION, "a recovery hold is on") : OK;
+}
+
+/* The hold is read after each listing, so nothing goes that a later recovery has rescued. */
+enum err lost_found_discard(struct io *io, struct node *node)
+{
+    struct meta_client *meta = node_meta_client(node);
+    struct bucket bucket;
+    TRY(rescue_find_bucket(io, meta, &bucket));
+    if (bucket.id == 0)
+        return OK;
+    for (bool more = true; more;) {
+        AUTO(list_page) page = NULL;
+        TRY(meta_object_list(
+            io, meta, &(struct list_query){.bucket_id = bucket.id, .max = META_LIST_MAX}, &page));
+        TRY(refuse_during_hold(io, meta));
+        bool deleted = false;
+        for (uint32_t i = 0; i < page->count; i++)
+            TRY(meta_object_delete(io, meta, bucket.id, page->entries[i].key,
+                                   &(struct write_conditions){0}, &deleted));
+        more = page->truncated;
+    }
+    return meta_bucket_delete(io, meta, slice_of_text(bucket.name));
+}
+
+/* --- the task --- */
+
+struct lost_found_task {
+    struct node *node;
+    struct kv_provider *kv;
+    bool (*is_coordinator)(void *node);
+    struct fiber_group fibers;
+    struct fiber *worker;
+    bool is_stopping;
+    uint64_t idle_until_ns;      /* unless there is a hold */
+    uint64_t set_aside_until_ns; /* 0: not waiting */
+    uint64_t replicas_retry_ns, records_retry_ns;
+};
+
+struct replicas {
+    struct bytes paths;
+    bool is_partial; /* a key range has yet to be set aside */
+    uint64_t hash;
+};
+
+static void replicas_deinit(struct replicas *replicas)
+{
+    bytes_deinit(&replicas->paths);
+}
+
+/* Those of this host without the mark. `directory` is as for meta_offline_set_aside_paths. */
+static enum err list_replicas(struct io *io, struct node *node,
+                              const struct range_directory *directory, struct replicas *replicas)
+{
+    struct drive_status drives[STORAGE_DRIVES_MAX];
+    char *roots[STORAGE_DRIVES_MAX];
+    uint32_t count = storage_drives(io, node_storage(node), drives, STORAGE_DRIVES_MAX);
+    uint32_t root_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!drives[i].fenced && drives[i].state != DRIVE_STATE_MISSING &&
+            drives[i].state != DRIVE_STATE_QUARANTINED)
+            roots[root_count++] = mem_format("%s/meta", drives[i].directory);
+    }
+    AUTO_VALUE(bytes) all = {.max = PATHS_BYTES_MAX};
+    *replicas = (struct replicas){.paths.max = PATHS_BYTES_MAX};
+    enum err err = meta_offline_set_aside_paths(io, (const char *const *)roots, root_count,
+                                                directory, &all, &replicas->is_partial);
+    for (uint32_t i = 0; i < root_count; i++)
+        mem_free(roots[i]);
+    for (size_t at = 0; err == OK && at < all.bytes;
+         at += strlen((const char *)all.data + at) + 1) {
+        const char *path = (const char *)all.data + at;
+        AUTO_STRING mark = mem_format("%s/" SEARCHED, path);
+        struct file_info info;
+        if (io_stat(io, mark, &info) == OK)
+            continue;
+        bytes_append(&replicas->paths, slice_of(path, strlen(path) + 1));
+        replicas->hash += hash64_of(slice_of_text(path));
+    }
+    return err;
+}
+
+/* Without `replicas`, the records. */
+static enum err search(struct io *io, struct lost_found_task *task, const struct progress *progress,
+                       const struct replicas *replicas)
+{
+    AUTO(rescue) rescue = NULL;
+    struct search_report report = progress->wanted;
+    TRY(rescue_check_ranges(io, node_meta_client(task->node)));
+    TRY(rescue_new(io, task->node, &rescue));
+    uint64_t begun_ns = io_now_ns(io);
+    TRY(replicas != NULL ? rescue_replicas(io, rescue, task->kv, bytes_slice(&replicas->paths))
+                         : rescue_records(io, rescue));
+    uint64_t *retry_ns = replicas != NULL ? &task->replicas_retry_ns : &task->records_retry_ns;
+    *retry_ns = io_now_ns(io) + RETRY_NS + (io_now_ns(io) - begun_ns);
+    if (replicas != NULL)
+        report.sources = replicas->hash;
+    else
+        log_info("lost-and-found: the search has finished bucket=%s not_rescued=%" PRIu64,
+                 rescue->bucket.name, rescue->failed);
+    report.failed = rescue->failed;
+    report.postponed = rescue->postponed;
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct codec codec = codec_writer(&value);
+    search_report_walk(&codec, &report);
+    return meta_setting_put(io, rescue->meta, SETTING_LOST_FOUND,
+                            replicas != NULL ? own_id(task->node) : RECORDS_ID, NULL,
+                            bytes_slice(&value));
+}
+
+/* ERR_BUSY: call again soon. */
+static enum err step_during_hold(struct io *io, struct lost_found_task *task)
+{
+    struct node *node = task->node;
+    struct progress progress;
+    AUTO(range_directory) directory = NULL;
+    AUTO_VALUE(replicas) replicas = {0};
+    TRY(read_own_progress(io, node, &progress));
+    if (!progress.holds || progress.is_merging)
+        return progress.holds ? ERR_BUSY : OK;
+    bool is_outdated = !is_current(&progress, &progress.own);
+    if (is_outdated) /* the directory is final only then */
+        TRY(rescue_check_ranges(io, node_meta_client(node)));
+    TRY(meta_ranges_list(io, node_meta_client(node), &directory));
+    TRY(list_replicas(io, node, directory, &replicas));
+    if (!replicas.is_partial || task->set_aside_until_ns == 0)
+        task->set_aside_until_ns = replicas.is_partial ? io_now_ns(io) + SET_ASIDE_NS : 0;
+    if (io_now_ns(io) < task->set_aside_until_ns)
+        return ERR_BUSY;
+    bool is_due = is_outdated || progress.own.sources != replicas.hash ||
+                  (progress.own.postponed > 0 && io_now_ns(io) >= task->replicas_retry_ns);
+    if (!is_due && !task->is_coordinator(node))
+        return OK;
+    TRY(add_other_hosts(io, node, &progress));
+    /* The hosts take turns, because their replicas have mostly the same versions. */
+    if (is_due && (replicas.paths.bytes == 0 || progress.next_host == 0 ||
+                   progress.next_host >= own_id(node)))
+        TRY(search(io, task, &progress, &replicas));
+    if (is_due || progress.next_host != 0)
+        return ERR_BUSY;
+    bool retries = progress.records.postponed > 0 && io_now_ns(io) >= task->records_retry_ns;
+    return records_are_due(&progress) || retries ? search(io, task, &progress, NULL) : OK;
+}
+
+/* A host that returns with only the replica of a key range turns no hold on. Once its loss is
+ * accepted, a replica is marked; a mark that a crash loses is made again. */
+static enum err step_after_hold(struct io *io, struct lost_found_task *task)
+{
+    AUTO_VALUE(replicas) replicas = {0};
+    struct progress progress;
+    TRY(list_replicas(io, task->node, NULL, &replicas));
+    if (replicas.paths.bytes == 0)
+        return OK;
+    TRY(read_own_progress(io, task->node, &progress));
+    if (progress.holds || progress.records.recovery == 0) /* or an earlier release recovered */
+        return OK;
+    if (progress.own.sources != replicas.hash)
+        return search(io, task, &progress, &replicas);
+    const char *paths = (const char *)replicas.paths.data;
+    for (size_t at = 0; at < replicas.paths.bytes; at += strlen(paths + at) + 1) {
+        AUTO_STRING mark = mem_format("%s/" SEARCHED, paths + at);
+        AUTO(file) file = NULL;
+        TRY(io_open(io, mark, FILE_WRITE | FILE_CREATE, &file));
+    }
+    return OK;
+}
+
+static enum err step(struct io *io, struct lost_found_task *task)
+{
+    const struct meta_group *group = node_meta(task->node);
+    if (node_has_recovery_hold(task->node)) {
+        task->idle_until_ns = 0;
+        return step_during_hold(io, task);
+    }
+    if (io_now_ns(io) < task->idle_until_ns ||
+        (meta_group_incarnation(group)->number == 0 && !meta_group_has_ranges(group)))
+        return OK;
+    task->idle_until_ns = io_now_ns(io) + RETRY_NS;
+    return step_after_hold(io, task);
+}
+
+static void work(struct io *io, void *argument)
+{
+    struct lost_found_task *task = argument;
+    task->worker = io_self(io);
+    (void)io_set_deadline(io, 0); /* that of the start does not apply */
+    for (enum err err = ERR_BUSY;
+         !task->is_stopping && io_sleep_ms(io, err == ERR_BUSY ? PENDING_MS : IDLE_MS) == OK;)
+        err = step(io, task);
+    task->worker = NULL;
+}
+
+enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv,
+                          bool (*is_coordinator)(void *node), struct lost_found_task **out_task)
+{
+    struct lost_found_task *task = mem_new(struct lost_found_task);
+    *task = (struct lost_found_task){.node = node, .kv = kv, .is_coordinator = is_coordinator};
+    *out_task = task;
+    fiber_group_init(&task->fibers);
+    return fiber_group_spawn(io, &task->fibers, work, task);
+}
+
+void lost_found_stop(struct io *io, struct lost_found_task *task)
+{
+    if (task == NULL)
+        return;
+    task->is_stopping = true;
+    if (task->worker != NULL)
+        io_cancel(io, task->worker);
+    fiber_group_wait(io, &task->fibers);
+    mem_free(task);
 }

@@ -11,6 +11,7 @@
 #include "gateway/event_dispatcher.h"
 #include "gateway/expiry.h"
 #include "gateway_start.h"
+#include "lost_found_task.h"
 #include "meta/catalog.h"
 #include "node/credentials.h"
 #include "node/health.h"
@@ -52,6 +53,7 @@ struct node {
     struct catalog_merger *merger;
     struct backup_runner *backup;
     struct packer *packer;
+    struct lost_found_task *lost_found;
     struct range_coordinator *ranges;
     struct meta_client *meta_client;
     struct storage_client *storage_client;
@@ -553,6 +555,8 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(fiber_group_spawn(io, &node->expiring, expire, node));
     if (!node->reads_only)
         TRY(start_backups(io, node));
+    if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
+        TRY(lost_found_start(io, node, options->kv, is_steward, &node->lost_found));
     TRY(start_events(io, options, node));
     TRY(start_packer(io, options, node));
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
@@ -722,6 +726,7 @@ void node_stop(struct io *io, struct node *node)
         io_cancel(io, node->auditor);
     fiber_group_wait(io, &node->auditing);
     backup_runner_stop(io, TAKE(node->backup));
+    lost_found_stop(io, TAKE(node->lost_found));
     packer_stop(io, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));
     catalog_merger_stop(io, TAKE(node->merger));

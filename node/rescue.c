@@ -1,0 +1,387 @@
+/* The bucket and the copying; see rescue.h. */
+#include "rescue.h"
+
+#include "base/encode.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/chunks.h"
+#include "meta/lost_found_bucket.h"
+#include "range_survey.h"
+#include "s3/checksum.h"
+
+#include <inttypes.h>
+
+#define BUCKET_NAME "lost-and-found"
+enum { BUCKETS_MAX = 10000, COPY_TRIES = 3, RETRY_MS = 200, FAILURES_LOGGED_MAX = 100 };
+
+enum err rescue_new(struct io *io, struct node *node, struct rescue **out_rescue)
+{
+    AUTO(rescue) rescue = mem_new(struct rescue);
+    rescue->node = node;
+    rescue->meta = node_meta_client(node);
+    rescue->storage = storage_client_new(node_storage(node));
+    rescue->reader = stray_reader_new(rescue->storage);
+    rescue->methods = digest_methods_new();
+    TRY(rescue_find_bucket(io, rescue->meta, &rescue->bucket));
+    *out_rescue = TAKE(rescue);
+    return OK;
+}
+
+void rescue_free(struct rescue *rescue)
+{
+    if (rescue == NULL)
+        return;
+    digest_methods_free(rescue->methods);
+    stray_reader_free(rescue->reader);
+    storage_client_free(rescue->storage);
+    mem_free(rescue);
+}
+
+enum err rescue_check_ranges(struct io *io, struct meta_client *meta)
+{
+    AUTO(range_survey) survey = NULL;
+    TRY(range_survey_take(io, meta, &survey));
+    for (uint32_t i = 1; i < survey->directory->count; i++) {
+        if (!survey->ranges[i].is_available)
+            return FAIL(ERR_BUSY, "a key range is unavailable");
+    }
+    return OK;
+}
+
+/* --- the bucket --- */
+
+enum err rescue_find_bucket(struct io *io, struct meta_client *meta, struct bucket *out_bucket)
+{
+    AUTO(bucket_page) page = NULL;
+    TRY(meta_bucket_list(io, meta, SLICE_LITERAL(BUCKET_NAME), slice_of(NULL, 0), BUCKETS_MAX,
+                         &page));
+    *out_bucket = (struct bucket){0};
+    for (uint32_t i = 0; i < page->count && out_bucket->id == 0; i++) {
+        if (bucket_is_lost_found(&page->buckets[i]))
+            *out_bucket = page->buckets[i];
+    }
+    return OK;
+}
+
+static enum err create_bucket(struct io *io, struct rescue *rescue)
+{
+    for (unsigned i = 1; rescue->bucket.id == 0 && i <= BUCKETS_MAX; i++) {
+        AUTO_STRING name = i == 1 ? mem_format(BUCKET_NAME) : mem_format(BUCKET_NAME "-%u", i);
+        struct bucket bucket;
+        enum err err =
+            meta_bucket_create(io, rescue->meta, slice_of_text(name),
+                               SLICE_LITERAL(LOST_FOUND_OWNER), slice_of(NULL, 0), &bucket);
+        if (err != ERR_EXISTS)
+            TRY(err);
+        if (bucket_is_lost_found(&bucket))
+            rescue->bucket = bucket;
+    }
+    return rescue->bucket.id != 0 ? OK : FAIL(ERR_LIMIT, "no name is free for lost-and-found");
+}
+
+/* --- finds and their keys --- */
+
+void find_deinit(struct find *find)
+{
+    mem_free(find->extents);
+}
+
+void find_extend(struct find *find, const struct extent *extents, uint32_t count)
+{
+    assert(count > 0);
+    find->extents = mem_resize(find->extents, (find->extent_count + count) * sizeof *extents);
+    memcpy(find->extents + find->extent_count, extents, count * sizeof *extents);
+    find->extent_count += count;
+}
+
+/* The same for a version and for its records. */
+static uint64_t id_of(const struct object *object)
+{
+    AUTO_VALUE(bytes) fields = {.max = 2 * META_KEY_BYTES_MAX};
+    bool is_put = object->layout == LAYOUT_BLOCKS;
+    encode_u64(&fields, object->bucket_id);
+    encode_u64(&fields, is_put ? object->write_id.volume : object->upload_id);
+    encode_u64(&fields, is_put                   ? object->write_id.sequence
+                        : object->upload_id == 0 ? object->stamp
+                                                 : 0);
+    bytes_append(&fields, object->key);
+    return hash64_of(bytes_slice(&fields));
+}
+
+/* A key that would be too long loses its end, in whole UTF-8 characters. */
+static char *key_of(const struct find *find, enum find_kind kind)
+{
+    static const char *const folders[] = {[FIND_COMPLETE] = "complete",
+                                          [FIND_UNVERIFIED] = "unverified",
+                                          [FIND_FRAGMENT] = "fragments",
+                                          [FIND_PACK] = "packs"};
+    uint64_t id = id_of(find->object);
+    AUTO_STRING head = mem_format("%s/%.*s/", folders[kind], SLICE_PRINT(find->bucket_name));
+    AUTO_STRING tail = kind == FIND_FRAGMENT ? mem_format("@part%05u-block%03u-%016" PRIx64,
+                                                          find->part_number, find->ordinal, id)
+                                             : mem_format("@%016" PRIx64, id);
+    struct slice whole = find->object->key;
+    struct slice key = slice_first(whole, META_KEY_BYTES_MAX - strlen(head) - strlen(tail));
+    while (key.bytes > 0 && key.bytes < whole.bytes && (whole.data[key.bytes] & 0xc0) == 0x80)
+        key.bytes--;
+    return mem_format("%s%.*s%s", head, SLICE_PRINT(key), tail);
+}
+
+static enum err look_up(struct io *io, const struct rescue *rescue, const struct find *find,
+                        enum find_kind kind)
+{
+    AUTO_STRING key = key_of(find, kind);
+    AUTO(object) object = NULL;
+    if (rescue->bucket.id == 0)
+        return ERR_NOT_FOUND;
+    return meta_object_find(io, rescue->meta, rescue->bucket.id, slice_of_text(key), false,
+                            &object);
+}
+
+enum err rescue_has(struct io *io, struct rescue *rescue, const struct find *find, bool *out_has)
+{
+    enum err err = look_up(io, rescue, find, find->kind);
+    if (err == ERR_NOT_FOUND && find->kind == FIND_UNVERIFIED)
+        err = look_up(io, rescue, find, FIND_COMPLETE);
+    *out_has = err == OK;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+bool rescue_give_up(struct rescue *rescue, const struct find *find, const char *cause)
+{
+    uint64_t id = id_of(find->object);
+    for (uint64_t i = 0; i < rescue->failed && i < RESCUE_FAILURES_MAX; i++) {
+        if (rescue->failures[i] == id)
+            return false;
+    }
+    if (rescue->failed < RESCUE_FAILURES_MAX)
+        rescue->failures[rescue->failed] = id;
+    if (rescue->failed++ < FAILURES_LOGGED_MAX)
+        log_warn("lost-and-found: cannot rescue an object: %s bucket=%.*s key=%.*s", cause,
+                 SLICE_PRINT(find->bucket_name), SLICE_PRINT(find->object->key));
+    return true;
+}
+
+/* --- copying --- */
+
+enum err rescue_read(struct io *io, struct rescue *rescue, const struct block_ref *ref,
+                     uint32_t offset, uint32_t bytes, struct buf **out_buf, struct slice *out_data)
+{
+    size_t at = 0;
+    if (bytes > ref->bytes - offset)
+        bytes = ref->bytes - offset;
+    enum err err = stray_read(io, rescue->reader, ref, offset, bytes, out_buf, &at);
+    if (err == OK)
+        *out_data = buf_slice(*out_buf, at, bytes);
+    return err == OK || err == ERR_CANCELED || meta_err_passes(err) ? err : ERR_CORRUPT;
+}
+
+struct copy {
+    struct rescue *rescue;
+    const struct find *find;
+    struct slice key;
+    uint32_t next; /* extent */
+    uint64_t upload_id;
+    struct object_put put; /* of the object, or of the current part */
+    struct block_ref blocks[META_OBJECT_BLOCKS_MAX];
+    struct lease leases[META_OBJECT_BLOCKS_MAX];
+    struct part *parts;
+};
+
+static enum err copy_block(struct io *io, struct copy *copy, const struct extent *extent,
+                           struct digest *digest)
+{
+    struct rescue *rescue = copy->rescue;
+    uint32_t ordinal = copy->put.block_count;
+    if (ordinal == META_OBJECT_BLOCKS_MAX)
+        return FAIL(ERR_CORRUPT, "a write has too many blocks");
+    struct block_hint hint = {.bucket_id = rescue->bucket.id,
+                              .bucket_name = slice_of_text(rescue->bucket.name),
+                              .key = copy->key,
+                              .write_id = ordinal > 0 ? copy->blocks[0].id : (struct block_id){0},
+                              .ordinal = ordinal,
+                              .upload_id = copy->upload_id,
+                              .part_number = extent->part_number};
+    AUTO(block_writer) writer = NULL;
+    TRY(block_writer_open(io, rescue->storage, &hint, extent->ref.bytes, &writer));
+    for (uint32_t offset = 0; offset < extent->ref.bytes; offset += BLOCK_READ_BYTES_MAX) {
+        AUTO(buf) buf = NULL;
+        struct slice data;
+        TRY(rescue_read(io, rescue, &extent->ref, offset, BLOCK_READ_BYTES_MAX, &buf, &data));
+        digest_update(digest, data);
+        TRY(block_writer_append(io, writer, buf, (size_t)(data.data - buf->data), data.bytes));
+    }
+    struct block_ref *ref = &copy->blocks[ordinal];
+    TRY(block_writer_finish(io, writer, ref, &copy->leases[ordinal]));
+    TRY(meta_block_stage(io, rescue->meta, rescue->bucket.id, copy->key, &copy->leases[ordinal],
+                         ref, &copy->put.intent));
+    if (copy->find->kind == FIND_COMPLETE && !hash128_equal(&ref->hash, &extent->ref.hash))
+        return FAIL(ERR_CORRUPT, "hash mismatch in a rescued block");
+    copy->put.block_count++;
+    return OK;
+}
+
+static struct object_etag finish_etag(struct digest *digest, uint32_t part_count)
+{
+    struct digest_values values;
+    struct object_etag etag = {.part_count = part_count};
+    digest_finish(digest, &values);
+    memcpy(etag.md5, values.md5, sizeof etag.md5);
+    return etag;
+}
+
+/* Fill copy->put with the blocks of the next part, or of an object without parts. */
+static enum err copy_blocks(struct io *io, struct copy *copy)
+{
+    const struct find *find = copy->find;
+    uint32_t part_number = find->extents[copy->next].part_number;
+    AUTO(digest) digest = digest_new(copy->rescue->methods, DIGEST_MD5);
+    copy->put.block_count = 0;
+    copy->put.intent = 0;
+    while (copy->next < find->extent_count && find->extents[copy->next].part_number == part_number)
+        TRY(copy_block(io, copy, &find->extents[copy->next++], digest));
+    uint64_t stored = digest_total_bytes(digest);
+    copy->put.bytes = copy->put.encryption.bytes > 0 ? chunks_plain_bytes(stored) : stored;
+    copy->put.etag = finish_etag(digest, 0);
+    return OK;
+}
+
+/* Either condition refuses to replace an object. An import keeps the modification time. */
+static struct write_conditions conditions_of(const struct find *find)
+{
+    if (find->kind != FIND_COMPLETE)
+        return (struct write_conditions){.kind = CONDITION_ABSENT};
+    return (struct write_conditions){
+        .kind = CONDITION_IMPORT,
+        .import = {.modified_ms = find->object->modified_ms, .is_null = true}};
+}
+
+static enum err copy_object(struct io *io, struct copy *copy)
+{
+    const struct object *object = copy->find->object;
+    struct object_put *put = &copy->put;
+    AUTO(buf) buf = NULL;
+    put->bytes = object->bytes;
+    put->inline_bytes = object->inline_bytes;
+    if (object->layout == LAYOUT_PACKED) {
+        TRY(rescue_read(io, copy->rescue, &copy->find->extents[0].ref, object->pack.offset,
+                        (uint32_t)chunks_bytes_of(object->bytes, object->encryption), &buf,
+                        &put->inline_bytes));
+        TRY(packed_bytes_check(&object->pack, put->inline_bytes));
+    } else if (copy->find->extent_count > 0) {
+        TRY(copy_blocks(io, copy));
+    }
+    if (copy->find->kind == FIND_COMPLETE)
+        put->etag = object->etag;
+    put->conditions = conditions_of(copy->find);
+    put->checksum = object->checksum;
+    put->attributes = object->attributes;
+    put->tags = object->tags;
+    struct object_written written;
+    return meta_object_put(io, copy->rescue->meta, put, &written);
+}
+
+/* Aborts the upload that an interrupted copy has left. */
+static enum err begin_upload(struct io *io, struct copy *copy)
+{
+    struct meta_client *meta = copy->rescue->meta;
+    const struct object *object = copy->find->object;
+    struct list_query query = {.bucket_id = copy->put.bucket_id, .prefix = copy->key, .max = 1};
+    AUTO(list_page) page = NULL;
+    TRY(meta_upload_list(io, meta, &query, &page));
+    if (page->count > 0)
+        TRY(meta_upload_abort(io, meta, query.bucket_id, page->entries[0].key,
+                              page->entries[0].upload_id));
+    struct upload_create create = {.bucket_id = query.bucket_id,
+                                   .key = copy->key,
+                                   .attributes = object->attributes,
+                                   .tags = object->tags,
+                                   .encryption = object->encryption};
+    return meta_upload_create(io, meta, &create, &copy->upload_id);
+}
+
+/* The parts keep their numbers, for which encrypted chunks are authenticated. */
+static enum err copy_upload(struct io *io, struct copy *copy)
+{
+    const struct find *find = copy->find;
+    AUTO(digest) digest = digest_new(copy->rescue->methods, DIGEST_MD5);
+    TRY(begin_upload(io, copy));
+    copy->parts = mem_alloc_array(find->extent_count, sizeof *copy->parts);
+    struct upload_complete complete = {.bucket_id = copy->put.bucket_id,
+                                       .key = copy->key,
+                                       .upload_id = copy->upload_id,
+                                       .conditions = conditions_of(find),
+                                       .parts = copy->parts,
+                                       .checksum = find->object->checksum};
+    struct object_written written;
+    while (copy->next < find->extent_count) {
+        uint32_t number = find->extents[copy->next].part_number;
+        TRY(copy_blocks(io, copy));
+        TRY(meta_part_put(io, copy->rescue->meta, copy->upload_id, number, &copy->put, &written));
+        copy->parts[complete.part_count++] = (struct part){.number = number, .id = written.stamp};
+        digest_update(digest, slice_of(copy->put.etag.md5, sizeof copy->put.etag.md5));
+    }
+    complete.etag =
+        find->kind == FIND_COMPLETE ? find->object->etag : finish_etag(digest, complete.part_count);
+    return meta_upload_complete(io, copy->rescue->meta, &complete, &written);
+}
+
+/* Before anything is written. The copies leave room for the clients. */
+static enum err check_find(struct io *io, struct rescue *rescue, const struct find *find)
+{
+    for (uint32_t i = 0; i < find->extent_count; i++) {
+        AUTO(buf) buf = NULL;
+        struct slice data;
+        TRY(rescue_read(io, rescue, &find->extents[i].ref, 0, 1, &buf, &data));
+    }
+    if (!storage_has_headroom(node_storage(rescue->node), find->object->bytes))
+        return ERR_NO_SPACE;
+    if (rescue->cannot_write_blocks && !layout_is_small(find->object->layout))
+        return ERR_FENCED;
+    return storage_check_space(rescue->storage);
+}
+
+static enum err try_copy(struct io *io, struct rescue *rescue, const struct find *find)
+{
+    TRY(check_find(io, rescue, find));
+    TRY(create_bucket(io, rescue));
+    AUTO_STRING key = key_of(find, find->kind);
+    struct copy *copy = mem_new(struct copy);
+    copy->rescue = rescue;
+    copy->find = find;
+    copy->key = slice_of_text(key);
+    copy->put = (struct object_put){.bucket_id = rescue->bucket.id,
+                                    .key = copy->key,
+                                    .encryption = find->object->encryption,
+                                    .blocks = copy->blocks,
+                                    .leases = copy->leases};
+    bool has_parts = find->object->layout == LAYOUT_PARTS && find->extent_count > 0;
+    enum err err = has_parts ? copy_upload(io, copy) : copy_object(io, copy);
+    if (err != OK && copy->put.intent != 0) /* or it expires */
+        (void)meta_intent_drop(io, rescue->meta, rescue->bucket.id, copy->key, copy->put.intent);
+    if (err != OK && copy->upload_id != 0) /* or the next attempt does it */
+        (void)meta_upload_abort(io, rescue->meta, rescue->bucket.id, copy->key, copy->upload_id);
+    mem_free(copy->parts);
+    mem_free(copy);
+    return err == ERR_PRECONDITION ? OK : err; /* the key exists by now */
+}
+
+enum err rescue_copy(struct io *io, struct rescue *rescue, const struct find *find)
+{
+    enum err err = try_copy(io, rescue, find);
+    for (unsigned i = 1; i < COPY_TRIES && (meta_err_passes(err) || err == ERR_STALE_EPOCH); i++) {
+        TRY(io_sleep_ms(io, RETRY_MS));
+        err = try_copy(io, rescue, find);
+    }
+    if (err == ERR_CANCELED || err == ERR_CORRUPT)
+        return err;
+    rescue->cannot_write_blocks |= err == ERR_FENCED; /* each attempt would wait for drives */
+    if (err != OK)
+        rescue->postponed += rescue_give_up(rescue, find, err_text(err));
+    if (err != OK || find->kind != FIND_COMPLETE || layout_is_small(find->object->layout))
+        return OK;
+    AUTO_STRING outdated = key_of(find, FIND_UNVERIFIED);
+    bool deleted = false;
+    return meta_object_delete(io, rescue->meta, rescue->bucket.id, slice_of_text(outdated),
+                              &(struct write_conditions){0}, &deleted);
+}

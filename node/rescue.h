@@ -1,0 +1,70 @@
+/* One search for lost objects (node/lost_found.h). Each find is copied to a key that depends only on
+ * the object, so a search can be repeated at any time and on any host. The blocks are not adopted:
+ * their leases are closed (I22), and the volume map may not know them. */
+#pragma once
+#include "node/node.h"
+#include "storaged/records.h"
+
+enum { RESCUE_FAILURES_MAX = 4096 };
+
+struct rescue {
+    struct node *node;
+    struct meta_client *meta;
+    struct storage_client *storage;
+    struct stray_reader *reader;
+    struct digest_methods *methods;
+    struct bucket bucket; /* id 0: it does not exist yet */
+    bool cannot_write_blocks;
+    uint64_t failed;
+    uint64_t postponed;                     /* those of `failed` that are worth another attempt */
+    uint64_t failures[RESCUE_FAILURES_MAX]; /* the first ids, so that each counts once */
+};
+/* Errors as in meta/client.h, as for all calls below: the search must then start again. */
+enum err rescue_new(struct io *io, struct node *node, struct rescue **out_rescue);
+/* Accepts NULL. */
+void rescue_free(struct rescue *rescue);
+DEFINE_AUTO(rescue, rescue_free)
+
+/* The id is 0 if there is no lost-and-found bucket. */
+enum err rescue_find_bucket(struct io *io, struct meta_client *meta, struct bucket *out_bucket);
+/* ERR_BUSY: a key range is unavailable. */
+enum err rescue_check_ranges(struct io *io, struct meta_client *meta);
+
+/* The first component of a key in the bucket. */
+enum find_kind {
+    FIND_COMPLETE,   /* a version from a replica */
+    FIND_UNVERIFIED, /* records without a gap; their end may be missing */
+    FIND_FRAGMENT,   /* one block of a write that cannot be put together */
+    FIND_PACK,
+};
+
+struct find {
+    enum find_kind kind;
+    struct slice bucket_name;
+    /* From records it has only the bucket, key, size, layout, upload id and write id. */
+    const struct object *object;
+    struct extent *extents; /* owned; only `ref` and `part_number` are used */
+    uint32_t extent_count;
+    uint32_t part_number, ordinal; /* of a fragment */
+};
+/* Frees the extents. */
+void find_deinit(struct find *find);
+/* Append extents. */
+void find_extend(struct find *find, const struct extent *extents, uint32_t count);
+
+/* Whether the bucket has the find, or its complete version. */
+enum err rescue_has(struct io *io, struct rescue *rescue, const struct find *find, bool *out_has);
+/* Copy a find that the bucket lacks. One that cannot be written is counted, which is no error.
+ * ERR_CORRUPT: it cannot be read. */
+enum err rescue_copy(struct io *io, struct rescue *rescue, const struct find *find);
+/* Count a find as not rescued. False: it was counted before. */
+bool rescue_give_up(struct rescue *rescue, const struct find *find, const char *cause);
+/* Up to BLOCK_READ_BYTES_MAX of a block, as a slice of *out_buf. ERR_CORRUPT: too few shards. */
+enum err rescue_read(struct io *io, struct rescue *rescue, const struct block_ref *ref,
+                     uint32_t offset, uint32_t bytes, struct buf **out_buf, struct slice *out_data);
+
+/* Rescue the lost versions of replicas on this host. `paths` are zero-terminated, one after another. */
+enum err rescue_replicas(struct io *io, struct rescue *rescue, struct kv_provider *kv,
+                         struct slice paths);
+/* Rescue what the records under the recovery hold contain, on all online drives. */
+enum err rescue_records(struct io *io, struct rescue *rescue);

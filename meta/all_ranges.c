@@ -1,10 +1,13 @@
 /* See all_ranges.h. */
 #include "all_ranges.h"
 
+#include "client_core.h"
 #include "query_block.h"
 
 /* For all groups together that do not seem to be up. */
 #define DOUBTFUL_WAIT_NS IO_NS_PER_S
+/* After that wait has failed, unless the group becomes ready. One repair job makes many sweeps. */
+#define DOUBTFUL_SKIP_NS (5 * IO_NS_PER_S)
 
 /* A split root refuses every swept query, and hosts of all releases know this one. */
 enum err ranges_are_split(struct io *io, struct meta_client *client, bool *out_is_split)
@@ -56,11 +59,15 @@ static enum err visit_entry(struct io *io, struct meta_client *client,
     struct key_position to = key_bound_position(&range->end);
     if (!visits->is_doubtful[index])
         return client_sweep(io, client, from, to, visits->visit, visits->context);
+    if (range_cache_is_skipped(client->ranges, range->group, io_now_ns(io)))
+        return FAIL(ERR_TIMEOUT, "a metadata range is still unavailable");
     uint64_t former_ns = io_deadline(io);
     uint64_t deadline_ns = io_now_ns(io) + DOUBTFUL_WAIT_NS / visits->doubtful_count;
     (void)io_set_deadline(io, former_ns != 0 && former_ns < deadline_ns ? former_ns : deadline_ns);
     enum err err = client_sweep(io, client, from, to, visits->visit, visits->context);
     (void)io_set_deadline(io, former_ns);
+    if (meta_err_passes(err) && !client_group_is_ready(client, range->group))
+        range_cache_skip(client->ranges, range->group, io_now_ns(io) + DOUBTFUL_SKIP_NS);
     return err;
 }
 

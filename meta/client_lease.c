@@ -5,6 +5,7 @@
  * leases at a time, so that they cost each group one entry. */
 #include "all_ranges.h"
 #include "meta/collection.h"
+#include "meta/features.h"
 #include "query_references.h"
 
 enum { STALE_ROUNDS_MAX = 16384 };
@@ -123,14 +124,54 @@ enum err meta_lease_close_stale(struct io *io, struct meta_client *client, uint6
     return advance_all(io, client, filter, LEASE_OPEN);
 }
 
-enum err meta_lease_close_volume(struct io *io, struct meta_client *client, uint64_t volume)
+/* ERR_MOVED: the root has split, and the leases are closing. */
+static enum err revoke_leases(struct io *io, struct meta_client *client, uint64_t volume)
 {
     struct lease_list_query all = {.volume = volume};
     enum err err = close_all(io, client, &all);
     if (err != ERR_MOVED)
         return err;
     TRY(advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_OPEN));
-    return advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_CLOSING);
+    return ERR_MOVED;
+}
+
+enum err meta_lease_close_available(struct io *io, struct meta_client *client, uint64_t volume,
+                                    bool *out_is_closed)
+{
+    enum err err = revoke_leases(io, client, volume);
+    bool is_closing = err == ERR_MOVED;
+    if (is_closing)
+        err = advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_CLOSING);
+    if (out_is_closed == NULL)
+        return err;
+    if (err != OK && (!is_closing || client_require_level(io, client, FEATURE_LEVEL_11) != OK))
+        return err;
+    *out_is_closed = err == OK;
+    return OK;
+}
+
+enum err meta_lease_close_volume(struct io *io, struct meta_client *client, uint64_t volume)
+{
+    return meta_lease_close_available(io, client, volume, NULL);
+}
+
+/* A lease beyond the first page counts as revoked, which only makes its writer start again. */
+enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct block_id block)
+{
+    bool is_split = false;
+    TRY(ranges_are_split(io, client, &is_split));
+    if (!is_split)
+        return OK;
+    struct leases_in_state_query *open = mem_new(struct leases_in_state_query);
+    open->filter.volume = block.volume;
+    open->state = LEASE_OPEN;
+    enum err err = client_query(io, client, &leases_in_state_query, open);
+    bool is_open = false;
+    for (uint32_t i = 0; err == OK && i < open->count; i++)
+        is_open |= open->leases[i].from <= block.sequence && block.sequence < open->leases[i].to;
+    mem_free(open);
+    TRY(err);
+    return is_open ? OK : FAIL(ERR_STALE_EPOCH, "the lease of a block was revoked");
 }
 
 enum err meta_leases_finish(struct io *io, struct meta_client *client)

@@ -1,6 +1,7 @@
 /* Typed calls for the storage daemon: drives, volumes and their repair. */
 #include "all_ranges.h"
 #include "meta/collection.h"
+#include "meta/features.h"
 #include "meta/usage.h"
 #include "query_block.h"
 #include "query_usage.h"
@@ -95,6 +96,17 @@ enum err meta_repair_done(struct io *io, struct meta_client *client, uint64_t vo
         .type = COMMAND_REPAIR_DONE,
         .repair = {.volume = volume, .repair = repair},
     };
+    return propose_volume(io, client, &command, out_volume);
+}
+
+enum err meta_repair_done_closing(struct io *io, struct meta_client *client, uint64_t volume,
+                                  uint64_t repair, struct volume *out_volume)
+{
+    struct command command = {
+        .type = COMMAND_REPAIR_DONE_CLOSING,
+        .repair = {.volume = volume, .repair = repair},
+    };
+    TRY(client_require_level(io, client, FEATURE_LEVEL_11));
     return propose_volume(io, client, &command, out_volume);
 }
 

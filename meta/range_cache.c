@@ -18,6 +18,7 @@ struct known_group {
     uint64_t id;
     struct meta_group *handle;
     bool is_down;
+    uint64_t skip_until_ns;
 };
 
 struct range_cache {
@@ -230,5 +231,23 @@ void range_cache_set_down(struct range_cache *cache, uint64_t group, bool is_dow
         known->is_down = is_down;
         atomic_store(&cache->down_count, is_down ? cache->down_count + 1 : cache->down_count - 1);
     }
+    pthread_mutex_unlock(&cache->mutex);
+}
+
+bool range_cache_is_skipped(struct range_cache *cache, uint64_t group, uint64_t now_ns)
+{
+    pthread_mutex_lock(&cache->mutex);
+    const struct known_group *known = find_group(cache, group);
+    bool is_skipped = known != NULL && now_ns < known->skip_until_ns;
+    pthread_mutex_unlock(&cache->mutex);
+    return is_skipped;
+}
+
+void range_cache_skip(struct range_cache *cache, uint64_t group, uint64_t until_ns)
+{
+    pthread_mutex_lock(&cache->mutex);
+    struct known_group *known = find_group(cache, group);
+    if (known != NULL)
+        known->skip_until_ns = until_ns;
     pthread_mutex_unlock(&cache->mutex);
 }

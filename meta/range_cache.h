@@ -34,3 +34,7 @@ struct meta_group *range_cache_handle(struct range_cache *cache, uint64_t group)
 /* Whether the last call found no leader. Only a group with a handle can be down. */
 bool range_cache_is_down(struct range_cache *cache, uint64_t group);
 void range_cache_set_down(struct range_cache *cache, uint64_t group, bool is_down);
+/* Whether a sweep has recently waited for the group in vain (all_ranges.h). */
+bool range_cache_is_skipped(struct range_cache *cache, uint64_t group, uint64_t now_ns);
+/* Record that. */
+void range_cache_skip(struct range_cache *cache, uint64_t group, uint64_t until_ns);

@@ -226,6 +226,7 @@ enum err references_sizes(struct io *io, struct meta_client *client,
         if (ranges[i].from >= ranges[i].to)
             continue;
         out_sizes[i].exact = false;
+        out_sizes[i].partial = true;
         out_sizes[i].blocks += out_sizes[i].blocks == 0; /* an estimate is never empty */
     }
     return err;

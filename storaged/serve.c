@@ -9,6 +9,7 @@
 #include "host_load.h"
 #include "hosts.h"
 #include "jobs.h"
+#include "leases.h"
 #include "peer_inventory.h"
 #include "placement.h"
 #include "progress.h"
@@ -31,6 +32,7 @@ struct served_writer {
     bool busy;
     uint64_t used_ns;
     struct shard_writer *shard;
+    struct shard_options options;
     struct block_hint hint;
     uint8_t *hint_memory;
 };
@@ -161,6 +163,7 @@ static enum err serve_identify(const struct request *request)
 
 static enum err serve_list_records(const struct request *request)
 {
+    TRY(volumes_refresh(request->io, request->storage)); /* for leases_admit_shard (I111) */
     return record_list_serve(request->io, request->storage, request->arrival->head,
                              &request->answer->head);
 }
@@ -208,11 +211,11 @@ static enum err open_writer(const struct request *request, const struct wire_wri
     writer->host = request->arrival->peer->id;
     writer->id = write->writer;
     writer->hint_memory = record_copy_hint(&write->hint, &writer->hint);
-    struct shard_options options = write->options;
-    options.hint = &writer->hint;
-    options.pool = request->storage->pool;
+    writer->options = write->options;
+    writer->options.hint = &writer->hint;
+    writer->options.pool = request->storage->pool;
     enum err err =
-        shard_writer_open(request->io, request->storage, target, &options, &writer->shard);
+        shard_writer_open(request->io, request->storage, target, &writer->options, &writer->shard);
     if (err != OK) {
         mem_free(writer->hint_memory);
         mem_free(writer);
@@ -249,6 +252,9 @@ static enum err take_part(const struct request *request, const struct wire_write
         return OK;
     TRY(shard_writer_finish(request->io, writer->shard, write->block_bytes));
     TRY(shard_writer_wait(request->io, writer->shard));
+    if (!writer->options.replaces) /* repair needs no lease */
+        TRY(leases_admit_shard(request->io, request->storage, writer->options.key.block,
+                               writer->options.epoch));
     struct hash128 hash = shard_writer_hash(writer->shard);
     bytes_append(&request->answer->head, slice_of(&hash, sizeof hash));
     return OK;

@@ -100,6 +100,7 @@ static enum command_scope classify(const struct command *command, struct key_pos
     case COMMAND_DRIVE_FORGET:
     case COMMAND_REPAIR_START:
     case COMMAND_REPAIR_DONE:
+    case COMMAND_REPAIR_DONE_CLOSING:
     case COMMAND_REPAIR_CANCEL:
     case COMMAND_ACCESS_PUT:
     case COMMAND_SETTING_PUT:

@@ -497,6 +497,7 @@ static void walk_fields(struct codec *codec, struct command *command)
         return;
     case COMMAND_REPAIR_START:
     case COMMAND_REPAIR_DONE:
+    case COMMAND_REPAIR_DONE_CLOSING:
     case COMMAND_REPAIR_CANCEL:
         walk_repair(codec, &command->repair);
         return;

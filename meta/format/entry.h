@@ -66,6 +66,7 @@ enum command_type {
     COMMAND_DRIVE_FORGET = 27,
     COMMAND_REPAIR_START = 28,
     COMMAND_REPAIR_DONE = 29,
+    COMMAND_REPAIR_DONE_CLOSING = 48, /* despite closing leases; feature level 11 */
     COMMAND_REPAIR_CANCEL = 30,
     COMMAND_ACCESS_PUT = 31,     /* a user, group, policy or key; without a value it ends */
     COMMAND_SETTING_PUT = 32,    /* feature level 5 */

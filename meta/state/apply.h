@@ -40,7 +40,7 @@ enum err apply_volume_create(struct change *change, const struct command_volume 
 enum err apply_repair_start(struct change *change, const struct command_repair *command,
                             struct result *result);
 enum err apply_repair_done(struct change *change, const struct command_repair *command,
-                           struct result *result);
+                           bool allows_closing, struct result *result);
 enum err apply_repair_cancel(struct change *change, const struct command_repair *command,
                              struct result *result);
 enum err apply_lease_open(struct change *change, const struct command_lease *command,

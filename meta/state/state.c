@@ -290,7 +290,9 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     case COMMAND_REPAIR_START:
         return apply_repair_start(change, &command->repair, result);
     case COMMAND_REPAIR_DONE:
-        return apply_repair_done(change, &command->repair, result);
+    case COMMAND_REPAIR_DONE_CLOSING:
+        return apply_repair_done(change, &command->repair,
+                                 command->type == COMMAND_REPAIR_DONE_CLOSING, result);
     case COMMAND_REPAIR_CANCEL:
         return apply_repair_cancel(change, &command->repair, result);
     case COMMAND_VOLUME_CREATE:

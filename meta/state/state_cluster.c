@@ -272,17 +272,28 @@ static enum err repair_read(struct change *change, const struct command_repair *
     return OK;
 }
 
-/* While a lease is not closed a block may become live that the repair has not seen (I20). */
+static enum err leases_check(struct change *change, uint64_t volume, bool allows_closing)
+{
+    struct row_key prefix = row_key_1(TABLE_LEASE, volume);
+    AUTO_VALUE(change_scan) scan;
+    change_scan_init(&scan, change, &prefix);
+    while (change_scan_next(&scan)) {
+        struct lease_row row;
+        TRY(change_check(change, lease_row_decode(scan.value, &row)));
+        if (row.state == LEASE_OPEN || !allows_closing)
+            return FAIL(ERR_NOT_EMPTY, "volume=%" PRIu64 " has leases", volume);
+    }
+    return change->broken;
+}
+
+/* While a lease is not closed a block may become live that the repair has not seen (I20), unless
+ * the worker has listed the drives after the lease began to close (I111). */
 enum err apply_repair_done(struct change *change, const struct command_repair *command,
-                           struct result *result)
+                           bool allows_closing, struct result *result)
 {
     struct volume_row row;
     TRY(repair_read(change, command, &row));
-    struct row_key leases = row_key_1(TABLE_LEASE, command->volume);
-    bool closed = change_empty(change, &leases);
-    TRY(change->broken);
-    if (!closed)
-        return FAIL(ERR_NOT_EMPTY, "volume=%" PRIu64 " has leases", command->volume);
+    TRY(leases_check(change, command->volume, allows_closing));
     struct volume *volume = &row.volume;
     for (unsigned slot = 0; slot < volume_slots(volume); slot++) {
         if ((volume->repair.slots >> slot & 1) == 0)

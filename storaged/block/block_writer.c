@@ -14,6 +14,7 @@
 #include "drives.h"
 #include "host_load.h"
 #include "hosts.h"
+#include "leases.h"
 #include "placement.h"
 #include "salvage.h"
 #include <assert.h>
@@ -61,6 +62,7 @@ struct block_stripes {
     uint32_t references; /* the writer's and one for each running fiber */
     struct storage *storage;
     struct volume_entry *entry; /* referenced */
+    struct block_id block;
     struct geometry geometry;
     uint32_t pushed_bytes; /* of the block that were handed to the slots */
     bool sealed;           /* the shards end at pushed_bytes */
@@ -165,17 +167,20 @@ static enum err append_first(struct io *io, struct slot *slot)
     return err;
 }
 
-static enum err finish_slot(struct io *io, struct slot *slot)
-{
-    TRY(shard_writer_finish(io, slot->shard, slot->stripes->pushed_bytes));
-    TRY(shard_writer_wait(io, slot->shard));
-    slot->done_ns = io_now_ns(io);
-    return OK;
-}
-
 static struct target *slot_target(const struct slot *slot)
 {
     return slot->stripes->entry->targets[slot - slot->stripes->slots];
+}
+
+static enum err finish_slot(struct io *io, struct slot *slot)
+{
+    const struct block_stripes *stripes = slot->stripes;
+    TRY(shard_writer_finish(io, slot->shard, stripes->pushed_bytes));
+    TRY(shard_writer_wait(io, slot->shard));
+    if (slot_target(slot)->drive != NULL) /* otherwise its host has checked */
+        TRY(leases_admit_shard(io, stripes->storage, stripes->block, stripes->entry->volume.epoch));
+    slot->done_ns = io_now_ns(io);
+    return OK;
 }
 
 /* Ends when there is nothing to do; the next part starts it again. */
@@ -536,6 +541,7 @@ static enum err begin_try(struct io *io, struct block_writer *writer)
         writer->stripes->references = 1;
         writer->stripes->storage = writer->storage;
         writer->stripes->entry = volume_ref(writer->placed.entry);
+        writer->stripes->block = writer->placed.block;
         writer->stripes->geometry = geometry;
         signal_init(&writer->stripes->progress);
         if (geometry.data_shards > 1)

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
+#include "meta/collection.h"
 #include <assert.h>
 
 enum { LEASE_IDLE_S = 60, LEASE_AGE_S_MAX = 600, CLOSE_TIMEOUT_S = 10, OPEN_TRIES = 64 };
@@ -131,6 +132,18 @@ void leases_return(struct held_lease *lease)
 {
     assert(lease->uses > 0);
     lease->uses--;
+}
+
+enum err leases_admit_shard(struct io *io, struct storage *storage, struct block_id block,
+                            uint64_t epoch)
+{
+    AUTO(volume_entry) entry = volumes_peek(storage, block.volume);
+    if (entry == NULL)
+        return OK;
+    bool is_late = entry->volume.repair.epoch > epoch;
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++)
+        is_late |= entry->volume.slot_epochs[slot] > epoch;
+    return !is_late || meta_lease_confirm(io, storage->meta, block) == OK ? OK : ERR_FENCED;
 }
 
 /* --- closing --- */

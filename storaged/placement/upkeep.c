@@ -81,7 +81,7 @@ enum err upkeep_measure(struct io *io, struct storage *storage, bool *out_change
         struct volume_entry *entry = open.list->entries[i];
         bool was_full = entry->is_full;
         entry->is_full = is_full(storage, entry, open.sizes[i], fill);
-        entry->has_blocks = open.sizes[i].blocks > 0;
+        entry->has_blocks = open.sizes[i].bytes > 0; /* `blocks` may be a guess */
         *out_changed |= entry->is_full && !was_full;
     }
     for (uint32_t i = 0; i < open.list->count; i++) {
@@ -122,6 +122,8 @@ static enum err dispose(struct io *io, struct storage *storage, struct volume_en
                               : meta_volume_retire(io, storage->meta, entry->volume.id, &volume);
     if (err == OK && !is_retired)
         return volumes_take(storage, &volume);
+    if (meta_err_passes(err))
+        return OK; /* it needs every key range, unlike the rest of the upkeep */
     return err == ERR_NOT_EMPTY || err == ERR_PRECONDITION || err == ERR_NOT_FOUND ? OK : err;
 }
 

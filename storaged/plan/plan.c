@@ -27,6 +27,8 @@ static bool must_cancel(struct planner *planner, const struct plan_job *job)
     uint32_t lost = planner_slots(planner, &volume->placement, DRIVE_LOST);
     if (job->action == PLAN_MOVE)
         return lost != 0 && (lost & job->slots) == 0;
+    if (cluster->lacks_range && job->reason == WORK_REBUILD)
+        return true; /* only a move can finish */
     if (job->stalled && lost != 0 && planner->diagnoses[job->volume].spare >= 0 &&
         planner_fits(planner, planner_rule(planner, volume), volume->placement.profile))
         return true; /* a move rebuilds the blocks that can be read */
@@ -44,7 +46,8 @@ static void review_running(struct planner *planner)
         assert(job.volume < planner->cluster->volume_count);
         struct diagnosis *diagnosis = &planner->diagnoses[job.volume];
         job.reason = diagnosis->reason;
-        job.stalled = job.stalled || diagnosis->spare < 0;
+        job.stalled = job.stalled || diagnosis->spare < 0 ||
+                      (planner->cluster->lacks_range && job.action == PLAN_REENCODE);
         if (job.reason == WORK_BALANCE) {
             plan->remaining[WORK_BALANCE].volumes++;
             plan->remaining[WORK_BALANCE].bytes += shard_bytes(job.bytes, job.placement.profile) *
@@ -143,16 +146,18 @@ static void plan_balance(struct planner *planner, bool others_come_first)
     plan->awaits_stability |= !is_due && !planner->degraded;
 }
 
-static void report_hold(struct planner *planner)
+/* The work from `first` on waits for `kind`. */
+static void report_waiting(struct planner *planner, enum work_reason first,
+                           enum plan_obstacle_kind kind)
 {
     struct plan *plan = planner->plan;
     balance_plan(planner, false);
-    for (enum work_reason reason = WORK_DRAIN; reason < WORK_REASONS; reason++) {
+    for (enum work_reason reason = first; reason < WORK_REASONS; reason++) {
         if (plan->remaining[reason].volumes == 0 || planner->jobs[reason] > 0)
             continue;
         plan->blocked_reasons |= 1u << reason;
         if (plan->obstacle.kind == OBSTACLE_NONE)
-            plan->obstacle = (struct plan_obstacle){.kind = OBSTACLE_HELD, .reason = reason};
+            plan->obstacle = (struct plan_obstacle){.kind = kind, .reason = reason};
     }
 }
 
@@ -171,8 +176,10 @@ void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
             proceeds |= plan_reason(planner, reason);
     }
     if (is_held)
-        report_hold(planner);
-    if (is_held || cluster->scope != PLAN_EVERYTHING)
+        report_waiting(planner, WORK_DRAIN, OBSTACLE_HELD);
+    else if (cluster->lacks_range)
+        report_waiting(planner, WORK_PROFILE, OBSTACLE_RANGE);
+    if (is_held || cluster->lacks_range || cluster->scope != PLAN_EVERYTHING)
         return;
     if (out_plan->remaining[WORK_PROFILE].volumes > 0) {
         out_plan->awaits_stability = !cluster->is_stable;

@@ -109,6 +109,9 @@ struct plan_cluster {
     /* A recovery is not accepted yet. Vacated shards are not freed, or are needed by the metadata
      * that was set aside, so only work that adds redundancy is done (I36). */
     bool is_held;
+    /* A key range is unavailable. Sizes lack its share, so a volume with blocks but no bytes may be
+     * empty. Nothing is re-encoded or balanced. */
+    bool lacks_range;
     enum plan_stage stage;   /* the result of the previous round */
     uint64_t slot_bytes_min; /* positive; slots are not made smaller unless space is short */
     uint64_t seed;
@@ -122,6 +125,7 @@ enum plan_obstacle_kind {
     OBSTACLE_SPACE,
     OBSTACLE_STRANDED, /* blocks stayed behind because re-encoding could not read them */
     OBSTACLE_HELD,
+    OBSTACLE_RANGE,
     OBSTACLE_DEGRADED,  /* balancing waits for drives that are offline */
     OBSTACLE_SATURATED, /* balancing waits for a host that is saturated */
 };

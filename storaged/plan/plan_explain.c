@@ -84,6 +84,12 @@ void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TE
                        "admin status); balancing continues when its load falls");
         return;
     }
+    if (obstacle->kind == OBSTACLE_RANGE) {
+        (void)snprintf(
+            out_text, BACKLOG_TEXT_BYTES, /* it fits */
+            "cannot re-encode or balance data: a key range is unavailable; see shale admin ranges");
+        return;
+    }
     if (obstacle->kind == OBSTACLE_HELD) {
         (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
                        "cannot move data: no space is freed until the recovery of the metadata is "

@@ -305,6 +305,11 @@ static enum attempt try_reencode(struct task *task)
         volume->cannot_reencode || task->diagnosis.spare < 0 ||
         (!task->diagnosis.reencodes && !profile_equal(old, goal)))
         return ATTEMPT_BLOCKED;
+    if (task->planner->cluster->lacks_range) {
+        if (task->diagnosis.reencodes && task->obstacle->kind == OBSTACLE_NONE)
+            task->obstacle->kind = OBSTACLE_RANGE;
+        return ATTEMPT_BLOCKED;
+    }
     enum attempt attempt = try_profile(task, goal);
     /* Data that lacks parity gets it now on the drives that there are, and is widened later. */
     while (attempt == ATTEMPT_BLOCKED && old.parity_shards < goal.parity_shards &&

@@ -105,12 +105,17 @@ uint32_t planner_slots(const struct planner *planner, const struct plan_placemen
     return slots;
 }
 
+static bool has_known_blocks(const struct planner *planner, const struct plan_volume *volume)
+{
+    return planner->cluster->lacks_range ? volume->bytes > 0 : volume->blocks > 0;
+}
+
 static bool should_reencode(struct planner *planner, const struct plan_volume *volume)
 {
     const struct plan_target *target = &planner->cluster->targets[volume->storage_class];
     struct redundancy now = volume->placement.profile;
     struct redundancy goal = planner_goal(planner, volume->storage_class)->profile;
-    if (planner->cluster->scope != PLAN_EVERYTHING || volume->blocks == 0 ||
+    if (planner->cluster->scope != PLAN_EVERYTHING || !has_known_blocks(planner, volume) ||
         volume->cannot_reencode || goal.data_shards == 0 || profile_equal(now, goal))
         return false;
     /* Lost drives can lower the profile of new blocks. Stored blocks do not follow. */
@@ -148,7 +153,7 @@ static enum work_reason find_reason(struct planner *planner, const struct plan_v
         !survival_satisfies(survives, rule))
         return reencodes && !planner_fits(planner, rule, placement->profile) ? WORK_TOLERANCE
                                                                              : WORK_SPREAD;
-    if (!drains && volume->cannot_reencode && volume->blocks > 0)
+    if (!drains && volume->cannot_reencode && has_known_blocks(planner, volume))
         return WORK_TOLERANCE; /* no job can help, but the work is not done either */
     return drains ? WORK_DRAIN : reencodes ? WORK_PROFILE : WORK_BALANCE;
 }

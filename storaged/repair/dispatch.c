@@ -169,7 +169,7 @@ static enum err seal(struct io *io, struct storage *storage, const struct volume
 
 static enum err close_leases(struct io *io, struct storage *storage, uint64_t volume)
 {
-    return drain_volume(io, storage, volume, io_now_ns(io) + LEASE_WAIT_S * IO_NS_PER_S);
+    return drain_volume(io, storage, volume, io_now_ns(io) + LEASE_WAIT_S * IO_NS_PER_S, NULL);
 }
 
 static enum err commit_reencoding(struct io *io, struct launch *launch, const struct volume *row)

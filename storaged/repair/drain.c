@@ -2,6 +2,7 @@
 #include "drain.h"
 
 #include "hosts.h"
+#include "meta/collection.h"
 #include "meta/gateways.h"
 #include "peer.h"
 #include "placement.h"
@@ -48,10 +49,11 @@ static enum err drain_gateways(struct io *io, struct storage *storage, uint64_t 
     return err != OK ? err : round.result;
 }
 
-enum err drain_volume(struct io *io, struct storage *storage, uint64_t volume, uint64_t deadline_ns)
+enum err drain_volume(struct io *io, struct storage *storage, uint64_t volume, uint64_t deadline_ns,
+                      bool *out_is_closed)
 {
     TRY(placement_drain_volume(io, storage, volume, deadline_ns));
     TRY(hosts_drain_volume(io, storage, volume));
     TRY(drain_gateways(io, storage, volume));
-    return meta_lease_close_volume(io, storage->meta, volume);
+    return meta_lease_close_available(io, storage->meta, volume, out_is_closed);
 }

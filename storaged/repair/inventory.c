@@ -5,16 +5,16 @@
 #include "base/mem.h"
 #include "drive_inventory.h"
 #include "drives.h"
-#include "meta/collection.h"
+#include "needed.h"
 #include "placement.h"
 #include <inttypes.h>
 
 enum {
-    PAGE_BLOCKS = 1024,
     QUEUE_WAIT_MS = 200,
     PAUSE_MS = 1000,  /* between comparisons, */
     PAUSE_FACTOR = 4, /* plus this many times the duration of the last one, */
     PAUSE_MS_MAX = 600000,
+    RANGE_PAUSE_MS = 16000, /* to which PAUSE_MS doubles while only a key range is missing */
 };
 
 struct inventory {
@@ -25,10 +25,22 @@ struct inventory {
     bool has_gaps;    /* a metadata range was unavailable */
 };
 
+static enum err report(struct io *io, struct storage *storage, const struct block_ref *ref,
+                       unsigned slot)
+{
+    while (!storage_report_scrubbed(storage, ref, slot)) {
+        if (!storage_sleep(io, storage, QUEUE_WAIT_MS))
+            return ERR_CANCELED;
+    }
+    return OK;
+}
+
 static enum err check_shard(struct io *io, struct inventory *inventory, const struct volume *volume,
                             const struct block_ref *ref, unsigned slot)
 {
     struct storage *storage = inventory->storage;
+    if (block_is_presumed(ref) && presumed_can_regain(volume, ref, slot))
+        return report(io, storage, ref, slot); /* no loss: it may never have been written */
     if ((ref->missing >> slot & 1) != 0)
         return OK; /* the metadata lists it for repair already */
     struct shard_wanted wanted = volume_wants(volume, ref, slot);
@@ -37,36 +49,28 @@ static enum err check_shard(struct io *io, struct inventory *inventory, const st
     if (err != ERR_NOT_FOUND && err != ERR_CORRUPT)
         return err;
     struct block_ref now;
-    TRY(meta_block_find(io, storage->meta, &ref->id, 1, &now));
-    if (now.bytes == 0)
-        return OK;
+    err = needed_find(io, storage, ref->id, &now);
+    inventory->has_gaps |= err != OK;
+    if (err != OK || now.bytes == 0)
+        return err == ERR_NOT_FOUND ? OK : err;
     inventory->missing++;
     atomic_store(&inventory->drive->health.lacks_shards, true);
-    while (!storage_report_scrubbed(storage, &now, slot)) {
-        if (!storage_sleep(io, storage, QUEUE_WAIT_MS))
-            return ERR_CANCELED;
-    }
-    return OK;
+    return report(io, storage, &now, slot);
 }
 
 static enum err compare_slot(struct io *io, struct inventory *inventory,
                              const struct volume *volume, unsigned slot)
 {
     struct storage *storage = inventory->storage;
-    uint64_t from = 0;
-    for (bool more = true; more;) {
+    struct needed_scan scan = {.volume = volume->id};
+    while (scan.from < UINT64_MAX) {
         AUTO(block_page) page = NULL;
         if (atomic_load(&storage->stopping))
             return ERR_CANCELED;
-        bool is_complete = false;
-        TRY(meta_volume_blocks_available(io, storage->meta, volume->id, from, PAGE_BLOCKS, &page,
-                                         &is_complete));
-        inventory->has_gaps |= !is_complete;
-        for (uint32_t i = 0; i < page->count; i++) {
+        TRY(needed_next(io, storage, &scan, &page));
+        inventory->has_gaps |= scan.lacks_range;
+        for (uint32_t i = 0; i < page->count; i++)
             TRY(check_shard(io, inventory, volume, &page->blocks[i], slot));
-            from = page->blocks[i].id.sequence + 1;
-        }
-        more = page->truncated && page->count > 0;
     }
     return OK;
 }
@@ -93,6 +97,7 @@ static void inventory_fiber(struct io *io, void *argument)
     struct inventory *inventory = argument;
     struct drive *drive = inventory->drive;
     bool logged = false;
+    uint64_t base_ms = PAUSE_MS;
     while (!atomic_load(&drive->health.fenced)) {
         uint64_t begun_ns = io_now_ns(io);
         enum err err = compare(io, inventory);
@@ -107,7 +112,9 @@ static void inventory_fiber(struct io *io, void *argument)
                       drive->directory, inventory->missing);
         logged = logged || has_lost;
         uint64_t took_ms = err == OK ? (io_now_ns(io) - begun_ns) / IO_NS_PER_MS : 0;
-        uint64_t pause_ms = PAUSE_MS + PAUSE_FACTOR * took_ms;
+        bool awaits_range = err == OK && inventory->missing == 0;
+        base_ms = awaits_range ? base_ms + (base_ms < RANGE_PAUSE_MS ? base_ms : 0) : PAUSE_MS;
+        uint64_t pause_ms = base_ms + PAUSE_FACTOR * took_ms;
         if (!storage_sleep(io, inventory->storage,
                            pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX))
             break;

@@ -3,12 +3,11 @@
 
 #include "job_reporter.h"
 #include "jobs.h"
-#include "meta/collection.h"
 #include "repair.h"
 #include "volumes.h"
 #include <inttypes.h>
 
-enum { PAGE_BLOCKS = 1024, BUSY_TRIES = 100, BUSY_WAIT_MS = 50 };
+enum { BUSY_TRIES = 100, BUSY_WAIT_MS = 50 };
 
 enum rebalance_job_kind job_run_kind(const struct job_run *run)
 {
@@ -98,29 +97,24 @@ static enum err copy_page(struct io *io, struct page_pass *pass)
     return pass->err;
 }
 
-enum err job_run_blocks(struct io *io, struct job_run *run, uint64_t volume, uint64_t from,
-                        uint64_t to, job_block_fn *fn, void *context)
+enum err job_run_blocks(struct io *io, struct job_run *run, struct needed_scan scan, uint64_t to,
+                        job_block_fn *fn, void *context)
 {
-    bool has_gaps = false;
-    for (bool more = from < to; more;) {
+    while (scan.from < to && !job_run_is_stopped(run)) {
         AUTO(block_page) page = NULL;
-        bool is_complete = false;
-        TRY(meta_volume_blocks_available(io, run->storage->meta, volume, from, PAGE_BLOCKS, &page,
-                                         &is_complete));
-        has_gaps |= !is_complete;
+        TRY(needed_next(io, run->storage, &scan, &page));
+        /* It replaces every shard of a live block, so it needs the block's hash (I53). */
+        if (scan.lacks_range && job_run_kind(run) == JOB_REENCODE)
+            return FAIL(ERR_NOT_LEADER, "cannot re-encode: a metadata range is unavailable");
         struct page_pass pass = {.run = run, .fn = fn, .context = context, .page = page};
         while (pass.count < page->count && page->blocks[pass.count].id.sequence < to)
             pass.count++;
-        if (pass.count == 0)
-            break;
         TRY(copy_page(io, &pass));
-        from = page->blocks[pass.count - 1].id.sequence + 1;
-        more = page->truncated && pass.count == page->count;
     }
     if (job_run_is_stopped(run))
         return ERR_CANCELED;
-    if (has_gaps) /* I102 */
-        return FAIL(ERR_NOT_LEADER, "a metadata range is unavailable volume=%" PRIu64, volume);
+    if (scan.has_gaps) /* I102 */
+        return FAIL(ERR_NOT_LEADER, "a metadata range is unavailable volume=%" PRIu64, scan.volume);
     return OK;
 }
 

@@ -1,6 +1,7 @@
 /* One attempt of a worker at a job, and the throttled pass over blocks that moves and re-encodings
  * share. On the home reactor. */
 #pragma once
+#include "needed.h"
 #include "storage.h"
 #include "storaged/rebalance.h"
 
@@ -34,12 +35,12 @@ enum err job_run_check(struct io *io, struct job_run *run);
 typedef enum err job_block_fn(struct io *io, void *context, const struct block_ref *ref,
                               uint64_t *out_bytes);
 
-/* Call `fn` for each block of `volume` with from <= sequence < to that is live when its page is
- * read, for several blocks at a time. Observes the pace and the rate limit, and counts the bytes.
- * Returns the first error, or ERR_CANCELED if the run was stopped. If a metadata range is
- * unavailable, it visits the blocks of the others and then fails. */
-enum err job_run_blocks(struct io *io, struct job_run *run, uint64_t volume, uint64_t from,
-                        uint64_t to, job_block_fn *fn, void *context);
+/* Call `fn` for each block of the scan with a sequence below `to`,
+ * for several blocks at a time. Observes the pace and the rate limit, and counts the bytes.
+ * Returns the first error, or ERR_CANCELED if the run was stopped. A move whose scan has gaps
+ * visits the other blocks and then fails. A re-encoding fails as soon as a key range is missing. */
+enum err job_run_blocks(struct io *io, struct job_run *run, struct needed_scan scan, uint64_t to,
+                        job_block_fn *fn, void *context);
 /* Count shards that were written outside job_run_blocks. */
 void job_run_count(struct job_run *run, uint64_t bytes);
 

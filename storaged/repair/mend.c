@@ -6,6 +6,7 @@
 #include "drives.h"
 #include "hosts.h"
 #include "meta/collection.h"
+#include "needed.h"
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
@@ -25,7 +26,7 @@ enum {
 struct mending {
     struct storage *storage;
     struct volume_entry *entry; /* referenced */
-    struct block_ref ref;       /* as it is live now; bytes 0: it is not */
+    struct block_ref ref;       /* as it is needed now; bytes 0: it is not */
     uint32_t good;              /* slots found good, or made so */
     uint32_t waits;             /* slots whose time comes: absent drives, a repair under way */
     bool unreadable;
@@ -87,7 +88,7 @@ static enum err gather(struct io *io, struct mending *mending, uint32_t slots, s
 
 static enum err find_block(struct io *io, struct mending *mending, struct block_id id)
 {
-    TRY(meta_block_find(io, mending->storage->meta, &id, 1, &mending->ref));
+    TRY(needed_find(io, mending->storage, id, &mending->ref));
     if (mending->ref.bytes == 0)
         return OK;
     return volumes_find(io, mending->storage, id.volume, &mending->entry);
@@ -130,13 +131,14 @@ static enum err mend(struct io *io, struct mending *mending, struct block_id id,
         if (err != ERR_BUSY || !storage_sleep(io, mending->storage, BUSY_WAIT_MS))
             break;
     }
+    bool has_verdict = err == OK || mending->unreadable;
     if (mending->unreadable) {
-        /* Unless it was deleted under way. */
+        /* Unless it was deleted under way, or is only held. */
         struct block_ref now;
         TRY(meta_block_find(io, mending->storage->meta, &id, 1, &now));
         mending->unreadable = now.bytes > 0;
     }
-    if (err == OK || mending->unreadable)
+    if (has_verdict)
         repair_note_unreadable(mending->storage, id, mending->unreadable);
     return err;
 }
@@ -269,6 +271,12 @@ static bool mend_list(struct io *io, struct storage *storage)
 
 /* --- blocks that could not be read --- */
 
+static bool may_be_live(struct io *io, struct storage *storage, struct block_id id)
+{
+    struct block_ref ref;
+    return meta_block_find(io, storage->meta, &id, 1, &ref) != OK || ref.bytes > 0;
+}
+
 static void look_again(struct io *io, struct storage *storage)
 {
     struct repair *repair = storage->repair;
@@ -278,7 +286,8 @@ static void look_again(struct io *io, struct storage *storage)
         uint32_t before = repair->unreadable_count;
         enum err err = mend(io, &mending, id, UINT32_MAX);
         if (err == OK && mending.entry != NULL &&
-            __builtin_popcount(mending.good) < mending.entry->volume.data_shards)
+            __builtin_popcount(mending.good) < mending.entry->volume.data_shards &&
+            may_be_live(io, storage, id))
             repair_note_unreadable(storage, id, true);
         volume_unref(mending.entry);
         if (atomic_load(&storage->stopping) || io_canceled(io))

@@ -6,6 +6,7 @@
 #include "catalog_writer.h"
 #include "drain.h"
 #include "gone.h"
+#include "meta/collection.h"
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
@@ -29,6 +30,7 @@ struct pass {
     uint64_t blocks;            /* complete in the new place */
     bool incomplete;            /* a block was left that may be had later */
     bool awaits_drive;          /* see needs_offline_drive */
+    bool has_leases;            /* closing ones, which an unavailable key range has not refused */
     bool warned_of_unwritten;
     bool knows_gone;
     uint32_t gone; /* gone_slots, asked for when the first block of a pass is unreadable */
@@ -118,26 +120,34 @@ static enum err needs_old_records(struct io *io, struct pass *pass, const struct
     return exists && !*out_needs ? is_readable(io, pass, ref, out_needs) : OK;
 }
 
-static enum err is_live(struct io *io, struct storage *storage, struct block_id id, bool *out_live)
+/* So many drives have no record of it that it was never acknowledged, or is being deleted. */
+static bool is_remnant(struct io *io, const struct pass *pass, const struct block_ref *ref)
 {
-    struct block_ref ref;
-    TRY(meta_block_find(io, storage->meta, &id, 1, &ref));
-    *out_live = ref.bytes > 0;
-    return OK;
+    unsigned possible = 0;
+    for (unsigned slot = 0; slot < volume_slots(pass->entry); slot++) {
+        struct shard_wanted wanted = volume_wants(pass->volume, ref, slot);
+        struct shard_state state;
+        possible += target_find(io, pass->entry->targets[slot], &wanted, &state) != ERR_NOT_FOUND;
+    }
+    return possible < volume_write_quorum(pass->volume);
 }
 
 /* Too few of the block's shards could be read. */
 static enum err note_unreadable(struct io *io, struct pass *pass, const struct rebuild *rebuild)
 {
-    bool live = true;
-    TRY(is_live(io, pass->storage, rebuild->ref->id, &live));
-    if (!live)
-        return OK;                     /* deleted under way */
+    struct block_ref now = {0};
+    enum err err = meta_block_find(io, pass->storage->meta, &rebuild->ref->id, 1, &now);
+    bool is_presumed = block_is_presumed(rebuild->ref);
+    if (!is_presumed || !meta_err_passes(err))
+        TRY(err);
+    if (now.bytes == 0 && (!is_presumed || is_remnant(io, pass, rebuild->ref)))
+        return OK;
     TRY(job_run_check(io, pass->run)); /* another job may have moved its shards */
     if (!pass->knows_gone)
         TRY(gone_slots(io, pass->storage, pass->volume, &pass->gone));
     pass->knows_gone = true;
-    repair_note_unreadable(pass->storage, rebuild->ref->id, true);
+    if (now.bytes > 0 || err != OK) /* otherwise it is part of no object */
+        repair_note_unreadable(pass->storage, rebuild->ref->id, true);
     bool waits = !is_lost_for_good(pass, rebuild);
     if (!waits) /* this move would supersede the one that took the block away (I119) */
         TRY(catalog_is_awaited(io, pass->storage, &waits));
@@ -245,35 +255,40 @@ static enum err move_block(struct io *io, void *context, const struct block_ref 
     return OK;
 }
 
-/* Every block that is live when its page is read. */
+/* Every block that is needed when its page is read. */
 static enum err pass_volume(struct io *io, struct pass *pass)
 {
     pass->blocks = 0;
     pass->incomplete = pass->awaits_drive = pass->knows_gone = false;
-    TRY(job_run_blocks(io, pass->run, pass->volume->id, 0, UINT64_MAX, move_block, pass));
+    struct needed_scan scan = {.volume = pass->volume->id, .has_leases = pass->has_leases};
+    TRY(job_run_blocks(io, pass->run, scan, UINT64_MAX, move_block, pass));
     repair_show(pass->storage);
     return OK;
 }
 
 /* --- one volume --- */
 
-static enum err close_leases(struct io *io, struct storage *storage, uint64_t volume)
+static enum err close_leases(struct io *io, struct pass *pass)
 {
-    return drain_volume(io, storage, volume, io_now_ns(io) + DRAIN_TRY_S * IO_NS_PER_S);
+    bool is_closed = false;
+    TRY(drain_volume(io, pass->storage, pass->volume->id, io_now_ns(io) + DRAIN_TRY_S * IO_NS_PER_S,
+                     &is_closed));
+    pass->has_leases = !is_closed;
+    return OK;
 }
 
-/* Passes until the one that began with all leases closed has found every block whole. */
+/* Passes until the one that began without an open lease has found every block whole. */
 static enum err copy_and_check(struct io *io, struct pass *pass)
 {
     struct storage *storage = pass->storage;
     /* Clients have long finished with most sealed volumes, and then one pass is enough. */
-    bool final = pass->volume->sealed && close_leases(io, storage, pass->volume->id) == OK;
+    bool final = pass->volume->sealed && close_leases(io, pass) == OK;
     for (uint64_t wait_ms = DRAIN_WAIT_MS;; wait_ms *= wait_ms < DRAIN_WAIT_MS_MAX ? 2 : 1) {
         TRY(pass_volume(io, pass));
         if (final)
             break;
         TRY(job_run_check(io, pass->run)); /* or it would drain a volume that is open again */
-        enum err err = close_leases(io, storage, pass->volume->id);
+        enum err err = close_leases(io, pass);
         final = err == OK;
         if (err != OK && err != ERR_TIMEOUT)
             return err;
@@ -305,7 +320,10 @@ enum err move_run(struct io *io, struct job_run *run)
     TRY(copy_and_check(io, &pass));
     TRY(job_run_before_commit(io, run));
     struct volume now;
-    TRY(meta_repair_done(io, storage->meta, volume->id, volume->repair.id, &now));
+    if (pass.has_leases)
+        TRY(meta_repair_done_closing(io, storage->meta, volume->id, volume->repair.id, &now));
+    else
+        TRY(meta_repair_done(io, storage->meta, volume->id, volume->repair.id, &now));
     log_info("repair: moved placement group slots to their new drives volume=%" PRIu64
              " blocks=%" PRIu64 " slots=%#x",
              volume->id, pass.blocks, volume->repair.slots);

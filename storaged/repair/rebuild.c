@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
+#include "needed.h"
 #include "placement.h"
 #include "volumes.h"
 #include <assert.h>
@@ -343,7 +344,7 @@ static enum err decode_all(struct io *io, struct job *job)
         TRY(err);
     }
     struct hash128 hash = hasher_value(job->hasher);
-    if (!hash128_equal(&hash, &rebuild->ref->hash))
+    if (!block_is_presumed(rebuild->ref) && !hash128_equal(&hash, &rebuild->ref->hash))
         return FAIL(ERR_CORRUPT, "hash mismatch in a rebuilt block");
     return finish_targets(io, job);
 }

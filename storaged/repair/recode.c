@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "block_reader.h"
+#include "needed.h"
 #include "volumes.h"
 
 #include <assert.h>
@@ -217,7 +218,7 @@ static enum err copy_block(struct io *io, struct copy *copy, const struct block_
     assert(copy->read_bytes == ref->bytes);
     assert(copy->piece_bytes == 0);
     struct hash128 hash = hasher_value(copy->hasher);
-    if (!hash128_equal(&hash, &ref->hash))
+    if (!block_is_presumed(ref) && !hash128_equal(&hash, &ref->hash))
         return FAIL(ERR_CORRUPT, "hash mismatch volume=%" PRIu64 " sequence=%" PRIu64,
                     ref->id.volume, ref->id.sequence);
     return finish_shards(io, copy);

@@ -161,7 +161,7 @@ static enum err copy_block(struct io *io, struct job *job, struct recode *recode
         struct block_ref now;
         TRY(meta_block_find(io, storage->meta, &recode->ref->id, 1, &now));
         if (now.bytes == 0)
-            return OK;
+            return OK; /* a hold keeps its records in the source */
         if (tries == READ_TRIES)
             return leave_block(io, job, recode, err);
         if (!storage_sleep(io, storage, READ_RETRY_MS))
@@ -203,7 +203,8 @@ static enum err fill(struct io *io, struct job *job)
     for (unsigned pass = 0; pass < PASSES_MAX; pass++) {
         uint64_t copied_before = job->copied;
         job->waiting = 0;
-        TRY(job_run_blocks(io, job->run, job->source, range.from, job->end, visit_block, job));
+        struct needed_scan scan = {.volume = job->source, .from = range.from};
+        TRY(job_run_blocks(io, job->run, scan, job->end, visit_block, job));
         if (job->waiting > 0)
             return FAIL(ERR_FENCED,
                         "cannot re-encode volume=%" PRIu64 ": blocks=%" PRIu64

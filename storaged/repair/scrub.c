@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "collector.h"
 #include "drives.h"
+#include "needed.h"
 #include "placement.h"
 #include "record_check.h"
 #include <assert.h>
@@ -13,7 +14,6 @@
 
 enum {
     PAGE_RECORDS = 64,
-    PAGE_BLOCKS = 1024,
     NOTE_SCRUB = 1,
     NOTE_VERSION = 1,
     NOTE_BYTES_MAX = 64,
@@ -137,7 +137,7 @@ static enum err has_moved_away(struct io *io, const struct scrubbing *scrubbing,
     return OK;
 }
 
-/* It does not matter when the record does not count any more, or its block is not live. */
+/* It does not matter when the record does not count any more, or its block is not needed. */
 static enum err report_record(struct io *io, const struct scrubbing *scrubbing,
                               const struct index_record *record)
 {
@@ -149,9 +149,9 @@ static enum err report_record(struct io *io, const struct scrubbing *scrubbing,
     if (place.segment != record->segment || place.offset != record->offset)
         return OK;
     struct block_ref ref;
-    TRY(meta_block_find(io, scrubbing->storage->meta, &record->key.block, 1, &ref));
-    if (ref.bytes == 0)
-        return OK;
+    err = needed_find(io, scrubbing->storage, record->key.block, &ref);
+    if (err != OK || ref.bytes == 0)
+        return err == ERR_NOT_FOUND ? OK : err;
     bool has_moved = false;
     TRY(has_moved_away(io, scrubbing, &record->key, place.epoch, &has_moved));
     if (has_moved)
@@ -227,6 +227,8 @@ static enum err compare_page(struct io *io, const struct scrubbing *scrubbing,
 {
     for (uint32_t i = 0; i < page->count && goes_on(io, scrubbing); i++) {
         const struct block_ref *ref = &page->blocks[i];
+        if (block_is_presumed(ref) && presumed_can_regain(&entry->volume, ref, slot))
+            report(io, scrubbing, ref, slot); /* no error: it may never have been written */
         struct shard_wanted wanted = volume_wants(&entry->volume, ref, slot);
         struct place place;
         enum err err = shard_find(io, scrubbing->drive, &wanted, &place);
@@ -235,9 +237,10 @@ static enum err compare_page(struct io *io, const struct scrubbing *scrubbing,
         if (err != ERR_NOT_FOUND && err != ERR_CORRUPT)
             return err;
         struct block_ref now;
-        TRY(meta_block_find(io, scrubbing->storage->meta, &ref->id, 1, &now));
-        if (now.bytes == 0)
+        err = needed_find(io, scrubbing->storage, ref->id, &now);
+        if (err == ERR_NOT_FOUND || (err == OK && now.bytes == 0))
             continue;
+        TRY(err);
         log_error("scrub: a shard is missing directory=%s volume=%" PRIu64 " sequence=%" PRIu64,
                   scrubbing->drive->directory, ref->id.volume, ref->id.sequence);
         count_error(scrubbing);
@@ -250,16 +253,14 @@ static enum err compare_slot(struct io *io, const struct scrubbing *scrubbing,
                              const struct volume *volume, unsigned slot)
 {
     AUTO(volume_entry) entry = volumes_peek(scrubbing->storage, volume->id);
-    uint64_t from = 0;
-    for (bool more = entry != NULL; more && goes_on(io, scrubbing);) {
+    struct needed_scan scan = {.volume = volume->id};
+    while (entry != NULL && scan.from < UINT64_MAX && goes_on(io, scrubbing)) {
         AUTO(block_page) page = NULL;
-        TRY(meta_volume_blocks(io, scrubbing->storage->meta, volume->id, from, PAGE_BLOCKS, &page));
+        TRY(needed_next(io, scrubbing->storage, &scan, &page));
         if (page->count == 0)
-            break;
+            continue;
         if (entry->targets[slot] == scrubbing->target)
             TRY(compare_page(io, scrubbing, entry, slot, page));
-        from = page->blocks[page->count - 1].id.sequence + 1;
-        more = page->truncated;
         if (!scrubbing->state->running)
             pause_for(io, scrubbing, COMPARE_PAUSE_MS);
     }

@@ -29,7 +29,8 @@ static uint32_t carry_over(const struct size_cache *cache, const struct volume_l
         bool is_its_turn =
             (i + list->count - cache->next % list->count) % list->count < REREAD_COUNT;
         if (at < cache->count && cache->sizes[at].id == volume->id &&
-            cache->sizes[at].epoch == volume->epoch && volume->sealed && !is_its_turn)
+            cache->sizes[at].epoch == volume->epoch && volume->sealed && !is_its_turn &&
+            !cache->sizes[at].size.partial)
             out_sizes[i] = cache->sizes[at];
         else
             out_stale[stale++] = i;
@@ -45,7 +46,8 @@ static enum err count_stranded(struct io *io, struct storage *storage, uint64_t 
     bool is_complete = false;
     TRY(meta_volume_blocks_available(io, storage->meta, volume, 0, META_STRANDED_MAX, &page,
                                      &is_complete));
-    *size = (struct volume_size){.blocks = page->count, .exact = is_complete && !page->truncated};
+    *size = (struct volume_size){
+        .blocks = page->count, .exact = is_complete && !page->truncated, .partial = !is_complete};
     size->blocks += !is_complete && page->count == 0; /* an estimate is never empty */
     for (uint32_t i = 0; i < page->count; i++)
         size->bytes += page->blocks[i].bytes;

@@ -34,6 +34,11 @@ add_executable(sim_holds sim_holds.c sim_story.c sim_story_ranges.c sim_request.
 target_link_libraries(sim_holds PRIVATE node cluster gateway s3 kms meta storaged kv runtime_sim
                       base)
 add_dependencies(seeded sim_holds)
+add_executable(sim_range_repair sim_range_repair.c sim_story.c sim_story_ranges.c sim_request.c
+               sim_encryption.c)
+target_link_libraries(sim_range_repair PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
+                      base)
+add_dependencies(seeded sim_range_repair)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
@@ -49,7 +54,7 @@ add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fe
 # run at the lowest priority on a virtual clock, so their limit is processor time.
 add_custom_target(quick)
 add_dependencies(quick sim_register sim_holds sim_availability)
-add_dependencies(quick sim_range_recovery)
+add_dependencies(quick sim_range_repair sim_range_recovery)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/tools/with_fast_malloc.sh
@@ -122,6 +127,8 @@ shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup_split "quick;full" sim_backup 1 1 a_split_cluster)
 shale_sim_test(range_recovered "quick;full" sim_range_recovery 1 1 the_last_host)
 shale_sim_test(range_recovery full sim_range_recovery 1 4)
+shale_sim_test(range_down "quick;full" sim_range_repair 1 1 hosts_are_replaced)
+shale_sim_test(range_repair full sim_range_repair 1 2)
 shale_sim_test(backup full sim_backup 1 4)
 shale_sim_test(holds_0 quick sim_holds 1 1 a_lagging_survivor)
 shale_sim_test(holds full sim_holds 1 2)

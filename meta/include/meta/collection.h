@@ -40,7 +40,18 @@ enum err meta_free_list_of(struct io *io, struct meta_client *client, uint64_t g
 enum err meta_free_done_of(struct io *io, struct meta_client *client, uint64_t group,
                            const uint64_t *positions, uint32_t count);
 
-/* --- lists for repair, which goes on while a group is unavailable --- */
+/* --- repair, which goes on while a group is unavailable --- */
+
+/* meta_lease_close_volume. From feature level 11, and unless `out_is_closed` is NULL, it also
+ * succeeds if leases remain closing because a group has not refused them. */
+enum err meta_lease_close_available(struct io *io, struct meta_client *client, uint64_t volume,
+                                    bool *out_is_closed);
+/* meta_repair_done despite closing leases. The caller has copied every block that was stored under
+ * them, live or not (I111). Feature level 11. */
+enum err meta_repair_done_closing(struct io *io, struct meta_client *client, uint64_t volume,
+                                  uint64_t repair, struct volume *out_volume);
+/* Linearizable. ERR_STALE_EPOCH: the root has split, and the block's lease is not open. */
+enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct block_id block);
 
 /* meta_volume_blocks and meta_repair_list, from the available groups. *out_is_complete: those were
  * all. */

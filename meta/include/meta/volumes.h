@@ -71,6 +71,7 @@ struct volume_size {
     uint64_t bytes, blocks;
     bool exact;   /* false: an estimate until meta_volume_count has finished; it is not empty */
     bool counted; /* counters cover the range, so meta_volume_count has nothing to do */
+    bool partial; /* a key range is unavailable; `bytes` is the share of the others */
 };
 
 /* The sizes of `count` ranges, at a bounded cost for each. Small ranges are always exact. */

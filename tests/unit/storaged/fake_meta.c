@@ -805,6 +805,27 @@ void fake_meta_delete_after_split(struct meta_group *server, struct block_id blo
     server->has_foreign_rows = true;
 }
 
+enum err meta_lease_close_available(struct io *io, struct meta_client *client, uint64_t volume,
+                                    bool *out_is_closed)
+{
+    if (out_is_closed != NULL)
+        *out_is_closed = true;
+    return meta_lease_close_volume(io, client, volume);
+}
+
+enum err meta_repair_done_closing(struct io *io, struct meta_client *client, uint64_t volume,
+                                  uint64_t repair, struct volume *out_volume)
+{
+    (void)io, (void)client, (void)volume, (void)repair, (void)out_volume;
+    return ERR_UNSUPPORTED;
+}
+
+enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct block_id block)
+{
+    (void)io, (void)client, (void)block;
+    return OK;
+}
+
 enum err meta_leases_finish(struct io *io, struct meta_client *client)
 {
     (void)io, (void)client;

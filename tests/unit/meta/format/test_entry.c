@@ -38,6 +38,7 @@ static const struct {
     {"forget", {.type = COMMAND_DRIVE_FORGET, .drive = {.id = {{1}}}}},
     {"repair", {.type = COMMAND_REPAIR_START, .repair = {.volume = 1, .slots = 5}}},
     {"repair done", {.type = COMMAND_REPAIR_DONE, .repair = {.volume = 1, .repair = 7}}},
+    {"repair closing", {.type = COMMAND_REPAIR_DONE_CLOSING, .repair = {.volume = 1, .repair = 7}}},
     {"repair cancel", {.type = COMMAND_REPAIR_CANCEL, .repair = {.volume = 1, .repair = 7}}},
     {"volume",
      {.type = COMMAND_VOLUME_CREATE,

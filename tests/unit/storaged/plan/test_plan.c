@@ -393,6 +393,24 @@ static void a_stalled_reencoding_gives_way_to_a_rebuild(void **state)
     assert_int_equal(model->running[0].action, PLAN_MOVE);
 }
 
+static void reencodings_give_way_to_rebuilds_while_a_range_is_down(void **state)
+{
+    (void)state;
+    AUTO(model) model = settled_cluster(1, 4, 20, 16 * MIB);
+    model_add_hosts(model, 4, 1, 16 * TIB, 0);
+    model_round(model);
+    assert_int_equal(model->running[0].action, PLAN_REENCODE);
+    model->cluster.lacks_range = true;
+    model_set_host(model, 1, DRIVE_LOST, false);
+    model_run(model);
+    assert_int_equal(model_host_bytes(model, 1), 0);
+    assert_int_equal(model_written(model), model->written[WORK_REBUILD]);
+    assert_blocked(model, "shale admin ranges");
+    model->cluster.lacks_range = false;
+    model_run(model);
+    assert_true(plan_is_finished(&model->plan));
+}
+
 static void only_redundancy_is_restored_until_a_recovery_is_accepted(void **state)
 {
     (void)state;
@@ -793,6 +811,7 @@ int main(void)
         cmocka_unit_test(stranded_blocks_are_reported_and_hold_up_nothing_else),
         cmocka_unit_test(unreadable_volumes_wait_for_their_host_or_get_few_jobs),
         cmocka_unit_test(a_stalled_reencoding_gives_way_to_a_rebuild),
+        cmocka_unit_test(reencodings_give_way_to_rebuilds_while_a_range_is_down),
         cmocka_unit_test(only_redundancy_is_restored_until_a_recovery_is_accepted),
         cmocka_unit_test(shards_on_one_host_are_spread_before_a_recovery_is_accepted),
         cmocka_unit_test(an_empty_volume_is_not_retired_until_a_recovery_is_accepted),

@@ -1,0 +1,242 @@
+/* Repair while a key range is down or a recovery holds blocks (I110, I111). The profile is 2+1, so
+ * a block survives two replaced hosts only if the first rebuild has included it.
+ *
+ * sim_range_repair [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/hash.h"
+#include "base/mem.h"
+#include "meta/collection.h"
+#include "meta/range_recovery.h"
+#include "meta/volumes.h"
+#include "sim_story_ranges.h"
+#include "storaged/records.h"
+
+enum { REBUILD_S = 40, STRAY_BYTES = 20000, MANY = RECORD_PAGE_MAX * 3 };
+
+static void stop(struct host *host)
+{
+    cut_power(host);
+    host->node = NULL;
+}
+
+/* The keys from "m" on, among them /bucket/x, keep only the replica of the last host. */
+static struct host *take_range_down(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    split_at(last, "m");
+    CHECK(world, put(&world->hosts[0], "/bucket/x", 3, LARGE));
+    pass_time(world, SECOND_NS);
+    for (uint32_t i = 0; i < 3; i++)
+        stop(&world->hosts[i]);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    for (uint32_t i = 0; i < 3; i++)
+        start(&world->hosts[i]);
+    wait_until(world, is_united, world);
+    CHECK(world, call_s3_once(last, "GET", "/bucket/x", 3, LARGE) == 503);
+    return last;
+}
+
+static enum err recover_range(struct io *io, struct host *host, void *order)
+{
+    return meta_ranges_recover(io, node_meta_client(host->node), node_meta(host->node), order, 1,
+                               NULL);
+}
+
+static void bring_range_back(struct host *host)
+{
+    struct range_order order = {.group = group_of_key(host, "x")};
+    CHECK(host->world, on(host, recover_range, &order) == OK);
+}
+
+static void replace(struct host *host)
+{
+    stop(host);
+    CHECK(host->world, on(host, wipe, NULL) == OK);
+    start(host);
+    wait_until(host->world, is_united, host->world);
+    pass_time(host->world, REBUILD_S * SECOND_NS);
+}
+
+static enum err count_volumes(struct io *io, struct host *host, void *count)
+{
+    AUTO(volume_page) page = NULL;
+    TRY(meta_volume_list(io, node_meta_client(host->node), &page));
+    *(uint32_t *)count = page->count;
+    return OK;
+}
+
+/* --- blocks without an object --- */
+
+struct strays {
+    uint32_t count;
+    struct block_ref *refs;
+    /* Runs before the shards of a block are written; may be NULL. */
+    enum err (*interrupt)(struct io *io, struct host *host, struct block_id block);
+    struct block_id begun; /* the first id of the last block */
+};
+
+static enum err write_stray(struct io *io, struct host *host, struct storage_client *client,
+                            struct strays *strays, uint32_t index)
+{
+    struct block_hint hint = {
+        .bucket_name = SLICE_LITERAL("none"), .key = SLICE_LITERAL("stray"), .ordinal = 1};
+    struct lease lease;
+    AUTO(block_writer) writer = NULL;
+    AUTO(buf) buf = buf_new(STRAY_BYTES);
+    memset(buf->data, (uint8_t)(index + 1), STRAY_BYTES);
+    TRY(block_writer_open(io, client, &hint, STRAY_BYTES, &writer));
+    strays->begun = block_writer_id(writer);
+    if (strays->interrupt != NULL)
+        TRY(strays->interrupt(io, host, strays->begun));
+    TRY(block_writer_append(io, writer, buf, 0, STRAY_BYTES));
+    return block_writer_finish(io, writer, &strays->refs[index], &lease);
+}
+
+static enum err write_strays(struct io *io, struct host *host, void *argument)
+{
+    struct strays *strays = argument;
+    struct storage_client *client = storage_client_new(node_storage(host->node));
+    enum err err = OK;
+    for (uint32_t i = 0; err == OK && i < strays->count; i++)
+        err = write_stray(io, host, client, strays, i);
+    storage_client_free(client);
+    return err;
+}
+
+static enum err read_strays(struct io *io, struct host *host, void *argument)
+{
+    const struct strays *strays = argument;
+    struct storage_client *client = storage_client_new(node_storage(host->node));
+    enum err err = OK;
+    for (uint32_t i = 0; err == OK && i < strays->count; i++) {
+        struct stray_reader *reader = stray_reader_new(client);
+        AUTO(buf) buf = NULL;
+        size_t at = 0;
+        err = stray_read(io, reader, &strays->refs[i], 0, STRAY_BYTES, &buf, &at);
+        stray_reader_free(reader);
+        struct hash128 hash =
+            hash128_of(err == OK ? buf_slice(buf, at, STRAY_BYTES) : (struct slice){0});
+        CHECK(host->world, hash128_equal(&hash, &strays->refs[i].hash));
+    }
+    storage_client_free(client);
+    return err;
+}
+
+/* --- stories --- */
+
+static void hosts_are_replaced_while_a_range_is_down(struct world *world)
+{
+    struct host *last = take_range_down(world);
+    for (uint32_t i = 0; i < 2; i++) {
+        /* The host takes an open lease with it. */
+        CHECK(world, put(&world->hosts[i], i == 0 ? "/bucket/a" : "/bucket/b", 4, LARGE));
+        replace(&world->hosts[i]);
+    }
+    CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/a", 4, LARGE));
+    bring_range_back(last);
+    CHECK(world, has(last, "/bucket/x", 3, LARGE));
+}
+
+static void writes_continue_and_idle_volumes_do_not_multiply(struct world *world)
+{
+    struct host *last = take_range_down(world);
+    uint32_t counts[4];
+    for (uint32_t i = 0; i < 4; i++) {
+        pass_time(world, 70 * SECOND_NS); /* idle leases are given back */
+        CHECK(world, put(last, "/bucket/a", i, LARGE));
+        CHECK(world, on(last, count_volumes, &counts[i]) == OK && counts[i] == counts[0]);
+    }
+}
+
+static void rebuilds_carry_what_the_hold_keeps(struct world *world)
+{
+    struct host *last = take_range_down(world);
+    struct strays strays = {.count = MANY, .refs = mem_alloc_array(MANY, sizeof *strays.refs)};
+    CHECK(world, on(last, write_strays, &strays) == OK);
+    bring_range_back(last);
+    settle_ranges(last);
+    replace(&world->hosts[0]);
+    replace(&world->hosts[1]);
+    CHECK(world, on(last, read_strays, &strays) == OK);
+    mem_free(strays.refs);
+}
+
+/* What a worker does if it cannot reach the writer. */
+static enum err overtake_writer(struct io *io, struct host *host, struct block_id block)
+{
+    struct meta_client *meta = node_meta_client(host->node);
+    struct volume volume;
+    bool is_closed = true;
+    TRY(meta_volume_find(io, meta, block.volume, &volume));
+    TRY(meta_repair_start(io, meta, volume.id, 1, volume.slots, &volume));
+    CHECK(host->world, meta_repair_done_closing(io, meta, volume.id, volume.repair.id, &volume) ==
+                           ERR_NOT_EMPTY);
+    TRY(meta_lease_close_available(io, meta, volume.id, &is_closed));
+    CHECK(host->world, !is_closed);
+    struct record_page *page = mem_new(struct record_page);
+    for (unsigned slot = 0; slot < (unsigned)volume.data_shards + volume.parity_shards; slot++)
+        CHECK(host->world, storage_list_records(io, node_storage(host->node), &volume.slots[slot],
+                                                block, RECORD_PAGE_MAX, page) == OK);
+    mem_free(page);
+    return host->world->seed % 2 == 1
+               ? OK
+               : meta_repair_done_closing(io, meta, volume.id, volume.repair.id, &volume);
+}
+
+static void a_write_that_a_repair_has_missed_starts_again(struct world *world)
+{
+    struct host *last = take_range_down(world);
+    struct block_ref ref;
+    struct strays strays = {.count = 1, .refs = &ref, .interrupt = overtake_writer};
+    CHECK(world, on(last, write_strays, &strays) == OK);
+    CHECK(world, !block_id_equal(ref.id, strays.begun));
+    CHECK(world, on(last, read_strays, &strays) == OK);
+}
+
+static enum err remove_segments(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    TRY(io_remove_tree(io, "/d1/segments"));
+    TRY(io_make_directory(io, "/d1/segments"));
+    return io_sync_directory(io, "/d1");
+}
+
+static enum err scrub(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    struct scrub_status status = {.running = true};
+    TRY(storage_scrub(io, node_storage(host->node)));
+    while (storage_scrub_state(io, node_storage(host->node), &status, 1) == 1 && status.running)
+        TRY(io_sleep_ms(io, 100));
+    return OK;
+}
+
+static void lost_shards_are_mended_while_a_range_is_down(struct world *world)
+{
+    struct host *last = take_range_down(world);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct host *host = &world->hosts[i];
+        stop(host);
+        CHECK(world, on(host, remove_segments, NULL) == OK);
+        start(host);
+        wait_until(world, is_united, world);
+        if (world->seed % 2 == 0) /* otherwise the inventory finds them */
+            CHECK(world, on(host, scrub, NULL) == OK);
+        pass_time(world, 20 * SECOND_NS);
+    }
+    bring_range_back(last);
+    CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/x", 3, LARGE));
+}
+
+static const struct story stories[] = {
+    STORY(hosts_are_replaced_while_a_range_is_down, 3, 1),
+    STORY(writes_continue_and_idle_volumes_do_not_multiply, 3, 1),
+    STORY(rebuilds_carry_what_the_hold_keeps, 3, 1),
+    STORY(a_write_that_a_repair_has_missed_starts_again, 3, 1),
+    STORY(lost_shards_are_mended_while_a_range_is_down, 3, 1),
+};
+
+int main(int argc, char **argv)
+{
+    return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
+}

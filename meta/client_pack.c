@@ -1,7 +1,7 @@
 /* See meta/pack.h. */
 #include "meta/pack.h"
 
-#include "install_calls.h"
+#include "calls.h"
 #include "meta/features.h"
 #include "query_pack.h"
 
@@ -19,22 +19,15 @@ static enum err build_in_range(struct io *io, struct meta_client *client,
     enum err err = client_propose_to(io, client, range->group,
                                      &(struct command){.type = COMMAND_PACK_QUEUE_BUILD}, &result);
     build->stepped |= err == OK;
-    return err == ERR_EXISTS ? OK : err;
-}
-
-static void note_skipped(const struct key_range *range, void *context)
-{
-    (void)range;
-    struct build *build = context;
-    build->skipped = true;
+    build->skipped |= meta_err_passes(err);
+    return err == ERR_EXISTS || meta_err_passes(err) ? OK : err;
 }
 
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client)
 {
     TRY(client_require_level(io, client, FEATURE_LEVEL_9));
     struct build build = {0};
-    TRY(client_sweep_available(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, build_in_range,
-                               note_skipped, &build));
+    TRY(client_sweep(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, build_in_range, &build));
     return build.stepped ? OK : build.skipped ? ERR_TIMEOUT : ERR_EXISTS;
 }
 

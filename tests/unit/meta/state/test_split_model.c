@@ -677,9 +677,8 @@ static uint32_t run_seed(uint64_t seed)
         cluster_configure(&model->sides[side], VERSIONED_BUCKET, BUCKET_CONFIG_VERSIONING,
                           slice_of(&suspended, 1));
     uint8_t level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
-    run(model, SPLIT,
-        COMMAND(SETTING_PUT,
-                .setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)}));
+    struct command_setting setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)};
+    EXPECT_OK(cluster_propose(&model->sides[SPLIT], COMMAND(SETTING_PUT, .setting = setting)).err);
     model->backup.is_enabled = seed % 2 == 0;
     if (model->backup.is_enabled)
         EXPECT_OK(

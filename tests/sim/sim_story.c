@@ -57,6 +57,8 @@ static void host_fiber(struct io *io, void *argument)
             ;
         host->node = NULL;
         host->restarts += node_must_restart(node);
+        if (host->busy)
+            fiber_group_wait(io, &host->tasks);
         node_stop(io, node);
     }
     host->running = false;
@@ -141,7 +143,9 @@ static void task_fiber(struct io *io, void *argument)
 {
     struct task *task = argument;
     (void)io_set_deadline(io, io_now_ns(io) + 20 * SECOND_NS);
+    fiber_group_enter(&task->host->tasks);
     task->err = task->run(io, task->host, task->argument);
+    fiber_group_leave(io, &task->host->tasks);
     task->host->busy = false;
     task->done = true;
 }
@@ -325,6 +329,7 @@ static void init_host(struct world *world, struct host *host, char letter, uint3
                           .stores = kv_memory_world_new(),
                           .metrics = metrics_new(),
                           .is_gateway = letter == 'g'};
+    fiber_group_init(&host->tasks);
     snprintf(host->name, sizeof host->name, "%c%u", letter, (uint8_t)(number + 1));
     sim_machine_set_names(host->machine, host->name);
 }

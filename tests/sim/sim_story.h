@@ -1,6 +1,7 @@
 /* Scripted stories in the simulator: a few whole hosts, a client and an operator. Each story can
  * run under any seed, and begins with /bucket/small and /bucket/large (seeds 1 and 2). */
 #pragma once
+#include "runtime/sync.h"
 #include "sim_request.h"
 
 #define STORY_SECRET "a secret of at least thirty-two characters"
@@ -19,8 +20,9 @@ struct host {
     struct node *node; /* while it serves */
     bool is_gateway;
     bool running, stopping;
-    bool busy;     /* a task uses the node */
-    bool may_fail; /* to start; the server then ends */
+    bool busy;                /* a task uses the node */
+    bool may_fail;            /* to start; the server then ends */
+    struct fiber_group tasks; /* outlast a power cut for a moment */
     unsigned restarts;
 };
 

@@ -137,7 +137,7 @@ def test_a_range_without_replicas_is_restored_and_the_old_root_shows_what_was_lo
     for drive in drives:
         shutil.rmtree(drive / "ranges" / f"{middle:016x}")
     refusal = restore(first, tmp_path / "backups", "--dry-run", status=1)
-    assert "key range has lost all its replicas, run `shale meta set-aside` on every host" in refusal
+    assert "`shale meta set-aside`" in refusal and "`shale recover` restores it alone" in refusal
     positions = {}
     for drive in drives:
         report = shale("meta", "set-aside", drive)
@@ -257,7 +257,7 @@ def test_one_batch_recovers_the_halves_of_a_missed_split_and_a_lost_range_is_aba
     survivor.kill9()
     assert eventually(lambda: all(request(first, "HEAD", "data", key).status == 200 for key in ("a", "m/3")), 60)
     admin(first, "ranges", "split", "data/m/3")
-    _, left, right, last = (one["id"] for one in eventually(lambda: ranges(first), 60))
+    _, left, right, last = (one["id"] for one in ranges(first))
     cluster.kill9()
     for host in cluster.hosts[:2]:
         shutil.rmtree(host.directories[0] / "ranges")

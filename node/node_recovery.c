@@ -18,7 +18,7 @@ struct node_recovery {
     struct meta_group *group;
     struct meta_client *meta;
     struct fiber_group fibers;
-    struct fiber *worker;
+    struct fiber *worker, *settler;
     bool may_collect;
     bool holds;
     bool has_reported, has_reinstalled;
@@ -142,7 +142,6 @@ static void look(struct io *io, struct node_recovery *recovery)
     if (was_recovered || meta_group_has_ranges(recovery->group))
         (void)refresh(io, recovery);
     (void)meta_ranges_reconcile(io, recovery->meta, recovery->group);
-    (void)meta_ranges_settle(io, recovery->meta, recovery->group);
 }
 
 static void work(struct io *io, void *argument)
@@ -153,6 +152,22 @@ static void work(struct io *io, void *argument)
         look(io, recovery);
     while (io_sleep_ms(io, REFRESH_MS) == OK);
     recovery->worker = NULL;
+}
+
+/* On a fiber of its own, because it counts whole buckets. */
+static void settle(struct io *io, void *argument)
+{
+    struct node_recovery *recovery = argument;
+    recovery->settler = io_self(io);
+    while (io_sleep_ms(io, REFRESH_MS) == OK)
+        (void)meta_ranges_settle(io, recovery->meta, recovery->group); /* or in the next round */
+    recovery->settler = NULL;
+}
+
+static enum err start_fibers(struct io *io, struct node_recovery *recovery)
+{
+    TRY(fiber_group_spawn(io, &recovery->fibers, settle, recovery));
+    return fiber_group_spawn(io, &recovery->fibers, work, recovery);
 }
 
 static void register_metrics(struct node_recovery *recovery, struct metrics *metrics,
@@ -183,7 +198,7 @@ enum err node_recovery_start(struct io *io, const struct node_fence *fence,
     uint64_t incarnation = meta_group_incarnation(recovery->group)->number;
     register_metrics(recovery, metrics, incarnation);
     if (incarnation == 0)
-        return fiber_group_spawn(io, &recovery->fibers, work, recovery);
+        return start_fibers(io, recovery);
     TRY(adopt_ranges(io, recovery));
     enum err err = report(io, recovery);
     while (meta_err_passes(err) && io_sleep_ms(io, LEADER_MS) == OK)
@@ -193,7 +208,7 @@ enum err node_recovery_start(struct io *io, const struct node_fence *fence,
         return ERR_CANCELED;
     if (err != OK)
         log_warn("node: cannot report superseded replicas yet cause=%s", err_text(err));
-    return fiber_group_spawn(io, &recovery->fibers, work, recovery);
+    return start_fibers(io, recovery);
 }
 
 void node_recovery_allow_collection(struct node_recovery *recovery)
@@ -212,6 +227,8 @@ void node_recovery_stop(struct io *io, struct node_recovery *recovery)
         return;
     if (recovery->worker != NULL)
         io_cancel(io, recovery->worker);
+    if (recovery->settler != NULL)
+        io_cancel(io, recovery->settler);
     fiber_group_wait(io, &recovery->fibers);
     mem_free(recovery);
 }

@@ -15,7 +15,7 @@ struct group_clone {
     bool keeps_bounds;             /* `fill` replaces them itself */
     struct meta_position position; /* of the rows */
     uint64_t state_hash;
-    /* Supplies all rows through group_clone_write. If it changes them, it updates the hash of the seed. */
+    /* Supplies all rows through group_clone_write, and updates the seed's hash if it changes. */
     enum err (*fill)(struct io *io, struct group_clone *clone);
     /* Set by group_clone_create. */
     struct server_seed seed;

@@ -57,7 +57,8 @@ enum err split_child_rows(struct change *change, const struct command_split *com
 /* The same for a child with this range, which starts later than that of the store. */
 enum err split_become_child(struct change *change, const struct key_range *range);
 enum err apply_split_end(struct change *change, const struct command_split *command);
-/* state_cleanup.c. A bounded step. ERR_EXISTS: the store was clean already. ERR_BUSY: the root keeps the rows for now. */
+/* state_cleanup.c. A bounded step. ERR_EXISTS: the store was clean already. ERR_BUSY: the root
+ * keeps the rows for now. */
 enum err apply_cleanup(struct change *change);
 /* A cleanup in progress begins again, because the bounds shrink. */
 void cleanup_rewind(struct change *change);

@@ -113,8 +113,8 @@ enum err meta_ranges_are_adopted(struct io *io, struct meta_client *client, bool
 /* --- in the background --- */
 
 /* Once all ranges are available after a recovery or an adoption, let the root drop the rows that it
- * kept as a source, and count the buckets again that span several ranges. Acts only on the host of the
- * root's leader. ERR_BUSY: not yet. */
+ * kept as a source, and count the buckets again that span several ranges. Acts only on the host of
+ * the root's leader, and may take minutes. ERR_BUSY: not yet. */
 enum err meta_ranges_settle(struct io *io, struct meta_client *client, struct meta_group *root);
 /* If this host knows a group that the directory lacks, bring the directory and the links into
  * agreement. Once they agree, such a group belongs to an abandoned history, and its replicas here

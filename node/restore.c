@@ -261,7 +261,7 @@ static enum err choose_map(struct io *io, struct restore *restore,
     if (err == ERR_NOT_FOUND || err == ERR_CORRUPT)
         return say(restore, OK,
                    "warning: these drives have no %scatalog, so data that was moved after the "
-                   "backup will not be found; prefer a host that has one",
+                   "backup will be found only if another host has one",
                    err == ERR_CORRUPT ? "intact " : "");
     if (err != OK)
         return say(restore, err, "cannot read the catalog on the drives: %s", err_text(err));

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "kms/master_keys.h"
 #include "meta/gateways.h"
+#include "meta/recovery.h"
 #include "meta/settings.h"
 #include "service.h"
 
@@ -188,6 +189,9 @@ enum err agreement_follow(struct io *io, struct kms *kms, const struct kms_inven
     struct kms_master master = kms->report.configured;
     if (!unanimous || !can_unwrap_any(io, kms, inventory))
         return OK;
-    master.epoch = inventory->master.epoch;
+    /* The higher epoch keeps a catalog from bringing the former key back (kms/merge.h). */
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, kms->meta, &recovery));
+    master.epoch = inventory->master.epoch + recovery.holds;
     return agreement_replace(io, kms, &inventory->master, &master);
 }

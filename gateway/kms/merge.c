@@ -8,12 +8,12 @@
 typedef enum err merge_fn(const struct kms_report *host, struct slice own, struct slice lost,
                           struct bytes *out);
 
-/* Records do not say which of two master keys came later. A change needs every host to be
+/* Within an epoch, records do not say which of two master keys came later. A change needs every host to be
  * configured with the new one (I67), so the host's configuration does. */
 static bool supersedes(const struct kms_report *host, const struct kms_master *lost,
                        const struct kms_master *own)
 {
-    if (kms_master_equal(lost, own))
+    if (kms_master_equal(lost, own) || lost->epoch < own->epoch)
         return lost->epoch > own->epoch;
     return kms_master_equal(lost, &host->configured) ||
            (kms_report_holds(host, lost) && !kms_report_holds(host, own));

@@ -210,7 +210,7 @@ def test_a_full_drive_gives_up_the_held_data(loop_disk, new_server, tmp_path):
 
 
 @pytest.mark.full
-def test_a_recovery_that_missed_a_move_deletes_nothing_and_is_not_accepted(new_server, tmp_path):
+def test_a_recovery_that_missed_a_move_learns_of_it_and_deletes_nothing(new_server, tmp_path):
     drives = [tmp_path / f"d{number}" for number in range(3)]
     server = with_bucket(new_server(drives, ["--redundancy", "1+1"]))
     objects = write(server, "o", 1)
@@ -231,10 +231,9 @@ def test_a_recovery_that_missed_a_move_deletes_nothing_and_is_not_accepted(new_s
     shale("meta", "recover", "--accept-loss", *drives)
 
     server.start()
-    assert "newer catalog" in admin(server, "recovery", "accept", status=1)
-    assert eventually(lambda: "rewrote shards" in server.log(), 60)
+    assert shards()[0]["drive"] != moved
     server.stop()
-    # A rebuild raises the epoch of the placement group above that of the moved record.
+    # The moved shard becomes the only one.
     emptied = next(drive for drive in drives if (drive / "index" / other).exists())
     shutil.rmtree(emptied)
     emptied.mkdir()
@@ -243,9 +242,8 @@ def test_a_recovery_that_missed_a_move_deletes_nothing_and_is_not_accepted(new_s
     server.restart()  # a start looks for orphans
     assert not eventually(lambda: punched(server), 5)
     assert_readable(server, objects)
-    admin(server, "recovery", "accept", "force")
-    assert eventually(lambda: punched(server), 60)
-    assert_readable(server, objects)
+    assert eventually(lambda: server.admin("/recovery/accept", "POST")[0] == 200, 60)
+    assert_readable(server.restart(), objects)
 
 
 @pytest.mark.full

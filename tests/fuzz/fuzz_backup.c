@@ -4,6 +4,7 @@
 #include "backup_store.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "meta/catalog.h"
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -73,6 +74,7 @@ static void try_catalog(struct slice input)
     append_checksum(&file);
     if (meta_catalog_decode(bytes_slice(&file), &catalog) != OK)
         return;
+    assert(meta_catalog_level(&catalog) <= UINT8_MAX);
     meta_catalog_encode(&catalog, &again);
     assert(slice_equal(bytes_slice(&again), bytes_slice(&file)));
 }

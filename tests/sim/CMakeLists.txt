@@ -20,6 +20,10 @@ shale_see_private(sim_register node)
 add_executable(sim_backup sim_backup.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_executable(sim_catalog sim_catalog.c sim_story.c sim_story_ranges.c sim_request.c
+               sim_encryption.c)
+target_link_libraries(sim_catalog PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_dependencies(seeded sim_catalog)
 add_executable(sim_range_recovery sim_range_recovery.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_range_recovery PRIVATE node cluster gateway s3 meta storaged kv
@@ -56,6 +60,7 @@ add_custom_target(quick)
 add_dependencies(quick sim_register sim_holds sim_availability)
 add_dependencies(quick sim_range_repair sim_range_recovery)
 add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
+add_dependencies(quick sim_catalog)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/tools/with_fast_malloc.sh
              prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
@@ -129,6 +134,8 @@ shale_sim_test(range_recovered "quick;full" sim_range_recovery 1 1 the_last_host
 shale_sim_test(range_recovery full sim_range_recovery 1 4)
 shale_sim_test(range_down "quick;full" sim_range_repair 1 1 hosts_are_replaced)
 shale_sim_test(range_repair full sim_range_repair 1 2)
+shale_sim_test(catalog_1 quick sim_catalog 1 1)
+shale_sim_test(catalog full sim_catalog 2 3)
 shale_sim_test(backup full sim_backup 1 4)
 shale_sim_test(holds_0 quick sim_holds 1 1 a_lagging_survivor)
 shale_sim_test(holds full sim_holds 1 2)

@@ -141,6 +141,7 @@ static const struct {
     {"keyed intent drop", {.type = COMMAND_INTENT_DROP_KEYED, .keyed_intent = {1, KEY, 77}}},
     {"split", {.type = COMMAND_SPLIT, .split = {1, 300, {7, KEY}}}},
     {"range hint", {.type = COMMAND_RANGE_HINT, .hint = {300, {1, 2, UINT64_MAX}}}},
+    {"catalog merge", {.type = COMMAND_CATALOG_MERGE, .catalog = {300, KEY}}},
     {"cleanup", {.type = COMMAND_CLEANUP}},
     {"free done", {.type = COMMAND_FREE_DONE, .free_done = {.positions = positions, .count = 2}}},
     {"reencode start",

@@ -1,0 +1,173 @@
+/* A key range outlives the root's knowledge of what its objects refer to (I118 to I120).
+ *
+ * sim_catalog [FIRST_SEED [SEEDS [STORY]]] */
+#include "kms/manage.h"
+#include "meta/recovery.h"
+#include "meta/volumes.h"
+#include "node/catalog_merge.h"
+#include "sim_story_ranges.h"
+
+static enum err perform(struct io *io, struct host *host, void *request)
+{
+    struct requester requester = {.sim = host->world->sim, .node = host->node, .at_once = true};
+    struct memory_exchange memory;
+    unsigned status = 0;
+    request_perform(io, &requester, request, &memory, &status);
+    memory_exchange_deinit(&memory);
+    return status == 200 ? OK : ERR_IO;
+}
+
+static void put_with(struct host *host, const char *target, uint32_t bytes, const char *header,
+                     const char *value)
+{
+    uint8_t content[SMALL + 8];
+    content_fill(content, SMALL, 7);
+    struct request request = {.method = "PUT",
+                              .target = target,
+                              .body = slice_of(content, bytes),
+                              .headers = {{header, value}}};
+    CHECK(host->world, on(host, perform, &request) == OK);
+}
+
+static void put_encrypted(struct host *host, const char *target)
+{
+    put_with(host, target, SMALL, "x-amz-server-side-encryption", "AES256");
+}
+
+static enum err rotate(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    return kms_key_rotate(io, node_kms(host->node), SLICE_LITERAL(KMS_DEFAULT_KEY), false,
+                          &(struct kms_failure){0});
+}
+
+/* The next block needs a new volume. */
+static enum err seal_all(struct io *io, struct host *host, void *argument)
+{
+    struct meta_client *meta = node_meta_client(host->node);
+    AUTO(volume_page) page = NULL;
+    (void)argument;
+    TRY(meta_volume_page(io, meta, 0, &page));
+    for (uint32_t i = 0; i < page->count; i++)
+        TRY(meta_volume_seal(io, meta, page->volumes[i].id, &page->volumes[i]));
+    return OK;
+}
+
+static enum err find_merged(struct io *io, struct host *host, void *argument)
+{
+    struct catalog_merge_status status;
+    (void)argument;
+    TRY(catalog_merge_find(io, host->node, &status));
+    return status.pending_host == 0 ? OK : ERR_BUSY;
+}
+
+/* --- the third host goes away, and later is all that is left of the root --- */
+
+static void leave(struct world *world)
+{
+    settle_ranges(&world->hosts[0]);
+    pass_time(world, 5 * SECOND_NS);
+    cut_power(&world->hosts[2]);
+    pass_time(world, 10 * SECOND_NS);
+}
+
+static void recover_alone(struct world *world)
+{
+    cut_power(&world->hosts[0]);
+    cut_power(&world->hosts[1]);
+    CHECK(world, on(&world->hosts[2], recover, NULL) == OK);
+    start(&world->hosts[2]);
+    pass_time(world, 5 * SECOND_NS + sim_draw(world->sim, 20 * SECOND_NS));
+}
+
+static void reunite(struct world *world)
+{
+    start(&world->hosts[0]);
+    start(&world->hosts[1]);
+    wait_until(world, is_united, world);
+    for (unsigned i = 0; i == 0 || on(&world->hosts[2], find_merged, NULL) != OK; i++) {
+        CHECK(world, i < PATIENCE_S);
+        pass_time(world, SECOND_NS);
+    }
+}
+
+/* --- stories; the power fails right after the last response --- */
+
+/* The second disaster strikes during the hold of the first. */
+static void missed_volumes_return_after_each_recovery(struct world *world)
+{
+    static const char *const keys[] = {"/bucket/x", "/bucket/y"};
+    struct host *first = &world->hosts[0];
+    struct meta_recovery record;
+    split_at(first, "m");
+    for (unsigned i = 0; i < 2; i++) {
+        leave(world);
+        CHECK(world, on(first, seal_all, NULL) == OK && put(first, keys[i], 10 + i, LARGE));
+        recover_alone(world);
+        reunite(world);
+        CHECK(world, has(&world->hosts[2], keys[i], 10 + i, LARGE));
+    }
+    CHECK(world, on(first, find_record, &record) == OK && on(first, accept_loss, &record) == OK);
+    (void)count_reclaimed(world); /* only to let the collectors run */
+    CHECK(world, has(first, keys[0], 10, LARGE) && has(first, keys[1], 11, LARGE));
+    CHECK(world, has(first, "/bucket/large", 2, LARGE));
+}
+
+static void both_histories_rotate_a_key(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *third = &world->hosts[2];
+    split_at(first, "m");
+    put_encrypted(first, "/bucket/x");
+    leave(world);
+    CHECK(world, on(first, rotate, NULL) == OK);
+    put_encrypted(first, "/bucket/y");
+    recover_alone(world);
+    wait_until(world, is_ready, third);
+    CHECK(world, on(third, rotate, NULL) == OK);
+    put_encrypted(third, "/bucket/a");
+    reunite(world);
+    CHECK(world, has(third, "/bucket/x", 7, SMALL) && has(third, "/bucket/y", 7, SMALL));
+    CHECK(world, has(first, "/bucket/a", 7, SMALL));
+}
+
+static void missed_buckets_return_with_their_objects(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *third = &world->hosts[2];
+    split_at(first, "m");
+    CHECK(world, put(first, "/reused", 0, 0));
+    leave(world);
+    CHECK(world, put(first, "/empty", 0, 0) && call_s3(first, "DELETE", "/reused", 0, 0) == 204);
+    CHECK(world, put(first, "/reused", 0, 0));
+    put_encrypted(first, "/reused/x"); /* with the cluster's first key */
+    put_with(first, "/locked", 0, "x-amz-bucket-object-lock-enabled", "true");
+    CHECK(world, put(first, "/locked/x", 10, SMALL));
+    recover_alone(world);
+    reunite(world);
+    CHECK(world, has(third, "/locked/x", 10, SMALL) && has(third, "/reused/x", 7, SMALL));
+    CHECK(world, has(third, "/locked?object-lock", 0, 0) && has(third, "/locked?policy", 0, 0));
+    CHECK(world, has(third, "/recovered-1-reused?policy", 0, 0));
+    CHECK(world, lacks(third, "/empty") && lacks(third, "/bucket?policy"));
+    CHECK(world, put(third, "/locked/y", 11, LARGE));
+
+    /* A repeated merge undoes nothing. */
+    CHECK(world, call_s3(third, "DELETE", "/locked?policy", 0, 0) == 204);
+    CHECK(world, call_s3(third, "DELETE", "/reused/x", 0, 0) == 204);
+    CHECK(world, call_s3(third, "DELETE", "/reused", 0, 0) == 204);
+    cut_power(first);
+    start(first);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, lacks(first, "/locked?policy") && lacks(first, "/reused"));
+}
+
+static const struct story stories[] = {
+    STORY(missed_volumes_return_after_each_recovery, 3, 2),
+    STORY(both_histories_rotate_a_key, 3, 1),
+    STORY(missed_buckets_return_with_their_objects, 3, 1),
+};
+
+int main(int argc, char **argv)
+{
+    return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
+}

@@ -302,6 +302,13 @@ static enum err at_home(const struct request *request,
     return call.result;
 }
 
+static void name_drive(struct wire_drive *drive, const char *path)
+{
+    size_t bytes = strlen(path);
+    const char *end = bytes < sizeof drive->name ? path : path + bytes - sizeof drive->name + 1;
+    memcpy(drive->name, end, strlen(end));
+}
+
 static struct wire_drive describe(const struct target *target)
 {
     struct wire_drive drive = {
@@ -315,10 +322,7 @@ static struct wire_drive describe(const struct target *target)
         .load = atomic_load(&target->load),
         .block_bytes_max = target->block_bytes_max,
     };
-    size_t bytes = strlen(target->name);
-    const char *end =
-        bytes < sizeof drive.name ? target->name : target->name + bytes - sizeof drive.name + 1;
-    memcpy(drive.name, end, strlen(end));
+    name_drive(&drive, target->name);
     return drive;
 }
 
@@ -349,11 +353,17 @@ static enum err list_drives(struct io *io, const struct request *request)
 {
     const struct storage *storage = request->storage;
     struct wire_drives *drives = mem_new(struct wire_drives);
+    bool wants_failed = request->arrival->head.bytes > 0;
     drives->health = health_here(io, storage);
     for (uint32_t i = 0; i < storage->known_count; i++) {
+        const struct known_drive *known = &storage->known[i];
         const struct target *target = reported_drive(storage, i);
-        if (target != NULL)
+        if (!wants_failed && target != NULL)
             drives->of[drives->count++] = describe(target);
+        if (wants_failed && known->state != ROSTER_LOST && !target_is_ok(known->target)) {
+            drives->of[drives->count].id = known->entry.id;
+            name_drive(&drives->of[drives->count++], known->entry.path);
+        }
     }
     for (uint32_t i = 0; storage->peers.service->leaving && i < drives->count; i++)
         drives->of[i].serves = false;

@@ -13,7 +13,7 @@ enum wire_kind {
     WIRE_IDENTIFY = 0x202, /* wire_shard -> wire_origin */
     WIRE_READ = 0x203,     /* wire_shard -> shard_state, body */
     WIRE_WRITE = 0x204,    /* wire_write, body -> hash of the payload with the last part */
-    WIRE_DRIVES = 0x205,   /* nothing -> wire_drives */
+    WIRE_DRIVES = 0x205,   /* nothing, or one byte for just the failed ones -> wire_drives */
     WIRE_PUNCH = 0x206,    /* wire_keys -> nothing */
     WIRE_GUARDS = 0x207,   /* nothing -> nothing, when the readers of now have ended */
     WIRE_DRAIN = 0x208,    /* volume u64 -> nothing, when no block is written there any more */

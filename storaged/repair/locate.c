@@ -1,9 +1,14 @@
 /* See storaged/locate.h. */
 #include "storaged/locate.h"
 
+#include "base/mem.h"
+#include "peer.h"
 #include "storage.h"
+#include "wire.h"
 #include <assert.h>
 #include <stdio.h>
+
+#define ASK_NS IO_NS_PER_S
 
 static enum drive_state state_of(const struct target *target)
 {
@@ -12,6 +17,65 @@ static enum drive_state state_of(const struct target *target)
     if (atomic_load(&target->draining) && !atomic_load(&target->metadata_only))
         return DRIVE_STATE_DRAINING;
     return atomic_load(&target->health->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
+}
+
+struct listing {
+    const struct storage *storage;
+    struct other_drive *drives;
+    uint32_t count, max;
+    uint64_t hosts[META_HOSTS_MAX]; /* that remain to be asked */
+    uint32_t host_count;
+};
+
+static void add_failed(struct listing *listing, uint64_t host, const struct wire_drive *failed)
+{
+    const struct storage_peers *peers = &listing->storage->peers;
+    uint32_t at = 0;
+    while (at < listing->count && !drive_id_equal(&listing->drives[at].id, &failed->id))
+        at++;
+    if (at == listing->max)
+        return;
+    if (at == listing->count)
+        listing->drives[listing->count++] = (struct other_drive){.id = failed->id};
+    struct other_drive *drive = &listing->drives[at];
+    static_assert(sizeof drive->directory == sizeof failed->name);
+    memcpy(drive->directory, failed->name, sizeof drive->directory);
+    peers->name(peers->context, host, drive->host);
+    drive->state = DRIVE_STATE_MISSING;
+}
+
+/* Earlier releases ignore the head of the request, and name the drives that they have opened. */
+static void ask_for_failed(struct io *io, void *argument)
+{
+    struct listing *listing = argument;
+    uint64_t host = listing->hosts[--listing->host_count];
+    struct rpc_request request = {
+        .kind = WIRE_DRIVES, .class = RPC_CONSENSUS, .head = SLICE_LITERAL("\1")};
+    AUTO_VALUE(rpc_answer) answer = {0};
+    (void)io_set_deadline(io, io_now_ns(io) + ASK_NS); /* of this fiber only */
+    if (peer_ask(io, listing->storage, host, &request, &answer) != OK)
+        return;
+    struct wire_drives *drives = mem_new(struct wire_drives);
+    struct codec codec = codec_reader(bytes_slice(&answer.head));
+    wire_drives_walk(&codec, drives);
+    bool is_valid = codec_finish(&codec, "drive report") == OK;
+    for (uint32_t i = 0; is_valid && i < drives->count; i++) {
+        if (!drives->of[i].serves)
+            add_failed(listing, host, &drives->of[i]);
+    }
+    mem_free(drives);
+}
+
+static void ask_members(struct io *io, struct listing *listing)
+{
+    const struct storage_peers *peers = &listing->storage->peers;
+    struct fiber_group askers;
+    fiber_group_init(&askers);
+    if (peers->find != NULL)
+        listing->host_count = peers->list(io, peers->context, listing->hosts);
+    for (uint32_t left = listing->host_count; left > 0; left--)
+        (void)fiber_group_spawn(io, &askers, ask_for_failed, listing); /* as without a response */
+    fiber_group_wait(io, &askers);
 }
 
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
@@ -26,7 +90,6 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
         target_resolve_name(target); /* its host may never have responded */
         out[count] = (struct other_drive){
             .id = target->id,
-            .directory = target->directory,
             .state = state_of(target),
             .slow = atomic_load(&target->slow),
             .metadata_only = atomic_load(&target->metadata_only),
@@ -35,9 +98,12 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             .free_bytes = atomic_load(&target->health->free_bytes),
             .reserve_bytes = atomic_load(&target->health->reserve_bytes),
         };
+        memcpy(out[count].directory, target->directory, sizeof out->directory);
         (void)snprintf(out[count++].host, STORAGE_HOST_NAME_BYTES, "%s", target->name); /* fits */
     }
-    return count;
+    struct listing listing = {.storage = storage, .drives = out, .count = count, .max = max};
+    ask_members(io, &listing);
+    return listing.count;
 }
 
 struct shard_place storage_locate(const struct storage *storage, const struct drive_id *drive)

@@ -2,10 +2,12 @@
  * seal key is lost (I114). Each story can run under any seed.
  *
  * sim_availability [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/mem.h"
 #include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/health.h"
 #include "sim_story_ranges.h"
+#include "storaged/locate.h"
 
 static struct host *start_gateway(struct world *world)
 {
@@ -117,9 +119,145 @@ static void reads_continue_while_the_only_learner_is_full(struct world *world)
     exhaust_followers(world, gateway);
 }
 
+/* --- a failed drive --- */
+
+struct renaming {
+    const char *from, *to;
+};
+
+static enum err rename_durably(struct io *io, struct host *host, void *argument)
+{
+    const struct renaming *renaming = argument;
+    (void)host;
+    TRY(io_rename(io, renaming->from, renaming->to));
+    return io_sync_parent(io, renaming->to);
+}
+
+static void move_file(struct host *host, const char *from, const char *to)
+{
+    CHECK(host->world, on(host, rename_durably, &(struct renaming){from, to}) == OK);
+}
+
+static void restart_all(struct world *world)
+{
+    for (uint32_t i = 0; i < world->host_count; i++)
+        cut_power(&world->hosts[i]);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        start(&world->hosts[i]);
+}
+
+/* As the coordinator does after ten minutes. */
+static enum err give_up_second_drive(struct io *io, struct host *host, void *argument)
+{
+    struct drive_status own[2];
+    (void)argument;
+    CHECK(host->world, storage_drives(io, node_storage(host->node), own, 2) == 2);
+    return meta_drive_set_standing(io, node_meta_client(host->node), &own[1].id, DRIVE_LOST);
+}
+
+static enum err replace_second_drive(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    return io_make_directory(io, "/d2");
+}
+
+static enum err count_failed(struct io *io, struct host *host, void *out_count)
+{
+    struct drive_status own[2];
+    struct other_drive others[16];
+    for (uint32_t i = storage_drives(io, node_storage(host->node), own, 2); i > 0; i--)
+        *(uint32_t *)out_count += own[i - 1].state != DRIVE_STATE_OK;
+    for (uint32_t i = storage_other_drives(io, node_storage(host->node), others, 16); i > 0; i--)
+        *(uint32_t *)out_count += others[i - 1].state != DRIVE_STATE_OK;
+    return OK;
+}
+
+static void check_failed_drives(struct world *world, uint32_t expected)
+{
+    pass_time(world, 30 * SECOND_NS);
+    for (uint32_t i = 0; i <= world->host_count; i++) {
+        struct host *host = i < world->host_count ? &world->hosts[i] : &world->gateways[0];
+        uint32_t count = 0;
+        wait_until(world, is_ready, host);
+        CHECK(world, on(host, count_failed, &count) == OK && count == expected);
+    }
+}
+
+static void every_host_lists_a_failed_drive_until_it_is_replaced(struct world *world)
+{
+    struct host *host = &world->hosts[world->seed % world->host_count];
+    (void)start_gateway(world);
+    cut_power(host);
+    move_file(host, "/d2", "/pulled");
+    start(host);
+    wait_until(world, is_ready, host);
+    CHECK(world, on(host, give_up_second_drive, NULL) == OK);
+    check_failed_drives(world, 1);
+    restart_all(world);
+    check_failed_drives(world, 1);
+    CHECK(world, on(host, replace_second_drive, NULL) == OK);
+    check_failed_drives(world, 0);
+}
+
+/* --- a lost seal key --- */
+
+static enum err create_access_key(struct io *io, struct host *host, void *argument)
+{
+    struct identity key = {.access_key = "key", .secret_key = "a secret", .user = "user"};
+    (void)argument;
+    return meta_access_key_put(io, node_meta_client(host->node), &key);
+}
+
+static enum err open_access_key(struct io *io, struct host *host, void *argument)
+{
+    struct identity key;
+    AUTO_STRING problem = node_seal_key_problem(io, host->node);
+    enum err err = meta_identity_find(io, node_meta_client(host->node), SLICE_LITERAL("key"), &key);
+    (void)argument;
+    CHECK(host->world, (problem != NULL) == (err != OK));
+    return err;
+}
+
+static void check_access_key(struct world *world, enum err expected)
+{
+    wait_until(world, is_united, world);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], open_access_key, NULL) == expected);
+}
+
+static void lose_seal_key(struct world *world)
+{
+    CHECK(world, on(&world->hosts[0], create_access_key, NULL) == OK);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        move_file(&world->hosts[i], "/d1/seal-key", "/d1/saved");
+    restart_all(world);
+}
+
+static void hosts_wait_until_one_has_the_seal_key(struct world *world)
+{
+    lose_seal_key(world);
+    pass_time(world, 40 * SECOND_NS);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, world->hosts[i].running && world->hosts[i].node == NULL);
+    move_file(by_role(world, 1), "/d1/saved", "/d1/seal-key");
+    check_access_key(world, OK);
+}
+
+static void an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced(struct world *world)
+{
+    world->abandons_seal_key = true;
+    lose_seal_key(world);
+    check_access_key(world, ERR_MISMATCH);
+    CHECK(world, on(&world->hosts[0], create_access_key, NULL) == OK);
+    check_access_key(world, OK);
+}
+
 static const struct story stories[] = {
     STORY(reads_continue_while_both_followers_are_full, 3, 1),
     STORY(reads_continue_while_the_only_learner_is_full, 2, 1),
+    STORY(every_host_lists_a_failed_drive_until_it_is_replaced, 4, 2),
+    STORY(hosts_wait_until_one_has_the_seal_key, 3, 1),
+    STORY(an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced, 3, 1),
 };
 
 int main(int argc, char **argv)

@@ -4,17 +4,17 @@
 
 enum { STORAGE_OTHER_DRIVES_MAX = META_HOSTS_MAX * STORAGE_DRIVES_MAX };
 
-/* `directory` lives until the storage stops, and may change with the next wait. */
 struct other_drive {
     struct drive_id id;
     char host[STORAGE_HOST_NAME_BYTES];
-    const char *directory; /* the end of it */
+    char directory[64]; /* the end of it */
     enum drive_state state;
     bool slow, saturated;
     bool metadata_only; /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
 };
-/* The drives of other hosts that are not given up: fills up to `max`, returns how many. */
+/* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed drive
+ * once its data is rebuilt, but its host does not, so this asks the members for up to a second. */
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
                               uint32_t max);
 

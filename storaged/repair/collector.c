@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
+#include "deferred.h"
 #include "former_layouts.h"
 #include "index_rows.h"
 #include "meta/collection.h"
@@ -523,6 +524,26 @@ static enum err judge_key(struct io *io, struct storage *storage, struct drive *
     return OK;
 }
 
+/* Keep the old records of blocks whose move is incomplete (I112). The list of a volume is written
+ * before the move commits, and is read here after the map. */
+static enum err spare_deferred(struct io *io, struct storage *storage, struct index_record *records,
+                               uint32_t *count)
+{
+    struct deferred_list deferred = {0};
+    uint64_t volume = 0;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < *count; i++) {
+        struct block_id block = records[i].key.block;
+        if (block.volume != volume)
+            TRY(deferred_load(io, storage, block.volume, &deferred));
+        volume = block.volume;
+        if (!deferred_list_has(&deferred, block.sequence))
+            records[kept++] = records[i];
+    }
+    *count = kept;
+    return OK;
+}
+
 static void note_pinned(struct pinned_orphans *pinned, struct drive *drive,
                         const struct index_record *records, uint32_t count)
 {
@@ -556,6 +577,8 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
         err = judge_key(io, storage, drive, &keys[i], status[i], &records[found], &punch);
         found += punch;
     }
+    if (err == OK)
+        err = spare_deferred(io, storage, records, &found);
     if (err == OK && found > 0)
         err = catalog_secure(io, storage, drive); /* I63 */
     if (err == ERR_PRECONDITION) {                /* accepting the restore starts another pass */

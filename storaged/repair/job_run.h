@@ -9,9 +9,10 @@ struct job_run {
     struct storage *storage;
     struct volume volume; /* the row that holds the job */
     /* The worker keeps these current while the job runs. */
-    int spare;    /* shards that the source can still lose, which sets the pace */
-    bool urgent;  /* the source has lost shards: neither pause nor rate limit applies */
-    bool stopped; /* the job was cancelled, or must give way to an urgent one */
+    int spare;         /* shards that the source can still lose, which sets the pace */
+    bool urgent;       /* the source has lost shards: neither pause nor rate limit applies */
+    bool stopped;      /* the job was cancelled, or must give way to an urgent one */
+    uint32_t failures; /* earlier attempts in a row that made no progress */
     /* Results. */
     uint64_t bytes;     /* of shards written */
     bool target_failed; /* a destination drive failed, so the job must be cancelled */

@@ -3,6 +3,7 @@
  * it, so writing it again is idempotent. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "deferred.h"
 #include "drives.h"
 #include "hosts.h"
 #include "meta/collection.h"
@@ -296,11 +297,23 @@ static void look_again(struct io *io, struct storage *storage)
     }
 }
 
+/* Whether more drives are online than at the last call. */
+static bool drives_have_returned(const struct storage *storage, uint32_t *online)
+{
+    uint32_t before = *online;
+    *online = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++)
+        *online += target_is_ok(storage->targets[i]);
+    return *online > before;
+}
+
 void mend_fiber(struct io *io, void *argument)
 {
     struct storage *storage = argument;
+    uint32_t online = 0;
     for (uint64_t ticks = 1; storage_sleep(io, storage, TICK_MS); ticks++) {
         if (!storage_is_steward(storage)) {
+            online = 0;
             pass_reports_on(io, storage);
             if (ticks % LIST_EVERY_TICKS == 0)
                 account_for_writes(storage); /* the coordinator's gauge has them by now */
@@ -310,8 +323,11 @@ void mend_fiber(struct io *io, void *argument)
         bool goes_on = mend_reports(io, storage);
         if (goes_on && ticks % LIST_EVERY_TICKS == 0)
             goes_on = mend_list(io, storage);
-        if (goes_on && ticks % UNREADABLE_EVERY_TICKS == 0)
+        if (goes_on &&
+            (drives_have_returned(storage, &online) || ticks % UNREADABLE_EVERY_TICKS == 0)) {
+            (void)deferred_retry(io, storage); /* the list stays for the next time */
             look_again(io, storage);
+        }
         repair_show(storage);
         if (!goes_on)
             return;

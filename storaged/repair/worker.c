@@ -118,6 +118,7 @@ static void task_fiber(struct io *io, void *argument)
     struct task *task = argument;
     struct job_run *run = &task->run;
     struct storage *storage = run->storage;
+    run->failures = failures_of(task);
     enum err err = attempt(io, task);
     task->state = TASK_WAITING;
     if (err == OK || err == ERR_STALE) {

@@ -1,6 +1,7 @@
 /* Jobs on four simulated hosts with the real state machine: who runs them, what happens when the
  * worker or the coordinator fails, and the operator's controls (I56). */
 #include "collector.h"
+#include "deferred.h"
 #include "gone.h"
 #include "jobs.h"
 #include "meta/features.h"
@@ -21,7 +22,7 @@ static uint64_t number; /* argument of the next action */
 
 static void raise_level(struct io *io, struct node *node)
 {
-    assert_int_equal(meta_feature_level_raise(io, node->meta, FEATURE_LEVEL_7), OK);
+    assert_int_equal(meta_feature_level_raise(io, node->meta, (uint32_t)number), OK);
 }
 
 static void write_objects(struct io *io, struct node *node)
@@ -187,7 +188,7 @@ static int set_up(void **state)
 {
     (void)state;
     peers = peers_new(1, HOSTS, 2);
-    act(0, raise_level, 0);
+    act(0, raise_level, FEATURE_LEVEL_7);
     peers_pass(peers, 12000);
     act(1, write_objects, 0);
     (void)settle();
@@ -492,6 +493,61 @@ static void a_drive_that_can_return_is_not_gone(void **state)
     peer_start(&peers->hosts[3]);
 }
 
+/* Leaves the first block k shards, one of them on `drive`, which belongs to the stopped host 3. */
+static void depend_on_the_stopped_host(struct io *io, struct node *node)
+{
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
+    unsigned spare = entry->volume.parity_shards;
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++) {
+        struct shard_key key = {{entry->volume.id, blocks[0].ref.id.sequence}, (uint8_t)slot};
+        if (entry->targets[slot]->host == peers->hosts[3].id) {
+            drive = entry->volume.slots[slot];
+            give_up_drive(io, node);
+        } else if (spare > 0) {
+            spare--;
+            assert_int_equal(collector_punch_keys(io, node->storage, entry->targets[slot], &key, 1),
+                             OK);
+        }
+    }
+}
+
+static void collect(struct io *io, struct node *node)
+{
+    assert_int_equal(storage_collect(io, node->storage), OK);
+}
+
+/* Sets `number`. */
+static void count_deferred(struct io *io, struct node *node)
+{
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
+    struct deferred_list list;
+    assert_int_equal(deferred_load(io, node->storage, entry->volume.id, &list), OK);
+    number = list.count;
+}
+
+static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(void **state)
+{
+    (void)state;
+    act(0, raise_level, FEATURE_LEVEL_11);
+    peer_stop(&peers->hosts[3]);
+    act(0, depend_on_the_stopped_host, 0);
+    peers_pass(peers, 60000);
+    assert_int_equal(volumes_slots_on(storage_of(0), &drive), 0);
+    assert_int_equal(storage_of(0)->repair->unreadable_count, 1);
+    act(1, read_objects, 0);
+    assert_int_equal(number, 1);
+
+    peer_stop(&peers->hosts[0]); /* the collector comes first, and the coordinator forgets */
+    peer_start(&peers->hosts[3]);
+    peers_pass(peers, 20000);
+    act(3, collect, 0);
+    peer_start(&peers->hosts[0]);
+    peers_pass(peers, 10000);
+    require_readable(1);
+    act(1, count_deferred, 0);
+    assert_int_equal(number, 0);
+}
+
 static void clients_of_any_host_slow_every_worker(void **state)
 {
     (void)state;
@@ -556,6 +612,7 @@ int main(void)
         TEST(blocks_lost_for_good_reach_the_coordinator),
         TEST(no_move_deletes_a_damaged_shard_that_reads_still_use),
         TEST(a_drive_that_can_return_is_not_gone),
+        TEST(an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive),
         TEST(clients_of_any_host_slow_every_worker),
         TEST(a_drive_that_is_registered_again_gets_a_new_timeout),
     };

@@ -8,8 +8,8 @@
 typedef enum err merge_fn(const struct kms_report *host, struct slice own, struct slice lost,
                           struct bytes *out);
 
-/* Within an epoch, records do not say which of two master keys came later. A change needs every host to be
- * configured with the new one (I67), so the host's configuration does. */
+/* Within an epoch, records do not say which of two master keys came later. A change needs every
+ * host to be configured with the new one (I67), so the host's configuration does. */
 static bool supersedes(const struct kms_report *host, const struct kms_master *lost,
                        const struct kms_master *own)
 {

@@ -155,7 +155,7 @@ static enum err merge_row(struct change *change, uint64_t term, struct slice key
         return merge_bucket(change, value);
     case TABLE_BUCKET_CONFIG:
         return merge_config(change, key, value);
-    default:
+    default: /* any byte of a catalog */
         return FAIL(ERR_INVALID, "cannot merge a row of table=%u", key.data[0]);
     }
 }

@@ -72,7 +72,7 @@ const char *metadata_advice(const struct metadata_parts *parts)
     if (parts->full_voters > 0 &&
         (has_failed_member(&parts->root) || has_failed_member(&parts->ranges)))
         return "free space on the full drives that hold metadata voters (shale admin drives); such "
-               "a voter stores no new objects and counts as failed";
+               "a voter counts as failed";
     if (has_failed_member(&parts->root))
         return assessment_metadata_advice(&parts->root);
     if (has_failed_member(&parts->ranges))

@@ -106,7 +106,12 @@ struct group_hash {
 };
 
 /* Which commands a replica can store. The numbers are sent in heartbeats. */
-enum replica_space { SPACE_FOR_ALL = 0, SPACE_FOR_DELETIONS = 1, SPACE_FOR_NOTHING = 2 };
+enum replica_space {
+    SPACE_FOR_ALL = 0,
+    SPACE_IN_LOG_ONLY = 1, /* all commands, but not for long: its store cannot be flushed */
+    SPACE_FOR_DELETIONS = 2,
+    SPACE_FOR_NOTHING = 3,
+};
 
 struct meta_group {
     struct io *home;

@@ -33,10 +33,10 @@ void host_word_walk(struct codec *codec, struct host_word *word)
     codec_count(codec, &word->replica_count, GROUP_REPLICAS_MAX, sizeof(uint64_t) + 1);
     for (uint32_t i = 0; i < word->replica_count; i++) {
         codec_u64(codec, &word->replicas[i].id);
-        uint32_t fullness = word->replicas[i].full ? 1 + word->replicas[i].space : 0;
-        CODEC_NUMBER(codec, fullness, 1 + SPACE_FOR_NOTHING);
-        word->replicas[i].full = fullness > 0;
-        word->replicas[i].space = fullness > 0 ? fullness - 1 : SPACE_FOR_ALL;
+        uint32_t fullness = 2u * word->replicas[i].space + word->replicas[i].full;
+        CODEC_NUMBER(codec, fullness, 2 * SPACE_FOR_NOTHING + 1);
+        word->replicas[i].full = fullness % 2 != 0;
+        word->replicas[i].space = fullness / 2;
         if (codec_reading(codec) && word->replicas[i].id == 0)
             codec_fail(codec);
     }

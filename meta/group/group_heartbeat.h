@@ -19,7 +19,7 @@ enum { HEARTBEAT_MS = 500 };
 struct host_replica {
     uint64_t id;
     bool full;                /* its drive is */
-    enum replica_space space; /* reported from feature level 11; any lack implies `full` */
+    enum replica_space space; /* reported from feature level 11 */
 };
 /* The part of a heartbeat that every release understands. */
 struct host_word {

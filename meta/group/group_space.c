@@ -51,7 +51,7 @@ enum replica_space group_replica_space(const struct meta_group *group, uint64_t 
         return reported != NULL ? reported->space : SPACE_FOR_ALL;
     }
     if (group_replica_has_space(server))
-        return SPACE_FOR_ALL;
+        return server->lacks_space ? SPACE_IN_LOG_ONLY : SPACE_FOR_ALL;
     return group_replica_fits(server, 0, true) ? SPACE_FOR_DELETIONS : SPACE_FOR_NOTHING;
 }
 
@@ -85,7 +85,7 @@ void group_assess_quorum_space(const struct meta_server *leader)
     enum replica_space space = SPACE_FOR_ALL;
     if (leader != group->leader)
         return;
-    if (quorum_lacks(leader, SPACE_FOR_ALL))
+    if (quorum_lacks(leader, SPACE_IN_LOG_ONLY))
         space = quorum_lacks(leader, SPACE_FOR_DELETIONS) ? SPACE_FOR_NOTHING : SPACE_FOR_DELETIONS;
     if (space > group->quorum_space)
         log_warn("meta: too many followers have full drives; accepting %s%s",

@@ -162,8 +162,8 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     struct audit_counts counts;
     struct node_health health = node_health_counted(io, admin->node, &counts);
     char warning[STORAGE_POLICY_WARNING_BYTES];
-    (void)storage_writes(io, storage, writes);
-    if (health.parts.full_groups > 0)
+    if (storage_writes(io, storage, writes) != STORAGE_WRITES_NO_SPACE &&
+        health.parts.full_groups > 0)
         (void)snprintf(writes, sizeof writes, /* it fits */
                        "refused in %" PRIu32
                        " key range%s: too many metadata voters have full drives",

@@ -9,7 +9,7 @@ struct meta_voter_set {
     struct meta_voter {
         uint64_t host; /* 0: this host. Of a voter whose host is not known: its replica id */
         bool runs;     /* here, or reported by its host within the last two seconds */
-        bool is_full;  /* it runs, but has space for deletions at most */
+        bool is_full;  /* it runs, but lacks space for its log or its store */
     } of[META_VOTER_SET_MAX];
 };
 

@@ -2,7 +2,7 @@
 #include "base/mem.h"
 #include "extract.h"
 #include "kms/master_keys.h"
-#include "node/generated_key.h"
+#include "offline_keys.h"
 
 static bool refuse(const struct extract *extract, const char *cause, const char *detail)
 {
@@ -21,27 +21,14 @@ static enum err find_version(const struct extract *extract, const struct kms_env
     return kms_key_version_decode(bytes_slice(&value), out_version);
 }
 
-/* A drive that was offline may have an earlier seal key, so each one is tried. */
 static bool unwrap_with_generated_key(const struct extract *extract,
                                       const struct kms_envelope *envelope,
                                       const struct kms_key_version *version,
                                       struct kms_secret *out_key)
 {
     const struct offline_options *offline = &extract->options->offline;
-    const struct kms_config none = {0};
-    AUTO_VALUE(former_generated_keys) former = {0};
-    former_generated_keys_read(extract->node.io, offline->directories, offline->directory_count,
-                               &former);
-    for (uint32_t i = 0; i < offline->directory_count; i++) {
-        AUTO_VALUE(kms_secret) generated = {0};
-        enum err err = generated_key_read(extract->node.io, offline->directories[i], &generated);
-        AUTO(master_keys) masters = master_keys_new(&none, err == OK ? &generated : NULL);
-        for (uint32_t j = 0; j < former.count; j++)
-            master_keys_add_former(masters, &former.keys[j]);
-        if (master_keys_unwrap(extract->node.io, masters, envelope->key_name, envelope->key_version,
-                               version, out_key, &(struct kms_failure){0}) == OK)
-            return true;
-    }
+    if (offline_unwrap_generated(extract->node.io, offline, envelope, version, out_key))
+        return true;
     return refuse(extract, "it needs the generated master key, and none of these drives has its ",
                   "seal-key file; add a drive that has it");
 }

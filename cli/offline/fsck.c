@@ -7,7 +7,7 @@
 #include "offline_ranges.h"
 
 #include "base/mem.h"
-#include "kms/records.h"
+#include "offline_keys.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -43,6 +43,9 @@ struct fsck {
     /* Shards of damaged records. */
     struct damaged_shard *damaged;
     uint32_t damaged_count, damaged_capacity;
+    /* The version of a named key that was unwrapped last, by its setting id. */
+    uint64_t key_id;
+    struct kms_secret key;
 };
 
 /* True while a kind of line is still printed. */
@@ -325,10 +328,18 @@ static void check_extent(struct fsck *fsck, const struct bucket *bucket, struct 
                       &block); /* also assessed without records */
     struct block_verdict verdict = offline_layout_assess(fsck->node.layout, &block, &extent->ref,
                                                          is_wrong(fsck, &extent->ref.id));
+    enum block_state mapped = offline_layout_assess_map(fsck->node.layout, &block, &verdict);
+    bool is_unmapped = verdict.state < BLOCK_UNDETERMINED && mapped != BLOCK_HEALTHY;
+    if (is_unmapped)
+        verdict = (struct block_verdict){.state = mapped};
     object->unreadable |= !verdict.readable;
     object->lost |= verdict.state == BLOCK_LOST;
     object->undetermined |= verdict.state == BLOCK_UNDETERMINED;
-    if (verdict.state == BLOCK_LOST)
+    if (is_unmapped)
+        tell_object(
+            fsck, bucket, key, extent, mapped == BLOCK_LOST,
+            "no placement group leads to the shards of one of its blocks; try shale extract");
+    else if (verdict.state == BLOCK_LOST)
         tell_object(fsck, bucket, key, extent, true, "one of its blocks is lost");
     else if (verdict.state == BLOCK_UNDETERMINED)
         tell_object(fsck, bucket, key, extent, false,
@@ -356,8 +367,9 @@ static enum err check_extents(struct fsck *fsck, const struct bucket *bucket,
     return OK;
 }
 
-/* Whether an envelope is well formed and names a stored key version, which needs no key. */
-static enum err check_envelope(const struct fsck *fsck, struct slice encoded)
+/* ERR_NOT_FOUND: the key version is missing, or is another one with the same number. ERR_MISMATCH:
+ * the seal key is missing. Master keys that are not on the drives are not checked. */
+static enum err check_envelope(struct fsck *fsck, struct slice encoded)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct kms_envelope envelope;
@@ -365,9 +377,21 @@ static enum err check_envelope(const struct fsck *fsck, struct slice encoded)
     TRY(kms_envelope_decode(encoded, &envelope));
     if (envelope.mode == KMS_MODE_CUSTOMER)
         return OK;
-    TRY(meta_offline_setting_find(fsck->node.io, fsck->node.root.meta, SETTING_KMS_KEY_VERSION,
-                                  kms_setting_id(envelope.key_name, envelope.key_version), &value));
-    return kms_key_version_decode(bytes_slice(&value), &version);
+    uint64_t id = kms_setting_id(envelope.key_name, envelope.key_version);
+    if (id != fsck->key_id) {
+        TRY(meta_offline_setting_find(fsck->node.io, fsck->node.root.meta, SETTING_KMS_KEY_VERSION,
+                                      id, &value));
+        TRY(kms_key_version_decode(bytes_slice(&value), &version));
+        if (version.master.provider != KMS_PROVIDER_GENERATED)
+            return OK;
+        fsck->key_id = 0;
+        if (!offline_unwrap_generated(fsck->node.io, &fsck->options->offline, &envelope, &version,
+                                      &fsck->key))
+            return ERR_MISMATCH;
+        fsck->key_id = id;
+    }
+    AUTO_VALUE(kms_secret) data_key = {0};
+    return kms_envelope_open(&envelope, &fsck->key, &data_key) == OK ? OK : ERR_NOT_FOUND;
 }
 
 static enum err check_version(struct fsck *fsck, const struct bucket *bucket,
@@ -381,13 +405,19 @@ static enum err check_version(struct fsck *fsck, const struct bucket *bucket,
         meta_offline_object_find(fsck->node.io, fsck->meta, bucket->id, key, &ref, &object);
     if (err == OK && object->layout != LAYOUT_INLINE)
         err = check_extents(fsck, bucket, object, &verdict);
-    if (err == OK && object->encryption.bytes > 0)
+    const char *why = "its metadata is damaged";
+    if (err == OK && object->encryption.bytes > 0) {
         err = check_envelope(fsck, object->encryption);
+        why = err == ERR_NOT_FOUND ? "its encryption key is missing from the metadata"
+              : err == ERR_MISMATCH
+                  ? "its encryption key needs a seal key that is not on these drives"
+                  : why;
+    }
     if (err == ERR_CANCELED)
         return err;
     if (err != OK) {
         bool lost = !offline_layout_scope(fsck->node.layout).partial; /* no other replica is left */
-        tell_object(fsck, bucket, key, NULL, lost, "its metadata is damaged");
+        tell_object(fsck, bucket, key, NULL, lost, why);
         verdict = (struct object_verdict){
             .lost = verdict.lost || lost, .undetermined = true, .unreadable = true};
     }
@@ -608,7 +638,8 @@ static const char *result_text(const struct fsck *fsck, enum offline_status stat
         return scope.remote_hosts ? "no damage on these drives; other hosts were not checked"
                                   : "no damage found";
     case OFFLINE_DAMAGED:
-        return !scope.cluster || (knows_all_blocks && fsck->unreadable_count == 0)
+        return !scope.cluster || (knows_all_blocks && fsck->unreadable_count == 0 &&
+                                  fsck->objects_undetermined == 0)
                    ? "damaged, but all data can be reconstructed"
                    : "damaged; these drives are not enough to tell whether all data can be "
                      "reconstructed";
@@ -735,6 +766,7 @@ enum offline_status fsck_run(struct io *io, const struct fsck_options *options)
         status = run(fsck);
         offline_node_close(&fsck->node);
     }
+    kms_secret_deinit(&fsck->key);
     mem_free(fsck->wrong);
     mem_free(fsck->damaged);
     mem_free(fsck);

@@ -421,3 +421,18 @@ struct block_verdict offline_layout_assess(const struct offline_layout *layout,
                                                            : BLOCK_UNCHECKED;
     return verdict;
 }
+
+enum block_state offline_layout_assess_map(const struct offline_layout *layout,
+                                           const struct survey_block *block,
+                                           const struct block_verdict *verdict)
+{
+    const struct volume *volume = volume_of(layout, block);
+    if (volume != NULL && volume->state != VOLUME_RETIRED) {
+        uint32_t slots = verdict->verified | verdict->unchecked |
+                         absent_slots_of(layout, volume, 0).omitted |
+                         survey_empty_slots(volume->data_shards, block->bytes);
+        if (count_of(slots) >= volume->data_shards)
+            return BLOCK_HEALTHY;
+    }
+    return layout->absence_is_proof ? BLOCK_LOST : BLOCK_UNDETERMINED;
+}

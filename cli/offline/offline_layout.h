@@ -63,6 +63,11 @@ struct block_verdict {
 struct block_verdict offline_layout_assess(const struct offline_layout *layout,
                                            const struct survey_block *block,
                                            const struct block_ref *ref, bool read_failed);
+/* Whether a server would find the records of a block: BLOCK_HEALTHY if the volume
+ * map may lead to enough of them, otherwise BLOCK_LOST, or BLOCK_UNDETERMINED if it may be outdated. */
+enum block_state offline_layout_assess_map(const struct offline_layout *layout,
+                                           const struct survey_block *block,
+                                           const struct block_verdict *verdict);
 /* Append a list of the hosts and drives that may supply what an unreadable block lacks. */
 void offline_layout_name_sources(const struct offline_layout *layout, struct block_id block,
                                  const struct block_verdict *verdict, struct bytes *out);

@@ -2,7 +2,8 @@
  *
  * Each range lists only its own keys, so an entry can repeat only if it is a common prefix with
  * keys on both sides of a bound. The listing therefore continues behind such a prefix (I97). */
-#include "calls.h"
+#include "client_core.h"
+#include "install_calls.h"
 #include "list_prefix.h"
 #include "meta/best_effort_list.h"
 #include "query_object.h"
@@ -144,4 +145,22 @@ enum err meta_upload_list_available(struct io *io, struct meta_client *client,
                                     struct list_page **out_page)
 {
     return list(io, client, LIST_UPLOADS, query, skipped, out_page);
+}
+
+enum err meta_version_list_range(struct io *io, struct meta_client *client,
+                                 const struct list_query *query, bool *skipped,
+                                 struct list_page **out_page, struct key_bound *out_next)
+{
+    struct key_bound end;
+    set_first(out_next, query);
+    set_behind_prefix(&end, query->bucket_id, query->prefix);
+    uint64_t group = client_route(io, client, key_bound_position(out_next));
+    uint64_t former_ns =
+        group != META_ROOT_GROUP ? client_limit_wait(io, client, group) : io_deadline(io);
+    *out_page = NULL;
+    enum err err = list_range(io, client, LIST_VERSIONS, query, skipped, out_next, out_page);
+    (void)io_set_deadline(io, former_ns);
+    if (!is_before(out_next, &end))
+        out_next->key_bytes = 0;
+    return err;
 }

@@ -26,20 +26,23 @@ enum setting_kind {
     SETTING_KMS_MASTER = 42,
     SETTING_KMS_HOST = 43,
     SETTING_KMS_REWRAP = 44,
-    SETTING_GATEWAY = 56,         /* id: slot; meta/gateways.h */
-    SETTING_PACK_FLAGS = 60,      /* id: node id; node/pack_agreement.h */
-    SETTING_REGISTER = 62,        /* id 0; meta/register/register_codec.h */
-    SETTING_RETIRED_GROUP = 64,   /* id: group; meta/range_recovery.h */
-    SETTING_REINSTALLED = 65,     /* id 0; meta/range_recovery.h */
-    SETTING_RANGES_OFFERED = 66,  /* id: node id; meta/client_adoption.c */
-    SETTING_ADOPTION = 67,        /* meta/state/state_range_recovery.h */
-    SETTING_RANGES = 70,          /* id: enum range_threshold; node/ranges/range_settings.h */
-    SETTING_ABANDONED_KEY = 81,   /* id 0; node/abandoned_key.h */
-    SETTING_DEFERRED_SHARDS = 80, /* id: volume; storaged/repair/deferred.h */
-    SETTING_REPLICA_HOLDS = 82,   /* id: group; meta/replica_holds.h */
-    SETTING_KEYS_CHANGED = 83,    /* id 0; meta/state/state_backup.h */
-    SETTING_LOST_FOUND = 90,      /* id: node id, or 0; node/lost_found_task.h */
-    SETTING_CATALOG_MERGED = 84,  /* id: node id; node/catalog_merger.c */
+    SETTING_GATEWAY = 56,             /* id: slot; meta/gateways.h */
+    SETTING_PACK_FLAGS = 60,          /* id: node id; node/pack_agreement.h */
+    SETTING_REGISTER = 62,            /* id 0; meta/register/register_codec.h */
+    SETTING_RETIRED_GROUP = 64,       /* id: group; meta/range_recovery.h */
+    SETTING_REINSTALLED = 65,         /* id 0; meta/range_recovery.h */
+    SETTING_RANGES_OFFERED = 66,      /* id: node id; meta/client_adoption.c */
+    SETTING_ADOPTION = 67,            /* meta/state/state_range_recovery.h */
+    SETTING_RANGES = 70,              /* id: enum range_threshold; node/ranges/range_settings.h */
+    SETTING_ABANDONED_KEY = 81,       /* id 0; node/abandoned_key.h */
+    SETTING_DEFERRED_SHARDS = 80,     /* id: volume; storaged/repair/deferred.h */
+    SETTING_REPLICA_HOLDS = 82,       /* id: group; meta/replica_holds.h */
+    SETTING_KEYS_CHANGED = 83,        /* id 0; meta/state/state_backup.h */
+    SETTING_CHECK = 87,               /* id: enum check_row; node/check_record.h */
+    SETTING_UNREADABLE_OVERFLOW = 88, /* id: a hash; storaged/repair/losses.h */
+    SETTING_SUPERSEDED_RANGES = 89,   /* id: part of a drive id; meta/superseded.h */
+    SETTING_LOST_FOUND = 90,          /* id: node id, or 0; node/lost_found_task.h */
+    SETTING_CATALOG_MERGED = 84,      /* id: node id; node/catalog_merger.c */
 };
 
 enum {

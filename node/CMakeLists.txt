@@ -11,9 +11,11 @@ shale_library(node
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c
+            check_record.c checker.c recovery_accept.c version_audit.c
     HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/catalog_merge.h node/lost_found.h
+            node/recovery_check.h node/version_audit.h
     USES chunk_cipher node_register cluster cluster_metadata PkgConfig::CRYPTO
     EXPORTS node_backup node_ranges gateway kv meta storaged runtime)
 

@@ -2,6 +2,7 @@
 #include "node/health.h"
 
 #include "base/mem.h"
+#include "checker.h"
 #include "cluster/cluster.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
@@ -9,7 +10,7 @@
 #include "storaged/audit.h"
 #include "storaged/topology.h"
 
-enum { AUDIT_TIMEOUT_S = 4, PUBLISH_MS = 2000 };
+enum { AUDIT_TIMEOUT_S = 4, CHECK_TIMEOUT_S = 1, PUBLISH_MS = 2000 };
 
 /* --- metadata --- */
 
@@ -177,6 +178,8 @@ struct node_health node_health_counted(struct io *io, struct node *node,
         *out_counts = (struct audit_counts){0};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
     (void)audit_data(io, node, &health.data, out_counts); /* it stays unknown */
+    (void)io_set_deadline(io, io_now_ns(io) + CHECK_TIMEOUT_S * IO_NS_PER_S);
+    checker_assess(io, node, &health);
     (void)io_set_deadline(io, former_ns);
     health.parts = node_metadata_parts(io, node);
     health.metadata = metadata_assess(&health.parts);

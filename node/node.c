@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "catalog_merger.h"
+#include "checker.h"
 #include "decommission.h"
 #include "gateway/event_dispatcher.h"
 #include "gateway/expiry.h"
@@ -53,6 +54,7 @@ struct node {
     struct catalog_merger *merger;
     struct backup_runner *backup;
     struct packer *packer;
+    struct checker *checker;
     struct lost_found_task *lost_found;
     struct range_coordinator *ranges;
     struct meta_client *meta_client;
@@ -85,6 +87,11 @@ struct node {
 struct gateway *node_gateway(struct node *node)
 {
     return node->gateway;
+}
+
+struct checker *node_checker(struct node *node)
+{
+    return node->checker;
 }
 
 struct kms *node_kms(struct node *node)
@@ -557,6 +564,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(start_backups(io, node));
     if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
         TRY(lost_found_start(io, node, options->kv, is_steward, &node->lost_found));
+    TRY(checker_start(io, node, is_steward, &node->checker));
     TRY(start_events(io, options, node));
     TRY(start_packer(io, options, node));
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
@@ -727,6 +735,7 @@ void node_stop(struct io *io, struct node *node)
     fiber_group_wait(io, &node->auditing);
     backup_runner_stop(io, TAKE(node->backup));
     lost_found_stop(io, TAKE(node->lost_found));
+    checker_stop(io, node->checker);
     packer_stop(io, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));
     catalog_merger_stop(io, TAKE(node->merger));
@@ -760,6 +769,7 @@ void node_stop(struct io *io, struct node *node)
     node_cluster_stop(io, &node->cluster);
     /* Until now, abandoned reads and writes held its buffers, and other hosts read its traffic. */
     gateway_free(node->gateway);
+    checker_free(node->checker);
     packer_free(node->packer);
     kms_free(node->kms);
     upgrade_free(node->upgrade);

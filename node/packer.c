@@ -94,7 +94,7 @@ static enum err check_safety(struct io *io, struct packer *packer, const struct 
     struct block_audit block;
     TRY(decide(io, packer));
     TRY(audit_open(io, node_storage(packer->options.node), &audit));
-    TRY(audit_block(io, audit, draft->block.id, &block));
+    TRY(audit_blocks(io, audit, &draft->block, 1, &block));
     if (!pack_policy_accepts(&packer->facts, &block.assessment, draft->has_inline))
         return FAIL(ERR_FENCED, "the pack would be less safe than its members are");
     return OK;

@@ -4,6 +4,7 @@ shale_headers(storaged_headers
             storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h storaged/space.h
             storaged/server.h storaged/survey.h storaged/tolerance.h storaged/topology.h
             storaged/records.h storaged/writes.h
+            storaged/stray_records.h
     EXPORTS kv meta rpc runtime)
 
 # From the lowest layer to the highest.

@@ -15,6 +15,7 @@
 #include "progress.h"
 #include "readers.h"
 #include "record_list.h"
+#include "shard_probe.h"
 #include "wire.h"
 #include "worker.h"
 #include <assert.h>
@@ -134,6 +135,12 @@ static enum err serve_find(const struct request *request)
     enum err err = target_find(request->io, target, &shard.wanted, &state);
     answer_state(request, &state);
     return err;
+}
+
+static enum err serve_probe(const struct request *request)
+{
+    return shard_probes_serve(request->io, request->storage, request->arrival->head,
+                              &request->answer->head);
 }
 
 static enum err serve_check(const struct request *request)
@@ -581,6 +588,7 @@ static enum err serve_progress(const struct request *request)
         return serve(io, context, arrival, answer, serve_##name);                                  \
     }
 HANDLER(find)
+HANDLER(probe)
 HANDLER(check)
 HANDLER(identify)
 HANDLER(list_records)
@@ -615,6 +623,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
         list_init(&service->reactors[i].writers);
     }
     rpc_handle(rpc, WIRE_FIND, handle_find, service);
+    rpc_handle(rpc, WIRE_PROBE, handle_probe, service);
     rpc_handle(rpc, WIRE_CHECK, handle_check, service);
     rpc_handle(rpc, WIRE_IDENTIFY, handle_identify, service);
     rpc_handle(rpc, WIRE_LIST_RECORDS, handle_list_records, service);

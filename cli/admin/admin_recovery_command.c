@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+enum { ACCEPT_TIMEOUT_S = 70 }; /* the server waits for its checks */
+
 static void print_field(FILE *out, const json_t *object, const char *name)
 {
     const char *text = json_string_value(json_object_get(object, name));
@@ -57,6 +59,55 @@ static void print_retired(FILE *out, const json_t *ranges)
         fputc('\n', out);
 }
 
+static long long count_of(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+static void print_range_replicas(FILE *out, const json_t *drive)
+{
+    const json_t *names = json_object_get(drive, "replicas");
+    fputs("replicas of key ranges set aside in ", out);
+    print_field(out, drive, "directory");
+    fputs(" on host ", out);
+    print_field(out, drive, json_is_string(json_object_get(drive, "address")) ? "address" : "host");
+    fprintf(out, ": %lld\n", count_of(drive, "count"));
+    for (size_t i = 0; json_is_string(json_array_get(names, i)); i++) {
+        fputs("  ", out);
+        admin_print_text(out, json_string_value(json_array_get(names, i)));
+        fputc('\n', out);
+    }
+}
+
+static void print_check(FILE *out, const json_t *check)
+{
+    if (json_is_null(check))
+        fputs("check: unknown\n", out);
+    if (!json_is_object(check))
+        return;
+    fputs("check: ", out);
+    print_field(out, check, "state");
+    fprintf(out, "; object versions: %lld checked, %lld unreadable, %lld unknown",
+            count_of(check, "checked"), count_of(check, "unreadable"), count_of(check, "unknown"));
+    if (count_of(check, "unknown_ranges") > 0)
+        fprintf(out, "; unavailable key ranges: %lld", count_of(check, "unknown_ranges"));
+    bool has_list = count_of(check, "unreadable") + count_of(check, "unknown") > 0;
+    fputs(has_list ? "; see `shale admin unreadable`\n" : "\n", out);
+}
+
+static void print_lost_found(FILE *out, const json_t *rescue)
+{
+    bool is_pending = json_is_true(json_object_get(rescue, "pending"));
+    bool has_bucket = json_is_string(json_object_get(rescue, "bucket"));
+    if (!is_pending && !has_bucket && count_of(rescue, "not_rescued") == 0)
+        return;
+    fprintf(out, "lost and found: %s; objects: %lld rescued, %lld not rescued%s",
+            is_pending ? "searching" : "done", count_of(rescue, "rescued"),
+            count_of(rescue, "not_rescued"), has_bucket ? "; bucket: " : "");
+    print_field(out, rescue, "bucket");
+    fputc('\n', out);
+}
+
 static int show(const json_t *answer, FILE *out)
 {
     json_int_t incarnation = json_integer_value(json_object_get(answer, "incarnation"));
@@ -87,6 +138,14 @@ static int show(const json_t *answer, FILE *out)
     {
         print_replica(out, replica);
     }
+    json_array_foreach(json_object_get(answer, "set_aside_ranges"), index, replica)
+    {
+        print_range_replicas(out, replica);
+    }
+    if (json_is_true(json_object_get(answer, "catalog_pending")))
+        fputs("catalogs: a host has yet to merge its own\n", out);
+    print_check(out, json_object_get(answer, "check"));
+    print_lost_found(out, json_object_get(answer, "lost_found"));
     print_fencing(out, json_object_get(answer, "fencing"));
     if (conflict)
         fputs("conflict: another host was recovered independently and serves different data; stop "
@@ -107,6 +166,7 @@ int admin_recovery(struct admin_run *run)
     if (strcmp(run->words[1], "accept") != 0 || (forced && strcmp(run->words[2], "force") != 0))
         return ADMIN_USAGE;
     json_t *answer = NULL;
+    run->call_timeout_s = ACCEPT_TIMEOUT_S;
     int status = admin_ask(run, "POST", forced ? "/recovery/accept?force=true" : "/recovery/accept",
                            &answer);
     run->word_count = 1; /* --watch must not accept what is reported later */

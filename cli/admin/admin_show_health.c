@@ -115,6 +115,7 @@ int admin_run_affected(struct admin_run *run)
     AUTO_VALUE(bytes) query = {.max = S3_TARGET_BYTES_MAX};
     AUTO_STRING marker = NULL;
     uint64_t count = 0;
+    bool is_incomplete = false;
     if (!make_query(run, &query))
         return ADMIN_USAGE;
     do {
@@ -126,11 +127,18 @@ int admin_run_affected(struct admin_run *run)
         if (status != 0)
             return status;
         print_page(run, page, &count);
+        is_incomplete |= json_is_true(json_object_get(page, "incomplete"));
         const char *next = text_of(page, "marker");
         mem_free(marker);
         marker = next[0] == '\0' ? NULL : mem_format("%s", next);
         json_decref(page);
     } while (marker != NULL);
+    if (is_incomplete) {
+        fputs("shale: the state of some objects is unknown: a key range is unavailable; see `shale "
+              "admin ranges`\n",
+              stderr);
+        return ADMIN_CARE;
+    }
     if (count == 0 && !run->json)
         puts(strcmp(run->words[0], "unreadable") == 0 ? "no object is known to be unreadable"
                                                       : "no object is below the target");

@@ -20,7 +20,10 @@ json_t *admin_describe_assessment(const struct assessment *assessment, const cha
 
 json_t *admin_describe_health(const struct node_health *health, bool is_inline)
 {
-    const char *advice = is_inline ? NULL : metadata_data_advice(&health->parts, &health->data);
+    const char *advice = is_inline ? NULL
+                         : health->data_advice != NULL
+                             ? health->data_advice
+                             : metadata_data_advice(&health->parts, &health->data);
     return json_pack("{s:s, s:o, s:o}", "state", redundancy_state_text(node_health_state(health)),
                      "data", admin_describe_assessment(&health->data, advice), "metadata",
                      admin_describe_assessment(&health->metadata, metadata_advice(&health->parts)));
@@ -41,13 +44,15 @@ enum err admin_assess_object(struct io *io, struct node *node, const struct audi
         TRY(meta_object_extents(io, node_meta_client(node), object, offset, EXTENTS_MAX, &page));
         if (page->count == 0)
             return FAIL(ERR_STALE, "the object was deleted");
+        struct block_ref refs[EXTENTS_MAX];
+        struct block_audit blocks[EXTENTS_MAX];
+        for (uint32_t i = 0; i < page->count; i++)
+            refs[i] = page->extents[i].ref;
+        TRY(audit_blocks(io, audit, refs, page->count, blocks));
         for (uint32_t i = 0; i < page->count; i++) {
             const struct extent *extent = &page->extents[i];
-            struct block_audit block;
-            TRY(audit_block(io, audit, extent->ref.id, &block));
-            assessment_merge(&worst, &block.assessment);
-            if (fn != NULL)
-                fn(context, extent, &block);
+            assessment_merge(&worst, &blocks[i].assessment);
+            fn(context, extent, &blocks[i]);
             offset = extent->offset + extent->bytes;
         }
     }

@@ -14,7 +14,7 @@ json_t *admin_describe_health(const struct node_health *health, bool is_inline);
 typedef void admin_block_fn(void *context, const struct extent *extent,
                             const struct block_audit *block);
 
-/* The worst block of the object, or the metadata if the object is stored inline. `fn` may be NULL.
+/* The worst block of the object, or the metadata if the object is stored inline.
  * ERR_STALE or ERR_NOT_FOUND: the object was deleted meanwhile. */
 enum err admin_assess_object(struct io *io, struct node *node, const struct audit *audit,
                              const struct object *object, admin_block_fn *fn, void *context,

@@ -5,13 +5,16 @@
 #include "admin_json.h"
 #include "backup_runner.h"
 #include "base/mem.h"
-#include "cluster/cluster.h"
-#include "meta/features.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "meta/superseded.h"
+#include "node/catalog_merge.h"
 #include "node/fencing.h"
-#include "range_survey.h"
+#include "node/lost_found.h"
+#include "node/recovery_check.h"
+
+enum { REPLICA_NAMES_MAX = 1024 }; /* of one response */
 
 #define CALL_NS (10 * IO_NS_PER_S)
 
@@ -64,70 +67,75 @@ static json_t *describe(struct io *io, struct node *node, const struct meta_reco
                      describe_retired(retired), "fencing", admin_describe_fencing(io, node));
 }
 
-static bool has_offline_host(const struct node *node)
+/* The route needs no credentials, so it names no object. Null if it cannot be determined. */
+static json_t *describe_check(struct io *io, struct node *node)
 {
-    const struct cluster *cluster = node_cluster(node);
-    struct host_state hosts[CLUSTER_HOSTS_MAX];
-    uint32_t count = cluster != NULL ? connections_show(cluster_connections(cluster), hosts) : 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (!hosts[i].here)
-            return true;
+    static const char *const states[] = {[RECOVERY_CHECK_PENDING] = "pending",
+                                         [RECOVERY_CHECK_RUNNING] = "running",
+                                         [RECOVERY_CHECK_DONE] = "done"};
+    struct recovery_check check;
+    if (recovery_check_find(io, node, &check) != OK)
+        return json_null();
+    return json_pack("{s:s, s:o, s:o, s:o, s:o}", "state", states[check.state], "checked",
+                     admin_json_number(check.checked), "unreadable",
+                     admin_json_number(check.unreadable), "unknown",
+                     admin_json_number(check.unknown), "unknown_ranges",
+                     admin_json_number(check.unknown_ranges));
+}
+
+static json_t *describe_lost_found(struct io *io, struct node *node)
+{
+    struct lost_found_status status;
+    if (lost_found_find(io, node, &status) != OK)
+        return json_null();
+    return json_pack("{s:b, s:s?, s:o, s:o, s:o}", "pending", (int)status.is_pending, "bucket",
+                     status.bucket[0] != '\0' ? status.bucket : NULL, "rescued",
+                     admin_json_number(status.rescued), "not_rescued",
+                     admin_json_number(status.not_rescued), "no_space",
+                     admin_json_number(status.no_space));
+}
+
+static json_t *describe_superseded(struct io *io, struct node *node)
+{
+    AUTO(setting_page) page = NULL;
+    if (meta_setting_list(io, node_meta_client(node), SETTING_SUPERSEDED_RANGES, 0, &page) != OK)
+        return json_null();
+    json_t *drives = json_array();
+    uint32_t name_count = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct superseded_ranges row;
+        struct codec codec = codec_reader(bytes_slice(&page->settings[i].value));
+        superseded_ranges_walk(&codec, &row);
+        if (codec_finish(&codec, "list of superseded replicas") != OK)
+            continue;
+        json_t *names = json_array();
+        for (char *rest = row.names; strchr(rest, '/') != NULL && name_count < REPLICA_NAMES_MAX;
+             name_count++)
+            (void)json_array_append_new(names, admin_json_text(strsep(&rest, "/")));
+        (void)json_array_append_new(
+            drives, json_pack("{s:o, s:o, s:o, s:o, s:o}", "host", admin_describe_id(row.host),
+                              "address", admin_describe_address(node, row.host), "directory",
+                              admin_json_text(row.directory), "count", admin_json_number(row.count),
+                              "replicas", names));
     }
-    return false;
+    return drives;
 }
 
-/* NULL, or why accepting could delete the only copy of data that was moved. Below format version 7
- * there are no catalogs, so an offline host has none to report. */
-static const char *find_objection(const struct node *node, const struct setting_page *newer,
-                                  uint32_t level)
+static enum err read_report(struct io *io, struct node *node, json_t **out_report)
 {
-    if (newer->count > 1 || (newer->count == 1 && newer->settings[0].id != META_CATALOG_MISSING_ID))
-        return "a host has a newer catalog, so data may have moved to places that the metadata "
-               "does "
-               "not know, and would be deleted; see docs/recovery.md, or";
-    if (newer->count == 1)
-        return "the restore found no catalog, so data that was moved after the backup would be "
-               "deleted; scrub all hosts, save what `shale admin unreadable` lists with `shale "
-               "extract --no-metadata`, and then";
-    if (level >= FEATURE_LEVEL_7 && has_offline_host(node))
-        return "a host is offline, and may be the only one that knows where data was moved; start "
-               "it, or if it is gone for good,";
-    return NULL;
-}
-
-/* Neither a scrub nor a listing can show the operator what an unavailable range would lose. */
-static enum err find_range_objection(struct io *io, struct node *node, const char **out_objection)
-{
-    AUTO(range_survey) survey = NULL;
-    TRY(range_survey_take(io, node_meta_client(node), &survey));
-    for (uint32_t i = 0; i < survey->directory->count; i++) {
-        if (!survey->ranges[i].is_available)
-            *out_objection = "a key range is unavailable, so its objects cannot be checked; bring "
-                             "back or recover the ranges that `shale admin ranges` shows as "
-                             "unavailable, or";
-    }
-    return OK;
-}
-
-/* Changes nothing if it sets *out_objection. */
-static enum err accept_loss(struct io *io, struct node *node, const struct meta_recovery *record,
-                            bool forced, const char **out_objection)
-{
-    struct meta_client *meta = node_meta_client(node);
-    AUTO(setting_page) newer = NULL;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    TRY(meta_setting_list(io, meta, SETTING_NEWER_CATALOG, 0, &newer));
-    bool is_checked = record->holds && !forced;
-    *out_objection = is_checked ? find_objection(node, newer, level) : NULL;
-    if (is_checked && *out_objection == NULL && meta_group_has_ranges(node_meta(node)))
-        TRY(find_range_objection(io, node, out_objection));
-    if (*out_objection != NULL)
-        return ERR_STALE;
-    TRY(meta_recovery_accept(io, meta, record));
-    for (uint32_t i = 0; i < newer->count; i++)
-        TRY(meta_setting_put(io, meta, SETTING_NEWER_CATALOG, newer->settings[i].id, NULL,
-                             slice_of(NULL, 0)));
+    struct meta_recovery record;
+    struct catalog_merge_status merge;
+    AUTO(setting_page) retired = NULL;
+    TRY(meta_recovery_find(io, node_meta_client(node), &record));
+    TRY(catalog_merge_find(io, node, &merge));
+    if (meta_group_has_ranges(node_meta(node)))
+        TRY(meta_setting_list(io, node_meta_client(node), SETTING_RETIRED_GROUP, 0, &retired));
+    json_t *report = describe(io, node, &record, retired);
+    (void)json_object_set_new(report, "catalog_pending", json_boolean(merge.pending_host != 0));
+    (void)json_object_set_new(report, "set_aside_ranges", describe_superseded(io, node));
+    (void)json_object_set_new(report, "lost_found", describe_lost_found(io, node));
+    (void)json_object_set_new(report, "check", describe_check(io, node));
+    *out_report = report;
     return OK;
 }
 
@@ -155,49 +163,37 @@ static void refuse_unavailable(struct io *io, struct node *node, struct exchange
     admin_respond_error(io, exchange, 503, text);
 }
 
-static void respond(struct io *io, struct node *node, struct exchange *exchange, bool accepts)
-{
-    struct meta_recovery record;
-    AUTO(setting_page) retired = NULL;
-    const char *objection = NULL;
-    struct slice query = slice_skip(exchange->head.target, slice_find(exchange->head.target, '?'));
-    struct meta_client *meta = node_meta_client(node);
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = meta_recovery_find(io, meta, &record);
-    if (err == OK && meta_group_has_ranges(node_meta(node)))
-        err = meta_setting_list(io, meta, SETTING_RETIRED_GROUP, 0, &retired);
-    if (err == OK && accepts)
-        err = accept_loss(io, node, &record, slice_equal_text(query, "?force=true"), &objection);
-    if (err == OK && accepts)
-        err = meta_recovery_find(io, meta, &record);
-    (void)io_set_deadline(io, former_ns);
-    if (err == OK) {
-        admin_respond_json(io, exchange, 200, describe(io, node, &record, retired));
-    } else if (objection != NULL) {
-        AUTO_STRING text = mem_format(
-            "cannot accept the recovery: %s run `shale admin recovery accept force`", objection);
-        admin_respond_error(io, exchange, 409, text);
-    } else if (err == ERR_PRECONDITION) {
-        admin_respond_error(io, exchange, 409,
-                            "cannot accept the recovery: its record has just changed; review it "
-                            "and try again");
-    } else {
-        refuse_unavailable(io, node, exchange, accepts ? "accept" : "show", err);
-    }
-}
-
 void admin_show_recovery(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
-    respond(io, admin->node, exchange, false);
+    json_t *report = NULL;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    enum err err = read_report(io, admin->node, &report);
+    (void)io_set_deadline(io, former_ns);
+    if (err == OK)
+        admin_respond_json(io, exchange, 200, report);
+    else
+        refuse_unavailable(io, admin->node, exchange, "show", err);
 }
 
 void admin_accept_recovery(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
-    respond(io, admin->node, exchange, true);
+    AUTO_STRING objection = NULL;
+    struct slice query = slice_skip(exchange->head.target, slice_find(exchange->head.target, '?'));
+    enum err err =
+        recovery_accept(io, admin->node, slice_equal_text(query, "?force=true"), &objection);
+    if (err == OK) {
+        admin_show_recovery(io, admin, exchange);
+    } else if (err == ERR_STALE) {
+        AUTO_STRING text = mem_format("cannot accept the recovery: %s", objection);
+        admin_respond_error(io, exchange, 409, text);
+    } else {
+        refuse_unavailable(io, admin->node, exchange, "accept", err);
+    }
 }
 
 json_t *admin_describe_actions(struct io *io, struct node *node)
 {
+    AUTO_STRING seal_key = node_seal_key_problem(io, node);
     const char *backup = backup_runner_problem(node_backup(node));
     const struct {
         bool is_due;
@@ -210,6 +206,7 @@ json_t *admin_describe_actions(struct io *io, struct node *node)
         {node_has_recovery_hold(node),
          "space from before a recovery is not reclaimed: see `shale admin recovery`"},
         {backup != NULL, backup},
+        {seal_key != NULL, seal_key},
         {node_sees_wrong_clock(node),
          "a host's clock is more than five minutes off: `/health/ready` on that host shows the "
          "offset"},

@@ -159,6 +159,15 @@ struct assessment assessment_empty(struct tolerance target)
     return (struct assessment){.known = true, .empty = true, .tolerates = target, .target = target};
 }
 
+struct assessment assessment_lost(struct tolerance target)
+{
+    return (struct assessment){
+        .known = true,
+        .tolerates = {TOLERANCE_UNAVAILABLE, TOLERANCE_UNAVAILABLE, TOLERANCE_UNAVAILABLE},
+        .target = target,
+        .shortfalls = SHORTFALL_MISSING};
+}
+
 void assessment_merge(struct assessment *worst, const struct assessment *other)
 {
     if (!worst->known || !other->known) {

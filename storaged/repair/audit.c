@@ -4,10 +4,12 @@
 #include "audit_sample.h"
 #include "base/mem.h"
 #include "damage.h"
+#include "gone.h"
 #include "losses.h"
 #include "meta/reencode.h"
 #include "meta/usage.h"
 #include "placement.h"
+#include "shard_probe.h"
 #include "storaged/topology.h"
 #include "volumes.h"
 #include <assert.h>
@@ -24,7 +26,8 @@ struct audit {
     struct tolerance_layout layout;
     struct tolerance target;
     struct damage_list damage;
-    bool unlisted_loss; /* a coordinator of an older release counts unreadable blocks */
+    bool unlisted_loss;   /* a coordinator of an older release counts unreadable blocks */
+    bool has_more_losses; /* are stored than `damage` lists */
 };
 
 /* --- layout and target --- */
@@ -67,6 +70,10 @@ static enum err add_stored_losses(struct io *io, struct audit *audit)
     enum err err = losses_load(io, audit->storage, losses);
     for (uint32_t i = 0; err == OK && i < losses->count; i++)
         damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
+    if (err == OK)
+        err = losses_load_overflow(io, audit->storage, 0, losses, &audit->has_more_losses);
+    for (uint32_t i = 0; err == OK && i < losses->count; i++)
+        damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
     mem_free(losses);
     return err;
 }
@@ -105,6 +112,18 @@ void audit_free(struct audit *audit)
 struct tolerance audit_target(const struct audit *audit)
 {
     return audit->target;
+}
+
+uint64_t audit_drives_digest(const struct audit *audit)
+{
+    uint64_t digest = 0;
+    for (uint32_t i = 0; i < audit->drives->count; i++) {
+        const struct drive_record *drive = &audit->drives->drives[i];
+        uint64_t state = drive->mount_counter << 3 | (uint64_t)drive->standing << 1 |
+                         target_is_ok(targets_find(audit->storage, &drive->id));
+        digest += (hash64_of(slice_of(&drive->id, sizeof drive->id)) | 1) * state;
+    }
+    return digest;
 }
 
 /* --- one block --- */
@@ -172,30 +191,121 @@ static struct block_audit examine_block(struct io *io, const struct audit *audit
     return examine(audit, &entry->volume, missing);
 }
 
-/* A re-encoding may commit between the two lookups, so absence counts only if nothing moved. */
-static enum err find_live(struct io *io, struct storage *storage, struct block_id logical,
-                          struct block_ref *out_ref)
+/* --- blocks of objects --- */
+
+struct probed_block {
+    struct block_ref ref;       /* with the physical id */
+    struct volume_entry *entry; /* NULL: the map has no place for it */
+    uint8_t presence[META_SHARDS_MAX];
+    bool is_due;
+};
+
+static uint32_t slots_with(const struct probed_block *block, enum shard_presence presence)
 {
-    for (struct block_id id = logical;;) {
-        TRY(meta_block_find(io, storage->meta, &id, 1, out_ref));
-        if (out_ref->bytes > 0)
-            return OK;
-        uint64_t tried = id.volume;
-        TRY(meta_block_locate(io, storage->meta, logical, &id));
-        if (id.volume == tried)
-            return FAIL(ERR_NOT_FOUND, "the block is unreferenced");
-    }
+    uint32_t slots = 0;
+    for (unsigned slot = 0; slot < volume_slots(block->entry); slot++)
+        slots |= (uint32_t)(block->presence[slot] == presence) << slot;
+    return slots;
 }
 
-enum err audit_block(struct io *io, const struct audit *audit, struct block_id block,
-                     struct block_audit *out_block)
+static void probe_due(struct io *io, struct probed_block *blocks, uint32_t count)
 {
-    struct block_ref ref;
-    AUTO(volume_entry) entry = NULL;
-    TRY(find_live(io, audit->storage, block, &ref));
-    TRY(volumes_find(io, audit->storage, ref.id.volume, &entry));
-    *out_block = examine_block(io, audit, entry, &ref);
+    struct shard_probe *probes = mem_alloc_array((size_t)count * META_SHARDS_MAX, sizeof *probes);
+    uint32_t probe_count = 0;
+    for (struct probed_block *block = blocks; block < blocks + count; block++) {
+        const struct volume_entry *entry = block->entry;
+        if (!block->is_due || entry == NULL)
+            continue;
+        block->ref.id.volume = entry->volume.id;
+        for (unsigned slot = 0; slot < volume_slots(entry); slot++) {
+            block->presence[slot] = SHARD_UNKNOWN;
+            if (target_is_ok(entry->targets[slot]))
+                probes[probe_count++] = (struct shard_probe){
+                    entry->targets[slot], volume_wants(&entry->volume, &block->ref, slot),
+                    &block->presence[slot]};
+        }
+    }
+    shard_probes_run(io, probes, probe_count);
+    mem_free(probes);
+}
+
+/* The block may have moved during the probe, or be stranded in an earlier volume. It stays due only
+ * if the metadata names another place. A retired volume is none, because it can be removed at any time. */
+static enum err relocate(struct io *io, struct storage *storage, struct block_id logical,
+                         struct probed_block *block)
+{
+    struct block_id physical;
+    block->is_due =
+        block->entry == NULL || slots_with(block, SHARD_ABSENT) != 0 ||
+        __builtin_popcount(slots_with(block, SHARD_PRESENT)) < block->entry->volume.data_shards;
+    if (!block->is_due)
+        return OK;
+    TRY(meta_block_locate(io, storage->meta, logical, &physical));
+    AUTO(volume_entry) before = TAKE(block->entry);
+    enum err err = volumes_find(io, storage, physical.volume, &block->entry);
+    if (err == OK && block->entry->volume.state == VOLUME_RETIRED)
+        volume_unref(TAKE(block->entry));
+    block->is_due = block->entry != before;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err probe_blocks(struct io *io, struct storage *storage, const struct block_ref *refs,
+                             struct probed_block *blocks, uint32_t count)
+{
+    TRY(volumes_refresh(io, storage));
+    for (uint32_t i = 0; i < count; i++)
+        blocks[i] = (struct probed_block){
+            .ref = refs[i], .entry = volumes_peek_block(storage, refs[i].id), .is_due = true};
+    probe_due(io, blocks, count);
+    TRY(volumes_refresh(io, storage));
+    for (uint32_t i = 0; i < count; i++)
+        TRY(relocate(io, storage, refs[i].id, &blocks[i]));
+    probe_due(io, blocks, count);
     return OK;
+}
+
+static enum err judge_probed(struct io *io, const struct audit *audit,
+                             const struct probed_block *block, struct block_audit *out)
+{
+    *out = (struct block_audit){.assessment = assessment_lost(audit->target)};
+    if (block->entry == NULL)
+        return OK;
+    const struct volume *volume = &block->entry->volume;
+    uint32_t absent = slots_with(block, SHARD_ABSENT);
+    uint32_t silent = slots_with(block, SHARD_UNKNOWN);
+    bool is_lost = false;
+    if (audit->has_more_losses)
+        TRY(losses_overflow_has(io, audit->storage, block->ref.id, &is_lost));
+    uint32_t damaged = is_lost ? DAMAGE_UNREADABLE : damage_of(&audit->damage, block->ref.id);
+    *out = examine(audit, volume, absent | silent | damaged);
+    if (assessment_state(&out->assessment) != REDUNDANCY_UNAVAILABLE) {
+        for (; absent != 0; absent &= absent - 1)
+            storage_report_bad(audit->storage, &block->ref, (unsigned)__builtin_ctz(absent));
+        return OK;
+    }
+    uint32_t gone = 0;
+    if (silent != 0)
+        TRY(gone_slots(io, audit->storage, volume, &gone));
+    out->present = slots_with(block, SHARD_PRESENT);
+    out->may_return = silent & ~gone;
+    return OK;
+}
+
+enum err audit_blocks(struct io *io, const struct audit *audit, const struct block_ref *refs,
+                      uint32_t count, struct block_audit *out_blocks)
+{
+    assert(count <= AUDIT_BLOCKS_MAX);
+    if (count == 0)
+        return OK;
+    struct probed_block *blocks = mem_alloc_array(count, sizeof *blocks);
+    enum err err = probe_blocks(io, audit->storage, refs, blocks, count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (err == OK)
+            err = judge_probed(io, audit, &blocks[i], &out_blocks[i]);
+        volume_unref(blocks[i].entry);
+    }
+    mem_free(blocks);
+    return err;
 }
 
 /* --- all blocks --- */
@@ -289,10 +399,11 @@ enum err audit_all(struct io *io, const struct audit *audit, struct assessment *
     TRY(add_damaged(io, audit, &worst));
     add_lost_drives(audit, &worst);
     if (audit->unlisted_loss) {
-        struct fragment lost = {.state = FRAGMENT_MISSING};
-        struct assessment loss = assessment_of(&lost, 1, 1, &audit->layout, audit->target);
+        struct assessment loss = assessment_lost(audit->target);
         assessment_merge(&worst, &loss);
     }
+    if (audit->has_more_losses && assessment_state(&worst) != REDUNDANCY_UNAVAILABLE)
+        worst = (struct assessment){.target = audit->target};
     *out_worst = worst;
     return OK;
 }
@@ -379,6 +490,7 @@ struct audit_counts audit_count(struct io *io, const struct audit *audit)
         if (i + 1 == usage->count || usage->classes[i + 1].volume != class.volume)
             err = count_volume(io, audit, class.volume, class.missing != 0, &tally);
     }
-    tally.counts.exact = err == OK && is_complete && !audit->unlisted_loss;
+    tally.counts.exact =
+        err == OK && is_complete && !audit->unlisted_loss && !audit->has_more_losses;
     return tally.counts;
 }

@@ -7,6 +7,7 @@
 #include "deferred.h"
 #include "former_layouts.h"
 #include "index_rows.h"
+#include "last_copies.h"
 #include "meta/collection.h"
 #include "meta/recovery.h"
 #include "peer.h"
@@ -579,6 +580,8 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     }
     if (err == OK)
         err = spare_deferred(io, storage, records, &found);
+    if (err == OK && found > 0)
+        err = last_copies_spare(io, storage, drive, records, &found);
     if (err == OK && found > 0)
         err = catalog_secure(io, storage, drive); /* I63 */
     if (err == ERR_PRECONDITION) {                /* accepting the restore starts another pass */

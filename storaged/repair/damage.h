@@ -7,7 +7,7 @@
 enum { WIRE_DAMAGE = 0x220 };
 
 /* The queues of two hosts, and the unreadable blocks in memory and stored (losses.h). */
-enum { DAMAGE_MAX = 2 * REPAIR_QUEUE_MAX + 2 * REPAIR_UNREADABLE_MAX };
+enum { DAMAGE_MAX = 2 * REPAIR_QUEUE_MAX + 3 * REPAIR_UNREADABLE_MAX };
 #define DAMAGE_UNREADABLE UINT32_MAX
 
 struct damage_list {

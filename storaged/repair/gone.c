@@ -22,8 +22,8 @@ static bool host_confirms(struct io *io, const struct storage *storage,
     return err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
 }
 
-static bool is_gone(struct io *io, const struct storage *storage, const struct drive_page *drives,
-                    const struct drive_id *id)
+bool gone_drive(struct io *io, const struct storage *storage, const struct drive_page *drives,
+                const struct drive_id *id)
 {
     for (uint32_t i = 0; i < drives->count; i++) {
         const struct drive_record *record = &drives->drives[i];
@@ -46,7 +46,7 @@ enum err gone_slots(struct io *io, struct storage *storage, const struct volume 
     uint32_t slots = 0;
     for (unsigned slot = 0; slot < (unsigned)volume->data_shards + volume->parity_shards; slot++) {
         const struct drive_id *id = &volume->slots[slot];
-        if (asks ? is_gone(io, storage, drives, id) : repair_drive_is_gone(storage, id))
+        if (asks ? gone_drive(io, storage, drives, id) : repair_drive_is_gone(storage, id))
             slots |= 1u << slot;
     }
     *out_slots = slots;

@@ -10,3 +10,7 @@
  * respond is not gone. On the home reactor. Errors are those of the metadata. */
 enum err gone_slots(struct io *io, struct storage *storage, const struct volume *volume,
                     uint32_t *out_slots);
+
+/* The same for one drive, given the result of meta_drive_list. */
+bool gone_drive(struct io *io, const struct storage *storage, const struct drive_page *drives,
+                const struct drive_id *id);

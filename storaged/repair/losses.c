@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/features.h"
 #include "meta/settings.h"
 #include "storaged/audit.h"
 #include "volumes.h"
@@ -58,6 +59,57 @@ static enum err save(struct io *io, const struct storage *storage, struct losses
     }
     log_info("repair: stored the list of unreadable blocks blocks=%u", losses->count);
     return OK;
+}
+
+/* --- overflow rows --- */
+
+static uint64_t overflow_id(struct block_id block)
+{
+    uint8_t bytes[2 * sizeof(uint64_t)];
+    store_u64(bytes, block.volume);
+    store_u64(bytes + sizeof(uint64_t), block.sequence);
+    return hash64_of(slice_of(bytes, sizeof bytes));
+}
+
+enum err losses_load_overflow(struct io *io, const struct storage *storage, uint64_t from,
+                              struct losses *out_losses, bool *out_truncated)
+{
+    static_assert(META_SETTING_LIST_MAX + ROW_BLOCKS <= REPAIR_UNREADABLE_MAX);
+    AUTO(setting_page) page = NULL;
+    TRY(meta_setting_list(io, storage->meta, SETTING_UNREADABLE_OVERFLOW, from, &page));
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct codec codec = codec_reader(bytes_slice(&page->settings[i].value));
+        row_walk(&codec, out_losses->blocks + i, &(uint32_t){0});
+        TRY(codec_finish(&codec, "unreadable block"));
+    }
+    out_losses->count = page->count;
+    *out_truncated = page->truncated;
+    return OK;
+}
+
+enum err losses_overflow_has(struct io *io, const struct storage *storage, struct block_id block,
+                             bool *out_has)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    enum err err = meta_setting_find(io, storage->meta, SETTING_UNREADABLE_OVERFLOW,
+                                     overflow_id(block), &value);
+    *out_has = err == OK;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err set_overflow(struct io *io, const struct storage *storage, struct block_id block,
+                             bool is_lost)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct codec codec = codec_writer(&value);
+    bool has = false;
+    TRY(losses_overflow_has(io, storage, block, &has));
+    if (has == is_lost)
+        return OK;
+    if (is_lost)
+        row_walk(&codec, &block, &(uint32_t){1});
+    return meta_setting_put(io, storage->meta, SETTING_UNREADABLE_OVERFLOW, overflow_id(block),
+                            NULL, bytes_slice(&value));
 }
 
 /* --- keeping it true --- */
@@ -124,6 +176,37 @@ static bool add_new(const struct repair *repair, struct losses *losses)
     return losses->count != before;
 }
 
+/* Repair does not retry these blocks, so each call examines some of them. */
+static enum err update_overflow(struct io *io, struct storage *storage, struct losses *page)
+{
+    struct repair *repair = storage->repair;
+    uint32_t level = 0;
+    bool truncated = false;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    if (level < FEATURE_LEVEL_11)
+        return OK;
+    while (repair->overflow_count > 0) {
+        TRY(set_overflow(io, storage, repair->overflow[0], true));
+        repair->overflow[0] = repair->overflow[--repair->overflow_count];
+    }
+    TRY(losses_load_overflow(io, storage, repair->overflow_cursor, page, &truncated));
+    for (uint32_t i = 0, checks = 0; i < page->count; i++) {
+        repair->overflow_cursor = overflow_id(page->blocks[i]) + 1;
+        if (!is_still_lost(io, storage, page->blocks[i]))
+            TRY(set_overflow(io, storage, page->blocks[i], false));
+        else if (++checks == CHECKS_MAX)
+            return OK;
+    }
+    if (!truncated)
+        repair->overflow_cursor = 0;
+    return OK;
+}
+
+bool audit_may_miss_losses(const struct storage *storage)
+{
+    return storage->repair->unreadable_count == REPAIR_UNREADABLE_MAX;
+}
+
 enum err audit_record_losses(struct io *io, struct storage *storage)
 {
     if (!storage_is_steward(storage) || storage->reads_only)
@@ -134,6 +217,8 @@ enum err audit_record_losses(struct io *io, struct storage *storage)
     bool added = err == OK && add_new(storage->repair, losses);
     if (pruned || added)
         err = save(io, storage, losses);
+    if (err == OK)
+        err = update_overflow(io, storage, losses);
     mem_free(losses);
     return err;
 }

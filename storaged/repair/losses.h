@@ -2,7 +2,8 @@
  *
  * A repair can end without blocks that are lost for good, and nothing else in the metadata says so.
  * The list outlives restarts and changes of coordinator, so that status keeps reporting them. It is
- * written from feature level 5 on, and holds as many blocks as repair remembers. */
+ * written from feature level 5 on, and holds as many blocks as repair remembers. From level 11 on,
+ * each further block has an overflow row, whose id is a hash of the block id. */
 #pragma once
 #include "repair.h"
 
@@ -13,3 +14,10 @@ struct losses {
 
 /* Errors as in meta/client.h, and ERR_CORRUPT. */
 enum err losses_load(struct io *io, const struct storage *storage, struct losses *out_losses);
+
+/* One page of the overflow rows, from the id `from` on. */
+enum err losses_load_overflow(struct io *io, const struct storage *storage, uint64_t from,
+                              struct losses *out_losses, bool *out_truncated);
+/* Whether the block has an overflow row. */
+enum err losses_overflow_has(struct io *io, const struct storage *storage, struct block_id block,
+                             bool *out_has);

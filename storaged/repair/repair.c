@@ -100,6 +100,8 @@ void repair_note_unreadable(struct storage *storage, struct block_id block, bool
                   " sequence=%" PRIu64,
                   block.volume, block.sequence);
         repair->unreadable[repair->unreadable_count++] = block;
+    } else if (unreadable && !known && repair->overflow_count < REPAIR_UNREADABLE_MAX) {
+        repair->overflow[repair->overflow_count++] = block;
     } else if (!unreadable && known) {
         repair->unreadable[at] = repair->unreadable[--repair->unreadable_count];
     }

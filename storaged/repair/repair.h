@@ -53,6 +53,9 @@ struct repair {
     uint32_t volume_count;
     struct block_id unreadable[REPAIR_UNREADABLE_MAX];
     uint32_t unreadable_count;
+    struct block_id overflow[REPAIR_UNREADABLE_MAX]; /* further ones, until losses.c stores them */
+    uint32_t overflow_count;
+    uint64_t overflow_cursor; /* the next stored row to examine */
     /* Of the blocks that this host wrote with shards missing: how many `degraded_listed` accounts
      * for, and how many it will after the next pass over the list. */
     uint64_t written_listed, written_listed_next;

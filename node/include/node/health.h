@@ -8,6 +8,7 @@
 struct node_health {
     struct assessment data, metadata;
     struct metadata_parts parts; /* of `metadata` */
+    const char *data_advice;     /* NULL, unless the check of all versions has decided `data` */
 };
 
 /* Computed now, within a few seconds; what cannot be determined is unknown. From reactor 0. */

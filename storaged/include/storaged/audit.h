@@ -32,13 +32,25 @@ struct audit_counts audit_count(struct io *io, const struct audit *audit);
 
 struct block_audit {
     struct assessment assessment;
-    struct redundancy profile;
+    struct redundancy profile;               /* zeros: the volume map has no place for the block */
     struct drive_id drives[META_SHARDS_MAX]; /* by slot */
     uint32_t good;                           /* bit per slot */
+    /* Only of an unreadable block: */
+    uint32_t present;    /* slots that have a record, which may be damaged */
+    uint32_t may_return; /* slots that are offline, but not gone for good */
 };
-/* One block. ERR_NOT_FOUND: nothing refers to it any more. */
-enum err audit_block(struct io *io, const struct audit *audit, struct block_id block,
-                     struct block_audit *out_block);
+enum { AUDIT_BLOCKS_MAX = 256 };
+/* Up to AUDIT_BLOCKS_MAX blocks with their logical ids. The indexes of the drives say which shards
+ * exist, so a block that has been deleted appears lost. Missing shards are reported to repair. */
+enum err audit_blocks(struct io *io, const struct audit *audit, const struct block_ref *refs,
+                      uint32_t count, struct block_audit *out_blocks);
+
+/* Changes when a drive goes offline, returns, restarts or is given up. The same on all hosts that
+ * reach the same drives. */
+uint64_t audit_drives_digest(const struct audit *audit);
+
+/* On the coordinator: so many blocks are unreadable that reports of more may have been dropped. */
+bool audit_may_miss_losses(const struct storage *storage);
 
 /* On the coordinator, bring the stored list of unreadable blocks up to date; elsewhere do nothing.
  * ERR_UNSUPPORTED below feature level 5. */

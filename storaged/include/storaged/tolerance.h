@@ -81,6 +81,9 @@ struct assessment assessment_of(const struct fragment *fragments, uint32_t count
 /* The assessment of nothing, from which assessment_merge starts. */
 struct assessment assessment_empty(struct tolerance target);
 
+/* The assessment of something that cannot be read. */
+struct assessment assessment_lost(struct tolerance target);
+
 /* Keep the worse of both in *worst, for each kind of failure. Storage classes have different
  * targets: the result has one that is missed, or else the lowest. */
 void assessment_merge(struct assessment *worst, const struct assessment *other);

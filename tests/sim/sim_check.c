@@ -1,0 +1,215 @@
+/* Unreadable versions after a recovery, and what `accept` does about them (I124, I125).
+ *
+ * sim_check [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/mem.h"
+#include "node/health.h"
+#include "node/recovery_check.h"
+#include "node/version_audit.h"
+#include "sim_story_ranges.h"
+
+#include <stdio.h>
+
+/* What `shale admin unreadable` and `status` show. */
+struct report {
+    char keys[256]; /* each followed by a space */
+    bool is_incomplete;
+    enum redundancy_state state;
+};
+
+static bool add_key(const struct version_audit *walk, const struct list_entry *entry,
+                    const struct version_verdict *verdict)
+{
+    struct report *report = walk->context;
+    size_t used = strlen(report->keys);
+    if (verdict->fault != VERSION_READABLE)
+        snprintf(report->keys + used, sizeof report->keys - used, "%.*s ", SLICE_PRINT(entry->key));
+    return true;
+}
+
+static enum err take_report(struct io *io, struct host *host, void *argument)
+{
+    struct report *report = argument;
+    struct version_audit walk = {.node = host->node, .visit = add_key, .context = report};
+    TRY(version_audit_affected(io, &walk, true));
+    struct node_health health = node_health(io, host->node);
+    report->is_incomplete = walk.has_skipped;
+    report->state = assessment_state(&health.data);
+    return OK;
+}
+
+static struct report report_of(struct host *host)
+{
+    struct report report = {0};
+    CHECK(host->world, on(host, take_report, &report) == OK);
+    return report;
+}
+
+static bool all_report(struct world *world, const char *keys)
+{
+    pass_time(world, 5 * SECOND_NS);
+    for (uint32_t i = 0; i < world->host_count; i++) {
+        struct report report = report_of(&world->hosts[i]);
+        bool is_state_right = keys[0] != '\0' ? report.state == REDUNDANCY_UNAVAILABLE
+                                              : report.state <= REDUNDANCY_BELOW_TARGET;
+        if (strcmp(report.keys, keys) != 0 || report.is_incomplete || !is_state_right)
+            return false;
+    }
+    return true;
+}
+
+static enum err accept_plainly(struct io *io, struct host *host, void *objection)
+{
+    return recovery_accept(io, host->node, false, objection);
+}
+
+static enum err accept_by_force(struct io *io, struct host *host, void *objection)
+{
+    return recovery_accept(io, host->node, true, objection);
+}
+
+static bool accepts(struct host *host)
+{
+    AUTO_STRING objection = NULL;
+    enum err err = on(host, accept_plainly, (void *)&objection);
+    if (objection != NULL)
+        fprintf(stderr, "%s\n", objection);
+    return err == OK;
+}
+
+static bool refuses(struct host *host, const char *text)
+{
+    AUTO_STRING objection = NULL;
+    return on(host, accept_plainly, (void *)&objection) == ERR_STALE &&
+           strstr(objection, text) != NULL;
+}
+
+static void stop_hosts(struct world *world, uint32_t from, uint32_t to)
+{
+    for (uint32_t i = from; i < to; i++) {
+        cut_power(&world->hosts[i]);
+        world->hosts[i].node = NULL;
+    }
+}
+
+static void start_hosts(struct world *world, uint32_t from, uint32_t to)
+{
+    for (uint32_t i = from; i < to; i++)
+        start(&world->hosts[i]);
+    for (uint32_t i = from; i < to; i++)
+        wait_until(world, is_ready, &world->hosts[i]);
+}
+
+/* The third host is recovered, and its replica still has /bucket/large. All hosts are stopped. */
+static void miss_a_deletion(struct world *world)
+{
+    stop_hosts(world, 2, 3);
+    CHECK(world, call_s3(&world->hosts[0], "DELETE", "/bucket/large", 0, 0) == 204);
+    pass_time(world, 90 * SECOND_NS);
+    stop_hosts(world, 0, 2);
+    CHECK(world, on(&world->hosts[2], recover, NULL) == OK);
+}
+
+static void start_all(struct world *world)
+{
+    start_hosts(world, 0, 3);
+    wait_until(world, is_united, world);
+}
+
+/* --- stories --- */
+
+static void a_reclaimed_object_is_reported_until_it_is_deleted(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    miss_a_deletion(world);
+    start_all(world);
+    CHECK(world, report_of(first).state >= REDUNDANCY_UNAVAILABLE);
+    if (world->seed % 2 == 1)
+        CHECK(world, accepts(first));
+    else
+        CHECK(world, on(first, accept_by_force, NULL) == OK);
+    CHECK(world, all_report(world, "large "));
+    stop_hosts(world, 0, 3);
+    start_all(world);
+    CHECK(world, all_report(world, "large "));
+    CHECK(world, call_s3_once(first, "GET", "/bucket/large", 2, LARGE) >= 500);
+    CHECK(world, call_s3(first, "DELETE", "/bucket/large", 0, 0) == 204);
+    CHECK(world, all_report(world, ""));
+}
+
+static void only_hosts_that_an_object_needs_must_return(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    stop_hosts(world, 0, 3);
+    CHECK(world, on(last, recover, NULL) == OK);
+    start_hosts(world, 2, 3);
+    CHECK(world, refuses(last, "bucket/large"));
+    start_hosts(world, 1, 2);
+    CHECK(world, has(last, "/bucket/large", 2, LARGE));
+    CHECK(world, accepts(last));
+}
+
+static enum err remove_range(struct io *io, struct host *host, void *group)
+{
+    (void)host;
+    AUTO_STRING path = mem_format("/d1/ranges/%016llx", (unsigned long long)*(uint64_t *)group);
+    TRY(io_remove_tree(io, path));
+    return io_sync_directory(io, "/d1/ranges");
+}
+
+static void a_range_that_is_down_is_unknown_and_hides_no_other(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    split_at(first, "m");
+    uint64_t group = group_of_key(first, "m");
+    miss_a_deletion(world);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_range, &group) == OK);
+    start_all(world);
+    CHECK(world, refuses(first, "key range is unavailable"));
+    pass_time(world, 15 * SECOND_NS);
+    struct report report = report_of(first);
+    CHECK(world, report.is_incomplete && strcmp(report.keys, "large ") == 0);
+    CHECK(world, report.state == REDUNDANCY_UNAVAILABLE);
+    CHECK(world, call_s3(first, "DELETE", "/bucket/large", 0, 0) == 204);
+    pass_time(world, 15 * SECOND_NS);
+    report = report_of(first);
+    CHECK(world,
+          report.is_incomplete && report.keys[0] == '\0' && report.state == REDUNDANCY_UNKNOWN);
+}
+
+static enum err remove_catalog(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    (void)io_unlink(io, "/d1/catalog"); /* there may be none */
+    return io_sync_directory(io, "/d1");
+}
+
+/* The key is the first of its range. */
+static void shards_that_the_map_lacks_prevent_acceptance(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    split_at(first, "m");
+    stop_hosts(world, 2, 3);
+    pass_time(world, 30 * SECOND_NS);
+    CHECK(world, put(first, "/bucket/m", 3, LARGE));
+    stop_hosts(world, 0, 2);
+    for (uint32_t i = 0; i < 3; i++)
+        CHECK(world, on(&world->hosts[i], remove_catalog, NULL) == OK);
+    CHECK(world, on(&world->hosts[2], recover, NULL) == OK);
+    start_all(world);
+    CHECK(world, all_report(world, "m "));
+    CHECK(world, refuses(first, "bucket/m"));
+    CHECK(world, put(first, "/bucket/m", 3, LARGE));
+    CHECK(world, accepts(first) && all_report(world, ""));
+}
+
+int main(int argc, char **argv)
+{
+    static const struct story stories[] = {
+        STORY(a_reclaimed_object_is_reported_until_it_is_deleted, 3, 1),
+        STORY(only_hosts_that_an_object_needs_must_return, 3, 1),
+        STORY(a_range_that_is_down_is_unknown_and_hides_no_other, 3, 1),
+        STORY(shards_that_the_map_lacks_prevent_acceptance, 3, 1),
+    };
+    return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
+}

@@ -6,6 +6,7 @@
 #include "cluster/cluster.h"
 #include "lost_found_task.h"
 #include "meta/features.h"
+#include "meta/lost_found_bucket.h"
 #include "meta/offline.h"
 #include "meta/quota.h"
 #include "meta/range_recovery.h"
@@ -201,25 +202,39 @@ static enum err refuse_during_hold(struct io *io, struct meta_client *meta)
 }
 
 /* The hold is read after each listing, so nothing goes that a later recovery has rescued. */
-enum err lost_found_discard(struct io *io, struct node *node)
+static enum err discard(struct io *io, struct meta_client *meta, const struct bucket *bucket)
 {
-    struct meta_client *meta = node_meta_client(node);
-    struct bucket bucket;
-    TRY(rescue_find_bucket(io, meta, &bucket));
-    if (bucket.id == 0)
-        return OK;
     for (bool more = true; more;) {
         AUTO(list_page) page = NULL;
         TRY(meta_object_list(
-            io, meta, &(struct list_query){.bucket_id = bucket.id, .max = META_LIST_MAX}, &page));
+            io, meta, &(struct list_query){.bucket_id = bucket->id, .max = META_LIST_MAX}, &page));
         TRY(refuse_during_hold(io, meta));
         bool deleted = false;
         for (uint32_t i = 0; i < page->count; i++)
-            TRY(meta_object_delete(io, meta, bucket.id, page->entries[i].key,
+            TRY(meta_object_delete(io, meta, bucket->id, page->entries[i].key,
                                    &(struct write_conditions){0}, &deleted));
         more = page->truncated;
     }
-    return meta_bucket_delete(io, meta, slice_of_text(bucket.name));
+    return meta_bucket_delete(io, meta, slice_of_text(bucket->name));
+}
+
+/* A catalog merge can bring an earlier bucket back under another name. */
+enum err lost_found_discard(struct io *io, struct node *node)
+{
+    struct meta_client *meta = node_meta_client(node);
+    struct bucket last = {0};
+    for (bool more = true; more;) {
+        AUTO(bucket_page) page = NULL;
+        TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of_text(last.name), META_LIST_MAX,
+                             &page));
+        for (uint32_t i = 0; i < page->count; i++) {
+            last = page->buckets[i];
+            if (bucket_is_lost_found(&last))
+                TRY(discard(io, meta, &last));
+        }
+        more = page->truncated;
+    }
+    return OK;
 }
 
 /* --- the task --- */

@@ -11,7 +11,6 @@
 
 #include <inttypes.h>
 
-#define BUCKET_NAME "lost-and-found"
 enum { BUCKETS_MAX = 10000, COPY_TRIES = 3, RETRY_MS = 200, FAILURES_LOGGED_MAX = 100 };
 
 enum err rescue_new(struct io *io, struct node *node, struct rescue **out_rescue)
@@ -53,7 +52,7 @@ enum err rescue_check_ranges(struct io *io, struct meta_client *meta)
 enum err rescue_find_bucket(struct io *io, struct meta_client *meta, struct bucket *out_bucket)
 {
     AUTO(bucket_page) page = NULL;
-    TRY(meta_bucket_list(io, meta, SLICE_LITERAL(BUCKET_NAME), slice_of(NULL, 0), BUCKETS_MAX,
+    TRY(meta_bucket_list(io, meta, SLICE_LITERAL(RESCUE_BUCKET), slice_of(NULL, 0), BUCKETS_MAX,
                          &page));
     *out_bucket = (struct bucket){0};
     for (uint32_t i = 0; i < page->count && out_bucket->id == 0; i++) {
@@ -66,7 +65,7 @@ enum err rescue_find_bucket(struct io *io, struct meta_client *meta, struct buck
 static enum err create_bucket(struct io *io, struct rescue *rescue)
 {
     for (unsigned i = 1; rescue->bucket.id == 0 && i <= BUCKETS_MAX; i++) {
-        AUTO_STRING name = i == 1 ? mem_format(BUCKET_NAME) : mem_format(BUCKET_NAME "-%u", i);
+        AUTO_STRING name = i == 1 ? mem_format(RESCUE_BUCKET) : mem_format(RESCUE_BUCKET "-%u", i);
         struct bucket bucket;
         enum err err =
             meta_bucket_create(io, rescue->meta, slice_of_text(name),
@@ -108,13 +107,25 @@ static uint64_t id_of(const struct object *object)
     return hash64_of(bytes_slice(&fields));
 }
 
-/* A key that would be too long loses its end, in whole UTF-8 characters. */
+static const char *const folders[] = {[FIND_COMPLETE] = "complete",
+                                      [FIND_UNVERIFIED] = "unverified",
+                                      [FIND_FRAGMENT] = "fragments",
+                                      [FIND_PACK] = "packs"};
+
+static bool is_copy(const struct find *find)
+{
+    struct slice key = find->object->key;
+    bool has_folder = false;
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
+        has_folder |= slice_equal_text(slice_first(key, slice_find(key, '/')), folders[i]);
+    return find->may_be_copy && has_folder && slice_find(key, '@') < key.bytes;
+}
+
+/* An earlier copy keeps its key. A key that would be too long loses its end, in whole UTF-8 characters. */
 static char *key_of(const struct find *find, enum find_kind kind)
 {
-    static const char *const folders[] = {[FIND_COMPLETE] = "complete",
-                                          [FIND_UNVERIFIED] = "unverified",
-                                          [FIND_FRAGMENT] = "fragments",
-                                          [FIND_PACK] = "packs"};
+    if (find->kind == FIND_COMPLETE && is_copy(find))
+        return slice_to_text(find->object->key);
     uint64_t id = id_of(find->object);
     AUTO_STRING head = mem_format("%s/%.*s/", folders[kind], SLICE_PRINT(find->bucket_name));
     AUTO_STRING tail = kind == FIND_FRAGMENT ? mem_format("@part%05u-block%03u-%016" PRIx64,
@@ -127,22 +138,21 @@ static char *key_of(const struct find *find, enum find_kind kind)
     return mem_format("%s%.*s%s", head, SLICE_PRINT(key), tail);
 }
 
-static enum err look_up(struct io *io, const struct rescue *rescue, const struct find *find,
-                        enum find_kind kind)
+static enum err look_up(struct io *io, const struct rescue *rescue, struct slice key)
 {
-    AUTO_STRING key = key_of(find, kind);
     AUTO(object) object = NULL;
     if (rescue->bucket.id == 0)
         return ERR_NOT_FOUND;
-    return meta_object_find(io, rescue->meta, rescue->bucket.id, slice_of_text(key), false,
-                            &object);
+    return meta_object_find(io, rescue->meta, rescue->bucket.id, key, false, &object);
 }
 
 enum err rescue_has(struct io *io, struct rescue *rescue, const struct find *find, bool *out_has)
 {
-    enum err err = look_up(io, rescue, find, find->kind);
+    AUTO_STRING own = key_of(find, find->kind);
+    AUTO_STRING complete = key_of(find, FIND_COMPLETE);
+    enum err err = look_up(io, rescue, slice_of_text(own));
     if (err == ERR_NOT_FOUND && find->kind == FIND_UNVERIFIED)
-        err = look_up(io, rescue, find, FIND_COMPLETE);
+        err = look_up(io, rescue, is_copy(find) ? find->object->key : slice_of_text(complete));
     *out_has = err == OK;
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -378,7 +388,8 @@ enum err rescue_copy(struct io *io, struct rescue *rescue, const struct find *fi
     rescue->cannot_write_blocks |= err == ERR_FENCED; /* each attempt would wait for drives */
     if (err != OK)
         rescue->postponed += rescue_give_up(rescue, find, err_text(err));
-    if (err != OK || find->kind != FIND_COMPLETE || layout_is_small(find->object->layout))
+    if (err != OK || find->kind != FIND_COMPLETE || is_copy(find) ||
+        layout_is_small(find->object->layout))
         return OK;
     AUTO_STRING outdated = key_of(find, FIND_UNVERIFIED);
     bool deleted = false;

@@ -5,6 +5,7 @@
 #include "node/node.h"
 #include "storaged/records.h"
 
+#define RESCUE_BUCKET "lost-and-found" /* or the start of its name */
 enum { RESCUE_FAILURES_MAX = 4096 };
 
 struct rescue {
@@ -46,6 +47,7 @@ struct find {
     struct extent *extents; /* owned; only `ref` and `part_number` are used */
     uint32_t extent_count;
     uint32_t part_number, ordinal; /* of a fragment */
+    bool may_be_copy; /* its bucket may be a lost-and-found that a later recovery has lost */
 };
 /* Frees the extents. */
 void find_deinit(struct find *find);

@@ -22,6 +22,7 @@ struct search {
     uint32_t share, share_bits;
     struct candidates all; /* named by bucket id u64, bucket name, '/' and key */
     uint64_t names_bytes;
+    bool is_at_copies; /* they come last, when their originals have made them needless */
     struct record_page page;
     struct block_id ids[RECORD_PAGE_MAX];
     enum block_status status[RECORD_PAGE_MAX];
@@ -298,6 +299,9 @@ static enum err offer_write(struct io *io, const struct search *search, const st
     find = {.kind = object.key.bytes > 0 ? FIND_UNVERIFIED : FIND_PACK,
             .bucket_name = slice_first(path, slash),
             .object = &object};
+    find.may_be_copy = slice_starts_with(path, SLICE_LITERAL(RESCUE_BUCKET));
+    if (find.may_be_copy != search->is_at_copies)
+        return OK;
     struct assembly assembly = {.find = &find, .object = &object};
     bool is_whole =
         candidates_walk_write(&search->all, write, assemble, &assembly) && !assembly.has_gap;
@@ -313,6 +317,16 @@ static enum err offer_write(struct io *io, const struct search *search, const st
                          err == ERR_LOCKED ? "its data key is lost" : "data is missing");
     for (uint32_t i = write->from; err == ERR_CORRUPT && i < write->to; i++)
         TRY(offer_fragment(io, search->rescue, &find, &search->all.blocks[i]));
+    return OK;
+}
+
+static enum err offer_writes(struct io *io, const struct search *search)
+{
+    const struct candidates *all = &search->all;
+    struct write write;
+    for (uint32_t at = 0;
+         at < all->count && candidates_next_write(all, all->blocks[at].key, &at, &write);)
+        TRY(offer_write(io, search, &write));
     return OK;
 }
 
@@ -339,15 +353,12 @@ static enum err search_share(struct io *io, struct rescue *rescue, uint32_t shar
     search->share = share;
     search->share_bits = share_bits;
     TRY(gather(io, search));
-    const struct candidates *all = &search->all;
-    if (all->count > 0)
+    if (search->all.count > 0)
         TRY(io_sleep_ms(io, COMMIT_WAIT_MS));
     candidates_sort(&search->all, is_readable, search);
-    struct write write;
-    for (uint32_t at = 0;
-         at < all->count && candidates_next_write(all, all->blocks[at].key, &at, &write);)
-        TRY(offer_write(io, search, &write));
-    return OK;
+    TRY(offer_writes(io, search));
+    search->is_at_copies = true;
+    return offer_writes(io, search);
 }
 
 /* A share that does not fit into memory is halved, and so are all later ones. */

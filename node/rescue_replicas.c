@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kms/kms.h"
+#include "meta/lost_found_bucket.h"
 #include "meta/offline.h"
 #include "meta/witness.h"
 
@@ -101,6 +102,8 @@ static enum err search_version(struct io *io, struct search *search, const char 
     find = {.kind = FIND_COMPLETE,
             .bucket_name = slice_of_text(bucket_name),
             .object = err == OK ? object : &damaged};
+    const struct bucket *bucket = find_bucket(search, at.bucket_id);
+    find.may_be_copy = bucket == NULL || bucket_is_lost_found(bucket);
     TRY(rescue_has(io, rescue, &find, &is_known));
     if (is_known)
         return OK;

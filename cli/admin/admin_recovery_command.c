@@ -158,10 +158,22 @@ static int show(const json_t *answer, FILE *out)
     return holds || conflict ? ADMIN_CARE : 0;
 }
 
+static int discard(struct admin_run *run)
+{
+    enum { DISCARD_TIMEOUT_S = 6 * 3600 }; /* the server deletes each object */
+    json_t *answer = NULL;
+    run->call_timeout_s = DISCARD_TIMEOUT_S;
+    int status = admin_ask(run, "POST", "/recovery/discard", &answer);
+    run->word_count = 1; /* --watch must not discard what is rescued later */
+    return status != 0 ? status : admin_show(run, answer, show);
+}
+
 int admin_recovery(struct admin_run *run)
 {
     if (run->word_count == 1)
         return admin_get(run, "/recovery", show);
+    if (run->word_count == 2 && strcmp(run->words[1], "discard") == 0)
+        return discard(run);
     bool forced = run->word_count == 3;
     if (strcmp(run->words[1], "accept") != 0 || (forced && strcmp(run->words[2], "force") != 0))
         return ADMIN_USAGE;

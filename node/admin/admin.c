@@ -9,6 +9,7 @@
 #include "admin_keys.h"
 #include "admin_kms.h"
 #include "admin_login.h"
+#include "admin_lost_found.h"
 #include "admin_profiles.h"
 #include "admin_provision.h"
 #include "admin_range_recovery.h"
@@ -139,6 +140,7 @@ static const struct route {
     {"/ranges/settings", NULL, admin_set_range_threshold, false, true, true},
     {"/ranges/recover", NULL, admin_recover_range, false, true, false},
     {"/recovery", admin_show_recovery, NULL, false, true, false},
+    {"/recovery/discard", NULL, admin_discard_lost_found, false, true, false},
     {"/recovery/accept", NULL, admin_accept_recovery, false, true, false},
     {"/holds/release", NULL, admin_release_holds, false, true, false},
     {"/backup", admin_show_backup, NULL, false, true, true},

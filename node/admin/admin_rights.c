@@ -45,6 +45,7 @@ static const struct rule {
     {"POST", "/ranges/recover", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
     {"GET", "/recovery", NULL, NULL, ADMIN_SERVER_INFO},
     {"POST", "/holds/release", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
+    {"POST", "/recovery/discard", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
     {"POST", "/recovery/accept", NULL, NULL, ADMIN_ACCEPT_RECOVERY},
     {"GET", "/backup", NULL, NULL, ADMIN_SERVER_INFO},
     {"GET", "/backup/list", NULL, NULL, ADMIN_SERVER_INFO},

@@ -115,6 +115,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/recovery": "recovery",
         "/holds/release": "holds release",
         "/recovery/accept": "recovery accept",
+        "/recovery/discard": "recovery discard",
         "/backup/schedule": f"backup schedule {tmp_path}",
         "/backup/now": "backup now",
         "/backup/list": "backup list",

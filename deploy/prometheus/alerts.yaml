@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Some objects cannot be read
-          description: "Too many drives or hosts have failed: bring them back. `shale admin unreadable` lists the objects."
+          description: "Drives, hosts, shards or keys are missing. `shale admin unreadable` lists the objects."
       - alert: ShaleBelowTarget
         expr: count by (subject) (shale_redundancy_state == 2) > 0
         for: 1h
@@ -40,7 +40,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot determine how many failures are tolerated"
-          description: "The host cannot reach the metadata leader. Check `shale admin hosts`."
+          description: "Metadata is unavailable, or some objects have not been checked. See `shale admin status`."
       - alert: ShaleDataDegraded
         expr: max(shale_blocks_degraded) > 0
         for: 1h

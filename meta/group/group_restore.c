@@ -219,7 +219,8 @@ static enum err fill_root(struct io *io, struct group_clone *clone)
     TRY(fill_section(io, clone));
     if (renumbers(restore))
         TRY(write_directory(io, restore, &rows));
-    forbid_adoption(&rows);
+    if (!restore->options->is_root_only)
+        forbid_adoption(&rows);
     append_record(restore, &rows);
     return group_clone_write(io, clone, bytes_slice(&rows), NULL);
 }

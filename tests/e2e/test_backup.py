@@ -247,16 +247,17 @@ def test_a_recovery_that_missed_a_move_learns_of_it_and_deletes_nothing(new_serv
 
 
 @pytest.mark.full
-def test_a_restore_without_a_catalog_is_accepted_only_by_force(new_server, tmp_path):
+def test_a_restore_without_a_catalog_is_accepted_if_all_objects_are_readable(new_server, tmp_path):
     server, backups = with_bucket(new_server()), folder(tmp_path)
+    objects = write(server, "o", 1)
     admin(server, "backup", "schedule", backups, "manual")
     destroy_replicas(server)
     (server.directories[0] / "catalog").unlink(missing_ok=True)
     assert "have no catalog" in restore(server, backups, "--accept-loss")
     server.start()
-    assert "found no catalog" in admin(server, "recovery", "accept", status=1)
     assert "hold:" in admin(server, "recovery", status=1)
-    assert "hold:" not in admin(server, "recovery", "accept", "force")
+    assert "hold:" not in admin(server, "recovery", "accept")
+    assert_readable(server.restart(), objects)
 
 
 @pytest.mark.full
@@ -279,14 +280,17 @@ def test_a_lost_seal_key_is_reported_and_comes_back_with_a_restore(new_server, t
 
 
 @pytest.mark.full
-def test_a_recovery_is_accepted_only_by_force_while_a_host_is_offline(new_cluster):
+def test_a_recovery_is_accepted_only_by_force_while_an_object_needs_an_offline_host(new_cluster):
     cluster = new_cluster(3, 1).start()
     host = cluster.hosts[0]
     assert eventually(lambda: host.metrics()["shale_feature_level"] >= 7, 60)
+    assert eventually(lambda: host.metrics()['shale_tolerated_failures{subject="data",domain="host"}'] == 1, 60)
+    host.client().create_bucket(Bucket=BUCKET)
+    assert profiles(host, write(host, "o", 1)) == {"2+1"}
     cluster.kill9()
     shale("meta", "recover", "--accept-loss", *host.directories)
     host.start()
-    assert "a host is offline" in admin(host, "recovery", "accept", status=1)
+    assert f"{BUCKET}/o/0" in admin(host, "recovery", "accept", status=1)
     assert "hold:" in admin(host, "recovery", status=1)
     assert "hold:" not in admin(host, "recovery", "accept", "force")
     admin(host, "recovery", "accept")  # without a hold there is nothing to refuse

@@ -222,6 +222,7 @@ def test_a_range_without_a_majority_is_recovered_and_its_old_replicas_show_what_
 
     cluster.start()
     settle(first, 3)
+    assert eventually(lambda: f"  {ids[1]:016x}.superseded-" in admin(first, "recovery", status=1), 60)
     for says in admin(first, "recovery", "accept"), admin(first, "recovery"):
         assert says.startswith(f"key ranges retired by recoveries: {ids[1]}\nnothing remains to be accepted\n"), says
     assert not any("drive is fenced" in host.log() for host in cluster.hosts)

@@ -31,7 +31,7 @@ function(shale_fuzz_target name)
 endfunction()
 
 shale_fuzz_target(acl s3)
-shale_fuzz_target(backup node_backup)
+shale_fuzz_target(backup node_backup PRIVATE node)
 shale_fuzz_target(head s3)
 shale_fuzz_target(import cli_import)
 shale_fuzz_target(chunked s3)

@@ -4,8 +4,22 @@
 #include "backup_store.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "check_record.h"
 #include "meta/catalog.h"
+#include "meta/superseded.h"
 #include <assert.h>
+
+static void try_recovery_settings(struct slice input)
+{
+    struct check_record record = {0};
+    struct superseded_ranges ranges = {0};
+    struct codec codec = codec_reader(input);
+    check_record_walk(&codec, &record);
+    assert(record.witness.key_bytes <= META_KEY_BYTES_MAX);
+    codec = codec_reader(input);
+    superseded_ranges_walk(&codec, &ranges);
+    assert(strlen(ranges.names) < sizeof ranges.names);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
@@ -96,5 +110,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
                                                   try_catalog, try_name};
     if (bytes > 0 && bytes <= INPUT_BYTES_MAX)
         kinds[data[0] % (sizeof kinds / sizeof kinds[0])](slice_of(data + 1, bytes - 1));
+    try_recovery_settings(slice_of(data, bytes));
     return 0;
 }

@@ -184,6 +184,15 @@ static enum err remove_catalog(struct io *io, struct host *host, void *argument)
     return io_sync_directory(io, "/d1");
 }
 
+/* So that the next object needs a new volume. */
+static enum err change_class(struct io *io, struct host *host, void *argument)
+{
+    struct bucket bucket;
+    (void)argument;
+    TRY(meta_bucket_find(io, node_meta_client(host->node), SLICE_LITERAL("bucket"), &bucket));
+    return meta_bucket_class_put(io, node_meta_client(host->node), bucket.id, 1);
+}
+
 /* The key is the first of its range. */
 static void shards_that_the_map_lacks_prevent_acceptance(struct world *world)
 {
@@ -191,6 +200,7 @@ static void shards_that_the_map_lacks_prevent_acceptance(struct world *world)
     split_at(first, "m");
     stop_hosts(world, 2, 3);
     pass_time(world, 30 * SECOND_NS);
+    CHECK(world, on(first, change_class, NULL) == OK);
     CHECK(world, put(first, "/bucket/m", 3, LARGE));
     stop_hosts(world, 0, 2);
     for (uint32_t i = 0; i < 3; i++)

@@ -1,0 +1,161 @@
+"""Every listed version is readable or reported, and `accept` deletes nothing that could restore one."""
+
+import json
+import shutil
+
+import jsonschema
+import pytest
+import test_packing
+from ledger import content
+from test_admin_command import API
+from test_backup import admin, punched, shale, with_bucket
+from test_fsck import fsck
+from test_placement import BUCKET, block_of, profiles, write
+from test_status import gauges, listed
+from test_storage_classes import PAST
+from wire import eventually, request
+
+SECONDS = 90
+UNAVAILABLE = 3  # of shale_redundancy_state
+
+
+def keep_replica(server, tmp_path):
+    server.stop()
+    shutil.copytree(server.directories[0] / "meta", tmp_path / "stale")
+    server.start()
+
+
+def recover_from_kept_replica(server, tmp_path, keeps_catalogs=True):
+    """Only that replica survives. It is restored from a copy, so that no hold for a lagging voter protects it."""
+    server.stop()
+    for drive in server.directories:
+        shutil.rmtree(drive / "meta", ignore_errors=True)
+        if not keeps_catalogs:
+            (drive / "catalog").unlink(missing_ok=True)
+    shutil.move(tmp_path / "stale", server.directories[0] / "meta")
+    shale("meta", "recover", "--accept-loss", *server.directories)
+    server.start()
+
+
+def three_drives(new_server, tmp_path, *flags):
+    return with_bucket(new_server([tmp_path / f"d{number}" for number in range(3)], list(flags)))
+
+
+def assert_reported(server, causes, bucket=BUCKET):
+    """By all four means, and after a restart. `causes` is by key."""
+    assert request(server, "GET", bucket, next(iter(causes))).status >= 400
+    server.stop()
+    status, kinds, _ = fsck("--all", *server.directories)
+    assert status == 2 and {line["object"] for line in kinds["lost"]} == {f"{bucket}/{key}" for key in causes}
+    server.start()
+    assert eventually(lambda: gauges(server, "data")[0] == UNAVAILABLE, SECONDS)
+    assert "data    UNAVAILABLE" in admin(server, "status", status=1)
+    assert {one["key"]: one["cause"] for one in listed(server, "unreadable")} == causes
+
+
+def assert_cleared(server):
+    assert listed(server, "unreadable", status=0) == []
+    assert eventually(lambda: gauges(server, "data")[0] < UNAVAILABLE, SECONDS)
+
+
+@pytest.mark.full
+def test_an_overwritten_object_is_reported_and_does_not_prevent_acceptance(new_server, tmp_path):
+    server = three_drives(new_server, tmp_path)
+    objects = write(server, "o", 2)
+    keep_replica(server, tmp_path)
+    server.client().put_object(Bucket=BUCKET, Key="o/0", Body=objects["o/1"])
+    assert eventually(lambda: punched(server) == 3, SECONDS)
+    recover_from_kept_replica(server, tmp_path)
+    assert "1 unreadable, 0 unknown" in admin(server, "recovery", "accept")
+    jsonschema.validate(json.loads(server.admin("/recovery")[1]), {**API, "$ref": "#/components/schemas/Recovery"})
+    assert_reported(server, {"o/0": "shards_missing"})
+    write(server, "o", 1)
+    assert_cleared(server)
+
+
+@pytest.mark.full
+def test_a_lost_transition_prevents_acceptance(new_server, tmp_path):
+    server = three_drives(new_server, tmp_path, "--lifecycle-day", "2")
+    write(server, "o", 1, 200_000)
+    keep_replica(server, tmp_path)
+    rule = {"Status": "Enabled", "Prefix": "", "Transitions": [{"Date": PAST, "StorageClass": "GLACIER"}]}
+    server.client().put_bucket_lifecycle_configuration(Bucket=BUCKET, LifecycleConfiguration={"Rules": [rule]})
+    assert eventually(lambda: punched(server) == 3, SECONDS)
+    recover_from_kept_replica(server, tmp_path)
+    assert f"{BUCKET}/o/0" in admin(server, "recovery", "accept", status=1)
+    server.client().delete_object(Bucket=BUCKET, Key="o/0")
+    admin(server, "recovery", "accept")
+
+
+@pytest.mark.full
+def test_a_lost_repacking_prevents_acceptance(new_server, tmp_path):
+    server = three_drives(new_server, tmp_path, *test_packing.SOON)
+    objects = test_packing.fill(server, 200, 16_000)
+    test_packing.resume(server)
+    test_packing.wait_until_packed([server], len(objects))
+    keep_replica(server, tmp_path)
+    test_packing.delete(server, dict(objects), list(objects)[20:])
+    assert eventually(lambda: punched(server) == 3, SECONDS)
+    recover_from_kept_replica(server, tmp_path)
+    assert f"{test_packing.BUCKET}/00000" in admin(server, "recovery", "accept", status=1)
+    assert_reported(server, dict.fromkeys(objects, "shards_missing"), test_packing.BUCKET)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("work", ["move", "reencoding"])
+def test_even_a_forced_acceptance_keeps_the_last_copy_of_a_block(new_server, tmp_path, work):
+    server = three_drives(new_server, tmp_path, "--redundancy", "1+0", "--rebalance-delay", "1")
+    objects = write(server, "o", 1)
+    keep_replica(server, tmp_path)
+    if work == "move":
+        admin(server, "drives", "drain", block_of(server, "o/0")["shards"][0]["drive"])
+    else:
+        admin(server, "redundancy", "set", "2+1")
+        assert eventually(lambda: profiles(server, objects) == {"2+1"}, SECONDS)
+    assert eventually(lambda: punched(server) == 1, SECONDS)
+    recover_from_kept_replica(server, tmp_path, keeps_catalogs=False)
+    assert f"{BUCKET}/o/0" in admin(server, "recovery", "accept", status=1)
+    admin(server, "recovery", "accept", "force")
+    assert_reported(server, {"o/0": "shards_missing"})  # a start looks for orphans
+    server.stop()
+    shale("extract", "--no-metadata", *server.directories, f"{BUCKET}/o/0", "-o", tmp_path / "saved")
+    assert (tmp_path / "saved").read_bytes() == objects["o/0"]
+
+
+@pytest.mark.full
+def test_versions_without_their_master_key_are_reported_until_it_returns(new_server, tmp_path):
+    server = with_bucket(new_server())
+    write(server, "plain", 1)
+    server.client().put_object(Bucket=BUCKET, Key="sealed", Body=b"secret", ServerSideEncryption="AES256")
+    server.stop()
+    (server.directories[0] / "seal-key").rename(tmp_path / "seal-key")
+    server.flags.append("--abandon-seal-key")
+    assert_reported(server.start(), {"sealed": "master_key_missing"})
+    server.stop()
+    (tmp_path / "seal-key").rename(server.directories[0] / "seal-key.former")
+    assert_cleared(server.start())
+
+
+@pytest.mark.full
+def test_the_number_of_corrupt_blocks_that_are_reported_has_no_limit(new_server):
+    server, size = new_server().start(), 17_000
+    objects = test_packing.fill(server, 1400, size)
+    admin(server, "rebalance", "resume")
+    server.restart()
+    starts = {content(number, size)[:64] for number in range(len(objects))}
+    for path in (path for path in (server.directories[0] / "segments").rglob("*") if path.is_file()):
+        with path.open("r+b") as file:
+            while page := file.read(4096):
+                if page[:64] in starts:
+                    file.seek(-len(page), 1)
+                    file.write(page[::-1])
+    admin(server, "scrub", "start")
+    assert eventually(lambda: gauges(server, "data")[0] == UNAVAILABLE, SECONDS)
+
+    def all_are_stored():
+        return server.metrics()["shale_repair_queue"] == 0 and len(listed(server, "unreadable")) == len(objects)
+
+    assert eventually(all_are_stored, SECONDS)
+    assert_reported(server, dict.fromkeys(objects, "shards_missing"), test_packing.BUCKET)
+    test_packing.delete(server, objects, list(objects))
+    assert_cleared(server)

@@ -242,7 +242,8 @@ static void pass_free(struct pass *pass)
 }
 DEFINE_AUTO(pass, pass_free)
 
-/* After the hold, stray records are reclaimed, catalogs overwritten and old backups removed (I125). */
+/* After the hold, stray records are reclaimed, catalogs overwritten and old backups removed
+ * (I125). */
 static bool is_restorable(const struct node *node, const struct version_verdict *verdict)
 {
     return verdict->has_stray_copy || verdict->fault == VERSION_OFFLINE ||
@@ -283,7 +284,8 @@ static bool runs_here(const struct situation *now)
     return !now->is_shared || (now->checker->is_coordinator(node) && !node_reads_only(node));
 }
 
-/* A change of the drives does not restart a pass, or one unstable drive would prevent any result. */
+/* A change of the drives does not restart a pass, or one unstable drive would prevent any
+ * result. */
 static bool can_continue(const struct check_record *record, const struct check_basis *basis)
 {
     return record->is_unfinished && record->basis.recovery == basis->recovery &&

@@ -73,8 +73,8 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
     return OK;
 }
 
-/* The record is read first, so the commit fails if a recovery or a superseded replica has come after
- * what was examined (I125). */
+/* The record is read first, so the commit fails if a recovery or a superseded replica has come
+ * after what was examined (I125). */
 static enum err attempt(struct io *io, struct node *node, bool force, char **out_objection)
 {
     struct meta_client *meta = node_meta_client(node);

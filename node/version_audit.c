@@ -67,8 +67,8 @@ static bool is_stored_alike(const struct object *a, const struct object *b)
            (a->block_count == 0 || block_id_equal(a->blocks[0].id, b->blocks[0].id));
 }
 
-/* A deletion, repacking or transition takes shards away, so a bad verdict counts only if the version
- * has the same blocks afterwards. */
+/* A deletion, repacking or transition takes shards away, so a bad verdict counts only if the
+ * version has the same blocks afterwards. */
 static enum err find_member(struct io *io, struct batch *batch, uint32_t index)
 {
     const struct list_entry *entry = &batch->page->entries[index];

@@ -63,8 +63,8 @@ struct block_verdict {
 struct block_verdict offline_layout_assess(const struct offline_layout *layout,
                                            const struct survey_block *block,
                                            const struct block_ref *ref, bool read_failed);
-/* Whether a server would find the records of a block: BLOCK_HEALTHY if the volume
- * map may lead to enough of them, otherwise BLOCK_LOST, or BLOCK_UNDETERMINED if it may be outdated. */
+/* Whether a server would find the records of a block: BLOCK_HEALTHY if the volume map may lead to
+ * enough of them, otherwise BLOCK_LOST, or BLOCK_UNDETERMINED if it may be outdated. */
 enum block_state offline_layout_assess_map(const struct offline_layout *layout,
                                            const struct survey_block *block,
                                            const struct block_verdict *verdict);

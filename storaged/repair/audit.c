@@ -230,7 +230,8 @@ static void probe_due(struct io *io, struct probed_block *blocks, uint32_t count
 }
 
 /* The block may have moved during the probe, or be stranded in an earlier volume. It stays due only
- * if the metadata names another place. A retired volume is none, because it can be removed at any time. */
+ * if the metadata names another place. A retired volume is none, because it can be removed at any
+ * time. */
 static enum err relocate(struct io *io, struct storage *storage, struct block_id logical,
                          struct probed_block *block)
 {

@@ -1,7 +1,7 @@
 /* Records that the collector must spare although the volume map has no use for them (I126).
  *
- * After a forced acceptance, the map can lack a move or a re-encoding. The records that it wrote are
- * then the last copy of a block that objects still refer to. */
+ * After a forced acceptance, the map can lack a move or a re-encoding. The records that it wrote
+ * are then the last copy of a block that objects still refer to. */
 #pragma once
 #include "storage.h"
 

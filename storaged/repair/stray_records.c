@@ -99,8 +99,8 @@ static void add_shard(struct stray_records *strays, uint64_t trait,
     }
 }
 
-/* A host that missed a deletion keeps a few shards, which restore nothing. `placed`: the slots of the
- * same block that are where the map says. */
+/* A host that missed a deletion keeps a few shards, which restore nothing. `placed`: the slots of
+ * the same block that are where the map says. */
 static bool has_enough_shards(const struct stray_records *strays, uint64_t trait, uint32_t placed)
 {
     if (!filter_has(strays->filter, trait))

@@ -12,9 +12,9 @@ enum err meta_upload_list_available(struct io *io, struct meta_client *client,
                                     const struct list_query *query, bool *skipped,
                                     struct list_page **out_page);
 
-/* As meta_version_list without a delimiter, but only from the key range in which the listing begins.
- * If that does not respond soon, the page is empty and *skipped is set. *out_next is the first key of
- * the next range, or has no key if the listing ends before that. */
+/* As meta_version_list without a delimiter, but only from the key range in which the listing
+ * begins. If that does not respond soon, the page is empty and *skipped is set. *out_next is the
+ * first key of the next range, or has no key if the listing ends before that. */
 enum err meta_version_list_range(struct io *io, struct meta_client *client,
                                  const struct list_query *query, bool *skipped,
                                  struct list_page **out_page, struct key_bound *out_next);

@@ -2,8 +2,8 @@
  *
  * While the recovery hold is on (meta/recovery.h), the coordinator examines every version: whether
  * the drives have enough shards of its blocks, and whether its key exists. It starts again after
- * each further recovery or catalog merge, and when drives or key ranges return. The result is stored
- * in the root, so every host can report it. Everything is called on reactor 0. */
+ * each further recovery or catalog merge, and when drives or key ranges return. The result is
+ * stored in the root, so every host can report it. Everything is called on reactor 0. */
 #pragma once
 #include "node/node.h"
 
@@ -27,8 +27,7 @@ enum err recovery_check_find(struct io *io, struct node *node, struct recovery_c
 enum { RECOVERY_ACCEPT_WAIT_S = 45 };
 
 /* Lift the hold, unless that could delete what restores a listed version (I125). Waits up to
- * RECOVERY_ACCEPT_WAIT_S for the catalog merge, the check and lost-and-found. `force` skips the wait
- * and the objections. OK if there is no hold.
- * ERR_STALE: refused, and *out_objection gives the cause and the remedy; free it with mem_free.
- * Other errors as in meta/client.h. */
+ * RECOVERY_ACCEPT_WAIT_S for the catalog merge, the check and lost-and-found. `force` skips the
+ * wait and the objections. OK if there is no hold. ERR_STALE: refused, and *out_objection gives the
+ * cause and the remedy; free it with mem_free. Other errors as in meta/client.h. */
 enum err recovery_accept(struct io *io, struct node *node, bool force, char **out_objection);

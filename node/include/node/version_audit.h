@@ -60,6 +60,7 @@ struct version_audit {
  * does not exist. Other errors as in meta/client.h. */
 enum err version_audit_run(struct io *io, struct version_audit *walk);
 
-/* The same with an audit of its own, as the admin API does it: if the state of the cluster shows that
- * no version is unreadable (or, without `unreadable_only`, below its target), none is visited. */
+/* The same with an audit of its own, as the admin API does it: if the state of the cluster shows
+ * that no version is unreadable (or, without `unreadable_only`, below its target), none is
+ * visited. */
 enum err version_audit_affected(struct io *io, struct version_audit *walk, bool unreadable_only);

@@ -2,7 +2,7 @@
  *
  * Nothing that was not checked gets into a record: every cell read is compared with its CRC, and a
  * record ends only when the whole block had the hash that the metadata knows (or, when a shard is
- * copied as it is, the shard had that of its record). A presumed block (needed.h) has no known hash. */
+ * copied as it is, the shard had that of its record). A presumed block has no known hash. */
 #pragma once
 #include "storage.h"
 

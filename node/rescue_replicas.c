@@ -150,20 +150,27 @@ static enum err open_replica(struct io *io, struct search *search, const char *p
     struct storage *storage = node_storage(search->rescue->node);
     struct drive_status drives[STORAGE_DRIVES_MAX];
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
-    const struct drive_status *best = NULL;
+    char *scratches[STORAGE_DRIVES_MAX];
+    struct meta_offline_options options = {.directory = path, .kv = search->kv};
+    uint64_t most_bytes = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (!drives[i].fenced && drives[i].free_bytes > (best != NULL ? best->free_bytes : 0))
-            best = &drives[i];
+        bool is_usable = !drives[i].fenced && drives[i].state != DRIVE_STATE_MISSING;
+        scratches[i] = is_usable ? mem_format("%s/meta.searching", drives[i].directory) : NULL;
+        if (!is_usable || drives[i].free_bytes <= most_bytes)
+            continue;
+        most_bytes = drives[i].free_bytes;
+        options.scratch = scratches[i];
+        options.spare_bytes = 2 * drives[i].reserve_bytes;
     }
-    if (best == NULL)
-        return ERR_NO_SPACE;
-    AUTO_STRING scratch = mem_format("%s/meta.searching", best->directory);
-    struct meta_offline_options options = {.directory = path,
-                                           .scratch = scratch,
-                                           .kv = search->kv,
-                                           .spare_bytes = 2 * best->reserve_bytes};
-    TRY(io_remove_tree(io, scratch));
-    return meta_offline_open(io, &options, &search->replica);
+    for (uint32_t i = 0; i < count; i++) {
+        if (scratches[i] != NULL)
+            (void)io_remove_tree(io, scratches[i]); /* the copy fails if it is in the way */
+    }
+    enum err err =
+        options.scratch != NULL ? meta_offline_open(io, &options, &search->replica) : ERR_NO_SPACE;
+    for (uint32_t i = 0; i < count; i++)
+        mem_free(scratches[i]);
+    return err;
 }
 
 static enum err search_replica(struct io *io, struct search *search, const char *path)

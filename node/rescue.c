@@ -121,7 +121,8 @@ static bool is_copy(const struct find *find)
     return find->may_be_copy && has_folder && slice_find(key, '@') < key.bytes;
 }
 
-/* An earlier copy keeps its key. A key that would be too long loses its end, in whole UTF-8 characters. */
+/* An earlier copy keeps its key. A key that would be too long loses its end, in whole UTF-8
+ * characters. */
 static char *key_of(const struct find *find, enum find_kind kind)
 {
     if (find->kind == FIND_COMPLETE && is_copy(find))

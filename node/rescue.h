@@ -1,9 +1,9 @@
-/* One search for lost objects (node/lost_found.h). Each find is copied to a key that depends only on
- * the object, so a search can be repeated at any time and on any host. The blocks are not adopted:
- * their leases are closed (I22), and the volume map may not know them. */
+/* One search for lost objects (node/lost_found.h). Each find is copied to a key that depends only
+ * on the object, so a search can be repeated at any time and on any host. The blocks are not
+ * adopted: their leases are closed (I22), and the volume map may not know them. */
 #pragma once
 #include "node/node.h"
-#include "storaged/records.h"
+#include "storaged/drive_records.h"
 
 #define RESCUE_BUCKET "lost-and-found" /* or the start of its name */
 enum { RESCUE_FAILURES_MAX = 4096 };
@@ -65,7 +65,8 @@ bool rescue_give_up(struct rescue *rescue, const struct find *find, const char *
 enum err rescue_read(struct io *io, struct rescue *rescue, const struct block_ref *ref,
                      uint32_t offset, uint32_t bytes, struct buf **out_buf, struct slice *out_data);
 
-/* Rescue the lost versions of replicas on this host. `paths` are zero-terminated, one after another. */
+/* Rescue the lost versions of replicas on this host. `paths` are zero-terminated, one after
+ * another. */
 enum err rescue_replicas(struct io *io, struct rescue *rescue, struct kv_provider *kv,
                          struct slice paths);
 /* Rescue what the records under the recovery hold contain, on all online drives. */

@@ -1,9 +1,10 @@
 shale_headers(storaged_headers
     HEADERS storaged/audit.h storaged/backlog.h storaged/catalog.h storaged/client.h
             storaged/drive_file.h storaged/estimate.h storaged/format.h storaged/locate.h
-            storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h storaged/space.h
+            storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h
+            storaged/space.h
             storaged/server.h storaged/survey.h storaged/tolerance.h storaged/topology.h
-            storaged/records.h storaged/writes.h
+            storaged/drive_records.h storaged/writes.h
             storaged/stray_records.h
     EXPORTS kv meta rpc runtime)
 

@@ -23,7 +23,8 @@ bool decision_hides_bucket(const struct context *context, const struct bucket *b
     return bucket_is_lost_found(bucket) && (!context->is_root || is_limited);
 }
 
-/* Lost-and-found has objects of all buckets without their policies, so no policy opens it (I127). */
+/* Lost-and-found has objects of all buckets without their policies, so no policy opens it
+ * (I127). */
 static bool is_ruled_out(const struct context *context, const struct bucket *bucket,
                          const char *action)
 {

@@ -1,8 +1,8 @@
-/* Reading blocks that the volume map may not know; see storaged/records.h. A block never changes
- * (I18), so a record of any epoch serves. */
+/* Reading blocks that the volume map may not know; see storaged/drive_records.h. A block never
+ * changes (I18), so a record of any epoch serves. */
 #include "base/mem.h"
 #include "block_reader.h"
-#include "storaged/records.h"
+#include "storaged/drive_records.h"
 #include "volumes.h"
 
 struct stray_reader {

@@ -1,4 +1,4 @@
-/* See record_list.h and storaged/records.h. */
+/* See record_list.h and storaged/drive_records.h. */
 #include "record_list.h"
 
 #include "base/mem.h"

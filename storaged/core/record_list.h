@@ -2,7 +2,7 @@
 #pragma once
 #include "base/codec.h"
 #include "storage.h"
-#include "storaged/records.h"
+#include "storaged/drive_records.h"
 
 enum { WIRE_LIST_RECORDS = 0x248 }; /* record_request -> record_page */
 

@@ -6,7 +6,7 @@
 #include "meta/collection.h"
 #include "meta/features.h"
 #include "meta/recovery.h"
-#include "storaged/records.h"
+#include "storaged/drive_records.h"
 #include "volumes.h"
 #include <stdlib.h>
 

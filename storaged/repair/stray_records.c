@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "erasure/geometry.h"
 #include "gone.h"
-#include "storaged/records.h"
+#include "storaged/drive_records.h"
 #include "storaged/topology.h"
 #include "volumes.h"
 

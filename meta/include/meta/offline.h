@@ -82,9 +82,9 @@ char *meta_offline_group_path(const char *root_directory, uint64_t group);
  * drive, each with its terminating zero. */
 enum err meta_offline_superseded_paths(struct io *io, const char *root_directory, uint64_t group,
                                        struct bytes *out_paths);
-/* The same for all groups on several drives, those of the root first. A drive that cannot be read is
- * skipped. *out_partial: a replica of a group that `directory`, which may be NULL, lacks has yet to be
- * set aside. */
+/* The same for all groups on several drives, those of the root first. A drive that cannot be read
+ * is skipped. *out_partial: a replica of a group that `directory`, which may be NULL, lacks has yet
+ * to be set aside. */
 enum err meta_offline_set_aside_paths(struct io *io, const char *const *root_directories,
                                       uint32_t count, const struct range_directory *directory,
                                       struct bytes *out_paths, bool *out_partial);

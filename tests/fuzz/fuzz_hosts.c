@@ -10,10 +10,12 @@
 #include "group_report.h"
 #include "hello.h"
 #include "job_wire.h"
+#include "lost_found_task.h"
 #include "meta/gateways.h"
 #include "monitor_wire.h"
 #include "pack_policy.h"
 #include "policy.h"
+#include "record_list.h"
 #include "saturation.h"
 #include "wire.h"
 #include <assert.h>
@@ -69,6 +71,9 @@ DEFINE_TRY(gateway_record, gateway_record)
 DEFINE_TRY(pack_flags, pack_flags)
 DEFINE_TRY(range_heartbeats, range_heartbeats)
 DEFINE_TRY(group_report, group_report)
+DEFINE_TRY(record_request, record_request)
+DEFINE_TRY(record_page, record_page)
+DEFINE_TRY(search_report, search_report)
 DEFINE_TRY(host_load, host_load)
 
 static void try_envelope(struct slice input)
@@ -95,7 +100,8 @@ static try_fn *const kinds[] = {
     try_load_penalties, try_remote_queries,   try_remote_query_results,
     try_gateway_record, try_pack_flags,       try_range_heartbeats,
     try_group_report,   try_host_load,        try_envelope,
-    try_deferred_list,
+    try_deferred_list,  try_record_request,   try_record_page,
+    try_search_report,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -373,8 +373,8 @@ MUTANTS = (
            "lacks_shards(err) ? read_former(", "false ? read_former(", ("test_reencode",)),
     Mutant("replaced-worker-commits", "meta/state/state_cluster.c", "out_row->volume.repair.id != command->repair",
            "out_row->volume.repair.id == 0", ("test_state_repair",)),
-    Mutant("worker-takes-unknown-drives-for-gone", "storaged/repair/gone.c", "if (asks ? is_gone",
-           "if (asks && false ? is_gone", ("test_worker",)),
+    Mutant("worker-takes-unknown-drives-for-gone", "storaged/repair/gone.c", "if (asks ? gone_drive",
+           "if (asks && false ? gone_drive", ("test_worker",)),
     # Growing and shrinking, under the oracle of tests/sim/sim_layouts.h.
     Mutant("growth-move-unseals", "meta/state/state_cluster.c", "volume.sealed ? VOLUME_SEALED : VOLUME_OPEN",
            "volume.sealed ? VOLUME_OPEN : VOLUME_OPEN", GROWTH),

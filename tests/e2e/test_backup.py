@@ -271,6 +271,7 @@ def test_a_lost_seal_key_is_reported_and_comes_back_with_a_restore(new_server, t
     assert all(line.split()[1] == "info" for line in server.log().splitlines() if "seal-key" in line)
     server.flags.append("--abandon-seal-key")
     assert "abandoning the lost seal key" in server.start().log()
+    assert "the seal key was abandoned; no backups are taken" in admin(server, "status", status=1)
     assert "restore a backup" in admin(server, "backup", "now", status=1)
     server.stop()
     assert "shale meta restore" in shale("meta", "set-aside", *server.directories)

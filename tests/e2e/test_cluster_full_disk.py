@@ -1,4 +1,4 @@
-"""Another program fills one disk of a cluster. The other hosts keep taking writes."""
+"""Another program fills disks of a cluster. Writes continue while a majority has space, and reads in any case."""
 
 import concurrent.futures
 import contextlib
@@ -6,6 +6,8 @@ import os
 import time
 
 import pytest
+from test_alerts import assert_fire, scrape
+from test_backup import admin
 from wire import eventually, request
 
 SECONDS_MAX = 120
@@ -99,3 +101,40 @@ def test_a_replica_moves_to_another_drive_of_its_host(loop_disk, new_cluster, nu
         assert_serves(host)
     cluster.hosts[1].kill9()  # the new replica votes
     assert_serves(cluster.hosts[number])
+
+
+@pytest.mark.full
+def test_gateways_serve_reads_while_both_followers_are_full(loop_disk, new_role_cluster, tmp_path):
+    cluster = new_role_cluster("mmmsg")
+    disks = [loop_disk(1100), loop_disk(1100)]
+    for host, disk in zip(cluster.hosts[1:3], disks, strict=True):
+        host.directories[0] = disk.mount_point / "drive"
+        host.flags += ["--raft-segment-size", "8"]
+    gateway = cluster.start().hosts[-1]
+    assert request(gateway, "PUT", "data").status == 200
+    assert request(gateway, "PUT", "data", "first", body=SMALL).status == 200
+    assert request(gateway, "PUT", "data", "z", body=SMALL).status == 200
+    assert eventually(lambda: gateway.admin("/ranges/split?bucket=data&key=g", "POST")[0] < 300, SECONDS_MAX)
+    assert eventually(lambda: gateway.admin("/ranges")[1].count('"ok"') == 2, SECONDS_MAX)
+    assert eventually(lambda: gateway.metrics().get("shale_voters_full") == 0)
+    healthy = scrape([gateway])
+    for disk in disks:
+        fill(disk)
+
+    def put(key):
+        return request(gateway, "PUT", "data", key, body=SMALL).status
+
+    assert eventually(lambda: put("a") == 507, SECONDS_MAX, step=0)
+    assert eventually(lambda: put("z") == 507, SECONDS_MAX, step=0)
+    assert eventually(lambda: gateway.metrics()["shale_voters_full"] == 4, SECONDS_MAX)
+    status = admin(gateway, "status", status=1)
+    assert "(507)" in status and "free space on the full drives" in status
+    assert_fire(["ShaleVotersFull"], healthy, scrape([gateway]), tmp_path)
+    assert request(gateway, "GET", "data", "first").body == SMALL
+    assert request(gateway, "GET", "data", "z").body == SMALL
+    assert request(gateway, "DELETE", "data", "a").status == 204
+
+    for disk in disks:
+        (disk.mount_point / "filler").unlink()
+    assert eventually(lambda: put("a") == put("z") == 200, SECONDS_MAX)
+    assert_serves(gateway)

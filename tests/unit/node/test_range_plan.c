@@ -229,6 +229,11 @@ static void splits_are_bounded(void **state)
     for (uint32_t i = 1; i <= 2 * RANGE_SPLITS_MAX; i++)
         f.ranges[i].is_splitting = true;
     assert_null(range_plan_split(&f.layout, &reason));
+    for (uint32_t i = 1; i <= 2 * RANGE_SPLITS_MAX; i++) { /* each waits for a child that is down */
+        f.ranges[2 * i - 1].is_splitting = true;
+        f.ranges[2 * i].leader = 0;
+    }
+    assert_non_null(range_plan_split(&f.layout, &reason));
 }
 
 int main(void)

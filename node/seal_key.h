@@ -6,9 +6,9 @@
 /* Give `key` to the client. ERR_MISMATCH: the root identity is sealed with another one. */
 enum err seal_key_try(struct io *io, struct meta_client *meta,
                       const uint8_t key[META_SEAL_KEY_BYTES]);
-/* Fill `key` with a current or former key of the drives that passes seal_key_try. ERR_MISMATCH: none
- * does. ERR_NOT_FOUND: there is none, and nothing is sealed yet. Another error of a drive means that
- * it may have the key. */
+/* Fill `key` with a current or former key of the drives that passes seal_key_try. ERR_MISMATCH:
+ * none does. ERR_NOT_FOUND: there is none, and nothing is sealed yet. Another error of a drive
+ * means that it may have the key. */
 enum err seal_key_find(struct io *io, struct meta_client *meta, const char *const *directories,
                        uint32_t count, uint8_t key[META_SEAL_KEY_BYTES]);
 /* A drive has a key, whether or not it is the one in force. */

@@ -13,8 +13,9 @@ struct other_drive {
     bool metadata_only; /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
 };
-/* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed drive
- * once its data is rebuilt, but its host does not, so this asks the members for up to a second. */
+/* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed
+ * drive once its data is rebuilt, but its host does not, so this asks the members, which can take
+ * a second. */
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
                               uint32_t max);
 

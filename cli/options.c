@@ -648,8 +648,8 @@ const struct flag server_flags[] = {
      .choices = "auto always never",
      .default_value = "auto",
      .help = "When objects of 1 to 16 KiB move from the metadata into shared blocks: `always`, "
-             "`never`, or `auto`, which requires that blocks take less space, tolerate as many "
-             "failures, and that no metadata backups are scheduled."},
+             "`never`, or `auto`, which requires that blocks take less space and tolerate as many "
+             "failures."},
     {.name = "pack-delay",
      .scope = META,
      .value = "SECONDS",

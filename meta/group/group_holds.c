@@ -94,11 +94,12 @@ static void limit_to_former_members(const struct meta_group *group, struct group
     uint64_t absent = find_absent_host(group);
     if (absent != 0 || (group->range != NULL && has_lagging_ancestor(group->range)))
         limit(holds, 0, absent);
-    /* With fewer than three hosts, the voters are on the drives of this one. */
+    /* With fewer than three hosts, the voters are on the drives of this one. A replica can fail
+     * before its drive is known to be gone. */
     const struct reconciler *r = group->reconciler;
     for (uint32_t i = 0; meta_group_eligible_hosts(group) < 3 && i < r->drive_count; i++) {
         const struct group_drive *drive = r->drives[i];
-        if (drive->listed && (!drive->usable || (drive->unknown && !drive->broken)))
+        if (drive->listed && (!drive->usable || drive->unknown || drive->broken))
             limit(holds, 0, group->peers.own_host);
     }
 }

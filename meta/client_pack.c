@@ -1,34 +1,30 @@
 /* See meta/pack.h. */
 #include "meta/pack.h"
 
-#include "calls.h"
+#include "all_ranges.h"
 #include "meta/features.h"
 #include "query_pack.h"
 
 #include <assert.h>
 
-struct build {
-    bool stepped, skipped;
-};
-
 static enum err build_in_range(struct io *io, struct meta_client *client,
                                const struct key_range *range, void *context)
 {
-    struct build *build = context;
+    bool *has_stepped = context;
     struct result result;
     enum err err = client_propose_to(io, client, range->group,
                                      &(struct command){.type = COMMAND_PACK_QUEUE_BUILD}, &result);
-    build->stepped |= err == OK;
-    build->skipped |= meta_err_passes(err);
-    return err == ERR_EXISTS || meta_err_passes(err) ? OK : err;
+    *has_stepped |= err == OK;
+    return err == ERR_EXISTS ? OK : err;
 }
 
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client)
 {
     TRY(client_require_level(io, client, FEATURE_LEVEL_9));
-    struct build build = {0};
-    TRY(client_sweep(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, build_in_range, &build));
-    return build.stepped ? OK : build.skipped ? ERR_TIMEOUT : ERR_EXISTS;
+    bool has_stepped = false;
+    bool is_complete = false;
+    TRY(ranges_visit_available(io, client, build_in_range, &has_stepped, &is_complete));
+    return has_stepped ? OK : is_complete ? ERR_EXISTS : ERR_TIMEOUT;
 }
 
 enum err meta_pack_queue_list(struct io *io, struct meta_client *client,

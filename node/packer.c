@@ -64,12 +64,15 @@ static enum err read_facts(struct io *io, struct packer *packer)
     TRY(rebalance_settings_read(io, packer->meta, &rebalance));
     TRY(audit_open(io, node_storage(node), &audit));
     meta_group_voters(node_meta(node), &voters);
+    struct metadata_parts parts = node_metadata_parts(io, node);
+    if (!parts.ranges.known) /* one has no replica online; the others have the root's target */
+        parts.ranges = parts.root;
     packer->facts = (struct pack_facts){.mode = packer->agreement.agreed.mode,
                                         .paused = rebalance.paused,
                                         .profile = storage_policy(node_storage(node)).profile,
                                         .data_target = audit_target(audit),
                                         .voters = voters.wanted,
-                                        .metadata = node_metadata_health(io, node)};
+                                        .metadata = metadata_assess(&parts)};
     return OK;
 }
 

@@ -271,7 +271,7 @@ static enum err toggle_range(struct io *io, struct host *host, void *group)
 static void restart_toggling(struct world *world, uint64_t group)
 {
     stop_all(world);
-    for (uint32_t i = 0; i < 2; i++)
+    for (uint32_t i = 0; i < 2 + world->seed % 2; i++) /* a majority, or all */
         CHECK(world, on(&world->hosts[i], toggle_range, &group) == OK);
     start_all(world);
 }

@@ -5,23 +5,19 @@
 #include "import_command.h"
 #include "meta.h"
 #include "offline_main.h"
+#include "recover_command.h"
 #include "server_command.h"
 
 #include <stdio.h>
 #include <string.h>
 
 static const struct command *const commands[] = {
-    &server_command,
-    &gateway_command,
-    &storaged_command,
-    &admin_command,
-    &doctor_command,
-    &import_command,
-    &bench_command,
-    &fsck_command,
-    &extract_command,
-    &meta_command,
-    NULL,
+    &server_command,   &gateway_command,
+    &storaged_command, &admin_command,
+    &doctor_command,   &import_command,
+    &bench_command,    &fsck_command,
+    &extract_command,  &disaster_recovery_command,
+    &meta_command,     NULL,
 };
 
 static const struct flag flags[] = {

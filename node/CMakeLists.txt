@@ -1,6 +1,7 @@
 add_subdirectory(backup)
 add_subdirectory(ranges)
 add_subdirectory(register)
+add_subdirectory(recover)
 
 # All roles of one host, assembled.
 shale_library(node
@@ -12,12 +13,14 @@ shale_library(node
             lost_found.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c
             check_record.c checker.c recovery_accept.c version_audit.c
-    HEADERS node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
+            recover.c recover_agent.c recover_drives.c
+    HEADERS node/recover.h
+            node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/catalog_merge.h node/lost_found.h
             node/recovery_check.h node/version_audit.h
     USES chunk_cipher node_register cluster cluster_metadata PkgConfig::CRYPTO
-    EXPORTS node_backup node_ranges gateway kv meta storaged runtime)
+    EXPORTS node_backup node_recover node_ranges gateway kv meta storaged runtime)
 
 add_subdirectory(provision)
 add_subdirectory(admin)

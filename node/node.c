@@ -26,6 +26,7 @@
 #include "packer.h"
 #include "range_coordinator.h"
 #include "readiness.h"
+#include "recover_agent.h"
 #include "removal_files.h"
 #include "root_sync.h"
 #include "seal_key.h"
@@ -51,6 +52,7 @@ struct node {
     struct node_fence fence;
     struct node_register reg;
     struct node_recovery *recovery;
+    struct recover_agent *agent; /* on a member of a cluster */
     struct catalog_merger *merger;
     struct backup_runner *backup;
     struct packer *packer;
@@ -152,8 +154,8 @@ bool node_reads_only(const struct node *node)
 
 bool node_must_restart(const struct node *node)
 {
-    return atomic_load(&node->fence.superseded) || gateway_lease_is_lost(node->lease) ||
-           atomic_load(&node->root_sync.key_is_outdated);
+    return atomic_load(&node->fence.superseded) || recover_agent_must_restart(node->agent) ||
+           gateway_lease_is_lost(node->lease) || atomic_load(&node->root_sync.key_is_outdated);
 }
 
 bool node_was_removed(const struct node *node)
@@ -570,6 +572,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(fiber_group_spawn(io, &node->auditing, audit, node));
     node->serves_since_ns = io_now_ns(io);
+    recover_agent_note_serving(node->agent);
     return OK;
 }
 
@@ -605,6 +608,9 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     if (options->cluster != NULL) {
         TRY(node_register_take_over(io, &node->reg, options, &node->cluster, node->readiness));
         readiness_begin_step(node->readiness, "waiting for the other hosts of --cluster");
+        TRY(node_cluster_open(io, options, &node->cluster, &storage.identity));
+        if (options->roles != HOST_ROLE_GATEWAY)
+            node->agent = recover_agent_new(node, &node->cluster);
         TRY(node_cluster_meet(io, options, &node->cluster, &storage.identity));
         peers = node_cluster_storage_peers(&node->cluster);
         storage.peers = &peers;
@@ -696,7 +702,7 @@ static enum err refuse_removed(const struct node_options *options)
     return ERR_FENCED;
 }
 
-/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry. */
+/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry or a request of `shale recover`. */
 enum err node_start(struct io *io, const struct node_options *options, struct node **out_node)
 {
     assert((options->directory_count == 0) == (options->roles == HOST_ROLE_GATEWAY));
@@ -729,6 +735,7 @@ void node_stop(struct io *io, struct node *node)
     if (node->metadata.group != NULL)
         meta_group_begin_stop(node->metadata.group);
     node_register_begin_stop(&node->reg);
+    recover_agent_stop(io, node->agent);
     decommission_stop(io, TAKE(node->decommission));
     if (node->auditor != NULL)
         io_cancel(io, node->auditor);
@@ -776,6 +783,7 @@ void node_stop(struct io *io, struct node *node)
     node_register_deinit(&node->reg);
     readiness_free(node->readiness);
     gateway_lease_free(node->lease);
+    recover_agent_finish(io, node->agent);
     OPENSSL_secure_clear_free(node->secrets, sizeof *node->secrets);
     mem_free(node);
 }

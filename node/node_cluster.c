@@ -309,7 +309,7 @@ enum err node_cluster_open_anonymous(struct io *io, const struct node_options *o
     return OK;
 }
 
-enum err node_cluster_meet(struct io *io, const struct node_options *options,
+enum err node_cluster_open(struct io *io, const struct node_options *options,
                            struct node_cluster *cluster, struct storage_identity *out_identity)
 {
     cluster->home = io;
@@ -331,7 +331,13 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
                                        cluster_connections(cluster->cluster), options->metrics);
     cluster->service = storage_service_new(io, cluster_rpc(cluster->cluster));
-    err = cluster_meet(io, cluster->cluster);
+    return OK;
+}
+
+enum err node_cluster_meet(struct io *io, const struct node_options *options,
+                           struct node_cluster *cluster, struct storage_identity *out_identity)
+{
+    enum err err = cluster_meet(io, cluster->cluster);
     if (cluster_was_removed(cluster->cluster)) {
         atomic_store(&cluster->was_removed, true);
         removal_marker_write(io, options);

@@ -38,12 +38,15 @@ struct node_cluster {
 struct rpc_relay *node_relay(const struct node *node);
 
 /* Listen and call as a host of this cluster that shows neither its node id nor its incarnation, and
- * that therefore fences nobody. The caller frees the result before node_cluster_meet. */
+ * that therefore fences nobody. The caller frees the result before node_cluster_open. */
 enum err node_cluster_open_anonymous(struct io *io, const struct node_options *options,
                                      struct node_cluster *cluster, const uint8_t cluster_id[16],
                                      struct cluster **out_cluster);
-/* Found a cluster, or find the one to join: `out_identity` is for storage_open. Waits for the other
- * hosts. Errors as cluster_open and cluster_meet, each with a log line. */
+/* Listen for other hosts. `out_identity` is that of the drives. Errors as cluster_open. */
+enum err node_cluster_open(struct io *io, const struct node_options *options,
+                           struct node_cluster *cluster, struct storage_identity *out_identity);
+/* Found a cluster, or find the one to join, which completes `out_identity` for storage_open. Waits
+ * for the other hosts. Errors as cluster_meet, each with a log line. */
 enum err node_cluster_meet(struct io *io, const struct node_options *options,
                            struct node_cluster *cluster, struct storage_identity *out_identity);
 /* How the storage reaches the others. */

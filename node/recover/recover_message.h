@@ -1,0 +1,113 @@
+/* The requests of `shale recover` to a host, and their responses (docs/formats.md#shale-recover).
+ * A host responds to anyone who has the cluster secret, and needs no quorum for that. */
+#pragma once
+#include "cluster/cluster.h"
+#include "meta/group.h"
+#include "meta/range_recovery.h"
+#include "recover_options.h"
+#include "register_codec.h"
+
+enum {
+    RECOVER_RPC_KIND = 0x050,
+    RECOVER_SOURCES_MAX = 4 * META_RANGES_MAX,
+    RECOVER_BUCKETS_MAX = 1000, /* whose names are reported */
+    RECOVER_PROBLEM_BYTES = 1024,
+};
+
+/* The numbers are sent. */
+enum recover_operation {
+    RECOVER_SURVEY,
+    RECOVER_READ_BACKUP, /* verify it, and list its sections as sources */
+    RECOVER_FIND_DOWN,   /* list the directory's entries as sources */
+    RECOVER_CLAIM,       /* remember which host is about to get the root */
+    RECOVER_INSTALL,     /* stop, change the drives, and start again */
+    RECOVER_SEAL_KEY,    /* write that of the backup to the drives */
+    RECOVER_RANGES,
+    RECOVER_RESULT,
+};
+
+/* The numbers are sent. */
+enum root_source { ROOT_UNCHANGED, ROOT_FROM_REPLICA, ROOT_FROM_BACKUP, ALL_FROM_BACKUP };
+
+struct recover_request {
+    enum recover_operation operation;
+    /* Claim and install: the host's token in the survey on which the plan rests. Both change the
+     * token, so only one of two concurrent commands succeeds (I129). */
+    uint64_t token;
+    char claim[HOST_ADDRESS_BYTES_MAX];
+    enum root_source root;
+    bool resets_register;
+    struct backup_access backup; /* the location is empty if none is needed */
+    uint32_t order_count;
+    struct range_order *orders;
+};
+/* Frees the orders, and wipes the rest. */
+void recover_request_deinit(struct recover_request *request);
+
+/* The numbers are sent. */
+enum host_phase {
+    HOST_UNREACHABLE,
+    HOST_OPENING, /* or stopping; its replicas are not known */
+    HOST_WAITING, /* its replicas are open, but its start is incomplete */
+    HOST_SERVING,
+};
+
+struct recover_source {
+    struct range_source of;
+    bool is_down; /* an entry without a leader, or a replica whose log is damaged */
+};
+
+/* Each operation sets some of the fields, and leaves the others zero. */
+struct recover_response {
+    enum err err;
+    /* The cause of `err`. In a survey: why the last installation failed. */
+    char problem[RECOVER_PROBLEM_BYTES];
+
+    enum host_phase phase;
+    uint64_t token;
+    uint8_t cluster_id[16];
+    uint64_t recovery_id; /* of its incarnation; 0: never recovered */
+    bool has_root_leader, has_meta_role, has_seal_key;
+    bool is_new; /* it began with empty drives, and has not served yet */
+    uint32_t unusable_replicas;
+    char claim[HOST_ADDRESS_BYTES_MAX];
+    struct meta_position catalog;
+    struct register_file register_file;
+    uint32_t acceptor_count;
+    uint64_t acceptors[META_DRIVES_MAX];
+    uint32_t member_count;
+    char (*members)[HOST_ADDRESS_BYTES_MAX];
+    uint32_t bucket_count;
+    struct bucket *buckets; /* only ids and names */
+
+    /* Of the schedule, or of the backup that was read. */
+    char backup_location[BACKUP_LOCATION_BYTES];
+    uint32_t source_count;
+    struct recover_source *sources;
+    uint32_t order_count;
+    struct range_order *orders;
+
+    struct recover_result {
+        bool holds, is_checked, is_rescued;
+        uint64_t checked, unreadable, unknown;
+        uint32_t unknown_ranges;
+        uint64_t rescued, not_rescued;
+        char bucket[META_BUCKET_NAME_BYTES_MAX + 1];
+    } result;
+};
+/* Leaves zeros. */
+void recover_response_deinit(struct recover_response *response);
+/* Append a zeroed source, which is valid until the next call. */
+struct recover_source *recover_response_add_source(struct recover_response *response);
+
+/* A reader needs a zeroed message, and deinit also after a failure. Safe on any bytes. */
+void recover_request_walk(struct codec *codec, struct recover_request *request);
+void recover_response_walk(struct codec *codec, struct recover_response *response);
+
+/* A request can hold a passphrase, and connections can be plain, so it travels encrypted under the
+ * cluster secret. */
+void recover_request_seal(struct io *io, const struct cluster *cluster,
+                          struct recover_request *request, struct bytes *out);
+/* ERR_CORRUPT, ERR_MISMATCH, ERR_UNSUPPORTED. */
+enum err recover_request_open(const struct cluster *cluster, struct slice sealed,
+                              struct recover_request *request);

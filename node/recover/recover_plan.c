@@ -1,0 +1,205 @@
+/* See recover_plan.h. */
+#include "recover_plan.h"
+
+#include "base/mem.h"
+
+/* The hosts, followed by the backup, which therefore loses a tie. */
+static const struct recover_response *holder(const struct recover_facts *facts, uint32_t at)
+{
+    return at < facts->host_count ? &facts->hosts[at] : facts->backup;
+}
+
+/* --- majorities --- */
+
+static uint32_t count_survivors(const struct recover_facts *facts, uint64_t group,
+                                const uint64_t *voters, uint32_t count)
+{
+    uint32_t found = 0; /* a mask */
+    for (uint32_t i = 0; i < facts->host_count; i++) {
+        for (uint32_t j = 0; j < facts->hosts[i].source_count; j++) {
+            const struct recover_source *source = &facts->hosts[i].sources[j];
+            for (uint32_t k = 0; source->of.range.group == group && k < count; k++)
+                found |= (uint32_t)(!source->is_down && source->of.replica_id == voters[k]) << k;
+        }
+    }
+    return (uint32_t)__builtin_popcount(found);
+}
+
+/* With half of the voters, the longest log has every committed entry (Raft §5.4.1). */
+static void weigh_voters(const struct recover_facts *facts, struct recover_step *step)
+{
+    const struct range_source *best = &step->source->of;
+    uint32_t current = count_survivors(facts, step->group, best->voters, best->voter_count);
+    uint32_t old = count_survivors(facts, step->group, best->old_voters, best->old_voter_count);
+    bool has_quorum = 2 * current > best->voter_count &&
+                      (best->old_voter_count == 0 || 2 * old > best->old_voter_count);
+    step->is_lossless =
+        current > 0 && 2 * current >= best->voter_count && 2 * old >= best->old_voter_count;
+    if (has_quorum && !step->is_entry)
+        step->action = ACTION_KEEP;
+}
+
+/* --- sources --- */
+
+static bool is_better(const struct recover_source *a, const struct recover_source *b)
+{
+    if (b == NULL || range_source_is_better(&a->of, &b->of))
+        return true;
+    return !range_source_is_better(&b->of, &a->of) && b->is_down && !a->is_down;
+}
+
+/* A damaged replica can only become the root, and its bounds are unknown. */
+static void choose_source(const struct recover_facts *facts, struct recover_step *step)
+{
+    step->action = ACTION_NO_SOURCE;
+    for (uint32_t i = 0; i <= facts->host_count; i++) {
+        for (uint32_t j = 0; j < holder(facts, i)->source_count; j++) {
+            const struct recover_source *source = &holder(facts, i)->sources[j];
+            if (!key_range_contains(&source->of.range, step->start) ||
+                (source->is_down && step->group != META_ROOT_GROUP) ||
+                !is_better(source, step->source))
+                continue;
+            step->source = source;
+            step->host = i;
+            step->action = i < facts->host_count ? ACTION_FROM_REPLICA : ACTION_FROM_BACKUP;
+        }
+    }
+}
+
+/* End the step where its source does or a better one begins. Returns the group that follows. */
+static uint64_t choose_end(const struct recover_facts *facts, struct recover_step *step)
+{
+    uint64_t next_group = 0;
+    const struct key_range *own = step->source != NULL ? &step->source->of.range : NULL;
+    if (own != NULL && key_position_compare(key_bound_position(&own->end), step->end) < 0) {
+        step->end = key_bound_position(&own->end);
+        next_group = own->next_group;
+    }
+    for (uint32_t i = 0; i <= facts->host_count; i++) {
+        for (uint32_t j = 0; j < holder(facts, i)->source_count; j++) {
+            const struct recover_source *source = &holder(facts, i)->sources[j];
+            struct key_position start = key_bound_position(&source->of.range.start);
+            int from_end = key_position_compare(start, step->end);
+            if (key_position_compare(start, step->start) <= 0 || from_end > 0 ||
+                (from_end == 0 ? source->of.range.group < next_group
+                               : !is_better(source, step->source)))
+                continue;
+            step->end = start;
+            next_group = source->of.range.group;
+        }
+    }
+    return next_group;
+}
+
+static void add_step(struct recover_plan *plan, struct recover_step step)
+{
+    plan->steps = mem_resize(plan->steps, (plan->step_count + 1) * sizeof step);
+    plan->steps[plan->step_count++] = step;
+}
+
+static void plan_keys(const struct recover_facts *facts, struct recover_step rest,
+                      struct recover_plan *plan)
+{
+    while (key_position_compare(rest.start, rest.end) < 0) {
+        struct recover_step step = rest;
+        choose_source(facts, &step);
+        rest.group = choose_end(facts, &step);
+        assert(key_position_compare(step.start, step.end) < 0);
+        if (step.action == ACTION_FROM_REPLICA && step.source->of.range.group == step.group)
+            weigh_voters(facts, &step);
+        add_step(plan, step);
+        rest.start = step.end;
+        rest.is_entry = false;
+    }
+}
+
+static void plan_entries(const struct recover_facts *facts, struct recover_plan *plan)
+{
+    for (uint32_t i = 0; i < facts->directory->source_count; i++) {
+        const struct recover_source *entry = &facts->directory->sources[i];
+        struct recover_step step = {.group = entry->of.range.group,
+                                    .start = key_bound_position(&entry->of.range.start),
+                                    .end = key_bound_position(&entry->of.range.end),
+                                    .is_entry = true};
+        if (entry->is_down && i > 0)
+            plan_keys(facts, step, plan);
+        else
+            add_step(plan, step);
+    }
+}
+
+/* --- fencing --- */
+
+static bool is_later(const struct register_file *a, const struct register_file *b)
+{
+    if (a->info.generation != b->info.generation)
+        return a->info.generation > b->info.generation;
+    return a->info.value.sequence > b->info.value.sequence;
+}
+
+static uint32_t count_acceptors(const struct recover_facts *facts, const struct acceptor_set *set)
+{
+    uint32_t found = 0; /* a mask */
+    for (uint32_t i = 0; i < facts->host_count; i++) {
+        for (uint32_t j = 0; j < facts->hosts[i].acceptor_count; j++) {
+            for (uint32_t k = 0; k < set->count; k++)
+                found |= (uint32_t)(set->of[k].id == facts->hosts[i].acceptors[j]) << k;
+        }
+    }
+    return (uint32_t)__builtin_popcount(found);
+}
+
+static void plan_fencing(const struct recover_facts *facts, struct recover_plan *plan)
+{
+    const struct register_file *newest = &facts->hosts[0].register_file;
+    for (uint32_t i = 1; i < facts->host_count; i++) {
+        if (is_later(&facts->hosts[i].register_file, newest))
+            newest = &facts->hosts[i].register_file;
+    }
+    if (newest->info.id == 0)
+        return;
+    const struct acceptor_set *joining = &newest->info.value.joining;
+    plan->acceptors = newest->info.value.acceptors.count;
+    plan->acceptors_found = count_acceptors(facts, &newest->info.value.acceptors);
+    bool has_quorum = 2 * plan->acceptors_found > plan->acceptors &&
+                      (joining->count == 0 || 2 * count_acceptors(facts, joining) > joining->count);
+    /* A root that serves has a lease, even if this command cannot reach the acceptors. */
+    plan->fencing = has_quorum || facts->directory->source_count > 0 ? FENCING_BY_REGISTER
+                                                                     : FENCING_LACKS_ACCEPTORS;
+}
+
+/* --- the plan --- */
+
+void recover_plan_make(const struct recover_facts *facts, struct recover_plan *plan)
+{
+    struct recover_step all = {
+        .group = META_ROOT_GROUP, .start = KEY_POSITION_FIRST, .end = KEY_POSITION_END};
+    assert(facts->host_count > 0);
+    recover_plan_deinit(plan);
+    if (facts->directory->source_count > 0)
+        plan_entries(facts, plan);
+    else
+        plan_keys(facts, all, plan);
+    assert(plan->step_count > 0);
+    plan_fencing(facts, plan);
+    plan->lacks_seal_key = true;
+    for (uint32_t i = 0; i < facts->host_count; i++) {
+        plan->lacks_seal_key &= !facts->hosts[i].has_seal_key;
+        if (facts->hosts[i].has_root_leader) /* perhaps one that this command cannot reach */
+            plan->steps[0].action = ACTION_KEEP;
+    }
+}
+
+void recover_plan_deinit(struct recover_plan *plan)
+{
+    mem_free(plan->steps);
+    *plan = (struct recover_plan){0};
+}
+
+uint32_t recover_plan_count(const struct recover_plan *plan, enum recover_action action)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < plan->step_count; i++)
+        count += plan->steps[i].action == action;
+    return count;
+}

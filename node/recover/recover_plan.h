@@ -1,0 +1,46 @@
+/* Chooses the source of every key from what the hosts have reported. Pure. */
+#pragma once
+#include "recover_message.h"
+
+struct recover_facts {
+    const struct recover_response *hosts; /* their surveys */
+    uint32_t host_count;
+    const struct recover_response *backup; /* has no sources if there is none */
+    /* Has no sources while the root does not serve. The ranges are then inferred from the bounds
+     * and the voters of the replicas. */
+    const struct recover_response *directory;
+};
+
+enum recover_action { ACTION_KEEP, ACTION_FROM_REPLICA, ACTION_FROM_BACKUP, ACTION_NO_SOURCE };
+
+/* What happens to the keys from `start` to `end`. The pointers are borrowed from the facts. */
+struct recover_step {
+    uint64_t group;
+    struct key_position start, end;
+    enum recover_action action;
+    const struct recover_source *source; /* NULL without one, and for an entry that is up */
+    uint32_t host;                       /* of a replica */
+    bool is_lossless;                    /* every majority of the voters has a survivor */
+    bool is_entry;                       /* it begins an entry of the directory */
+};
+
+enum recover_fencing {
+    FENCING_ON_CONTACT, /* there is no register */
+    FENCING_BY_REGISTER,
+    FENCING_LACKS_ACCEPTORS,
+};
+
+struct recover_plan {
+    struct recover_step *steps; /* in key order; the first is the root's */
+    uint32_t step_count;
+    enum recover_fencing fencing;
+    uint32_t acceptors, acceptors_found;
+    bool lacks_seal_key;
+};
+
+/* Replaces the contents of `plan`, which begins as zeros. */
+void recover_plan_make(const struct recover_facts *facts, struct recover_plan *plan);
+/* Leaves zeros. */
+void recover_plan_deinit(struct recover_plan *plan);
+/* The number of steps with this action. */
+uint32_t recover_plan_count(const struct recover_plan *plan, enum recover_action action);

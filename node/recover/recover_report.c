@@ -1,0 +1,192 @@
+/* What `shale recover` tells the operator; see recover_session.h. */
+#include "recover_session.h"
+
+#include "base/mem.h"
+#include "s3/date.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { LINE_BYTES = 12 * META_KEY_BYTES_MAX };
+
+enum err recover_say(const struct recover_session *session, enum err err, const char *format, ...)
+{
+    char line[LINE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments); /* a line that is cut still helps */
+    va_end(arguments);
+    session->options->report(session->options->context, err != OK, line);
+    return err;
+}
+
+#define SAY(session, ...) ((void)recover_say((session), OK, __VA_ARGS__))
+
+void recover_report_hosts(const struct recover_session *session)
+{
+    for (uint32_t i = 0; i < session->host_count; i++) {
+        const struct recover_response *host = &session->hosts[i];
+        const char *address = session->addresses[i];
+        if (host->phase == HOST_UNREACHABLE)
+            SAY(session, "%s: unreachable: %s", address, host->problem);
+        else if (host->is_new && host->source_count == 0)
+            SAY(session, "%s: empty drives", address);
+        else
+            SAY(session, "%s: %" PRIu32 " metadata replica%s%s", address, host->source_count,
+                host->source_count == 1 ? "" : "s",
+                host->unusable_replicas > 0 ? "; another cannot be opened, see the host's log"
+                                            : "");
+    }
+}
+
+/* --- the plan --- */
+
+bool recover_takes_step(const struct recover_options *options, const struct recover_step *step)
+{
+    if (step->action == ACTION_KEEP ||
+        (options->only_range != 0 && options->only_range != step->group))
+        return false;
+    return step->action != ACTION_NO_SOURCE ||
+           (options->abandons && step->group != META_ROOT_GROUP);
+}
+
+static const char *find_bucket(const struct recover_session *session, uint64_t id)
+{
+    for (uint32_t i = 0; i < session->host_count; i++) {
+        for (uint32_t j = 0; j < session->hosts[i].bucket_count; j++) {
+            if (session->hosts[i].buckets[j].id == id)
+                return session->hosts[i].buckets[j].name;
+        }
+    }
+    return NULL;
+}
+
+/* A key must not be able to forge a line of the plan. */
+static void append_position(const struct recover_session *session, struct key_position position,
+                            struct bytes *out)
+{
+    const char *bucket = find_bucket(session, position.bucket_id);
+    if (position.bucket_id == 0 || position.bucket_id == UINT64_MAX)
+        bytes_append_text(out, position.bucket_id == 0 ? "the start" : "the end");
+    else if (bucket != NULL)
+        bytes_append_format(out, "%s/", bucket);
+    else
+        bytes_append_format(out, "(bucket %" PRIu64 ")/", position.bucket_id);
+    for (size_t i = 0; i < position.key.bytes; i++) {
+        uint8_t byte = position.key.data[i];
+        bytes_append_format(out, byte < ' ' || byte > '~' || byte == '%' ? "%%%02X" : "%c", byte);
+    }
+}
+
+static void report_source(const struct recover_session *session, const struct recover_step *step)
+{
+    const struct range_source *source = &step->source->of;
+    char time[S3_DATE_EXTENDED_CHARS + 1] = "that index";
+    if (source->tick_ms != 0)
+        s3_date_format_extended(source->tick_ms, time);
+    if (step->action == ACTION_FROM_BACKUP)
+        SAY(session, "  source: the backup");
+    else
+        SAY(session,
+            "  source: the %sreplica of range %" PRIu64 " on %s, at term %" PRIu64
+            ", index %" PRIu64,
+            step->source->is_down ? "damaged " : "", source->range.group,
+            session->addresses[step->host], source->last.term, source->last.index);
+    if (step->is_lossless)
+        SAY(session, "  loses:  nothing");
+    else
+        SAY(session, "  loses:  at most the changes to %s after %s",
+            step->group == META_ROOT_GROUP ? "buckets, users, settings and these keys"
+                                           : "these keys",
+            time);
+}
+
+static void report_step(const struct recover_session *session, const struct recover_step *step)
+{
+    AUTO_VALUE(bytes) keys = {.max = LINE_BYTES};
+    append_position(session, step->start, &keys);
+    bytes_append_text(&keys, " to ");
+    append_position(session, step->end, &keys);
+    SAY(session, "range %" PRIu64 "%s, keys from %.*s", step->group,
+        step->group == META_ROOT_GROUP ? " (the root)" : "", SLICE_PRINT(bytes_slice(&keys)));
+    if (!recover_takes_step(session->options, step))
+        SAY(session, "  stays down: %s",
+            step->action == ACTION_NO_SOURCE ? "no replica or backup of it was found"
+                                             : "--range names another");
+    else if (step->action == ACTION_NO_SOURCE)
+        SAY(session, "  source: none; the range is abandoned\n  loses:  all its objects, except "
+                     "those that are rescued from the drives");
+    else
+        report_source(session, step);
+}
+
+static void report_fencing(const struct recover_session *session)
+{
+    const struct recover_plan *plan = &session->plan;
+    bool lacks_hosts = false;
+    for (uint32_t i = 0; i < session->host_count; i++)
+        lacks_hosts |= session->hosts[i].phase == HOST_UNREACHABLE || session->hosts[i].is_new;
+    if (plan->fencing == FENCING_LACKS_ACCEPTORS)
+        SAY(session,
+            "fencing: no; only %" PRIu32 " of the register's %" PRIu32
+            " acceptors survive, so it must be reset. Keep the missing hosts off until this "
+            "command has finished",
+            plan->acceptors_found, plan->acceptors);
+    else if (plan->steps[0].action == ACTION_KEEP)
+        SAY(session, "fencing: yes; the root retires the old replicas");
+    else if (plan->fencing == FENCING_BY_REGISTER)
+        SAY(session, "fencing: yes; %" PRIu32 " of the register's %" PRIu32 " acceptors survive",
+            plan->acceptors_found, plan->acceptors);
+    else if (session->is_offline)
+        SAY(session, "fencing: no; never start the missing drives without these");
+    else if (lacks_hosts)
+        SAY(session, "fencing: no; this cluster has no register. Missing or replaced hosts can "
+                     "serve the old metadata until they meet a recovered one, so keep clients away "
+                     "from them");
+    else
+        SAY(session, "fencing: yes; all hosts respond");
+}
+
+void recover_report_plan(const struct recover_session *session)
+{
+    const struct recover_plan *plan = &session->plan;
+    uint32_t kept = recover_plan_count(plan, ACTION_KEEP);
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        if (plan->steps[i].action != ACTION_KEEP)
+            report_step(session, &plan->steps[i]);
+    }
+    if (kept > 0)
+        SAY(session, "unchanged: %" PRIu32 " range%s with a majority", kept, kept == 1 ? "" : "s");
+    if (plan->lacks_seal_key && session->backup.source_count > 0)
+        SAY(session, "seal key: no host has it; it is taken from the backup");
+    if (kept < plan->step_count || plan->fencing == FENCING_LACKS_ACCEPTORS)
+        report_fencing(session);
+}
+
+/* --- the result --- */
+
+void recover_report_result(const struct recover_session *session,
+                           const struct recover_result *result)
+{
+    if (!result->holds) {
+        SAY(session, "done: there is no loss to accept; `shale admin status` shows the state of "
+                     "the data");
+        return;
+    }
+    SAY(session,
+        "object versions: %" PRIu64 " checked, %" PRIu64 " unreadable, %" PRIu64 " unknown%s",
+        result->checked, result->unreadable, result->unknown,
+        result->unreadable + result->unknown > 0 ? "; see `shale admin unreadable`" : "");
+    if (result->unknown_ranges > 0)
+        SAY(session, "ranges that could not be checked: %" PRIu32, result->unknown_ranges);
+    if (result->rescued > 0)
+        SAY(session, "rescued objects: %" PRIu64 ", which root can read in s3://%s",
+            result->rescued, result->bucket);
+    if (result->not_rescued > 0)
+        SAY(session, "remains that could not be rescued: %" PRIu64 "; see `shale admin recovery`",
+            result->not_rescued);
+    if (session->outcome.down_ranges == 0)
+        SAY(session, "done: check your data, and then run `shale admin recovery accept` to reclaim "
+                     "the space that is held");
+}

@@ -1,0 +1,385 @@
+/* The sequence of a recovery; see recover_session.h. */
+#include "recover_session.h"
+
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <openssl/crypto.h>
+
+enum { PLAN_WAIT_S = 90, FAILED_ROUNDS_MAX = 3, RETRY_MS = 1000 };
+
+static void make_plan(struct recover_session *session)
+{
+    struct recover_facts facts = {.hosts = session->hosts,
+                                  .host_count = session->host_count,
+                                  .backup = &session->backup,
+                                  .directory = &session->directory};
+    recover_plan_make(&facts, &session->plan);
+}
+
+/* Prefers the meta role. Returns host_count if there is none. */
+static uint32_t find_serving_host(const struct recover_session *session)
+{
+    uint32_t found = session->host_count;
+    for (uint32_t i = session->host_count; i-- > 0;) {
+        const struct recover_response *host = &session->hosts[i];
+        if (host->phase == HOST_SERVING && host->has_root_leader &&
+            (host->has_meta_role || found == session->host_count))
+            found = i;
+    }
+    return found;
+}
+
+static enum err ask_root(struct io *io, struct recover_session *session,
+                         enum recover_operation operation, struct recover_response *response,
+                         struct bytes *awaited)
+{
+    struct recover_request request = {.operation = operation};
+    uint32_t host = find_serving_host(session);
+    if (host < session->host_count && recover_call(io, session, host, &request, response) == OK)
+        return OK;
+    bytes_append_text(awaited, "the root, which has a majority of its voters, to serve");
+    return ERR_WOULD_BLOCK;
+}
+
+/* --- planning --- */
+
+/* Hosts merge their catalogs and report their ranges while they start. */
+static enum err plan_with_directory(struct io *io, struct recover_session *session,
+                                    struct bytes *awaited)
+{
+    TRY(recover_hosts_are_open(io, session, awaited));
+    for (uint32_t i = 0; i < session->host_count; i++) {
+        if (session->hosts[i].phase == HOST_WAITING && !session->hosts[i].is_new) {
+            bytes_append_format(awaited, "%s to complete its start", session->addresses[i]);
+            return ERR_WOULD_BLOCK;
+        }
+    }
+    TRY(ask_root(io, session, RECOVER_FIND_DOWN, &session->directory, awaited));
+    make_plan(session);
+    return OK;
+}
+
+static enum err plan_first(struct io *io, struct recover_session *session, struct bytes *awaited)
+{
+    const struct recover_plan *plan = &session->plan;
+    TRY(recover_hosts_are_open(io, session, awaited));
+    make_plan(session);
+    if (session->is_offline || plan->steps[0].action != ACTION_KEEP || plan->lacks_seal_key)
+        return OK;
+    enum err err = plan_with_directory(io, session, awaited);
+    return err == ERR_WOULD_BLOCK && plan->fencing == FENCING_LACKS_ACCEPTORS ? OK : err;
+}
+
+static bool may_lose_changes(const struct recover_plan *plan, const struct recover_options *options)
+{
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        if (recover_takes_step(options, &plan->steps[i]) && !plan->steps[i].is_lossless)
+            return true;
+    }
+    return false;
+}
+
+static bool has_range(const struct recover_plan *plan, uint64_t group)
+{
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        if (plan->steps[i].group == group)
+            return true;
+    }
+    return false;
+}
+
+static enum err check_feasible(const struct recover_session *session)
+{
+    const struct recover_plan *plan = &session->plan;
+    uint64_t only = session->options->only_range;
+    if (only != 0 && !has_range(plan, only))
+        return recover_say(session, ERR_NOT_FOUND,
+                           "cannot recover range %" PRIu64 ": there is no such range; a recovered "
+                           "one has a new number",
+                           only);
+    if (plan->steps[0].action == ACTION_NO_SOURCE)
+        return recover_say(session, ERR_NOT_FOUND,
+                           "cannot recover: no replica of the root was found; bring back a host "
+                           "or drive that has one, or name a backup with --from");
+    if (plan->steps[0].action != ACTION_KEEP && only > META_ROOT_GROUP)
+        return recover_say(session, ERR_INVALID,
+                           "cannot recover range %" PRIu64 ": the root is down too; omit --range",
+                           only);
+    if (plan->lacks_seal_key && session->backup.source_count == 0 &&
+        plan->steps[0].action == ACTION_KEEP)
+        return recover_say(session, ERR_NOT_FOUND,
+                           "cannot recover the seal key: no host has it; name a backup with "
+                           "--from, or see the hosts' logs for how to give it up");
+    return OK;
+}
+
+static enum err check_consent(const struct recover_session *session)
+{
+    const struct recover_options *options = session->options;
+    if (may_lose_changes(&session->plan, options) && !options->accepts_loss)
+        return recover_say(session, ERR_PRECONDITION,
+                           "cannot recover without --accept-loss: changes may be lost. If the "
+                           "missing hosts or drives can be brought back, do that instead");
+    if (session->plan.fencing == FENCING_LACKS_ACCEPTORS && !options->resets_register)
+        return recover_say(session, ERR_PRECONDITION,
+                           "cannot fence the missing hosts; start more of them, or make sure that "
+                           "they are off and add --reset-register");
+    return OK;
+}
+
+static enum err survey_and_plan(struct io *io, struct recover_session *session)
+{
+    const struct recover_options *options = session->options;
+    struct recover_options all = {.only_range = options->only_range, .abandons = true};
+    TRY(recover_find_hosts(io, session));
+    TRY(recover_await(io, session, PLAN_WAIT_S, plan_first));
+    for (uint32_t i = 0; i < session->host_count; i++)
+        session->is_expected[i] = session->hosts[i].phase != HOST_UNREACHABLE;
+    recover_report_hosts(session);
+    if (options->backup_location != NULL || session->plan.lacks_seal_key ||
+        may_lose_changes(&session->plan, &all)) {
+        TRY(recover_find_backup(io, session));
+        make_plan(session);
+    }
+    recover_report_plan(session);
+    return check_feasible(session);
+}
+
+/* --- the root --- */
+
+static enum err order(struct io *io, struct recover_session *session, uint32_t host,
+                      struct recover_request *request)
+{
+    AUTO_VALUE(recover_response) response = {0};
+    request->token = session->hosts[host].token;
+    enum err err = recover_call(io, session, host, request, &response);
+    if (err != OK)
+        return recover_say(session, err, "cannot continue on %s: %s; repeat the command",
+                           session->addresses[host], response.problem);
+    /* A host can be listed under two addresses. */
+    for (uint32_t i = 0; i < session->host_count; i++) {
+        if (session->hosts[i].token == request->token)
+            session->hosts[i].token = response.token;
+    }
+    return OK;
+}
+
+static enum err claim_root(struct io *io, struct recover_session *session)
+{
+    struct recover_request request = {.operation = RECOVER_CLAIM};
+    memcpy(request.claim, session->addresses[session->root_host], sizeof request.claim);
+    for (uint32_t i = 0; i < session->host_count && !session->is_offline; i++) {
+        if (session->is_expected[i])
+            TRY(order(io, session, i, &request));
+    }
+    return OK;
+}
+
+static enum err has_restarted(struct io *io, struct recover_session *session, struct bytes *awaited)
+{
+    const struct recover_response *host = &session->hosts[session->root_host];
+    const char *address = session->addresses[session->root_host];
+    (void)io;
+    if (host->phase < HOST_WAITING) {
+        bytes_append_format(awaited, "%s to install the root and fence the old metadata", address);
+        return ERR_WOULD_BLOCK;
+    }
+    if (host->problem[0] != '\0')
+        return recover_say(session, ERR_IO, "cannot install the root on %s: %s", address,
+                           host->problem);
+    if (session->outcome.has_recovered_root && host->recovery_id == session->former_recovery_id)
+        return recover_say(session, ERR_CLOSED,
+                           "cannot install the root on %s: it was restarted meanwhile; repeat the "
+                           "command",
+                           address);
+    return OK;
+}
+
+static enum root_source choose_root(struct recover_session *session)
+{
+    const struct recover_plan *plan = &session->plan;
+    const struct recover_step *root = &plan->steps[0];
+    if (root->action == ACTION_FROM_BACKUP) {
+        session->root_host = session->backup_host;
+        bool is_all = recover_plan_count(plan, ACTION_FROM_BACKUP) == plan->step_count;
+        return is_all && session->options->only_range == 0 ? ALL_FROM_BACKUP : ROOT_FROM_BACKUP;
+    }
+    session->root_host = root->source != NULL && root->host < session->host_count ? root->host : 0;
+    return root->action == ACTION_FROM_REPLICA ? ROOT_FROM_REPLICA : ROOT_UNCHANGED;
+}
+
+static enum err recover_root(struct io *io, struct recover_session *session)
+{
+    AUTO_VALUE(recover_request)
+    request = {.operation = RECOVER_SEAL_KEY,
+               .root = choose_root(session),
+               .resets_register = session->plan.fencing == FENCING_LACKS_ACCEPTORS,
+               .backup = session->access};
+    if (session->plan.lacks_seal_key && session->backup.source_count > 0) {
+        TRY(order(io, session, session->backup_host, &request));
+        (void)recover_say(session, OK, "restored the seal key");
+    }
+    if (request.root == ROOT_UNCHANGED && !request.resets_register)
+        return OK;
+    session->former_recovery_id = session->hosts[session->root_host].recovery_id;
+    if (request.root != ROOT_UNCHANGED)
+        TRY(claim_root(io, session));
+    request.operation = RECOVER_INSTALL;
+    TRY(order(io, session, session->root_host, &request));
+    session->outcome.has_recovered_root = request.root != ROOT_UNCHANGED;
+    if (request.root == ALL_FROM_BACKUP)
+        session->outcome.recovered_ranges = session->plan.step_count - 1;
+    if (!session->is_offline)
+        TRY(recover_await(io, session, UINT32_MAX, has_restarted));
+    return recover_say(session, OK, "%s on %s",
+                       request.root == ROOT_UNCHANGED    ? "reset the register"
+                       : request.root == ALL_FROM_BACKUP ? "restored the backup"
+                                                         : "recovered the root",
+                       session->addresses[session->root_host]);
+}
+
+/* --- the other ranges --- */
+
+struct round {
+    uint32_t ordered, recovered;
+};
+
+static uint32_t host_of_step(const struct recover_session *session, const struct recover_step *step)
+{
+    return step->action == ACTION_FROM_REPLICA  ? step->host
+           : step->action == ACTION_FROM_BACKUP ? session->backup_host
+                                                : find_serving_host(session);
+}
+
+static void collect_orders(const struct recover_session *session, uint32_t host,
+                           struct recover_request *request)
+{
+    request->orders = mem_alloc_array(session->plan.step_count, sizeof *request->orders);
+    for (uint32_t i = 1; i < session->plan.step_count; i++) {
+        const struct recover_step *step = &session->plan.steps[i];
+        if (!step->is_entry || !recover_takes_step(session->options, step) ||
+            host_of_step(session, step) != host)
+            continue;
+        request->orders[request->order_count++] = (struct range_order){
+            .group = step->group,
+            .kind = step->action == ACTION_FROM_REPLICA  ? RANGE_FROM_REPLICA
+                    : step->action == ACTION_FROM_BACKUP ? RANGE_FROM_BACKUP
+                                                         : RANGE_FROM_NOTHING,
+            .source_group = step->source != NULL ? step->source->of.range.group : 0};
+        if (step->action == ACTION_FROM_BACKUP)
+            request->backup = session->access;
+    }
+}
+
+static void recover_on_host(struct io *io, struct recover_session *session, uint32_t host,
+                            void *context)
+{
+    struct round *round = context;
+    AUTO_VALUE(recover_request) request = {.operation = RECOVER_RANGES};
+    AUTO_VALUE(recover_response) response = {0};
+    const char *address = session->addresses[host];
+    collect_orders(session, host, &request);
+    round->ordered += request.order_count;
+    if (request.order_count > 0 && recover_call(io, session, host, &request, &response) != OK)
+        (void)recover_say(session, OK, "warning: an attempt on %s failed: %s", address,
+                          response.problem);
+    for (uint32_t i = 0; i < response.order_count; i++) {
+        const struct range_order *done = &response.orders[i];
+        if (done->err != OK)
+            continue;
+        round->recovered++;
+        (void)recover_say(session, OK, "range %" PRIu64 " continues as range %" PRIu64 " on %s",
+                          done->group, done->successor, address);
+    }
+}
+
+/* A recovered range can reveal a split, and with it another range that is down. */
+static enum err recover_ranges(struct io *io, struct recover_session *session)
+{
+    const struct recover_plan *plan = &session->plan;
+    if (session->directory.source_count == 0)
+        TRY(recover_await(io, session, UINT32_MAX, plan_with_directory));
+    for (uint32_t i = 0, failed = 0; i < META_RANGES_MAX && failed < FAILED_ROUNDS_MAX; i++) {
+        struct round round = {0};
+        TRY(check_consent(session));
+        recover_each_host(io, session, recover_on_host, &round);
+        if (round.ordered == 0)
+            break;
+        session->outcome.recovered_ranges += round.recovered;
+        failed += round.recovered == 0;
+        if (round.recovered == 0)
+            TRY(io_sleep_ms(io, RETRY_MS));
+        TRY(recover_await(io, session, UINT32_MAX, plan_with_directory));
+    }
+    session->outcome.down_ranges = plan->step_count - recover_plan_count(plan, ACTION_KEEP);
+    return OK;
+}
+
+static enum err report_down_ranges(const struct recover_session *session)
+{
+    enum err result = OK;
+    for (uint32_t i = 1; i < session->plan.step_count; i++) {
+        const struct recover_step *step = &session->plan.steps[i];
+        uint64_t only = session->options->only_range;
+        if (step->action == ACTION_KEEP || (only != 0 && only != step->group))
+            continue;
+        result = recover_say(session, ERR_NOT_LEADER, "cannot recover range %" PRIu64 ": %s",
+                             step->group,
+                             recover_takes_step(session->options, step)
+                                 ? "all attempts failed; see the hosts' logs"
+                                 : "no replica or backup of it was found; start a host that has "
+                                   "one, name a backup with --from, or give it up with --abandon");
+    }
+    return result;
+}
+
+/* --- the check --- */
+
+/* Lost-and-found waits for all ranges. */
+static enum err has_result(struct io *io, struct recover_session *session, struct bytes *awaited)
+{
+    AUTO_VALUE(recover_response) response = {0};
+    const struct recover_result *result = &response.result;
+    TRY(ask_root(io, session, RECOVER_RESULT, &response, awaited));
+    bool has_all_ranges = session->outcome.down_ranges == 0;
+    if (!result->is_checked || (has_all_ranges && result->unknown_ranges > 0))
+        bytes_append_format(awaited, "the check of all objects (%" PRIu64 " so far)",
+                            result->checked);
+    else if (has_all_ranges && !result->is_rescued)
+        bytes_append_format(awaited, "the search for unreferenced objects (%" PRIu64 " so far)",
+                            result->rescued);
+    if (awaited->bytes > 0)
+        return ERR_WOULD_BLOCK;
+    session->outcome.unreadable = result->unreadable;
+    session->outcome.unknown = result->unknown;
+    session->outcome.rescued = result->rescued;
+    recover_report_result(session, result);
+    return OK;
+}
+
+static enum err run(struct io *io, struct recover_session *session)
+{
+    TRY(survey_and_plan(io, session));
+    if (session->options->dry_run)
+        return recover_say(session, OK, "dry run, nothing was changed");
+    TRY(check_consent(session));
+    TRY(recover_root(io, session));
+    if (session->is_offline)
+        return recover_say(session, OK, "done: start the server, and run `shale admin recovery`");
+    TRY(recover_ranges(io, session));
+    TRY(report_down_ranges(session));
+    return recover_await(io, session, UINT32_MAX, has_result);
+}
+
+enum err recover_session_run(struct io *io, struct recover_session *session)
+{
+    enum err err = run(io, session);
+    recover_plan_deinit(&session->plan);
+    recover_response_deinit(&session->backup);
+    recover_response_deinit(&session->directory);
+    for (uint32_t i = 0; i < session->host_count; i++)
+        recover_response_deinit(&session->hosts[i]);
+    OPENSSL_cleanse(&session->access, sizeof session->access);
+    return err;
+}

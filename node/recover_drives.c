@@ -1,0 +1,200 @@
+/* See recover_drives.h. */
+#include "recover_drives.h"
+
+#include "base/mem.h"
+#include "meta/offline.h"
+#include "node/fencing.h"
+#include "register_drives.h"
+#include "seal_key.h"
+#include "storaged/catalog.h"
+#include "storaged/drive_file.h"
+
+#include <stdio.h>
+
+static_assert((int)META_OFFLINE_VOTERS_MAX == (int)RANGE_SOURCE_VOTERS_MAX);
+
+/* DIR/meta of each drive. */
+struct root_paths {
+    char *of[META_DRIVES_MAX];
+};
+
+static struct root_paths root_paths_of(const struct recover_drives *drives)
+{
+    struct root_paths paths = {0};
+    assert(drives->count <= META_DRIVES_MAX);
+    for (uint32_t i = 0; i < drives->count; i++)
+        paths.of[i] = mem_format("%s/meta", drives->directories[i]);
+    return paths;
+}
+
+static void root_paths_deinit(struct root_paths *paths)
+{
+    for (uint32_t i = 0; i < META_DRIVES_MAX; i++)
+        mem_free(paths->of[i]);
+}
+
+/* --- the survey --- */
+
+static void survey_acceptor(struct io *io, const char *directory, struct recover_response *response)
+{
+    uint8_t text[REGISTER_BYTES_MAX];
+    struct acceptor_file file;
+    size_t bytes = 0;
+    if (drive_file_read(io, directory, "acceptor", text, sizeof text, &bytes) == OK &&
+        acceptor_file_decode(slice_of(text, bytes), &file) == OK)
+        response->acceptors[response->acceptor_count++] = file.id;
+}
+
+static void add_log(const struct meta_offline_log *log, struct recover_response *response)
+{
+    struct recover_source *source = recover_response_add_source(response);
+    source->is_down = log->damage_file[0] != '\0';
+    source->of.range.group = META_ROOT_GROUP;
+    key_bound_set(&source->of.range.end, KEY_POSITION_END);
+    source->of.last = (struct meta_position){.term = log->last_term, .index = log->last_index};
+    source->of.replica_id = log->replica_id;
+    source->of.voter_count = log->voters.count;
+    source->of.old_voter_count = log->old_voters.count;
+    memcpy(source->of.voters, log->voters.ids, sizeof source->of.voters);
+    memcpy(source->of.old_voters, log->old_voters.ids, sizeof source->of.old_voters);
+}
+
+static enum err survey_logs(struct io *io, const struct recover_drives *drives, bool has_server,
+                            struct recover_response *response)
+{
+    AUTO_VALUE(root_paths) paths = root_paths_of(drives);
+    for (uint32_t i = 0; i < response->source_count; i++) {
+        if (response->sources[i].of.range.group == META_ROOT_GROUP)
+            return OK; /* meta_recover prefers it to any damaged one */
+    }
+    for (uint32_t i = 0; i < drives->count && !response->has_root_leader; i++) {
+        struct meta_offline_log log;
+        enum err err = meta_offline_check(io, paths.of[i], &log);
+        if (err == OK && log.replica_id != 0 && (!has_server || log.damage_file[0] != '\0'))
+            add_log(&log, response);
+        else if (err == OK || err == ERR_IO || err == ERR_CORRUPT)
+            response->unusable_replicas++;
+        else if (err != ERR_NOT_FOUND)
+            return err;
+    }
+    return OK;
+}
+
+enum err recover_drives_survey(struct io *io, const struct recover_drives *drives, bool has_server,
+                               struct recover_response *response)
+{
+    const char *const *directories = drives->directories;
+    AUTO_VALUE(meta_catalog) catalog = {0};
+    /* Only the choice of a host for the root needs it, and it can be large. */
+    if (!response->has_root_leader &&
+        catalog_load(io, directories, drives->count, response->cluster_id, &catalog) == OK)
+        response->catalog = catalog.position;
+    response->has_seal_key = seal_key_is_there(io, directories, drives->count);
+    response->register_file =
+        register_drives_load(io, directories, drives->count, response->cluster_id);
+    for (uint32_t i = 0; i < drives->count; i++)
+        survey_acceptor(io, directories[i], response);
+    return survey_logs(io, drives, has_server, response);
+}
+
+/* --- backups --- */
+
+static void note_problem(void *context, bool is_error, const char *line)
+{
+    struct recover_response *response = context;
+    if (is_error && response->problem[0] == '\0')
+        (void)snprintf(response->problem, sizeof response->problem, "%s", line); /* may be cut */
+}
+
+struct restore_options recover_drives_restore_options(const struct recover_drives *drives,
+                                                      const struct recover_request *request,
+                                                      struct recover_response *response)
+{
+    return (struct restore_options){.source = request->backup.destination,
+                                    .passphrase = slice_of_text(request->backup.passphrase),
+                                    .report = note_problem,
+                                    .context = response,
+                                    .directories = drives->directories,
+                                    .directory_count = drives->count,
+                                    .kv = drives->kv,
+                                    .log_segment_bytes = drives->log_segment_bytes};
+}
+
+enum err recover_drives_read_backup(struct io *io, const struct recover_drives *drives,
+                                    const struct recover_request *request,
+                                    struct recover_response *response)
+{
+    AUTO_VALUE(restore_options) options = recover_drives_restore_options(drives, request, response);
+    AUTO(restore) backup = NULL;
+    TRY(restore_open(io, &options, response->cluster_id, &backup));
+    if (request->operation == RECOVER_SEAL_KEY)
+        return restore_seal_key(io, backup);
+    const struct meta_census *census = restore_rows(backup).census;
+    for (uint32_t i = 0; i < census->section_count; i++)
+        recover_response_add_source(response)->of =
+            (struct range_source){.range = census->sections[i].range,
+                                  .last = census->sections[i].position,
+                                  .tick_ms = restore_created_ms(backup)};
+    return restore_location(backup, response->backup_location);
+}
+
+/* --- installing --- */
+
+struct installation {
+    const struct recover_drives *drives;
+    struct recover_response *response;
+};
+
+static void note_install_problem(void *context, bool is_error, const char *line)
+{
+    note_problem(((struct installation *)context)->response, is_error, line);
+}
+
+static enum err copy_store(struct io *io, void *context, const char *from, const char *to)
+{
+    struct kv_provider *kv = ((struct installation *)context)->drives->kv;
+    (void)io;
+    return kv->copy != NULL ? kv->copy(kv, from, to) : OK;
+}
+
+static enum err install_replica(struct io *io, struct installation *installation)
+{
+    AUTO_VALUE(root_paths) paths = root_paths_of(installation->drives);
+    struct meta_recover_options options = {.directories = (const char *const *)paths.of,
+                                           .count = installation->drives->count,
+                                           .kv = installation->drives->kv,
+                                           .accept_loss = true,
+                                           .store_moved = copy_store,
+                                           .context = installation};
+    return meta_recover(io, &options);
+}
+
+static enum err install_backup(struct io *io, struct installation *installation,
+                               const struct recover_request *request)
+{
+    AUTO_VALUE(restore_options)
+    options = recover_drives_restore_options(installation->drives, request, NULL);
+    options.report = note_install_problem;
+    options.copy_store = copy_store;
+    options.context = installation;
+    options.accept_loss = true;
+    options.replaces_replicas = true;
+    options.is_root_only = request->root == ROOT_FROM_BACKUP;
+    return node_restore(io, &options);
+}
+
+/* The register is reset first: a recovered root would otherwise wait for the acceptors after a
+ * crash, out of this command's reach. */
+enum err recover_drives_install(struct io *io, const struct recover_drives *drives,
+                                const struct recover_request *request,
+                                struct recover_response *response)
+{
+    struct installation installation = {.drives = drives, .response = response};
+    assert(drives->count > 0);
+    if (request->resets_register)
+        TRY(node_register_reset(io, drives->directories, drives->count, false));
+    if (request->root == ROOT_UNCHANGED)
+        return OK;
+    return request->root == ROOT_FROM_REPLICA ? install_replica(io, &installation)
+                                              : install_backup(io, &installation, request);
+}

@@ -1,0 +1,200 @@
+/* See activity.h. */
+#include "activity.h"
+
+#include "backup_runner.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+enum { STEPS = 8, FIRST_PUTS = 16, STEP_MS_MAX = 4000, LONG_ABSENCE_S = 70 };
+
+static const struct history_bucket *draw_bucket(struct run *run)
+{
+    return &run->history.buckets[run_draw(run, run->history.bucket_count)];
+}
+
+static void put_some(struct run *run, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        const struct history_bucket *bucket = draw_bucket(run);
+        unsigned size = run_draw(run, SIZE_CLASS_COUNT + 2);
+        history_put(run, bucket, size < SIZE_CLASS_COUNT ? size : SIZE_PACKABLE);
+    }
+}
+
+/* --- activities --- */
+
+static void change_objects(struct run *run)
+{
+    put_some(run, 6);
+    for (unsigned i = 0; i < 2; i++)
+        history_delete(run, &run->history.items[run_draw(run, run->history.item_count)]);
+}
+
+/* A pack is rewritten when less than half of it is in use. */
+static void thin_out_packs(struct run *run)
+{
+    struct history *history = &run->history;
+    for (unsigned i = 0; i < history->item_count; i++) {
+        if (run_draw(run, 3) > 0 &&
+            history->changes[history->items[i].last].bytes <= META_INLINE_BYTES_MAX)
+            history_delete(run, &history->items[i]);
+    }
+}
+
+static void add_bucket(struct run *run)
+{
+    history_add_bucket(run);
+    for (unsigned size = 0; size < SIZE_CLASS_COUNT; size++)
+        history_put(run, &run->history.buckets[run->history.bucket_count - 1], size);
+}
+
+static void move_shards(struct run *run)
+{
+    AUTO_VALUE(admin_response) response = run_admin(run, "GET", "/drives");
+    const json_t *others = json_object_get(response.body, "others");
+    size_t count = json_array_size(others);
+    size_t first = run_draw(run, 2 * RUN_HOSTS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *drive = json_array_get(others, (first + i) % count);
+        const char *id = json_string_value(json_object_get(drive, "id"));
+        AUTO_STRING drain = mem_format("/drives/drain?id=%s", id);
+        AUTO_STRING undrain = mem_format("/drives/undrain?id=%s", id);
+        if (json_is_true(json_object_get(drive, "metadata_only")) || !run_admin_post(run, drain))
+            continue;
+        pass_time(&run->world, 3 * SECOND_NS);
+        (void)run_admin_post(run, undrain); /* an offline drive may have been given up */
+        return;
+    }
+}
+
+static void change_profile(struct run *run)
+{
+    unsigned hosts = (unsigned)__builtin_popcount(run->storage_hosts);
+    unsigned parity = hosts * run->world.drive_count > 3 ? 2 : 1;
+    AUTO_STRING target =
+        mem_format("/redundancy?profile=%u%%2B%u", 1 + run_draw(run, hosts > 4 ? 3 : 2), parity);
+    (void)run_admin_post(run, target); /* the totals show what was re-encoded */
+}
+
+static void split_range(struct run *run)
+{
+    const struct history_bucket *bucket = draw_bucket(run);
+    AUTO_STRING target = mem_format("/ranges/split?bucket=%s&key=%c", bucket->name,
+                                    'a' + run_draw(run, KEY_LETTERS));
+    (void)run_admin_post(run, target); /* an earlier split may be waiting for an absent voter */
+}
+
+static void transition_objects(struct run *run)
+{
+    AUTO_STRING target = mem_format("/%s?lifecycle", draw_bucket(run)->name);
+    AUTO_STRING rules =
+        mem_format("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter>"
+                   "<ObjectSizeGreaterThan>0</ObjectSizeGreaterThan></Filter><Transition>"
+                   "<Date>1971-01-01T00:00:00Z</Date><StorageClass>%s</StorageClass>"
+                   "</Transition></Rule></LifecycleConfiguration>",
+                   run_draw(run, 2) == 0 ? "STANDARD_IA" : "GLACIER");
+    history_configure(run, target, rules);
+}
+
+static void rotate_key(struct run *run)
+{
+    (void)run_admin_post(run, "/kms/key/rotate?name=shale-default"); /* it may not exist yet */
+}
+
+static enum err schedule_backups(struct io *io, struct host *host, void *argument)
+{
+    char cause[BACKUP_CAUSE_BYTES];
+    struct backup_plan plan = {.destination = {.location = BACKUPS},
+                               .passphrase = SLICE_LITERAL(PASSPHRASE),
+                               .keep = 2,
+                               .cost_log2 = 1};
+    (void)argument;
+    TRY(io_make_directory(io, BACKUPS));
+    TRY(io_sync_parent(io, BACKUPS));
+    return backup_runner_configure(io, node_backup(host->node), &plan, cause);
+}
+
+static enum err take_backup(struct io *io, struct host *host, void *argument)
+{
+    struct backup_view view = {0};
+    uint64_t request = 0;
+    (void)argument;
+    (void)io_set_deadline(io, io_now_ns(io) + PATIENCE_S * SECOND_NS);
+    TRY(backup_runner_request(io, node_backup(host->node), &request));
+    while (view.status.served < request || view.status.failure.count > 0) {
+        TRY(io_sleep_ms(io, 100));
+        TRY(backup_runner_view(io, node_backup(host->node), &view));
+    }
+    return OK;
+}
+
+static void back_up(struct run *run)
+{
+    if (!run->history.has_backup)
+        CHECK(&run->world, on(run->backup_host, schedule_backups, NULL) == OK);
+    CHECK(&run->world, on(run->backup_host, take_backup, NULL) == OK);
+    run->history.has_backup = true;
+    run->history.backed_up = run->history.last;
+    run->totals[TOTAL_BACKUPS]++;
+}
+
+static const struct activity {
+    const char *name;
+    void (*run)(struct run *run);
+} activities[] = {
+    {"change objects", change_objects},
+    {"thin out packs", thin_out_packs},
+    {"add a bucket", add_bucket},
+    {"move shards", move_shards},
+    {"change the profile", change_profile},
+    {"split", split_range},
+    {"transition", transition_objects},
+    {"rotate the key", rotate_key},
+    {"back up", back_up},
+};
+
+/* --- staleness --- */
+
+/* Only as many as the cluster tolerates. */
+static void lose_contact(struct run *run)
+{
+    int tolerated = __builtin_popcount(run->meta_hosts) >= 5 ? 2 : 1;
+    uint32_t candidates =
+        run->meta_hosts & ~run->lagging & ~(1U << (run->backup_host - run->world.hosts));
+    if (__builtin_popcount(run->lagging) == tolerated)
+        return;
+    unsigned host = run_draw_host(run, candidates);
+    log_info("activity: h%u goes away", host + 1);
+    run->lagging |= 1U << host;
+    run_stop(run, run->lagging);
+    run->totals[TOTAL_LAGGING]++;
+    pass_time(&run->world, (run_draw(run, 12) == 0 ? LONG_ABSENCE_S : 3) * SECOND_NS);
+}
+
+void activity_run(struct run *run, struct activity_needs needs)
+{
+    unsigned split_step = run_draw(run, STEPS / 2);
+    unsigned backup_step = run_draw(run, STEPS);
+    history_add_bucket(run);
+    put_some(run, FIRST_PUTS);
+    for (unsigned step = 0; step < STEPS; step++) {
+        const struct activity *activity =
+            &activities[run_draw(run, sizeof activities / sizeof activities[0])];
+        if (needs.split && step == split_step)
+            split_range(run);
+        if (needs.backup && step == backup_step)
+            back_up(run);
+        if (run_draw(run, 5) == 0)
+            lose_contact(run);
+        log_info("activity: %s", activity->name);
+        activity->run(run);
+        put_some(run, run_draw(run, 3));
+        pass_time(&run->world, run_draw(run, STEP_MS_MAX) * IO_NS_PER_MS);
+    }
+    run->totals[TOTAL_MOVED] +=
+        run_counter(run, "shale_rebalance_written_bytes_total", "kind=\"move\"") >> 10;
+    run->totals[TOTAL_REENCODED] +=
+        run_counter(run, "shale_rebalance_written_bytes_total", "kind=\"reencode\"") >> 10;
+    run->totals[TOTAL_PACKED] += run_counter(run, "shale_packed_objects_total", NULL);
+    run->totals[TOTAL_REWRAPPED] += run_counter(run, "shale_kms_rewrapped_total", NULL);
+}

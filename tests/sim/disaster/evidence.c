@@ -1,0 +1,368 @@
+/* See evidence.h. */
+#include "evidence.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "run.h"
+#include "sim_machine.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { NAMES_BYTES_MAX = 1 << 20 };
+
+void evidence_deinit(struct evidence *evidence)
+{
+    volume_page_free(evidence->volumes);
+    shard_list_deinit(&evidence->stored);
+    shard_list_deinit(&evidence->late);
+    shard_list_deinit(&evidence->destroyed);
+}
+
+/* --- shards --- */
+
+static void read_shards(const struct host *host, struct shard_list *list)
+{
+    for (unsigned drive = 0; drive < host->world->drive_count; drive++) {
+        AUTO_STRING directory = mem_format("%s/segments", drives[drive]);
+        AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+        (void)sim_disk_list(host->machine->disk, directory, &names); /* the drive may be empty */
+        for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+            AUTO_STRING path = mem_format("%s/%s", directory, (const char *)names.data + at);
+            AUTO(sim_node) node = NULL;
+            if (sim_disk_open(host->machine->disk, path, 0, &node) == OK)
+                stored_records_read(sim_node_file(node), &list->records, &list->count);
+        }
+    }
+}
+
+struct shard_list shard_list_read(const struct run *run, uint32_t hosts)
+{
+    struct shard_list list = {0};
+    for (unsigned i = 0; i < run->world.host_count; i++) {
+        if (set_has(hosts, i))
+            read_shards(&run->world.hosts[i], &list);
+    }
+    return list;
+}
+
+void shard_list_deinit(struct shard_list *list)
+{
+    mem_free(list->records);
+}
+
+static struct block_id logical_id(const struct volume_page *volumes, struct block_id physical)
+{
+    for (uint32_t i = 0; volumes != NULL && i < volumes->count; i++) {
+        if (volumes->volumes[i].id == physical.volume)
+            return (struct block_id){volume_range(&volumes->volumes[i]).origin, physical.sequence};
+    }
+    return physical;
+}
+
+static const struct volume *volume_of(const struct evidence *evidence, struct block_id block)
+{
+    for (uint32_t i = 0; i < evidence->volumes->count; i++) {
+        const struct volume *volume = &evidence->volumes->volumes[i];
+        struct volume_range range = volume_range(volume);
+        if (volume->state != VOLUME_RETIRED && volume->state != VOLUME_FILLING &&
+            range.origin == block.volume && range.from <= block.sequence &&
+            block.sequence < range.to)
+            return volume;
+    }
+    return NULL;
+}
+
+/* A bit per slot. `must_be_placed` ignores the leftovers and unfinished copies of moves. */
+static uint32_t slots_of(const struct shard_list *shards, const struct volume *volume,
+                         uint64_t sequence, bool must_be_placed)
+{
+    uint32_t slots = 0;
+    for (uint32_t i = 0; i < shards->count; i++) {
+        const struct stored_record *record = &shards->records[i];
+        if (block_id_equal(record->block, (struct block_id){volume->id, sequence}) &&
+            (!must_be_placed || drive_id_equal(&record->drive, &volume->slots[record->slot])))
+            slots |= UINT32_C(1) << record->slot;
+    }
+    return slots;
+}
+
+static bool suffice(const struct volume *volume, uint32_t slots)
+{
+    return __builtin_popcount(slots) >= volume->data_shards;
+}
+
+bool evidence_can_restore(const struct run *run, const struct shard_list *shards, unsigned change)
+{
+    for (unsigned i = 0; i < run->evidence.replica_count; i++) {
+        struct block_id block = run->evidence.replicas[i].blocks[change];
+        const struct volume *volume = volume_of(&run->evidence, block);
+        if (volume != NULL && suffice(volume, slots_of(shards, volume, block.sequence, false)))
+            return true;
+    }
+    return false;
+}
+
+static bool is_block_beyond_parity(const struct run *run, struct block_id block)
+{
+    const struct evidence *evidence = &run->evidence;
+    const struct volume *volume = volume_of(evidence, block);
+    if (volume == NULL)
+        return false;
+    uint32_t stored = slots_of(&evidence->stored, volume, block.sequence, true);
+    uint32_t away = run->late != 0 ? slots_of(&evidence->late, volume, block.sequence, true) : 0;
+    uint32_t destroyed = slots_of(&evidence->destroyed, volume, block.sequence, false);
+    log_info("evidence: block=%" PRIu64 "/%" PRIu64 " volume=%" PRIu64
+             " k=%u stored=%#x away=%#x destroyed=%#x",
+             block.volume, block.sequence, volume->id, volume->data_shards, stored, away,
+             destroyed);
+    return !suffice(volume, stored & ~away) && suffice(volume, stored | destroyed);
+}
+
+bool evidence_is_beyond_parity(const struct run *run, unsigned change)
+{
+    const struct evidence *evidence = &run->evidence;
+    for (unsigned i = 0; i < evidence->replica_count; i++) {
+        if (is_block_beyond_parity(run, evidence->replicas[i].blocks[change]))
+            return true;
+    }
+    return false;
+}
+
+/* --- replicas --- */
+
+static void add_replica(struct run *run, unsigned host, uint64_t group, const char *directory)
+{
+    struct evidence *evidence = &run->evidence;
+    struct file_info info;
+    if (sim_disk_stat(run->world.hosts[host].machine->disk, directory, &info) != OK)
+        return;
+    CHECK(&run->world, evidence->replica_count < REPLICAS_MAX);
+    struct found_replica *replica = &evidence->replicas[evidence->replica_count++];
+    *replica = (struct found_replica){.host = host, .group = group};
+    snprintf(replica->directory, sizeof replica->directory, "%s", directory);
+}
+
+static void list_drive(struct run *run, unsigned host, unsigned drive)
+{
+    AUTO_STRING ranges = mem_format("%s/ranges", drives[drive]);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    add_replica(run, host, META_ROOT_GROUP, replicas[drive]);
+    (void)sim_disk_list(run->world.hosts[host].machine->disk, ranges,
+                        &names); /* it may have none */
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        char *end = NULL;
+        uint64_t group = strtoull(name, &end, 16);
+        AUTO_STRING directory = mem_format("%s/%s/meta", ranges, name);
+        if (*end == '\0')
+            add_replica(run, host, group, directory);
+    }
+}
+
+void evidence_list_replicas(struct run *run)
+{
+    for (unsigned host = 0; host < run->world.host_count; host++) {
+        for (unsigned drive = 0; drive < run->world.drive_count; drive++)
+            list_drive(run, host, drive);
+    }
+}
+
+struct inspection {
+    struct run *run;
+    struct found_replica *replica;
+    struct meta_offline *offline;
+    struct volume_page *volumes; /* of a root */
+};
+
+static enum err read_version(struct io *io, struct inspection *inspection, uint64_t bucket_id,
+                             const struct list_entry *entry)
+{
+    struct found_replica *replica = inspection->replica;
+    struct version_ref ref = {entry->has_id ? VERSION_STAMPED : VERSION_NULL, entry->stamp};
+    unsigned change = entry->bytes % CHANGES_MAX;
+    AUTO(object) object = NULL;
+    AUTO(extent_page) extents = NULL;
+    replica->has_version[change] = true;
+    replica->cold_count += entry->storage_class != 0;
+    TRY(meta_offline_object_find(io, inspection->offline, bucket_id, entry->key, &ref, &object));
+    if (object->layout == LAYOUT_INLINE)
+        return OK;
+    TRY(meta_offline_extents(io, inspection->offline, object, 0, &extents));
+    replica->blocks[change] = logical_id(inspection->volumes, extents->extents[0].ref.id);
+    return OK;
+}
+
+static enum err read_buckets(struct io *io, struct inspection *inspection)
+{
+    const struct history *history = &inspection->run->history;
+    TRY(meta_offline_volume_list(io, inspection->offline, &inspection->volumes));
+    for (unsigned i = 0; i < history->bucket_count; i++) {
+        const struct history_bucket *bucket = &history->buckets[i];
+        struct bucket found;
+        AUTO(list_page) page = NULL;
+        inspection->replica->has_bucket[i] =
+            inspection->replica->group == META_ROOT_GROUP &&
+            meta_offline_bucket_find(io, inspection->offline, slice_of_text(bucket->name),
+                                     &found) == OK;
+        TRY(meta_offline_version_list(io, inspection->offline, bucket->id, slice_of(NULL, 0), 0,
+                                      &page));
+        for (uint32_t j = 0; j < page->count; j++)
+            TRY(read_version(io, inspection, bucket->id, &page->entries[j]));
+    }
+    return OK;
+}
+
+static char *path_of_copy(const struct run *run, const struct found_replica *replica)
+{
+    return mem_format("/copy-%td", replica - run->evidence.replicas);
+}
+
+static enum err copy_store(void *stores, const char *from, const char *to)
+{
+    return kv_memory_copy(stores, from, to);
+}
+
+static enum err inspect(struct io *io, struct host *workstation, void *argument)
+{
+    struct inspection *inspection = argument;
+    struct found_replica *replica = inspection->replica;
+    struct kv_memory_world *stores = workstation->world->hosts[replica->host].stores;
+    AUTO_STRING copy = path_of_copy(inspection->run, replica);
+    AUTO_STRING scratch = mem_format("%s.scratch", copy);
+    struct meta_offline_options options = {.directory = copy,
+                                           .scratch = scratch,
+                                           .kv = kv_memory_provider(stores),
+                                           .copy_store = copy_store,
+                                           .context = stores};
+    TRY(meta_offline_check(io, copy, &replica->log));
+    TRY(meta_offline_open(io, &options, &inspection->offline));
+    replica->range = *meta_offline_range(inspection->offline);
+    replica->is_readable = replica->range.group == replica->group && replica->log.last_index > 0;
+    CHECK(workstation->world, !replica->is_readable || read_buckets(io, inspection) == OK);
+    meta_offline_close(io, inspection->offline);
+    return OK;
+}
+
+static void read_copy(struct run *run, struct found_replica *replica)
+{
+    struct inspection inspection = {.run = run, .replica = replica};
+    enum err err = on(run_workstation(run), inspect, &inspection);
+    log_info("evidence: h%u group=%" PRIu64 " term=%" PRIu64 " index=%" PRIu64 " next=%" PRIu64
+             " voters=%u readable=%d result=%s",
+             replica->host + 1, replica->group, replica->log.last_term, replica->log.last_index,
+             replica->range.next_group, replica->log.voters.count, replica->is_readable,
+             err_text(err));
+    if (replica == evidence_newest(run, META_ROOT_GROUP, false)) {
+        volume_page_free(run->evidence.volumes);
+        run->evidence.volumes = TAKE(inspection.volumes);
+    }
+    volume_page_free(inspection.volumes);
+}
+
+void evidence_read(struct run *run)
+{
+    struct evidence *evidence = &run->evidence;
+    shard_list_deinit(&evidence->stored);
+    shard_list_deinit(&evidence->late);
+    evidence->stored = shard_list_read(run, ~(run->emptied | run->absent));
+    evidence->late = shard_list_read(run, run->late);
+    for (unsigned i = evidence->copy_count; i < evidence->replica_count; i++) {
+        const struct found_replica *replica = &evidence->replicas[i];
+        const struct host *host = &run->world.hosts[replica->host];
+        AUTO_STRING copy = path_of_copy(run, replica);
+        /* A replica that is being created may lack either. */
+        (void)sim_copy_directory(host->machine, replica->directory, run_workstation(run)->machine,
+                                 copy);
+        (void)kv_memory_copy(host->stores, replica->directory, copy);
+    }
+    while (evidence->copy_count < evidence->replica_count)
+        read_copy(run, &evidence->replicas[evidence->copy_count++]);
+    CHECK(&run->world, evidence->volumes != NULL);
+}
+
+bool evidence_survives(const struct found_replica *replica)
+{
+    return replica->is_readable && !replica->is_lost;
+}
+
+const struct found_replica *evidence_newest(const struct run *run, uint64_t group,
+                                            bool must_survive)
+{
+    const struct found_replica *newest = NULL;
+    for (unsigned i = 0; i < run->evidence.replica_count; i++) {
+        const struct found_replica *replica = &run->evidence.replicas[i];
+        if (replica->group != group || !replica->is_readable || (must_survive && replica->is_lost))
+            continue;
+        if (newest == NULL || newest->log.last_term < replica->log.last_term ||
+            (newest->log.last_term == replica->log.last_term &&
+             newest->log.last_index < replica->log.last_index))
+            newest = replica;
+    }
+    return newest;
+}
+
+static bool has_majority_of(const struct run *run, uint64_t group,
+                            const struct meta_offline_voters *voters)
+{
+    uint32_t surviving = 0;
+    for (unsigned i = 0; i < run->evidence.replica_count; i++) {
+        const struct found_replica *replica = &run->evidence.replicas[i];
+        for (uint32_t j = 0; j < voters->count; j++) {
+            if (replica->group == group && evidence_survives(replica) &&
+                replica->log.replica_id == voters->ids[j])
+                surviving |= UINT32_C(1) << j;
+        }
+    }
+    return voters->count == 0 || 2 * (unsigned)__builtin_popcount(surviving) > voters->count;
+}
+
+bool evidence_has_majority(const struct run *run, uint64_t group)
+{
+    const struct found_replica *newest = evidence_newest(run, group, true);
+    return newest != NULL && has_majority_of(run, group, &newest->log.voters) &&
+           has_majority_of(run, group, &newest->log.old_voters);
+}
+
+bool evidence_covers(const struct found_replica *replica, const struct item *item)
+{
+    return key_range_contains(&replica->range,
+                              (struct key_position){item->bucket->id, slice_of_text(item->key)});
+}
+
+/* --- destruction --- */
+
+static enum err remove_directory(struct io *io, struct host *host, void *path)
+{
+    (void)host;
+    TRY(io_remove_tree(io, path));
+    (void)io_sync_parent(io, path); /* a power cut may have taken the parent too */
+    return OK;
+}
+
+void evidence_destroy_replica(struct run *run, struct found_replica *replica)
+{
+    AUTO_STRING path = mem_format("%s", replica->directory);
+    if (replica->group != META_ROOT_GROUP)
+        *strrchr(path, '/') = '\0';
+    log_info("disaster: h%u loses %s", replica->host + 1, path);
+    CHECK(&run->world, on(&run->world.hosts[replica->host], remove_directory, path) == OK);
+    replica->is_lost = true;
+}
+
+void evidence_destroy_host(struct run *run, unsigned number)
+{
+    struct evidence *evidence = &run->evidence;
+    struct host *host = &run->world.hosts[number];
+    log_info("disaster: %s loses its drives", host->name);
+    read_shards(host, &evidence->destroyed);
+    for (unsigned i = 0; i < evidence->replica_count; i++)
+        evidence->replicas[i].is_lost |= evidence->replicas[i].host == number;
+    for (unsigned i = 0; i < run->world.drive_count; i++) {
+        AUTO_STRING path = mem_format("%s", drives[i]);
+        CHECK(&run->world, on(host, remove_directory, path) == OK);
+    }
+    kv_memory_world_free(host->stores);
+    host->stores = kv_memory_world_new();
+}

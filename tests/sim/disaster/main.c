@@ -1,0 +1,189 @@
+/* Random disasters and their recovery, judged by the four promises of docs/recovery.md (oracle.h).
+ *
+ * sim_disaster [--seeds N] [--base SEED] [--verbose]
+ *
+ * Each seed draws a layout, the activity and staleness (activity.h), the disaster (damage.h) and the
+ * operator's way to recover (operator.h) independently. */
+#include "activity.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "damage.h"
+#include "node/fencing.h"
+#include "operator.h"
+#include "oracle.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const struct layout {
+    unsigned hosts, drives;
+    unsigned meta_hosts; /* the others have only the storage role; 0: all are servers */
+} layouts[] = {
+    {3, 1, 0}, {3, 1, 0}, {3, 2, 0}, {3, 2, 0}, {4, 1, 0}, {4, 1, 0},
+    {5, 1, 0}, {7, 1, 0}, {6, 1, 3}, {6, 1, 3}, {7, 1, 3}, {8, 1, 3},
+};
+
+static void configure(struct host *host, struct node_options *options)
+{
+    struct run *run = CONTAINER_OF(host->world, struct run, world);
+    unsigned number = (unsigned)(host - run->world.hosts);
+    if (run->meta_hosts != run->storage_hosts)
+        options->roles = set_has(run->meta_hosts, number) ? HOST_ROLE_META : HOST_ROLE_STORAGE;
+    options->log_segment_bytes = 256 << 10;
+    options->storage_segment_bytes = 4 << 20;
+    options->checks_mounts = true;
+    options->day_ms = 40000;
+    options->rebalance_delay_s = 1;
+    options->out_s = options->out_no_spare_s = run->out_s;
+    options->readiness_report = &run->readiness[number];
+}
+
+static enum err find_register(struct io *io, struct host *host, void *has_register)
+{
+    *(bool *)has_register = node_fencing(io, host->node).is_fenced;
+    return OK;
+}
+
+static void create_cluster(struct run *run)
+{
+    struct world *world = &run->world;
+    const struct layout *layout = &layouts[run_draw(run, sizeof layouts / sizeof layouts[0])];
+    uint32_t all = (1U << layout->hosts) - 1;
+    run->meta_hosts = layout->meta_hosts > 0 ? (1U << layout->meta_hosts) - 1 : all;
+    run->storage_hosts = layout->meta_hosts > 0 ? all & ~run->meta_hosts : all;
+    run->out_s = run_draw(run, 3) == 0 ? 15 : 0;
+    run->backup_host = &world->hosts[run_draw_host(run, all)];
+    world->host_count = layout->hosts;
+    world->drive_count = layout->drives;
+    world->pack =
+        (struct pack_options){.mode = run_draw(run, 2) == 0 ? PACK_MODE_AUTO : PACK_MODE_ALWAYS,
+                              .delay_s = 1,
+                              .bytes_min = 1};
+    world->configure = configure;
+    world_init(world, layout->hosts);
+    log_info("layout: hosts=%u drives=%u meta_hosts=%u out_s=%u", layout->hosts, layout->drives,
+             layout->meta_hosts, run->out_s);
+    run_start(run, all);
+    wait_until(world, is_united, world);
+    pass_time(world, 5 * SECOND_NS);
+    run->totals[TOTAL_ROLES] += layout->meta_hosts > 0;
+}
+
+static struct client_view *judge(struct run *run)
+{
+    struct client_view *view = client_view_take(run);
+    oracle_check_recovered(run, view);
+    oracle_check_reported(run, view);
+    return view;
+}
+
+static unsigned count_unreadable(const struct client_view *view)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < view->count; i++)
+        count += view->versions[i].status != 200;
+    return count;
+}
+
+static void count_outcome(struct run *run, const struct client_view *view)
+{
+    for (unsigned i = 0; i < view->count; i++) {
+        const struct seen_version *seen = &view->versions[i];
+        run->totals[seen->is_rescued      ? TOTAL_RESCUED
+                    : seen->status == 200 ? TOTAL_VERIFIED
+                                          : TOTAL_REPORTED]++;
+        run->totals[TOTAL_BEYOND_PARITY] +=
+            seen->status != 200 && evidence_is_beyond_parity(run, seen->change);
+    }
+    for (unsigned i = 0; i < run->history.item_count; i++) {
+        unsigned last = run->history.items[i].last;
+        run->totals[TOTAL_ROLLED_BACK] +=
+            run->history.changes[last].bytes > 0 && client_view_find(view, last, false) == NULL;
+    }
+}
+
+/* An impatient operator tries to accept while hosts are still away. */
+static void accept_and_judge(struct run *run)
+{
+    struct client_view *before = judge(run);
+    AUTO_VALUE(shard_list) shards = shard_list_read(run, UINT32_MAX);
+    bool are_hosts_away = (run->absent | run->late) != 0;
+    bool is_accepted = (!are_hosts_away || run_draw(run, 2) == 0) && operator_accept(run);
+    if (are_hosts_away && is_accepted)
+        operator_collect(run);
+    if (are_hosts_away) {
+        operator_reunite(run);
+        if (!is_accepted) {
+            mem_free(before);
+            before = judge(run);
+        }
+        is_accepted = operator_accept(run);
+    }
+    if (!is_accepted && count_unreadable(before) == 0)
+        run_fail(run, "accept is refused, although all hosts run and every version is readable");
+    operator_collect(run);
+    struct client_view *after = client_view_take(run);
+    oracle_check_accepted(run, before, &shards, after);
+    oracle_check_recovered(run, after);
+    oracle_check_reported(run, after);
+    count_outcome(run, after);
+    mem_free(before);
+    mem_free(after);
+}
+
+static void run_seed(uint64_t seed, uint64_t *totals)
+{
+    struct run *run = mem_new(struct run);
+    run->world.seed = seed;
+    run->world.story = "sim_disaster";
+    run->random = seed << 20;
+    run->totals = totals;
+    create_cluster(run);
+    struct damage damage = damage_draw(run);
+    activity_run(run, (struct activity_needs){damage.hits_ranges, damage.spares_no_root});
+    CHECK(&run->world, on(run_ready_host(run), find_register, &run->has_register) == OK);
+    totals[TOTAL_REGISTER] += run->has_register;
+    damage_strike(run, &damage);
+    if (!damage.hits_root && (run->emptied | run->absent | run->late) == 0)
+        damage_prolong(run);
+    operator_recover(run);
+    accept_and_judge(run);
+    world_deinit(&run->world);
+    evidence_deinit(&run->evidence);
+    mem_free(run);
+}
+
+int main(int argc, char **argv)
+{
+    static const char *const names[TOTAL_COUNT] = {
+#define X(name, text) text,
+        TOTAL_LIST(X)
+#undef X
+    };
+    uint64_t totals[TOTAL_COUNT] = {0};
+    uint64_t seeds = 5;
+    uint64_t base = 1;
+    for (int i = 1; i < argc; i++) {
+        uint64_t *value = strcmp(argv[i], "--seeds") == 0  ? &seeds
+                          : strcmp(argv[i], "--base") == 0 ? &base
+                                                           : NULL;
+        if (strcmp(argv[i], "--verbose") == 0) {
+            setenv("SIM_VERBOSE", "1", 1);
+        } else if (value == NULL || ++i == argc ||
+                   text_parse_u64(slice_of_text(argv[i]), UINT32_MAX, value) != OK) {
+            fputs("usage: sim_disaster [--seeds N] [--base SEED] [--verbose]\n", stderr);
+            return 2;
+        }
+    }
+    for (uint64_t seed = base; seed < base + seeds; seed++) {
+        fprintf(stderr, "seed %" PRIu64 "\r", seed);
+        run_seed(seed, totals);
+    }
+    printf("sim_disaster: %" PRIu64 " seeds", seeds);
+    for (unsigned i = 0; i < TOTAL_COUNT; i++)
+        printf(", %" PRIu64 " %s", totals[i], names[i]);
+    puts("");
+    return 0;
+}

@@ -135,7 +135,7 @@ MUTANTS = (
     Mutant("retired-range-keeps-serving", "meta/group/group_retire.c", "    if (err == OK)\n        atomic_store(",
            "    if (false)\n        atomic_store(", ("sim_range_recovery", "1", "1", "a_retired")),
     Mutant("status-ignores-unreadable-versions", "node/checker.c", "now.result.unreadable > 0) {", "false) {",
-           ("sim_check", "1", "1", "a_reclaimed")),
+           ("sim_check", "1", "1", "shards_that")),
     Mutant("accept-ignores-stray-records", "node/checker.c", "return verdict->has_stray_copy ||", "return",
            ("sim_check", "1", "1", "shards_that")),
     Mutant("abandoned-child-keeps-serving", "meta/state/state_range_recovery.c",

@@ -295,8 +295,10 @@ static bool has_joined(struct io *io, const struct node_metadata *metadata)
     meta_group_voters(metadata->group, &voters);
     const struct cluster *cluster = metadata->cluster->cluster;
     bool is_spared = meta_group_is_spared(metadata->group);
-    /* Fewer than three voters suffice only if no listed host is still to bring another. */
-    bool has_enough = (voters.wanted >= 3 && voters.current.count >= 3) ||
+    /* Fewer than three voters suffice only if no listed host is still to bring another, or after
+     * a forced recovery, which leaves the cluster serving with one. */
+    bool has_enough = meta_group_incarnation(metadata->group)->number > 0 ||
+                      (voters.wanted >= 3 && voters.current.count >= 3) ||
                       (is_spared && voters.current.count >= voters.wanted &&
                        cluster_members(cluster)->count >= cluster_hosts_listed(cluster));
     if ((status.voters + status.learners == 0 && !is_spared) || !has_enough ||

@@ -23,9 +23,12 @@ static void read_version_at_home(struct io *io, void *argument)
 {
     struct version_call *call = argument;
     (void)io; /* it is the home reactor */
-    /* A host that has the seal key has read the metadata. */
-    if (call->cluster->seal_key != NULL && call->cluster->storage != NULL)
-        call->version = storage_format_version(call->cluster->storage);
+    const struct node_cluster *cluster = call->cluster;
+    uint32_t version = cluster->storage != NULL ? storage_format_version(cluster->storage) : 0;
+    /* A host that has the seal key has read the metadata. Versions only rise, so a member that
+     * waits for a quorum can admit the replacement of a lost host too. */
+    if (cluster->seal_key != NULL || (cluster->had_metadata && version >= FEATURE_LEVEL_9))
+        call->version = version;
 }
 
 static enum err handle_version(struct io *io, void *context, const struct rpc_arrival *arrival,

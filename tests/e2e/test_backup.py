@@ -363,4 +363,4 @@ def test_a_cluster_is_restored_after_growing_and_reencoding(new_cluster, destina
     assert_readable(survivor, {key: body for key, body in objects.items() if key.startswith("large")})
     assert eventually(lambda: backup_status(survivor), 60)
     admin(survivor, "backup", "now")
-    assert "objects 412," in shale("meta", "check-backup", source, **variables)
+    assert "buckets 2, objects 414," in shale("meta", "check-backup", source, **variables)  # with lost-and-found

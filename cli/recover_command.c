@@ -112,7 +112,7 @@ static const struct flag flags[] = {
     {.name = "from",
      .value = "SOURCE",
      FIELD(backup_location),
-     .default_text = "that of the backup schedule, in a cluster",
+     .default_text = "that of the backup schedule",
      .help = "The directory on a host, or `https://HOST/BUCKET[/PREFIX]`, that holds the backups. "
              "Append `/NAME.backup` to choose an older one. It is used only where no replica is "
              "newer."},

@@ -50,6 +50,17 @@ bool meta_catalog_next_setting(struct slice *rows, enum setting_kind kind, uint6
     return bytes_row_decode(row.value, out_value) == OK;
 }
 
+bool meta_catalog_next_bucket(struct slice *rows, struct bucket *out_bucket)
+{
+    struct row_key prefix = row_key_table(TABLE_BUCKET_NAME);
+    struct row row;
+    struct bucket_row decoded;
+    if (!next_row(rows, &prefix, &row) || bucket_row_decode(row.value, &decoded) != OK)
+        return false;
+    *out_bucket = decoded.bucket;
+    return true;
+}
+
 uint32_t meta_catalog_level(const struct meta_catalog *catalog)
 {
     struct slice rows = bytes_slice(&catalog->rows);

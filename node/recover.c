@@ -95,7 +95,7 @@ static enum err call_drives(struct io *io, struct recover_session *session, uint
         return recover_drives_install(io, local->drives, request, response);
     if (request->operation != RECOVER_SURVEY)
         return recover_drives_read_backup(io, local->drives, request, response);
-    TRY(recover_drives_survey(io, local->drives, false, response));
+    TRY(recover_drives_survey(io, local->drives, request, false, response));
     response->phase = HOST_WAITING;
     return OK;
 }

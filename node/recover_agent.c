@@ -1,11 +1,9 @@
 /* See recover_agent.h. */
 #include "recover_agent.h"
 
-#include "backup_config.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/recovery.h"
-#include "meta/stale_read.h"
 #include "node/lost_found.h"
 #include "node/recovery_check.h"
 #include "recover_drives.h"
@@ -75,22 +73,6 @@ static void list_drives(struct io *io, const struct node_cluster *cluster, struc
 
 /* --- the survey --- */
 
-/* The schedule and the names only inform the plan, so a host may lack them. */
-static void survey_root_state(struct io *io, struct meta_group *root,
-                              struct recover_response *response)
-{
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    AUTO(bucket_page) page = NULL;
-    struct backup_config config;
-    if (meta_stale_setting_find(io, root, SETTING_BACKUP_CONFIG, 0, &value) == OK &&
-        backup_config_decode(bytes_slice(&value), &config) == OK)
-        memcpy(response->backup_location, config.location, sizeof config.location);
-    if (meta_stale_bucket_list(io, root, RECOVER_BUCKETS_MAX, &page) == OK && page->count > 0) {
-        response->buckets = mem_copy(page->buckets, page->count * sizeof *page->buckets);
-        response->bucket_count = page->count;
-    }
-}
-
 static enum err survey_replicas(struct io *io, struct meta_group *root, void *context)
 {
     struct recover_response *response = context;
@@ -102,7 +84,6 @@ static enum err survey_replicas(struct io *io, struct meta_group *root, void *co
     mem_free(sources);
     if (response->source_count < count)
         return FAIL(ERR_LIMIT, "too many replicas to report count=%u", count);
-    survey_root_state(io, root, response);
     response->has_root_leader = meta_group_ready(root);
     return OK;
 }
@@ -114,7 +95,7 @@ static enum err survey(struct io *io, struct call *call)
     const struct readiness_report *report = cluster->options->readiness_report;
     struct recover_response *response = &call->response;
     TRY(metadata_peers_use_group(io, cluster->metadata, survey_replicas, response));
-    TRY(recover_drives_survey(io, &call->list.drives, true, response));
+    TRY(recover_drives_survey(io, &call->list.drives, &call->request, true, response));
     if (agent->is_stopping || node_must_restart(agent->node))
         return ERR_CLOSED;
     const struct members *members = cluster_members(cluster->cluster);

@@ -2,6 +2,7 @@
 #include "recover_drives.h"
 
 #include "base/mem.h"
+#include "meta/catalog.h"
 #include "meta/offline.h"
 #include "node/fencing.h"
 #include "register_drives.h"
@@ -80,15 +81,33 @@ static enum err survey_logs(struct io *io, const struct recover_drives *drives, 
     return OK;
 }
 
-enum err recover_drives_survey(struct io *io, const struct recover_drives *drives, bool has_server,
+static void survey_catalog(struct io *io, const struct recover_drives *drives,
+                           struct recover_response *response)
+{
+    AUTO_VALUE(meta_catalog) catalog = {0};
+    struct slice location;
+    uint64_t id = 0;
+    if (catalog_load(io, drives->directories, drives->count, response->cluster_id, &catalog) != OK)
+        return;
+    response->catalog = catalog.position;
+    struct slice rows = bytes_slice(&catalog.rows);
+    if (meta_catalog_next_setting(&rows, SETTING_BACKUP_PLACE, &id, &location) &&
+        location.bytes < sizeof response->backup_location)
+        memcpy(response->backup_location, location.data, location.bytes);
+    rows = bytes_slice(&catalog.rows);
+    response->buckets = mem_alloc_array(RECOVER_BUCKETS_MAX, sizeof *response->buckets);
+    while (response->bucket_count < RECOVER_BUCKETS_MAX &&
+           meta_catalog_next_bucket(&rows, &response->buckets[response->bucket_count]))
+        response->bucket_count++;
+}
+
+enum err recover_drives_survey(struct io *io, const struct recover_drives *drives,
+                               const struct recover_request *request, bool has_server,
                                struct recover_response *response)
 {
     const char *const *directories = drives->directories;
-    AUTO_VALUE(meta_catalog) catalog = {0};
-    /* Only the choice of a host for the root needs it, and it can be large. */
-    if (!response->has_root_leader &&
-        catalog_load(io, directories, drives->count, response->cluster_id, &catalog) == OK)
-        response->catalog = catalog.position;
+    if (request->wants_catalog)
+        survey_catalog(io, drives, response);
     response->has_seal_key = seal_key_is_there(io, directories, drives->count);
     response->register_file =
         register_drives_load(io, directories, drives->count, response->cluster_id);

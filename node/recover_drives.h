@@ -7,7 +7,8 @@
 
 /* Add the catalog, the register, the seal key, and the root's replicas that are not among the
  * sources yet. With `has_server`, such a replica with an intact log has failed to open. */
-enum err recover_drives_survey(struct io *io, const struct recover_drives *drives, bool has_server,
+enum err recover_drives_survey(struct io *io, const struct recover_drives *drives,
+                               const struct recover_request *request, bool has_server,
                                struct recover_response *response);
 
 /* For restore_open; borrows all three. Wipe it with restore_options_deinit. */

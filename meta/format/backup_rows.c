@@ -96,6 +96,7 @@ const struct catalog_prefix catalog_prefixes[] = {
     {TABLE_VOLUME, 0, 0, true},
     {TABLE_SETTING, SETTING_FEATURE_LEVEL, SETTING_FEATURE_LEVEL, true},
     {TABLE_SETTING, SETTING_HOST, SETTING_HOST_TOMBSTONE, true}, /* hosts, profiles and classes */
+    {TABLE_SETTING, SETTING_BACKUP_PLACE, SETTING_BACKUP_PLACE, false},
     {TABLE_SETTING, SETTING_KMS_KEY, SETTING_KMS_MASTER, false},
     {TABLE_VOLUME_REMOVED, 0, 0, true},
     {TABLE_RANGE, 0, 0, true},

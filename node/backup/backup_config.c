@@ -1,6 +1,8 @@
 /* See backup_config.h. */
 #include "backup_config.h"
 
+#include "meta/catalog.h"
+#include "meta/features.h"
 #include "meta/settings.h"
 
 #include <assert.h>
@@ -92,14 +94,24 @@ enum err backup_config_find(struct io *io, struct meta_client *meta,
     enum err err = meta_setting_find(io, meta, SETTING_BACKUP_CONFIG, 0, &value);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    return backup_config_decode(bytes_slice(&value), out_config);
-}
-
-enum err backup_config_decode(struct slice value, struct backup_config *out_config)
-{
-    struct codec codec = codec_reader(value);
+    struct codec codec = codec_reader(bytes_slice(&value));
     walk_config(&codec, out_config);
     return codec_finish(&codec, "backup configuration");
+}
+
+enum err backup_config_publish(struct io *io, struct meta_client *meta, const char *location)
+{
+    AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    enum err err = meta_setting_find(io, meta, SETTING_BACKUP_PLACE, 0, &stored);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    if (level < FEATURE_LEVEL_11 || slice_equal_text(bytes_slice(&stored), location))
+        return OK;
+    TRY(meta_setting_put(io, meta, SETTING_BACKUP_PLACE, 0, NULL, slice_of_text(location)));
+    meta_catalog_flush(io, meta);
+    return OK;
 }
 
 enum err backup_config_put(struct io *io, struct meta_client *meta,

@@ -36,8 +36,9 @@ enum err backup_config_unseal(const struct backup_config *config,
 /* Zeros if there is none. */
 enum err backup_config_find(struct io *io, struct meta_client *meta,
                             struct backup_config *out_config);
-/* From the value of SETTING_BACKUP_CONFIG. ERR_CORRUPT, ERR_UNSUPPORTED. */
-enum err backup_config_decode(struct slice value, struct backup_config *out_config);
+/* Store the location of the backups, or "", in the catalog, where `shale recover` finds it after
+ * all replicas are lost. The configuration itself stays off the data drives. */
+enum err backup_config_publish(struct io *io, struct meta_client *meta, const char *location);
 /* NULL removes it. */
 enum err backup_config_put(struct io *io, struct meta_client *meta,
                            const struct backup_config *config);

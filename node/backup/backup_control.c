@@ -157,6 +157,7 @@ enum err backup_runner_disable(struct io *io, struct backup_runner *runner)
     TRY(backup_config_find(io, runner->options.meta, &config));
     if (config.id == 0)
         return OK;
+    TRY(backup_config_publish(io, runner->options.meta, ""));
     TRY(backup_config_put(io, runner->options.meta, NULL));
     backup_runner_wake(io, runner);
     return meta_holds_disable(io, runner->options.meta);

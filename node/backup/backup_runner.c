@@ -244,7 +244,9 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
     for (unsigned i = 0; i < METADATA_ATTEMPTS_MAX && meta_err_passes(err); i++) {
         TRY(io_sleep_ms(io, i == 0 ? 0 : RETRY_MS));
         header.created_ms = io_wall_ms(io);
-        err = open_snapshot(io, options, &header, &source.snapshot);
+        err = backup_config_publish(io, options->meta, run->view.config.location);
+        if (err == OK)
+            err = open_snapshot(io, options, &header, &source.snapshot);
     }
     if (err != OK)
         return backup_store_fail(run->store, err, "cannot take a snapshot: %s", err_text(err));

@@ -89,6 +89,7 @@ void recover_request_walk(struct codec *codec, struct recover_request *request)
     WALK_TEXT(codec, request->claim);
     CODEC_NUMBER(codec, request->root, ALL_FROM_BACKUP);
     CODEC_NUMBER(codec, request->resets_register, 1);
+    CODEC_NUMBER(codec, request->wants_catalog, 1);
     walk_orders(codec, &request->orders, &request->order_count);
     WALK_TEXT(codec, destination->location);
     WALK_TEXT(codec, destination->region);

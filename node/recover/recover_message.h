@@ -37,6 +37,7 @@ struct recover_request {
     char claim[HOST_ADDRESS_BYTES_MAX];
     enum root_source root;
     bool resets_register;
+    bool wants_catalog; /* survey: its position, its buckets and the location of the backups */
     struct backup_access backup; /* the location is empty if none is needed */
     uint32_t order_count;
     struct range_order *orders;

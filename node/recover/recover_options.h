@@ -8,7 +8,7 @@ struct recover_options {
     struct slice secret;
     bool plain;
 
-    /* NULL: the destination of the schedule, if a surviving replica of the root has one. */
+    /* NULL: the destination of the schedule, if the newest catalog names one. */
     const char *backup_location;
     bool ignores_backups;
     /* Fill the zeroed `out` for that location. False, or NULL: there is no passphrase. */

@@ -83,7 +83,8 @@ void recover_each_host(struct io *io, struct recover_session *session, recover_h
 static void survey_host(struct io *io, struct recover_session *session, uint32_t host,
                         void *context)
 {
-    struct recover_request request = {.operation = RECOVER_SURVEY};
+    struct recover_request request = {.operation = RECOVER_SURVEY,
+                                      .wants_catalog = !session->is_expected[host]};
     struct recover_response *survey = &session->hosts[host];
     (void)context;
     /* A host has no handler while it takes the register over, nor has an earlier release. */
@@ -189,20 +190,16 @@ enum err recover_hosts_are_open(struct io *io, struct recover_session *session,
 
 /* --- the backup --- */
 
-/* That of the newest replica of the root, or NULL. */
+/* That of the newest catalog, or NULL. */
 static const char *find_scheduled_location(const struct recover_session *session)
 {
     struct meta_position newest = {0};
     const char *location = "";
     for (uint32_t i = 0; i < session->host_count; i++) {
         const struct recover_response *host = &session->hosts[i];
-        for (uint32_t j = 0; j < host->source_count; j++) {
-            const struct recover_source *source = &host->sources[j];
-            if (source->of.range.group == META_ROOT_GROUP && !source->is_down &&
-                meta_position_before(newest, source->of.last)) {
-                newest = source->of.last;
-                location = host->backup_location;
-            }
+        if (meta_position_before(newest, host->catalog)) {
+            newest = host->catalog;
+            location = host->backup_location;
         }
     }
     return location[0] != '\0' ? location : NULL;
@@ -267,7 +264,7 @@ enum err recover_find_backup(struct io *io, struct recover_session *session)
         return OK;
     if (location == NULL)
         return recover_say(session, OK,
-                           "backup: no schedule was found; if there are backups, name their "
+                           "backup: the drives name no schedule; if there are backups, give their "
                            "location with --from");
     if (options->find_backup_access == NULL ||
         !options->find_backup_access(options->context, location, &session->access))

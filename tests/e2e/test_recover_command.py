@@ -131,8 +131,8 @@ def test_a_single_host_is_recovered_from_its_drives_or_its_backup(tmp_path):
         host.stop()
         for directory in host.directories:
             shutil.rmtree(directory / "meta", ignore_errors=True)
-        assert "no replica of the root" in recover("--accept-loss", *host.directories, status=1)
-        recover("--accept-loss", "--from", backups, *host.directories)
+        assert "no replica of the root" in recover("--accept-loss", "--no-backup", *host.directories, status=1)
+        recover("--accept-loss", *host.directories)
         check(host.start(), bodies)
     finally:
         host.kill9()
@@ -162,13 +162,13 @@ def test_each_range_gets_its_own_source(site, tmp_path):
     cluster, bodies = site
     first, _, third = cluster.hosts
     _, middle, last = (f"ranges/{one['id']:016x}" for one in ranges(first))
-    backups = schedule(first, tmp_path)
+    schedule(first, tmp_path)
     put(third, bodies, "zz")
     check(third, bodies)
     destroy(cluster.hosts, "meta", middle)
     destroy(cluster.hosts[:2], last)
     with starting(*cluster.hosts):
-        assert recover("--cluster", cluster.list, "--accept-loss", "--from", backups).count("source: the backup") == 2
+        assert recover("--cluster", cluster.list, "--accept-loss").count("source: the backup") == 2
     admin(first, "recovery", "accept")
     check(first, bodies)
     settle(first, 3)

@@ -22,6 +22,8 @@ uint32_t meta_catalog_level(const struct meta_catalog *catalog);
  * end. */
 bool meta_catalog_next_setting(struct slice *rows, enum setting_kind kind, uint64_t *out_id,
                                struct slice *out_value);
+/* The same for buckets. */
+bool meta_catalog_next_bucket(struct slice *rows, struct bucket *out_bucket);
 
 /* Merge the volumes, their drives and the storage classes. Needs only the root. Sets *conflict if a
  * move was left out because the root has written to the former place since. */

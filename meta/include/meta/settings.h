@@ -20,6 +20,7 @@ enum setting_kind {
     SETTING_BACKUP_STATUS = 22,  /* id 0; node/backup/backup_config.h */
     SETTING_RESTORED = 23,       /* id 0; meta/backup.h */
     SETTING_NEWER_CATALOG = 24,  /* id: node id; storaged/catalog.h */
+    SETTING_BACKUP_PLACE = 25,   /* id 0; node/backup/backup_config.h */
     SETTING_UNREADABLE = 30,     /* id: row number; storaged/repair/losses.h */
     SETTING_KMS_KEY = 40,        /* 40 to 44: kms/records.h */
     SETTING_KMS_KEY_VERSION = 41,

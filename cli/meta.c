@@ -240,7 +240,7 @@ static const struct command recover_command = {
     .operands = "DIR...",
     .description =
         "Recover the metadata from one replica after a majority of the voters is lost. Run this "
-        "command on one host only. " STOP_FIRST "\n"
+        "command on one host only; `shale recover` chooses it for you. " STOP_FIRST "\n"
         "The replica with the newest intact log becomes the only voter of a new incarnation. The "
         "other replicas are kept as `DIR/meta.old-ID` and rebuilt at the next start.\n"
         "If the cluster has a register, the next start first fences the old metadata there. "
@@ -272,8 +272,8 @@ static const struct command restore_command = {
     .name = "shale meta restore",
     .summary = "restore the metadata from a backup after all replicas are lost",
     .operands = "DIR...",
-    .description = "Restore the metadata from a backup. Run this command on one host only: the one "
-                   "for which `--dry-run` shows the newest catalog. " STOP_FIRST "\n"
+    .description = "Return all key ranges to a backup, even intact ones; `shale recover` loses "
+                   "less. Run this command on one host only. " STOP_FIRST "\n"
                    "The backup is verified first, and then becomes the only voter of a new "
                    "incarnation. The other hosts copy it when they start.",
     .flags = restore_flags,

@@ -41,13 +41,12 @@ static const char *outage_advice(const struct metadata_parts *parts)
 {
     if (is_unavailable(&parts->root) && is_unavailable(&parts->acceptors))
         return "bring back a majority of the metadata voters and of the register's acceptors; if "
-               "they are gone for good, see shale meta recover --help and shale meta "
-               "reset-register --help";
+               "they are gone for good, run `shale recover --dry-run`";
     if (is_unavailable(&parts->root))
         return assessment_metadata_advice(&parts->root);
     if (is_unavailable(&parts->acceptors))
         return "bring back a majority of the register's acceptors (shale admin hosts); if they are "
-               "gone for good, see shale meta reset-register --help";
+               "gone for good, see --reset-register in `shale recover --help`";
     if (parts->is_lease_refused)
         return "find out why the register grants no lease (shale admin ready)";
     if (!parts->root.known)
@@ -55,12 +54,11 @@ static const char *outage_advice(const struct metadata_parts *parts)
     if (is_unavailable(&parts->ranges))
         return "bring back the voters of the key ranges that shale admin ranges shows as "
                "unavailable; if they are gone for good, or their recovery was interrupted, run "
-               "`shale admin ranges recover --dry-run RANGE` against each surviving host";
+               "`shale recover --dry-run`";
     if (!parts->ranges.known)
         return "look for an unavailable key range (shale admin ranges), because this host hears "
-               "from no replica of one; bring back its hosts or drives, or run `shale admin ranges "
-               "recover --dry-run RANGE` against each host; if no replica survives, see shale meta "
-               "restore --help";
+               "from no replica of one; bring back its hosts or drives, or run `shale recover "
+               "--dry-run`";
     return NULL;
 }
 

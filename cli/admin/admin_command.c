@@ -331,7 +331,7 @@ static const struct action actions[] = {
      .help = "Start a scrub now, at full speed."},
     {.name = "recovery",
      RUN(admin_recovery),
-     .help = "Show what `shale meta recover` left behind."},
+     .help = "Show the result of a recovery, and what it has left behind."},
     {.name = "recovery accept",
      .operands = "[force]",
      RUN(admin_recovery),

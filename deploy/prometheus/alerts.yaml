@@ -115,7 +115,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the metadata replicas have diverged and no majority agrees"
-          description: "Hosts may return different results. Start or upgrade the other hosts; see docs/recovery.md."
+          description: "Hosts may return different results. Start or upgrade the other hosts; see docs/recovery-reference.md."
       - alert: ShaleRangesUnavailable
         expr: shale_ranges_unavailable > 0
         for: 1m
@@ -156,7 +156,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is rejecting a host that was recovered independently"
-          description: "Both sides serve different data. Stop one and run `shale meta set-aside` there; see docs/recovery.md."
+          description: "Both sides serve different data. Stop one and run `shale meta set-aside` there; see docs/recovery-reference.md."
       - alert: ShaleErrors
         expr: >
           sum by (instance) (rate(shale_http_answers_total{server="s3",class="5xx"}[5m]))

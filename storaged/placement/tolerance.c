@@ -246,8 +246,8 @@ const char *assessment_metadata_advice(const struct assessment *metadata)
         return "query another host: this one has no running metadata replica; see its log for the "
                "cause";
     case REDUNDANCY_UNAVAILABLE:
-        return "bring back a majority of the metadata voters; if they are gone for good, see shale "
-               "meta recover --help";
+        return "bring back a majority of the metadata voters; if they are gone for good, run "
+               "`shale recover --dry-run`";
     case REDUNDANCY_BELOW_TARGET:
         break;
     }

@@ -55,6 +55,15 @@ def test_every_example_of_the_manual(tmp_path):
 
 
 @pytest.mark.full
-def test_every_example_of_backup_and_disaster_recovery(tmp_path):
-    first = examples("docs/installation.md") + examples("docs/backup.md")
-    run_isolated(tmp_path, first + "kill $server; wait $server\n" + examples("docs/recovery.md"))
+def test_every_example_of_backup(tmp_path):
+    run_isolated(tmp_path, examples("docs/installation.md") + examples("docs/backup.md"))
+
+
+@pytest.mark.full
+def test_the_runbook_needs_no_other_page(tmp_path):
+    assert run_isolated(tmp_path, examples("docs/recovery.md")).count("\ndone: check your data") == 3
+
+
+def test_the_runbook_is_short_and_forces_nothing():
+    text = (ROOT / "docs/recovery.md").read_text()
+    assert len(text.split()) < 1500 and "accept force" not in text

@@ -31,6 +31,7 @@ USAGE_STATUS = {
     "meta check-backup": 2,
     "meta reset-register": 2,
     "import": 2,
+    "recover": 2,
 }
 RELEASED_FLAGS = {
     "server": """address admin-address admin-host tls-cert tls-key domain region refuse-unsigned-payload

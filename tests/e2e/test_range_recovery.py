@@ -188,8 +188,10 @@ def test_a_range_without_a_majority_is_recovered_and_its_old_replicas_show_what_
     assert "runs no replica" in admin(first, "ranges", "recover", ids[1], "--dry-run", status=1)
     for host in cluster.hosts:
         says = admin(host, "status", status=1)
-        assert "shale admin ranges recover" in says, says
-        assert not any(wrong in says for wrong in ("shale meta recover", "another host", "metadata leader")), says
+        assert "shale recover" in says and "key range" in says, says
+        assert not any(
+            wrong in says for wrong in ("majority of the metadata voters", "another host", "metadata leader")
+        ), says
     answer = json.loads(admin(survivor, "ranges", "recover", ids[1], "--accept-loss", "--json"))
     jsonschema.validate(answer, API["components"]["schemas"]["RangeRecovery"])
     settle(first, 3)

@@ -237,8 +237,8 @@ def test_a_range_without_a_quorum_affects_only_its_keys(grown, tmp_path):
     assert admin(survivor, "ranges")[0] == 1
     assert json.loads(survivor.admin("/cluster")[1])["redundancy"]["metadata"]["state"] == "unavailable"
     status, text = admin(survivor, "status")
-    assert status == 1 and "next    bring back the voters of the key ranges" in text and "ranges recover" in text, text
-    assert "shale meta recover" not in text and "metadata leader" not in text, text
+    assert status == 1 and "next    bring back the voters of the key ranges" in text and "shale recover" in text, text
+    assert "majority of the metadata voters" not in text and "metadata leader" not in text, text
     assert eventually(lambda: any(host.metrics()["shale_ranges_unavailable"] for host in cluster.running()), SECONDS)
     assert_fire(["ShaleRangesUnavailable"], healthy, scrape(cluster.hosts), tmp_path)
 

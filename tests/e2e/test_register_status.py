@@ -17,4 +17,4 @@ def test_status_names_the_acceptors_when_only_they_are_lost(new_role_cluster):
     status, text = admin(host, "status")
     assert status == 1 and "meta    UNAVAILABLE" in text, text
     assert "next    bring back a majority of the register's acceptors" in text and "reset-register" in text, text
-    assert "shale meta recover" not in text and "metadata leader" not in text, text
+    assert "majority of the metadata voters" not in text and "metadata leader" not in text, text

@@ -1,4 +1,4 @@
-/* The register that fences recoveries (docs/recovery.md#fencing), as the operator sees it. */
+/* The register that fences recoveries (docs/recovery-reference.md#fencing), as the operator sees it. */
 #pragma once
 #include "node/node.h"
 

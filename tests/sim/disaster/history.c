@@ -253,7 +253,8 @@ static void read_next_version(struct io *io, void *argument)
         return;
     AUTO_STRING target = target_of(seen->bucket, seen->key, seen->version);
     AUTO_VALUE(call)
-    call = {.request = {.method = "GET", .target = target}, .is_plain = seen->is_rescued && strstr(seen->key, "complete/") == NULL};
+    call = {.request = {.method = "GET", .target = target},
+            .is_plain = seen->is_rescued && strstr(seen->key, "complete/") == NULL};
     AUTO_VALUE(bytes) content = content_of(&reading->run->history, seen->change);
     (void)perform(io, reading->host, &call); /* the status tells */
     seen->status = call.status;

@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "entry.h"
 #include "group_survey.h"
-#include "log_files.h"
 #include "meta/chunks.h"
 #include "meta/server.h"
 #include "offline_log.h"
@@ -19,7 +18,6 @@
 enum {
     COPY_BYTES = 4 << 20,
     NAMES_BYTES_MAX = 64 << 20,
-    STREAM_BYTES_MAX = LOG_BATCH_BLOCKS_MAX * LOG_PAYLOAD_BYTES,
     WRITE_BUFFER_BYTES = 32 << 20,
     BLOB_BYTES_MIN = 4096, /* as the replica's own store */
     BUCKETS_MAX = 1000,
@@ -129,39 +127,6 @@ static enum err copy_store(struct io *io, const struct meta_offline_options *opt
 
 /* --- what the log has beyond the store --- */
 
-struct replay {
-    const struct log_group *group;
-    struct bytes stream; /* of one batch */
-    uint64_t first;      /* entries [first, end) of the group are in it */
-    uint64_t end;
-    struct log_record *records; /* those entries, borrowed from the stream */
-    uint64_t count, capacity;
-};
-
-static enum err take_records(struct replay *replay)
-{
-    struct slice stream = bytes_slice(&replay->stream);
-    replay->count = 0;
-    while (stream.bytes > 0) {
-        struct log_record record;
-        TRY(log_record_decode(&stream, &record, NULL));
-        uint64_t next = replay->first + replay->count;
-        if (record.group != replay->group->id)
-            continue;
-        /* What a new leader replaced within this batch. */
-        if (record.type == LOG_RECORD_TRUNCATE && record.index < next)
-            replay->count = record.index > replay->first ? record.index - replay->first : 0;
-        next = replay->first + replay->count;
-        if (record.type != LOG_RECORD_ENTRY || record.index != next || next >= replay->end)
-            continue;
-        READ_GROW(replay->records, replay->count, replay->capacity);
-        replay->records[replay->count++] = record;
-    }
-    if (replay->count == 0)
-        return FAIL(ERR_CORRUPT, "missing log entry=%" PRIu64, replay->first);
-    return OK;
-}
-
 static enum err apply_record(struct lane *lane, struct state *state,
                              const struct log_record *record, struct bytes *result)
 {
@@ -179,38 +144,23 @@ static enum err apply_record(struct lane *lane, struct state *state,
 
 static enum err apply_records(struct lane *lane, struct meta_offline *offline, void *argument)
 {
-    struct replay *replay = argument;
+    const struct offline_batch *batch = argument;
     AUTO_VALUE(bytes) result = {.max = RESULT_BYTES_MAX};
-    TRY(take_records(replay));
-    for (uint64_t i = 0; i < replay->count; i++)
-        TRY(apply_record(lane, offline->state, &replay->records[i], &result));
-    return OK;
-}
-
-static enum err replay_all(struct io *io, struct meta_offline *offline,
-                           const struct offline_log *log, struct replay *replay)
-{
-    while (meta_offline_index(offline) < replay->group->last_index) {
-        replay->first = meta_offline_index(offline) + 1;
-        const struct log_span *span = log_group_span(replay->group, replay->first, &replay->end);
-        if (span == NULL)
-            return FAIL(ERR_CORRUPT, "entry=%" PRIu64 " is neither in the store nor in the log",
-                        replay->first);
-        TRY(log_file_read_batch(io, log->directory, log->log_id, span, &replay->stream));
-        TRY(on_lane(io, offline, apply_records, replay));
-    }
+    for (uint64_t i = 0; i < batch->count; i++)
+        TRY(apply_record(lane, offline->state, &batch->records[i], &result));
     return OK;
 }
 
 static enum err replay_log(struct io *io, struct meta_offline *offline,
                            const struct offline_log *log)
 {
-    struct replay replay = {.group = log_state_group(&log->state, log->found.group_id),
-                            .stream = {.max = STREAM_BYTES_MAX}};
-    enum err err = replay.group == NULL ? OK : replay_all(io, offline, log, &replay);
-    bytes_deinit(&replay.stream);
-    mem_free(replay.records);
-    return err;
+    const struct log_group *group = log_state_group(&log->state, log->found.group_id);
+    AUTO_VALUE(offline_batch) batch = {0};
+    while (group != NULL && meta_offline_index(offline) < group->last_index) {
+        TRY(offline_log_read(io, log, meta_offline_index(offline) + 1, &batch));
+        TRY(on_lane(io, offline, apply_records, &batch));
+    }
+    return OK;
 }
 
 /* --- open and close --- */

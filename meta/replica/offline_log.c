@@ -4,6 +4,8 @@
 #include "base/encode.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "log_files.h"
+#include "read.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -286,4 +288,50 @@ bool meta_offline_is_current(const struct meta_offline_log *logs, uint32_t count
     }
     return meets_every_majority(logs, count, &own->voters) &&
            meets_every_majority(logs, count, &own->old_voters);
+}
+
+/* --- entries --- */
+
+void offline_batch_deinit(struct offline_batch *batch)
+{
+    bytes_deinit(&batch->stream);
+    mem_free(batch->records);
+}
+
+static enum err take_records(struct offline_batch *batch, uint64_t group, uint64_t first,
+                             uint64_t end)
+{
+    struct slice stream = bytes_slice(&batch->stream);
+    batch->count = 0;
+    while (stream.bytes > 0) {
+        struct log_record record;
+        TRY(log_record_decode(&stream, &record, NULL));
+        uint64_t next = first + batch->count;
+        if (record.group != group)
+            continue;
+        /* What a new leader replaced within this batch. */
+        if (record.type == LOG_RECORD_TRUNCATE && record.index < next)
+            batch->count = record.index > first ? record.index - first : 0;
+        next = first + batch->count;
+        if (record.type != LOG_RECORD_ENTRY || record.index != next || next >= end)
+            continue;
+        READ_GROW(batch->records, batch->count, batch->capacity);
+        batch->records[batch->count++] = record;
+    }
+    if (batch->count == 0)
+        return FAIL(ERR_CORRUPT, "missing log entry=%" PRIu64, first);
+    return OK;
+}
+
+enum err offline_log_read(struct io *io, const struct offline_log *log, uint64_t first,
+                          struct offline_batch *batch)
+{
+    const struct log_group *group = log_state_group(&log->state, log->found.group_id);
+    uint64_t end = 0;
+    const struct log_span *span = log_group_span(group, first, &end);
+    if (span == NULL)
+        return FAIL(ERR_CORRUPT, "entry=%" PRIu64 " is neither in the store nor in the log", first);
+    batch->stream.max = (size_t)LOG_BATCH_BLOCKS_MAX * LOG_PAYLOAD_BYTES;
+    TRY(log_file_read_batch(io, log->directory, log->log_id, span, &batch->stream));
+    return take_records(batch, group->id, first, end);
 }

@@ -12,3 +12,13 @@ struct offline_log {
 void offline_log_deinit(struct offline_log *log);
 /* As meta_offline_check; `replica` is the replica's directory. */
 enum err offline_log_load(struct io *io, const char *replica, struct offline_log *out_log);
+
+struct offline_batch {
+    struct bytes stream;
+    struct log_record *records; /* consecutive entries, borrowed from the stream */
+    uint64_t count, capacity;
+};
+void offline_batch_deinit(struct offline_batch *batch);
+/* Read at least one entry, from `first` on, which is not beyond the last. ERR_CORRUPT. */
+enum err offline_log_read(struct io *io, const struct offline_log *log, uint64_t first,
+                          struct offline_batch *batch);

@@ -515,10 +515,21 @@ static const struct kv_operations OPERATIONS = {
     .value = memory_value,
 };
 
+/* A store keeps its path when one of its directories is renamed to NAME.SUFFIX. */
+static struct store *find_renamed(struct kv_memory_world *world, const char *path)
+{
+    struct store *store = find(world, path);
+    const char *dot = strrchr(path, '.');
+    if (store != NULL || dot == NULL)
+        return store;
+    AUTO_STRING former = mem_format("%.*s%s", (int)(dot - path), path, dot + strcspn(dot, "/"));
+    return find(world, former);
+}
+
 static enum err open_store(struct kv_memory_world *world, const char *path,
                            const struct kv_options *options, struct store **out_store)
 {
-    struct store *store = find(world, path);
+    struct store *store = options->create ? find(world, path) : find_renamed(world, path);
     if (store == NULL && !options->create)
         return FAIL(ERR_NOT_FOUND, "store path=%s", path);
     if (store != NULL && store->open)
@@ -558,17 +569,6 @@ static enum err memory_open(struct kv_provider *provider, struct lane *lane, con
 }
 
 /* --- worlds --- */
-
-/* A store keeps its path when one of its directories is renamed to NAME.SUFFIX. */
-static struct store *find_renamed(struct kv_memory_world *world, const char *path)
-{
-    struct store *store = find(world, path);
-    const char *dot = strrchr(path, '.');
-    if (store != NULL || dot == NULL)
-        return store;
-    AUTO_STRING former = mem_format("%.*s%s", (int)(dot - path), path, dot + strcspn(dot, "/"));
-    return find(world, former);
-}
 
 static enum err memory_copy(struct kv_provider *provider, const char *from, const char *to)
 {

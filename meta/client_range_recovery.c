@@ -10,6 +10,7 @@
  * Only the last step makes a successor reachable, so an attempt may stop anywhere. */
 #include "base/log.h"
 #include "fan_out.h"
+#include "group_aside.h"
 #include "group_retire.h"
 #include "group_sources.h"
 #include "group_successor.h"
@@ -297,6 +298,7 @@ static enum err check(struct io *io, struct batch *batch)
     TRY(read_directory(io, batch));
     TRY(run_step(io, batch, META_RANGES_MAX, check_down));
     TRY(group_list_sources(io, batch->root, &batch->replicas, &batch->replica_count));
+    TRY(group_aside_add_sources(io, batch->root, &batch->replicas, &batch->replica_count));
     return run_step(io, batch, 1, choose_source);
 }
 

@@ -65,7 +65,8 @@ static enum err survey_logs(struct io *io, const struct recover_drives *drives, 
 {
     AUTO_VALUE(root_paths) paths = root_paths_of(drives);
     for (uint32_t i = 0; i < response->source_count; i++) {
-        if (response->sources[i].of.range.group == META_ROOT_GROUP)
+        if (response->sources[i].of.range.group == META_ROOT_GROUP &&
+            !response->sources[i].of.is_aside)
             return OK; /* meta_recover prefers it to any damaged one */
     }
     for (uint32_t i = 0; i < drives->count && !response->has_root_leader; i++) {

@@ -203,7 +203,7 @@ static void drop_left_out(struct io *io, struct reconciler *r, struct group_driv
     if (behind) {
         log_info("meta: deleting a replica that is no longer a member directory=%s",
                  drive->directory);
-        drive->broken = io_remove_tree(io, drive->directory) != OK;
+        drive->broken = group_aside_remove(io, r->group, drive->directory, drive->directory) != OK;
     } else {
         log_error(
             "meta: keeping %s: it is not a member but has entries that the leader lacks. The "
@@ -273,28 +273,31 @@ void group_delete_replica(struct io *io, struct reconciler *r, struct group_driv
 {
     log_info("meta: deleting a replica that is no longer a member directory=%s", drive->directory);
     group_close_replica(io, r, drive);
-    if (io_remove_tree(io, drive->directory) != OK)
+    if (group_aside_remove(io, r->group, drive->directory, drive->directory) != OK)
         drive->broken = true;
 }
 
 /* Replicas put aside that no membership names, since all that are named run. */
-void group_clear_leftovers(struct io *io, struct group_drive *drive)
+void group_clear_leftovers(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
     const char *slash = strrchr(drive->directory, '/');
     AUTO_STRING parent =
         slash == NULL ? mem_format(".")
                       : mem_format("%.*s", (int)(slash - drive->directory), drive->directory);
-    AUTO_STRING prefix = mem_format("%s.gone-", slash == NULL ? drive->directory : slash + 1);
+    AUTO_STRING prefix =
+        mem_format("%s." ASIDE_GONE "-", slash == NULL ? drive->directory : slash + 1);
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
     enum err err = io_list_directory(io, parent[0] == '\0' ? "/" : parent, &names);
     if (err != OK && err != ERR_NOT_FOUND) /* a range has no directory on most drives */
         return;
     for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
         const char *name = (const char *)names.data + at;
+        if (strstr(name, "." ASIDE_REMOVED "-") != NULL)
+            group_aside_sweep(io, r->group);
         if (strncmp(name, prefix, strlen(prefix)) != 0)
             continue;
         AUTO_STRING path = mem_format("%s/%s", parent, name);
-        (void)io_remove_tree(io, path); /* found again at the next start */
+        (void)group_aside_remove(io, r->group, drive->directory, path); /* or at the next start */
     }
     drive->leftovers = false;
 }

@@ -71,8 +71,8 @@ static enum err make_room(struct io *io, struct group_drive *drive)
     struct meta_replica_identity identity = {0};
     if (meta_server_identify(io, drive->directory, &identity) != OK)
         identity.replica_id = group_new_replica_id(io); /* any name */
-    AUTO_STRING aside =
-        group_aside_path(drive->directory, drive->keeps ? ASIDE_OLD : "gone", identity.replica_id);
+    AUTO_STRING aside = group_aside_path(drive->directory, drive->keeps ? ASIDE_OLD : ASIDE_GONE,
+                                         identity.replica_id);
     drive->keeps = false;
     drive->leftovers = true;
     return io_rename(io, drive->directory, aside);

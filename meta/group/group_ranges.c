@@ -371,6 +371,7 @@ struct group_ranges *group_ranges_new(struct meta_group *root)
     ranges->root = root;
     ranges->metrics = metrics_new();
     list_init(&ranges->batches);
+    group_asides_init(&ranges->asides);
     fiber_group_init(&ranges->fibers);
     fiber_group_init(&ranges->adoptions);
     fiber_group_init(&ranges->stops);
@@ -437,6 +438,8 @@ void group_ranges_stop(struct io *io, struct group_ranges *ranges)
     ranges->state = RANGES_STOPPING;
     if (ranges->follower != NULL)
         io_cancel(io, ranges->follower);
+    if (ranges->asides.sweeper != NULL)
+        io_cancel(io, ranges->asides.sweeper);
     fiber_group_wait(io, &ranges->adoptions);
     for (uint32_t i = 0; i < ranges->count; i++) {
         if (fiber_group_spawn(io, &ranges->stops, stop_fiber, ranges->of[i]) != OK)
@@ -456,6 +459,7 @@ void group_ranges_free(struct io *io, struct group_ranges *ranges)
     for (uint32_t i = 0; i < ranges->read_lane_count; i++)
         lane_free(ranges->read_lanes[i].lane);
     forget_drives(ranges);
+    group_asides_deinit(&ranges->asides);
     metrics_free(ranges->metrics);
     mem_free(ranges);
 }

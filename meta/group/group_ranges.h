@@ -7,6 +7,7 @@
  *
  * Everything is touched on the home reactor only, except `table`. */
 #pragma once
+#include "group_aside.h"
 #include "group_core.h"
 #include "group_of_range.h"
 #include "meta/ranges.h"
@@ -71,6 +72,7 @@ struct group_ranges {
     uint64_t directory_version; /* when it was last read; 0: never */
     struct fiber *follower;     /* of the directory; runs once there is a range */
     struct list batches;        /* of heartbeats, until they are sent (group_envelope.c) */
+    struct group_asides asides;
     struct fiber_group fibers, adoptions, stops;
 };
 

@@ -345,7 +345,7 @@ static void tidy_up(struct io *io, struct reconciler *r)
         r->group->retain_from = UINT64_MAX;
     for (uint32_t i = 0; i < r->drive_count; i++)
         if (r->drives[i]->leftovers && r->drives[i]->usable)
-            group_clear_leftovers(io, r->drives[i]);
+            group_clear_leftovers(io, r, r->drives[i]);
     for (uint32_t i = 0; group_reads_remotely(r->group) && i < r->drive_count; i++)
         group_mark_spared(io, r, r->drives[i], r->group->replica_count == 0);
 }

@@ -91,7 +91,7 @@ void group_close_replica(struct io *io, struct reconciler *reconciler, struct gr
 /* The same, and its files go. */
 void group_delete_replica(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
 /* Replicas that were given up and put aside go: all that the membership names run. */
-void group_clear_leftovers(struct io *io, struct group_drive *drive);
+void group_clear_leftovers(struct io *io, struct reconciler *r, struct group_drive *drive);
 /* Record whether this host is meant to have no replica, which `shale fsck` cannot tell from a lost
  * one. The file is only a hint, so it is not synced, and a failure waits for the next start. */
 void group_mark_spared(struct io *io, const struct reconciler *reconciler,

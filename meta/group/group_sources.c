@@ -135,7 +135,11 @@ enum err meta_range_sources(struct io *io, struct meta_group *root,
                             struct range_source **out_sources, uint32_t *out_count)
 {
     TRY(await_replicas(io, root));
-    return list(io, root, out_sources, out_count);
+    TRY(list(io, root, out_sources, out_count));
+    enum err err = group_aside_add_sources(io, root, out_sources, out_count);
+    if (err != OK)
+        mem_free(TAKE(*out_sources));
+    return err;
 }
 
 enum err group_list_sources(struct io *io, struct meta_group *root,

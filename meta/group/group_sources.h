@@ -6,7 +6,7 @@
 
 struct meta_server;
 
-/* meta_range_sources, but a replica that does not open in time is left out. */
+/* meta_range_sources, but only the running replicas, without any that does not open in time. */
 enum err group_list_sources(struct io *io, struct meta_group *root,
                             struct range_source **out_sources, uint32_t *out_count);
 /* Valid until the caller's next wait. NULL: it does not run any more. */

@@ -19,11 +19,14 @@ enum { ENTRIES_BYTES_MAX = 1 << 20, LOG_SEGMENTS = 3 };
 
 struct successor {
     struct group_clone clone;
+    struct meta_group *root;
     struct successor_plan plan;
     struct meta_server *source; /* with RANGE_FROM_REPLICA, as are the next two */
     struct group_copy copy;
-    struct meta_log_entries entries; /* to be replayed next */
-    uint64_t term;                   /* the highest that the source knows */
+    struct meta_log_entries entries;     /* to be replayed next */
+    const struct offline_log *aside_log; /* instead of `source`, as `batch` is of `entries` */
+    struct offline_batch batch;
+    uint64_t term; /* the highest that the source knows */
     struct state *state;
     enum err (*step)(struct lane *lane, struct successor *successor);
     enum err err;
@@ -35,7 +38,7 @@ static enum err copy_replica(struct io *io, struct successor *successor)
 {
     struct copy_reader *reader = &successor->copy.reader;
     while (!reader->ended) {
-        if (successor->source->failed) /* its group waits to close it */
+        if (successor->source != NULL && successor->source->failed) /* it is to be closed */
             return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
         TRY(copy_reader_next(io, reader));
         TRY(group_clone_write(io, &successor->clone, bytes_slice(&reader->rows), NULL));
@@ -82,15 +85,27 @@ static enum err open_state(struct lane *lane, struct successor *successor)
     return OK;
 }
 
+static enum err replay_entry(struct lane *lane, struct state *state, struct raft_entry entry)
+{
+    if (entry.type == RAFT_COMMAND)
+        return state_successor_replay(lane, state, entry.term, entry.payload);
+    return state_apply_other(lane, state, state_position(state).index + 1, entry.term, NULL);
+}
+
 static enum err replay_entries(struct lane *lane, struct successor *successor)
 {
-    struct state *state = successor->state;
-    for (uint32_t i = 0; i < successor->entries.count; i++) {
-        const struct raft_entry *entry = &successor->entries.entries[i];
-        if (entry->type == RAFT_COMMAND)
-            TRY(state_successor_replay(lane, state, entry->term, entry->payload));
-        else
-            TRY(state_apply_other(lane, state, state_position(state).index + 1, entry->term, NULL));
+    for (uint32_t i = 0; i < successor->entries.count; i++)
+        TRY(replay_entry(lane, successor->state, successor->entries.entries[i]));
+    return OK;
+}
+
+static enum err replay_batch(struct lane *lane, struct successor *successor)
+{
+    for (uint64_t i = 0; i < successor->batch.count; i++) {
+        const struct log_record *record = &successor->batch.records[i];
+        struct raft_entry entry = {
+            .term = record->term, .type = record->kind, .payload = record->bytes};
+        TRY(replay_entry(lane, successor->state, entry));
     }
     return OK;
 }
@@ -139,11 +154,23 @@ static enum err replay_log(struct io *io, struct successor *successor)
     return OK;
 }
 
+static enum err replay_aside_log(struct io *io, struct successor *successor)
+{
+    while (state_position(successor->state).index < successor->clone.position.index) {
+        TRY(offline_log_read(io, successor->aside_log, state_position(successor->state).index + 1,
+                             &successor->batch));
+        TRY(run_step(io, successor, replay_batch));
+    }
+    return OK;
+}
+
 static enum err rewrite(struct io *io, struct successor *successor)
 {
     TRY(run_step(io, successor, open_state));
     if (successor->source != NULL)
         TRY(replay_log(io, successor));
+    if (successor->aside_log != NULL)
+        TRY(replay_aside_log(io, successor));
     while (successor->plan.trim.stage != TRIM_DONE)
         TRY(run_step(io, successor, trim));
     successor->clone.seed.state_hash = state_position(successor->state).hash;
@@ -177,6 +204,8 @@ static uint64_t estimate_bytes(const struct meta_group *root, const struct succe
         LOG_SEGMENTS * range_log_segment_bytes(root->reconciler->options.log_segment_bytes);
     if (plan->kind == RANGE_FROM_BACKUP)
         return log_bytes + plan->section->batch_count * COPY_BATCH_BYTES;
+    if (plan->source.is_aside)
+        return log_bytes + group_aside_find(root, &plan->source)->store_bytes;
     const struct meta_server *source =
         plan->kind == RANGE_FROM_REPLICA ? group_source_replica(root, &plan->source) : NULL;
     return log_bytes + (source != NULL ? kv_disk_bytes(source->kv) : 0);
@@ -258,16 +287,32 @@ static enum err create_from_replica(struct io *io, struct meta_group *root,
     return create(io, root, successor);
 }
 
+static enum err create_from_aside(struct io *io, const struct aside_store *store, void *context)
+{
+    struct successor *successor = context;
+    successor->aside_log = &store->log;
+    copy_reader_init(&successor->copy.reader, store->lane, store->kv, NULL);
+    enum err err = create(io, successor->root, successor);
+    copy_reader_deinit(&successor->copy.reader);
+    offline_batch_deinit(&successor->batch);
+    return err;
+}
+
 enum err group_create_successor(struct io *io, struct meta_group *root,
                                 const struct successor_plan *plan)
 {
     struct successor made = {
-        .clone = {.range = plan->trim.range, .keeps_bounds = true, .fill = fill}, .plan = *plan};
-    if (plan->kind != RANGE_FROM_REPLICA) {
+        .clone = {.range = plan->trim.range, .keeps_bounds = true, .fill = fill},
+        .root = root,
+        .plan = *plan};
+    if (plan->kind != RANGE_FROM_REPLICA || plan->source.is_aside) {
         struct meta_position first = {meta_group_incarnation(root)->lineage[0].term + 1, 1};
-        made.clone.position = plan->kind == RANGE_FROM_BACKUP ? plan->source.last : first;
+        made.clone.position = plan->kind != RANGE_FROM_NOTHING ? plan->source.last : first;
         made.term = made.clone.position.term > first.term ? made.clone.position.term : first.term;
-        return create(io, root, &made);
+        if (!plan->source.is_aside)
+            return create(io, root, &made);
+        return group_aside_read(io, root, group_aside_find(root, &plan->source), create_from_aside,
+                                &made);
     }
     made.source = group_source_replica(root, &plan->source);
     if (made.source == NULL)

@@ -14,6 +14,8 @@ enum { RECOVERY_TERMS = 1 << META_EPOCH_TERM_BITS };
 
 /* Replicas that are kept beside the current one, as `<directory>.<word>-<id>`. */
 #define ASIDE_OLD "old"
+#define ASIDE_GONE "gone"             /* until the membership does not need it */
+#define ASIDE_REMOVED "removed"       /* until all ranges serve (group_aside.h) */
 #define ASIDE_SUPERSEDED "superseded" /* and diverged: reported to the cluster (meta/recovery.h) */
 
 struct survey_replica {

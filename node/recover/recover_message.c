@@ -77,6 +77,7 @@ static void walk_source(struct codec *codec, struct recover_source *source)
     codec_u64(codec, &of->replica_id);
     walk_ids(codec, of->voters, &of->voter_count, RANGE_SOURCE_VOTERS_MAX);
     walk_ids(codec, of->old_voters, &of->old_voter_count, RANGE_SOURCE_VOTERS_MAX);
+    CODEC_NUMBER(codec, of->is_aside, 1);
     CODEC_NUMBER(codec, source->is_down, 1);
 }
 

@@ -18,8 +18,9 @@ static uint32_t count_survivors(const struct recover_facts *facts, uint64_t grou
     for (uint32_t i = 0; i < facts->host_count; i++) {
         for (uint32_t j = 0; j < facts->hosts[i].source_count; j++) {
             const struct recover_source *source = &facts->hosts[i].sources[j];
+            bool runs = !source->is_down && !source->of.is_aside;
             for (uint32_t k = 0; source->of.range.group == group && k < count; k++)
-                found |= (uint32_t)(!source->is_down && source->of.replica_id == voters[k]) << k;
+                found |= (uint32_t)(runs && source->of.replica_id == voters[k]) << k;
         }
     }
     return (uint32_t)__builtin_popcount(found);
@@ -56,7 +57,7 @@ static void choose_source(const struct recover_facts *facts, struct recover_step
         for (uint32_t j = 0; j < holder(facts, i)->source_count; j++) {
             const struct recover_source *source = &holder(facts, i)->sources[j];
             if (!key_range_contains(&source->of.range, step->start) ||
-                (source->is_down && step->group != META_ROOT_GROUP) ||
+                (step->group == META_ROOT_GROUP ? source->of.is_aside : source->is_down) ||
                 !is_better(source, step->source))
                 continue;
             step->source = source;

@@ -91,8 +91,11 @@ static void report_source(const struct recover_session *session, const struct re
         SAY(session,
             "  source: the %sreplica of range %" PRIu64 " on %s, at term %" PRIu64
             ", index %" PRIu64,
-            step->source->is_down ? "damaged " : "", source->range.group,
-            session->addresses[step->host], source->last.term, source->last.index);
+            step->source->is_down ? "damaged "
+            : source->is_aside    ? "former "
+                                  : "",
+            source->range.group, session->addresses[step->host], source->last.term,
+            source->last.index);
     if (step->is_lossless)
         SAY(session, "  loses:  nothing");
     else

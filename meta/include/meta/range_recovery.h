@@ -25,6 +25,7 @@ struct range_source {
     uint64_t replica_id;
     uint64_t voters[RANGE_SOURCE_VOTERS_MAX], old_voters[RANGE_SOURCE_VOTERS_MAX];
     uint32_t voter_count, old_voter_count; /* old voters: of a joint membership */
+    bool is_aside; /* it no longer runs, names no voters, and cannot become the root */
 };
 
 /* The replicas on this host, including the root's. Needs no leader, and may be called during
@@ -38,8 +39,10 @@ enum err meta_range_sources(struct io *io, struct meta_group *root,
 static inline bool range_source_is_better(const struct range_source *a,
                                           const struct range_source *b)
 {
-    return a->range.group != b->range.group ? a->range.group > b->range.group
-                                            : meta_position_before(b->last, a->last);
+    if (a->range.group != b->range.group)
+        return a->range.group > b->range.group;
+    return b->is_aside && !a->is_aside ? !meta_position_before(a->last, b->last)
+                                       : meta_position_before(b->last, a->last);
 }
 
 /* --- recovering ranges --- */

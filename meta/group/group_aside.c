@@ -1,0 +1,279 @@
+/* See group_aside.h. */
+#include "group_aside.h"
+
+#include "base/mem.h"
+#include "group_ranges.h"
+#include "group_reconcile.h"
+#include "group_survey.h"
+#include "query_split.h"
+#include "replica_path.h"
+#include "state_range_recovery.h"
+
+#include <inttypes.h>
+
+#define PROBE_NS (3 * IO_NS_PER_S)
+enum { NAMES_BYTES_MAX = 4 << 20, SWEEP_RETRY_MS = 1000 };
+
+void group_asides_init(struct group_asides *asides)
+{
+    list_init(&asides->replicas);
+    fiber_mutex_init(&asides->mutex);
+}
+
+static void forget(struct aside_replica *replica)
+{
+    mem_free(replica->directory);
+    mem_free(replica);
+}
+
+void group_asides_deinit(struct group_asides *asides)
+{
+    while (!list_empty(&asides->replicas)) {
+        struct list_node *node = list_first(&asides->replicas);
+        list_remove(&asides->replicas, node);
+        forget(CONTAINER_OF(node, struct aside_replica, node));
+    }
+}
+
+/* --- whether they are needed --- */
+
+static enum err ask(struct io *io, struct meta_group *root, uint64_t id,
+                    const struct query_type *type, void *query)
+{
+    struct meta_group *group = NULL;
+    TRY(group_of_range(io, root, id, &group));
+    if (!meta_group_ready(group))
+        return ERR_NOT_LEADER;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + PROBE_NS);
+    enum err err = meta_group_query(io, group, type, query);
+    (void)io_set_deadline(io, former_ns);
+    return err;
+}
+
+/* A group that ends before its entry has a child that the directory does not list yet. */
+static bool all_ranges_serve(struct io *io, struct meta_group *root)
+{
+    struct directory_query query = {0};
+    if (ask(io, root, META_ROOT_GROUP, &directory_query, &query) != OK)
+        return false;
+    AUTO(range_directory) directory = query.directory;
+    for (uint32_t i = 0; i < directory->count; i++) {
+        const struct key_range *range = &directory->entries[i].range;
+        struct bounds_query own = {0};
+        if (ask(io, root, range->group, &bounds_query, &own) != OK ||
+            key_bound_compare(&own.bounds.range.end, &range->end) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* --- finding them --- */
+
+static void add_path(struct bytes *paths, const char *path)
+{
+    bytes_append(paths, slice_of(path, strlen(path) + 1));
+}
+
+static void list_drive(struct io *io, const struct group_drive *drive, bool only_removed,
+                       struct bytes *paths)
+{
+    AUTO_STRING parent = replica_path_parent(drive->directory);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    if (!only_removed && drive->broken && drive->server == NULL && !drive->busy)
+        add_path(paths, drive->directory);
+    if (io_list_directory(io, parent, &names) != OK)
+        return;
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        AUTO_STRING path = mem_format("%s/%s", parent, name);
+        bool is_kept =
+            strstr(name, "." ASIDE_OLD "-") != NULL || strstr(name, "." ASIDE_GONE "-") != NULL;
+        if (strstr(name, "." ASIDE_REMOVED "-") != NULL || (is_kept && !only_removed))
+            add_path(paths, path);
+    }
+}
+
+static void list_paths(struct io *io, const struct meta_group *root, bool only_removed,
+                       struct bytes *paths)
+{
+    for (uint32_t i = 0; i <= root->ranges->count; i++) {
+        const struct reconciler *r = (i == 0 ? root : root->ranges->of[i - 1]->group)->reconciler;
+        for (uint32_t j = 0; j < r->drive_count; j++) {
+            if (r->drives[j]->listed && r->drives[j]->usable)
+                list_drive(io, r->drives[j], only_removed, paths);
+        }
+    }
+}
+
+/* --- reading one --- */
+
+struct opening {
+    struct aside_store store;
+    struct aside_replica *replica;
+    struct kv_provider *provider;
+    struct state *state;
+    enum err err;
+};
+
+static enum err open_store(struct lane *lane, struct opening *opening)
+{
+    struct aside_replica *replica = opening->replica;
+    AUTO_STRING path =
+        mem_format("%s/state/%016" PRIx64, replica->directory, replica->source.replica_id);
+    TRY(kv_open(opening->provider, lane, path, &(struct kv_options){0}, &opening->store.kv));
+    TRY(state_open(lane, opening->store.kv, &opening->state));
+    if (replica->is_usable)
+        return OK; /* it is described already */
+    replica->store_bytes = kv_disk_bytes(opening->store.kv);
+    replica->source.tick_ms = state_position(opening->state).tick_ms;
+    return state_source_range(lane, opening->state, &replica->source.range);
+}
+
+static void open_on_lane(struct lane *lane, void *argument)
+{
+    struct opening *opening = argument;
+    opening->err = open_store(lane, opening);
+}
+
+/* A root with entries that a recovery has given up belongs to another history. */
+static enum err open_replica(struct io *io, const struct meta_group *root, struct opening *opening)
+{
+    struct aside_replica *replica = opening->replica;
+    const struct meta_offline_log *log = &opening->store.log.found;
+    const struct reconciler *r = root->reconciler;
+    TRY(offline_log_load(io, replica->directory, &opening->store.log));
+    if (log->damage_file[0] != '\0' || log->replica_id != replica->source.replica_id ||
+        memcmp(log->cluster_id, r->options.cluster_id, sizeof log->cluster_id) != 0 ||
+        (log->group_id == META_ROOT_GROUP &&
+         meta_incarnation_lacks(&r->incarnation, log->last_term, log->last_index)))
+        return ERR_CORRUPT;
+    replica->source.last = (struct meta_position){log->last_term, log->last_index};
+    TRY(lane_new(io, "meta-aside", 1, &opening->store.lane));
+    TRY(lane_run(io, opening->store.lane, open_on_lane, opening));
+    TRY(opening->err);
+    return state_position(opening->state).index <= log->last_index ? OK : ERR_CORRUPT;
+}
+
+enum err group_aside_read(struct io *io, struct meta_group *root, struct aside_replica *replica,
+                          aside_fn *use, void *context)
+{
+    struct opening opening = {.replica = replica, .provider = root->reconciler->options.kv};
+    TRY(fiber_mutex_lock(io, &root->ranges->asides.mutex));
+    enum err err = open_replica(io, root, &opening);
+    if (err == OK && use != NULL)
+        err = use(io, &opening.store, context);
+    lane_free(opening.store.lane);
+    state_free(opening.state);
+    kv_close(opening.store.kv);
+    offline_log_deinit(&opening.store.log);
+    if (err == OK || err == ERR_CORRUPT)
+        replica->is_usable = err == OK;
+    fiber_mutex_unlock(io, &root->ranges->asides.mutex);
+    return err;
+}
+
+/* --- as sources --- */
+
+static enum err examine(struct io *io, struct meta_group *root, const char *path,
+                        struct aside_replica **out_replica)
+{
+    struct meta_replica_identity identity;
+    TRY(meta_server_identify(io, path, &identity));
+    LIST_EACH(struct aside_replica, known, &root->ranges->asides.replicas, node)
+    {
+        *out_replica = known;
+        if (known->source.replica_id == identity.replica_id && strcmp(known->directory, path) == 0)
+            return OK;
+    }
+    struct aside_replica *replica = mem_new(struct aside_replica);
+    replica->directory = mem_format("%s", path);
+    replica->source = (struct range_source){.replica_id = identity.replica_id, .is_aside = true};
+    enum err err = group_aside_read(io, root, replica, NULL, NULL);
+    if (err != OK && err != ERR_CORRUPT) {
+        forget(replica);
+        return err;
+    }
+    list_push_back(&root->ranges->asides.replicas, &replica->node);
+    *out_replica = replica;
+    return OK;
+}
+
+enum err group_aside_add_sources(struct io *io, struct meta_group *root,
+                                 struct range_source **sources, uint32_t *count)
+{
+    AUTO_VALUE(bytes) paths = {.max = NAMES_BYTES_MAX};
+    list_paths(io, root, false, &paths);
+    if (paths.bytes == 0 || all_ranges_serve(io, root))
+        return OK;
+    for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1) {
+        struct aside_replica *replica = NULL;
+        enum err err = examine(io, root, (const char *)paths.data + at, &replica);
+        if (err == ERR_CANCELED || err == ERR_BUSY || err == ERR_TIMEOUT)
+            return err;
+        if (err != OK || !replica->is_usable)
+            continue;
+        *sources = mem_resize(*sources, (*count + 1) * sizeof **sources);
+        (*sources)[(*count)++] = replica->source;
+    }
+    return OK;
+}
+
+/* A replica that was renamed has several entries. */
+struct aside_replica *group_aside_find(const struct meta_group *root,
+                                       const struct range_source *source)
+{
+    struct aside_replica *latest = NULL;
+    LIST_EACH(struct aside_replica, known, &root->ranges->asides.replicas, node)
+    {
+        if (known->source.replica_id == source->replica_id &&
+            known->source.range.group == source->range.group)
+            latest = known;
+    }
+    assert(latest != NULL);
+    return latest;
+}
+
+/* --- deleting them --- */
+
+/* The list comes first, so that the ranges are seen to serve after each removal. */
+static enum err sweep(struct io *io, struct meta_group *root)
+{
+    AUTO_VALUE(bytes) paths = {.max = NAMES_BYTES_MAX};
+    list_paths(io, root, true, &paths);
+    while (root->ranges->state == RANGES_RUNNING && !all_ranges_serve(io, root))
+        TRY(io_sleep_ms(io, SWEEP_RETRY_MS));
+    if (root->ranges->state != RANGES_RUNNING)
+        return ERR_CLOSED;
+    for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1)
+        (void)io_remove_tree(io, (const char *)paths.data + at); /* or after the next start */
+    return OK;
+}
+
+static void sweep_fiber(struct io *io, void *argument)
+{
+    struct group_ranges *ranges = argument;
+    ranges->asides.sweeper = io_self(io);
+    (void)io_set_deadline(io, 0);
+    do
+        ranges->asides.needs_sweep = false;
+    while (sweep(io, ranges->root) == OK && ranges->asides.needs_sweep);
+    ranges->asides.sweeper = NULL;
+}
+
+void group_aside_sweep(struct io *io, struct meta_group *group)
+{
+    struct group_ranges *ranges = group->range != NULL ? group->range->ranges : group->ranges;
+    ranges->asides.needs_sweep = true;
+    if (ranges->asides.sweeper == NULL && ranges->state == RANGES_RUNNING)
+        (void)fiber_group_spawn(io, &ranges->fibers, sweep_fiber, ranges); /* or the next time */
+}
+
+/* A crash may undo the rename, and the replica is then removed again. */
+enum err group_aside_remove(struct io *io, struct meta_group *group, const char *directory,
+                            const char *path)
+{
+    AUTO_STRING removed = group_aside_path(directory, ASIDE_REMOVED, group_new_replica_id(io));
+    TRY(io_rename(io, path, removed));
+    group_aside_sweep(io, group);
+    return OK;
+}

@@ -1,0 +1,52 @@
+/* Replicas that no longer run, as sources for the recovery of a key range (I121).
+ *
+ * A replica that has missed a split can be all that remains of the child, although its own group
+ * has superseded or replaced it. It is therefore deleted only once all ranges have been seen to
+ * serve. From the home reactor. */
+#pragma once
+#include "meta/range_recovery.h"
+#include "offline_log.h"
+#include "runtime/sync.h"
+
+struct meta_group;
+
+struct aside_replica {
+    struct list_node node;
+    char *directory;
+    struct range_source source;
+    uint64_t store_bytes;
+    bool is_usable;
+};
+
+struct group_asides {
+    struct list replicas;     /* that were examined, the latest last */
+    struct fiber_mutex mutex; /* held while a store is open */
+    struct fiber *sweeper;
+    bool needs_sweep;
+};
+
+void group_asides_init(struct group_asides *asides);
+void group_asides_deinit(struct group_asides *asides);
+
+/* Append them to an array of sources, unless all ranges serve. */
+enum err group_aside_add_sources(struct io *io, struct meta_group *root,
+                                 struct range_source **sources, uint32_t *count);
+/* Of such a source. Lives as long as the root. */
+struct aside_replica *group_aside_find(const struct meta_group *root,
+                                       const struct range_source *source);
+
+struct aside_store {
+    struct offline_log log;
+    struct lane *lane;
+    struct kv *kv;
+};
+typedef enum err aside_fn(struct io *io, const struct aside_store *store, void *context);
+/* Open the replica for the duration of `use`. After ERR_CORRUPT it is no longer listed. */
+enum err group_aside_read(struct io *io, struct meta_group *root, struct aside_replica *replica,
+                          aside_fn *use, void *context);
+
+/* Rename the closed replica in `path` to ASIDE_REMOVED beside `directory`, and sweep. */
+enum err group_aside_remove(struct io *io, struct meta_group *group, const char *directory,
+                            const char *path);
+/* Delete the removed replicas of all groups in the background, as soon as all ranges serve. */
+void group_aside_sweep(struct io *io, struct meta_group *group);

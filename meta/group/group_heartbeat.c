@@ -2,6 +2,7 @@
 #include "group_heartbeat.h"
 
 #include "base/log.h"
+#include "group_holds.h"
 #include "group_hosts.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
@@ -66,7 +67,7 @@ void voters_walk(struct codec *codec, struct meta_voters *voters)
 void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat)
 {
     host_word_walk(codec, &heartbeat->word);
-    CODEC_NUMBER(codec, heartbeat->flags, UINT8_MAX);
+    CODEC_NUMBER(codec, heartbeat->flags, 2 * HEARTBEAT_LACKS_DRIVE - 1);
     voters_walk(codec, &heartbeat->voters);
 }
 
@@ -115,13 +116,14 @@ static void describe_replicas(const struct meta_group *group, struct host_word *
     }
 }
 
-static uint8_t own_flags(const struct meta_group *group)
+static uint16_t own_flags(const struct meta_group *group)
 {
     const struct reconciler *r = group->reconciler;
     return (group->hosts->capped ? HEARTBEAT_CAPPED : 0) |
            (r->options.replicaless ? HEARTBEAT_REPLICALESS : 0) |
            (group_offers_room(group->home, r) ? HEARTBEAT_HAS_ROOM : 0) |
-           (r->copying ? HEARTBEAT_COPYING : 0);
+           (r->copying ? HEARTBEAT_COPYING : 0) |
+           (reports_space(group) && group_lacks_drive(group) ? HEARTBEAT_LACKS_DRIVE : 0);
 }
 
 static void prepare_for_others(const struct meta_group *group, struct meta_voter_set *set)

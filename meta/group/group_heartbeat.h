@@ -46,6 +46,8 @@ enum heartbeat_flag {
     HEARTBEAT_LISTED = 1 << 5,   /* the receiver is known to be a member */
     HEARTBEAT_INVITED = 1 << 6,  /* the receiver is to make a replica */
     HEARTBEAT_RETIRED = 1 << 7,  /* `unwanted` is not in the committed membership: delete it */
+    /* About the sender, from feature level 11. */
+    HEARTBEAT_LACKS_DRIVE = 1 << 8, /* group_lacks_drive */
 };
 
 /* As meta_group_voters, but this host has its id too. */
@@ -55,7 +57,7 @@ void voters_walk(struct codec *codec, struct meta_voters *voters);
 
 struct heartbeat {
     struct host_word word;
-    uint8_t flags;
+    uint16_t flags;
     struct meta_voters voters; /* as the sender sees them; no host is 0 */
 };
 void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat);

@@ -89,18 +89,29 @@ static bool has_lagging_ancestor(const struct range_group *range)
     return is_catching_up(ranges->root);
 }
 
+/* A replica can fail before its drive is known to be gone. */
+bool group_lacks_drive(const struct meta_group *group)
+{
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; !r->options.replicaless && i < r->drive_count; i++) {
+        const struct group_drive *drive = r->drives[i];
+        if (drive->listed && (!drive->usable || drive->unknown || drive->broken))
+            return true;
+    }
+    return false;
+}
+
 static void limit_to_former_members(const struct meta_group *group, struct group_holds *holds)
 {
     uint64_t absent = find_absent_host(group);
     if (absent != 0 || (group->range != NULL && has_lagging_ancestor(group->range)))
         limit(holds, 0, absent);
-    /* With fewer than three hosts, the voters are on the drives of this one. A replica can fail
-     * before its drive is known to be gone. */
-    const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; meta_group_eligible_hosts(group) < 3 && i < r->drive_count; i++) {
-        const struct group_drive *drive = r->drives[i];
-        if (drive->listed && (!drive->usable || drive->unknown || drive->broken))
-            limit(holds, 0, group->peers.own_host);
+    if (group_lacks_drive(group))
+        limit(holds, 0, group->peers.own_host);
+    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
+        const struct group_host *host = &group->hosts->of[i];
+        if (host->listed && (host->flags & HEARTBEAT_LACKS_DRIVE) != 0)
+            limit(holds, 0, host->id);
     }
 }
 

@@ -18,3 +18,5 @@ struct group_holds {
  * ERR_NOT_LEADER: it is not led here. ERR_NOT_FOUND: there are no more groups. */
 enum err group_holds_find(struct io *io, struct meta_group *root, uint32_t position,
                           struct group_holds *out_holds);
+/* Whether a drive of this host may have a replica of the group that does not run. */
+bool group_lacks_drive(const struct meta_group *group);

@@ -26,7 +26,7 @@ struct group_host {
     uint64_t id;            /* 0: this place is free */
     bool listed;            /* else it is to be forgotten */
     bool is_legacy;         /* it does not know REMOTE_HEARTBEAT */
-    uint8_t flags;          /* enum heartbeat_flag */
+    uint16_t flags;         /* enum heartbeat_flag */
     uint64_t since_ns;      /* it is known */
     uint64_t heard_ns;      /* its last heartbeat; 0: never */
     uint64_t full_until_ns; /* a replica there was full lately, and a new one would be too */

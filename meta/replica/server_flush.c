@@ -17,6 +17,7 @@ enum {
     FLUSH_SPARE_BYTES = 48 << 20,
     FLUSH_SPARE_BYTES_PRESSED = 16 << 20,
     SPACE_RETRY_S = 1,
+    SPACE_POLL_S = 5,
 };
 
 struct flush_job {
@@ -162,6 +163,25 @@ static enum err cut_flushed_segments(struct io *io, struct meta_server *server)
     return can_cut_log(server, server->flushed) ? cut_log(io, server) : OK;
 }
 
+/* Ends early when the drive fills up, because only an attempt to flush reports that. A signal
+ * during the poll is lost, so its causes are checked too. */
+static enum err await_flush(struct io *io, struct meta_server *server, uint64_t wait_s)
+{
+    for (;; wait_s -= SPACE_POLL_S) {
+        struct space_info space;
+        uint64_t step_s = wait_s < SPACE_POLL_S ? wait_s : SPACE_POLL_S;
+        enum err err = signal_wait(io, &server->to_flush, io_now_ns(io) + step_s * IO_NS_PER_S);
+        if (err != ERR_TIMEOUT || step_s == wait_s)
+            return err;
+        bool is_short =
+            io_space(io, server->directory, &space) == OK &&
+            space.free_bytes < server_flush_bytes(kv_unflushed_bytes(server->kv), false);
+        if (is_short || server->stopping || server->failed || server->pressed ||
+            server_is_flush_due(server))
+            return OK;
+    }
+}
+
 void server_flush_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
@@ -171,7 +191,7 @@ void server_flush_fiber(struct io *io, void *argument)
     while (!server->stopping && !server->failed) {
         bool soon = early < SERVER_FLUSH_S && has_many_segments(server);
         uint64_t wait_s = soon || server->lacks_space ? SPACE_RETRY_S : SERVER_FLUSH_S;
-        enum err err = signal_wait(io, &server->to_flush, io_now_ns(io) + wait_s * IO_NS_PER_S);
+        enum err err = await_flush(io, server, wait_s);
         bool timed_out = err == ERR_TIMEOUT;
         if (server->stopping || server->failed || err == ERR_CANCELED)
             return;

@@ -272,12 +272,24 @@ static void fill_drives(const json_t *answer, struct table *table, struct drives
     add_drives(json_object_get(answer, "others"), NULL, table, sum);
 }
 
+static int show_unknown_drives(const json_t *answer, FILE *out)
+{
+    uint64_t hosts = number_of(answer, "unknown_hosts");
+    if (hosts > 0)
+        fprintf(out,
+                "unknown whether drives have failed on %" PRIu64 " host%s that did not respond\n",
+                hosts, hosts == 1 ? "" : "s");
+    return hosts > 0;
+}
+
 int admin_show_drives(const json_t *answer, FILE *out)
 {
     AUTO_VALUE(table) table = {.columns = 6};
     struct drives_sum sum = {0};
     fill_drives(answer, &table, &sum);
     table_print(&table, out);
+    if (show_unknown_drives(answer, out) != 0)
+        return 1;
     return sum.ok == sum.count ? 0 : 1;
 }
 
@@ -354,6 +366,7 @@ int admin_show_status(const json_t *answer, FILE *out)
     fprintf(out, "drives  %" PRIu64 " of %" PRIu64 " ok, %.0f %% of %s used\n", sum.ok, sum.count,
             sum.total_bytes == 0 ? 0 : 100 - 100 * (double)sum.free_bytes / (double)sum.total_bytes,
             table_size(sum.total_bytes, size));
+    status |= show_unknown_drives(json_object_get(answer, "drives"), out);
     bool assessed = assessment_in(cluster, "data") != NULL;
     status |= show_assessments(cluster, true, out);
     fprintf(out, "repair  ");

@@ -53,16 +53,18 @@ static json_t *describe_other(const struct other_drive *drive)
 }
 
 /* Of other hosts, as these told within the last seconds. */
-static json_t *list_others(struct io *io, const struct storage *storage)
+static void add_others(struct io *io, const struct storage *storage, json_t *answer)
 {
+    uint32_t unknown = 0;
     struct other_drive *drives = mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *drives);
-    uint32_t count = storage_other_drives(io, storage, drives, STORAGE_OTHER_DRIVES_MAX);
+    uint32_t count = storage_other_drives(io, storage, drives, STORAGE_OTHER_DRIVES_MAX, &unknown);
     json_t *list = json_array();
     qsort(drives, count, sizeof *drives, compare_others);
     for (uint32_t i = 0; i < count; i++)
         (void)json_array_append_new(list, describe_other(&drives[i]));
     mem_free(drives);
-    return list;
+    (void)json_object_set_new(answer, "others", list);
+    (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(unknown));
 }
 
 void admin_list_drives(struct io *io, const struct admin *admin, struct exchange *exchange)
@@ -75,7 +77,7 @@ void admin_list_drives(struct io *io, const struct admin *admin, struct exchange
         (void)json_array_append_new(list, describe_drive(&drives[i]));
     json_t *answer = json_pack("{s:o}", "drives", list);
     if (node_cluster(admin->node) != NULL)
-        (void)json_object_set_new(answer, "others", list_others(io, storage));
+        add_others(io, storage, answer);
     admin_respond_json(io, exchange, 200, answer);
 }
 

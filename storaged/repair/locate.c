@@ -24,7 +24,7 @@ struct listing {
     struct other_drive *drives;
     uint32_t count, max;
     uint64_t hosts[META_HOSTS_MAX]; /* that remain to be asked */
-    uint32_t host_count;
+    uint32_t host_count, unknown_hosts;
 };
 
 static void add_failed(struct listing *listing, uint64_t host, const struct wire_drive *failed)
@@ -59,6 +59,7 @@ static void ask_for_failed(struct io *io, void *argument)
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     wire_drives_walk(&codec, drives);
     bool is_valid = codec_finish(&codec, "drive report") == OK;
+    listing->unknown_hosts -= is_valid;
     for (uint32_t i = 0; is_valid && i < drives->count; i++) {
         if (!drives->of[i].serves)
             add_failed(listing, host, &drives->of[i]);
@@ -73,13 +74,14 @@ static void ask_members(struct io *io, struct listing *listing)
     fiber_group_init(&askers);
     if (peers->find != NULL)
         listing->host_count = peers->list(io, peers->context, listing->hosts);
+    listing->unknown_hosts = listing->host_count;
     for (uint32_t left = listing->host_count; left > 0; left--)
         (void)fiber_group_spawn(io, &askers, ask_for_failed, listing); /* as without a response */
     fiber_group_wait(io, &askers);
 }
 
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
-                              uint32_t max)
+                              uint32_t max, uint32_t *out_unknown_hosts)
 {
     assert(io == storage->home);
     uint32_t count = 0;
@@ -103,6 +105,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
     }
     struct listing listing = {.storage = storage, .drives = out, .count = count, .max = max};
     ask_members(io, &listing);
+    *out_unknown_hosts = listing.unknown_hosts;
     return listing.count;
 }
 

@@ -119,6 +119,16 @@ static void reads_continue_while_the_only_learner_is_full(struct world *world)
     exhaust_followers(world, gateway);
 }
 
+static void an_idle_voter_is_counted_soon_after_its_drive_fills(struct world *world)
+{
+    struct host *host = by_role(world, 1);
+    sim_set_fault(host->machine,
+                  &(struct sim_fault){.prefix = "/d1", .taken_bytes = UINT64_C(1) << 50});
+    pass_time(world, 7 * SECOND_NS);
+    CHECK(world, count_full_voters(by_role(world, 0)) == 1);
+    sim_clear_faults(host->machine);
+}
+
 /* --- a failed drive --- */
 
 struct renaming {
@@ -165,11 +175,13 @@ static enum err count_failed(struct io *io, struct host *host, void *out_count)
 {
     struct drive_status own[2];
     struct other_drive others[16];
+    uint32_t unknown = 0;
     for (uint32_t i = storage_drives(io, node_storage(host->node), own, 2); i > 0; i--)
         *(uint32_t *)out_count += own[i - 1].state != DRIVE_STATE_OK;
-    for (uint32_t i = storage_other_drives(io, node_storage(host->node), others, 16); i > 0; i--)
+    for (uint32_t i = storage_other_drives(io, node_storage(host->node), others, 16, &unknown);
+         i > 0; i--)
         *(uint32_t *)out_count += others[i - 1].state != DRIVE_STATE_OK;
-    return OK;
+    return unknown == 0 ? OK : ERR_TIMEOUT;
 }
 
 static void check_failed_drives(struct world *world, uint32_t expected)
@@ -193,6 +205,9 @@ static void every_host_lists_a_failed_drive_until_it_is_replaced(struct world *w
     wait_until(world, is_ready, host);
     CHECK(world, on(host, give_up_second_drive, NULL) == OK);
     check_failed_drives(world, 1);
+    cut_power(host);
+    CHECK(world, on(&world->gateways[0], count_failed, &(uint32_t){0}) == ERR_TIMEOUT);
+    start(host);
     restart_all(world);
     check_failed_drives(world, 1);
     CHECK(world, on(host, replace_second_drive, NULL) == OK);
@@ -258,6 +273,7 @@ static const struct story stories[] = {
     STORY(every_host_lists_a_failed_drive_until_it_is_replaced, 4, 2),
     STORY(hosts_wait_until_one_has_the_seal_key, 3, 1),
     STORY(an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced, 3, 1),
+    STORY(an_idle_voter_is_counted_soon_after_its_drive_fills, 3, 1),
 };
 
 int main(int argc, char **argv)

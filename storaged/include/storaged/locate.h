@@ -15,9 +15,10 @@ struct other_drive {
 };
 /* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed
  * drive once its data is rebuilt, but its host does not, so this asks the members, which can take
- * a second. */
+ * a second.
+ * *out_unknown_hosts did not respond. */
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
-                              uint32_t max);
+                              uint32_t max, uint32_t *out_unknown_hosts);
 
 struct shard_place {
     const char *host;      /* NULL: this one */

@@ -60,8 +60,10 @@ static enum err describe(struct io *io, struct meta_client *meta, struct slice n
 {
     struct event_target target;
     AUTO_VALUE(bytes) config = {.max = EVENT_TARGET_CONFIG_BYTES_MAX};
-    TRY(meta_event_target_find(io, meta, name, &target, &config));
-    json_t *connection = target_definition_describe(bytes_slice(&config));
+    enum err err = meta_event_target_find(io, meta, name, &target, &config);
+    /* A target whose seal key was abandoned is shown without its connection. */
+    TRY(err == ERR_MISMATCH ? meta_event_target_find(io, meta, name, &target, NULL) : err);
+    json_t *connection = err == OK ? target_definition_describe(bytes_slice(&config)) : NULL;
     if (config.bytes > 0)
         explicit_bzero(config.data, config.bytes);
     AUTO_STRING arn =

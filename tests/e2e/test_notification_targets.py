@@ -300,3 +300,14 @@ def test_jetstream_confirms_only_what_a_stream_has_stored(node, tmp_path):
             stored = client.api("STREAM.MSG.GET.S3", seq=3)["message"]
         assert b"Nats-Msg-Id: " in base64.b64decode(stored["hdrs"])
         assert json.loads(base64.b64decode(stored["data"]))["Records"][0]["s3"]["object"]["key"] == "c"
+
+
+def test_a_target_whose_seal_key_was_abandoned_is_listed_and_can_be_removed(new_server, hook):
+    server = new_server().start()
+    targets(server, "add", "sealed", hook.url)
+    server.stop()
+    (server.directories[0] / "seal-key").unlink()
+    server.flags.append("--abandon-seal-key")
+    assert "sealed" in targets(server.start())
+    assert state_of(server, "sealed")["connection"] is None
+    targets(server, "remove", "sealed")

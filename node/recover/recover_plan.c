@@ -191,6 +191,39 @@ void recover_plan_make(const struct recover_facts *facts, struct recover_plan *p
     }
 }
 
+static uint64_t origin_of(const struct recover_step *step)
+{
+    if (step->action == ACTION_KEEP)
+        return step->group;
+    return step->source != NULL ? step->source->of.range.group : 0;
+}
+
+struct key_range *recover_plan_origins(const struct recover_plan *plan)
+{
+    struct key_range *origins = mem_alloc_array(plan->step_count, sizeof *origins);
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        origins[i].group = origin_of(&plan->steps[i]);
+        key_bound_set(&origins[i].start, plan->steps[i].start);
+        key_bound_set(&origins[i].end, plan->steps[i].end);
+    }
+    return origins;
+}
+
+const struct key_range *recover_plan_find_setback(const struct recover_plan *plan,
+                                                  const struct key_range *origins, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t j = 0; j < plan->step_count; j++) {
+            const struct recover_step *step = &plan->steps[j];
+            if (origin_of(step) < origins[i].group &&
+                key_position_compare(step->start, key_bound_position(&origins[i].end)) < 0 &&
+                key_position_compare(key_bound_position(&origins[i].start), step->end) < 0)
+                return &origins[i];
+        }
+    }
+    return NULL;
+}
+
 void recover_plan_deinit(struct recover_plan *plan)
 {
     mem_free(plan->steps);

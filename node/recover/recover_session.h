@@ -23,6 +23,8 @@ struct recover_session {
     struct backup_access access; /* names the backup that was verified */
     uint32_t backup_host;        /* that can read it */
     struct recover_plan plan;    /* void after the next survey */
+    struct key_range *printed;   /* recover_plan_origins of the plan that the operator saw */
+    uint32_t printed_count;
     uint32_t root_host;          /* that installs the root */
     uint64_t former_recovery_id; /* that it had before */
     struct recover_outcome outcome;

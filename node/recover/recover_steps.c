@@ -143,6 +143,8 @@ static enum err survey_and_plan(struct io *io, struct recover_session *session)
         make_plan(session);
     }
     recover_report_plan(session);
+    session->printed = recover_plan_origins(&session->plan);
+    session->printed_count = session->plan.step_count;
     return check_feasible(session);
 }
 
@@ -294,6 +296,18 @@ static void recover_on_host(struct io *io, struct recover_session *session, uint
     }
 }
 
+static enum err check_as_printed(const struct recover_session *session)
+{
+    const struct key_range *missed =
+        recover_plan_find_setback(&session->plan, session->printed, session->printed_count);
+    if (missed == NULL)
+        return OK;
+    return recover_say(session, ERR_STALE,
+                       "cannot follow the plan: the replicas of range %" PRIu64 " have failed or "
+                       "joined too late, so more may be lost; repeat the command with --dry-run",
+                       missed->group);
+}
+
 /* A recovered range can reveal a split, and with it another range that is down. */
 static enum err recover_ranges(struct io *io, struct recover_session *session)
 {
@@ -302,6 +316,7 @@ static enum err recover_ranges(struct io *io, struct recover_session *session)
         TRY(recover_await(io, session, UINT32_MAX, plan_with_directory));
     for (uint32_t i = 0, failed = 0; i < META_RANGES_MAX && failed < FAILED_ROUNDS_MAX; i++) {
         struct round round = {0};
+        TRY(check_as_printed(session));
         TRY(check_consent(session));
         recover_each_host(io, session, recover_on_host, &round);
         if (round.ordered == 0)
@@ -376,6 +391,7 @@ enum err recover_session_run(struct io *io, struct recover_session *session)
 {
     enum err err = run(io, session);
     recover_plan_deinit(&session->plan);
+    mem_free(TAKE(session->printed));
     recover_response_deinit(&session->backup);
     recover_response_deinit(&session->directory);
     for (uint32_t i = 0; i < session->host_count; i++)

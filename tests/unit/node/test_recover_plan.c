@@ -1,4 +1,5 @@
 /* The plan of `shale recover` takes each key from its newest source, and says what that loses. */
+#include "base/mem.h"
 #include "recover_plan.h"
 
 #include <setjmp.h>
@@ -131,6 +132,22 @@ static void fencing_needs_a_majority_of_the_newest_acceptors(void **state)
     assert_int_equal(site.plan.fencing, FENCING_LACKS_ACCEPTORS);
 }
 
+static void a_former_replica_seeds_only_children_and_its_loss_is_a_setback(void **state)
+{
+    AUTO_VALUE(site) site = {0};
+    (void)state;
+    add(&site, 0, 1, 10, 5);
+    struct recover_source *former = add(&site, 1, 1, END, 9);
+    former->of.is_aside = true;
+    expect(&site, "1:host0 2:host1");
+    struct key_range *printed = recover_plan_origins(&site.plan);
+    assert_null(recover_plan_find_setback(&site.plan, printed, 2));
+    former->is_down = true;
+    expect(&site, "1:host0 2:none");
+    assert_ptr_equal(recover_plan_find_setback(&site.plan, printed, 2), &printed[1]);
+    mem_free(printed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +156,7 @@ int main(void)
         cmocka_unit_test(a_replica_that_missed_splits_supplies_what_has_no_newer_source),
         cmocka_unit_test(the_directory_decides_what_is_down),
         cmocka_unit_test(fencing_needs_a_majority_of_the_newest_acceptors),
+        cmocka_unit_test(a_former_replica_seeds_only_children_and_its_loss_is_a_setback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

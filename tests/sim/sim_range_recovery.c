@@ -545,6 +545,78 @@ static void a_late_split_of_another_range_is_kept(struct world *world)
     CHECK(world, has(last, "/bucket/x", 3, SMALL) && has(last, "/bucket/small", 1, SMALL));
 }
 
+static void a_superseded_root_seeds_the_children_that_it_missed(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    pass_time(world, SECOND_NS);
+    stop(last);
+    begin_split_at(first, "c");
+    wait_for_ranges(first, 2);
+    begin_split_at(first, "m");
+    wait_for_ranges(first, 3);
+    stop_all(world);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    CHECK(world, on(first, recover, NULL) == OK);
+    start_and_unite(world, 0, 3);
+
+    recover_down(last, (struct batch){.kind = RANGE_FROM_REPLICA}, 2);
+    CHECK(world, has(first, "/bucket/small", 1, SMALL) && has(first, "/bucket/large", 2, LARGE));
+    settle_ranges(first);
+}
+
+static enum err find_replica(struct io *io, struct host *host, void *group)
+{
+    struct range_source *sources = NULL;
+    uint32_t count = 0;
+    TRY(meta_range_sources(io, node_meta(host->node), &sources, &count));
+    while (count > 0 && sources[count - 1].range.group != *(uint64_t *)group)
+        count--;
+    mem_free(sources);
+    return count > 0 ? OK : ERR_NOT_FOUND;
+}
+
+static enum err find_removed(struct io *io, struct host *host, void *group)
+{
+    uint64_t id = *(uint64_t *)group;
+    AUTO_STRING path = mem_format("/d1/ranges/%016" PRIx64, id);
+    AUTO_VALUE(bytes) names = {.max = 4096};
+    (void)host;
+    TRY(io_list_directory(io, id == META_ROOT_GROUP ? "/d1" : path, &names));
+    return names.bytes > 0 && memmem(names.data, names.bytes, "removed", 7) ? OK : ERR_NOT_FOUND;
+}
+
+/* With an odd seed, the parent is the root. */
+static void a_replaced_voter_is_kept_until_the_child_that_it_missed_serves(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *away = &world->hosts[1];
+    if (world->seed % 2 == 0)
+        split_at(first, "c");
+    pass_time(world, 10 * SECOND_NS);
+    uint64_t parent = group_of_key(first, "m");
+    while (on(away, find_replica, &parent) != OK)
+        away++;
+    stop(away);
+    pass_time(world, (META_REPLACE_AFTER_S + 20) * SECOND_NS);
+    begin_split_at(first, "m");
+    wait_for_ranges(first, parent == META_ROOT_GROUP ? 2 : 3);
+    pass_time(world, 5 * SECOND_NS);
+    uint64_t child = group_of_key(first, "m");
+    stop_all(world);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        (void)on(&world->hosts[i], remove_group, &child); /* not every host has it */
+    start_and_unite(world, 0, world->host_count);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, on(away, find_removed, &parent) == OK);
+
+    recover_key(away, "m");
+    CHECK(world, has(first, "/bucket/small", 1, SMALL));
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, on(away, find_removed, &parent) == ERR_NOT_FOUND);
+}
+
 static const struct story stories[] = {
     STORY(the_last_host_recovers_every_range, 3, 1),
     STORY(blocks_of_lost_writes_stay_until_the_loss_is_accepted, 3, 1),
@@ -559,6 +631,8 @@ static const struct story stories[] = {
     STORY(a_recovered_root_adopts_the_successor_of_a_range, 3, 1),
     STORY(a_child_that_returns_after_the_root_has_served_is_set_aside, 3, 1),
     STORY(a_late_split_of_another_range_is_kept, 3, 1),
+    STORY(a_superseded_root_seeds_the_children_that_it_missed, 3, 1),
+    STORY(a_replaced_voter_is_kept_until_the_child_that_it_missed_serves, 6, 1),
 };
 
 int main(int argc, char **argv)

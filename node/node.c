@@ -572,7 +572,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(fiber_group_spawn(io, &node->auditing, audit, node));
     node->serves_since_ns = io_now_ns(io);
-    recover_agent_note_serving(node->agent);
+    recover_agent_note_serving(node->agent, node->upgrade);
     return OK;
 }
 

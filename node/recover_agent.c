@@ -3,11 +3,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/features.h"
 #include "meta/recovery.h"
 #include "node/lost_found.h"
 #include "node/recovery_check.h"
 #include "recover_drives.h"
 #include "register_drives.h"
+#include "storaged/format.h"
 
 #include <stdio.h>
 
@@ -23,6 +25,7 @@ struct recover_agent {
     struct node *node;
     struct node_cluster *cluster;
     const struct cluster *hosts; /* which `cluster` forgets before the last handler has ended */
+    struct upgrade *upgrade;     /* once it serves */
     uint64_t token;              /* random; 0 until the first request */
     char claim[HOST_ADDRESS_BYTES_MAX];
     bool is_serving, is_stopping;
@@ -108,6 +111,7 @@ static enum err survey(struct io *io, struct call *call)
     response->has_meta_role = host_roles_include(cluster->options->roles, HOST_ROLE_META);
     response->has_seal_key =
         agent->is_serving || (response->has_seal_key && !cluster->awaits_seal_key);
+    response->has_old_format = storage_format_version(cluster->storage) < FEATURE_LEVEL_11;
     response->is_new = !cluster->had_metadata && !agent->is_serving;
     memcpy(response->claim, agent->claim, sizeof response->claim);
     return refuse(call, OK, report != NULL ? report->install_failure : "");
@@ -137,7 +141,8 @@ static enum err claim(struct io *io, struct call *call)
 {
     TRY(take_token(io, call));
     memcpy(call->agent->claim, call->request.claim, sizeof call->agent->claim);
-    return OK;
+    /* The recovery raises the feature level, so earlier releases must be refused first (I30). */
+    return storage_raise_format_version(io, call->agent->cluster->storage, FEATURE_LEVEL_11);
 }
 
 static enum err order_installation(struct io *io, struct call *call)
@@ -202,6 +207,10 @@ static enum err recover_ranges(struct io *io, struct call *call)
         TRY(restore_open(io, &options, response->cluster_id, &backup));
         rows = restore_rows(backup);
     }
+    enum err err = upgrade_without_offline_hosts(io, call->agent->upgrade);
+    if (err == ERR_UNSUPPORTED) /* nothing could be rescued */
+        return refuse(call, err, "a host or gateway runs an earlier release; upgrade or stop it");
+    TRY(err);
     response->orders = TAKE(call->request.orders);
     response->order_count = call->request.order_count;
     return meta_ranges_recover(io, node_meta_client(node), node_meta(node), response->orders,
@@ -328,10 +337,12 @@ struct recover_agent *recover_agent_new(struct node *node, struct node_cluster *
     return agent;
 }
 
-void recover_agent_note_serving(struct recover_agent *agent)
+void recover_agent_note_serving(struct recover_agent *agent, struct upgrade *upgrade)
 {
-    if (agent != NULL)
-        agent->is_serving = true;
+    if (agent == NULL)
+        return;
+    agent->is_serving = true;
+    agent->upgrade = upgrade;
 }
 
 bool recover_agent_must_restart(const struct recover_agent *agent)

@@ -184,6 +184,7 @@ static enum err install_replica(struct io *io, struct installation *installation
                                            .count = installation->drives->count,
                                            .kv = installation->drives->kv,
                                            .accept_loss = true,
+                                           .upgrades = true,
                                            .store_moved = copy_store,
                                            .context = installation};
     return meta_recover(io, &options);
@@ -198,6 +199,7 @@ static enum err install_backup(struct io *io, struct installation *installation,
     options.copy_store = copy_store;
     options.context = installation;
     options.accept_loss = true;
+    options.upgrades = true;
     options.replaces_replicas = true;
     options.is_root_only = request->root == ROOT_FROM_BACKUP;
     return node_restore(io, &options);

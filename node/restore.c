@@ -336,6 +336,7 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
                                         .dry_run = true,
                                         .replaces_replicas = options->replaces_replicas,
                                         .is_root_only = options->is_root_only,
+                                        .upgrades = options->upgrades,
                                         .snapshot = restore->root,
                                         .census = &restore->census,
                                         .backup_ms = restore->header.created_ms,

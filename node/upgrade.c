@@ -128,7 +128,8 @@ static void log_blocker(struct upgrade *upgrade, const struct host_state *host, 
 }
 
 /* OK: every member supports the latest level and, unless `prepare` is 0, has recorded it. */
-static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prepare)
+static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prepare,
+                            bool skips_offline)
 {
     if (upgrade->cluster == NULL)
         return OK;
@@ -144,7 +145,8 @@ static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prep
         const struct host_state *host = find_state(states, state_count, ids[i]);
         if (host == NULL || err == ERR_CANCELED)
             return err;
-        if (err != ERR_UNSUPPORTED && !host->here && !is_listed(upgrade, host->address))
+        if (err != ERR_UNSUPPORTED && !host->here &&
+            (skips_offline || !is_listed(upgrade, host->address)))
             continue;
         log_blocker(upgrade, host, err);
         return err;
@@ -179,7 +181,7 @@ static enum err check_gateways(struct io *io, struct upgrade *upgrade)
 }
 
 /* OK: the level is the latest. */
-static enum err raise_level(struct io *io, struct upgrade *upgrade)
+static enum err raise_level(struct io *io, struct upgrade *upgrade, bool skips_offline)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, upgrade->meta, &level));
@@ -189,15 +191,20 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade)
     if (level >= FEATURE_LEVEL_LATEST)
         return OK;
 
-    TRY(ask_members(io, upgrade, 0));
+    TRY(ask_members(io, upgrade, 0, skips_offline));
     if (upgrade->cluster != NULL)
         TRY(check_gateways(io, upgrade));
-    TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST));
+    TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST, skips_offline));
     TRY(storage_raise_format_version(io, upgrade->storage, FEATURE_LEVEL_LATEST));
     TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_LATEST));
     note_level(upgrade, FEATURE_LEVEL_LATEST);
     log_info("upgrade: all hosts support the new format feature_level=%d", FEATURE_LEVEL_LATEST);
     return OK;
+}
+
+enum err upgrade_without_offline_hosts(struct io *io, struct upgrade *upgrade)
+{
+    return upgrade->meta != NULL ? raise_level(io, upgrade, true) : ERR_NOT_LEADER;
 }
 
 /* A gateway only reports the level. OK: it is the latest. */
@@ -216,7 +223,7 @@ static enum err attempt(struct io *io, struct upgrade *upgrade)
     if (node_id_is_gateway(storage_identity_of(upgrade->storage)->node_id))
         return follow_level(io, upgrade);
     if (!upgrade->is_counting)
-        TRY(raise_level(io, upgrade));
+        TRY(raise_level(io, upgrade, false));
     TRY(meta_bucket_usage_count(io, upgrade->meta, &done));
     if (!done && !upgrade->is_counting)
         log_info("upgrade: counting the objects of the existing buckets");

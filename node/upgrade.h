@@ -26,6 +26,10 @@ struct upgrade *upgrade_new(struct io *io, struct storage *storage, struct clust
 enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group *root,
                        struct meta_client *meta);
 
+/* Raise the level now, for a recovery. The offline members must be upgraded before they return.
+ * ERR_UNSUPPORTED: an online host or gateway runs an older release. */
+enum err upgrade_without_offline_hosts(struct io *io, struct upgrade *upgrade);
+
 /* Stop using the storage and the metadata. Accepts NULL. */
 void upgrade_stop(struct io *io, struct upgrade *upgrade);
 

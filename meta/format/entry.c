@@ -329,6 +329,18 @@ static void walk_identity(struct codec *codec, struct identity *identity)
     CODEC_NUMBER(codec, identity->root, 1);
 }
 
+static void walk_recovered(struct codec *codec, struct command_recovered *recovered)
+{
+    uint32_t flags = 2u * recovered->upgrades + recovered->holds;
+    codec_number(codec, &recovered->incarnation, UINT64_MAX);
+    codec_u64(codec, &recovered->id);
+    CODEC_NUMBER(codec, flags, 3);
+    if (codec_reading(codec)) {
+        recovered->holds = flags % 2 != 0;
+        recovered->upgrades = flags / 2 != 0;
+    }
+}
+
 static void walk_access(struct codec *codec, struct command_access *access)
 {
     CODEC_NUMBER(codec, access->kind, ACCESS_KEY);
@@ -476,9 +488,7 @@ static void walk_fields(struct codec *codec, struct command *command)
         codec_slice(codec, &command->catalog.rows, CATALOG_MERGE_BYTES_MAX);
         return;
     case COMMAND_RECOVERED:
-        codec_number(codec, &command->recovered.incarnation, UINT64_MAX);
-        codec_u64(codec, &command->recovered.id);
-        CODEC_NUMBER(codec, command->recovered.holds, 1);
+        walk_recovered(codec, &command->recovered);
         return;
     case COMMAND_ACCESS_REPLACE:
         walk_access(codec, &command->access);

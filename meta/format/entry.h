@@ -207,6 +207,7 @@ struct command_setting {
 struct command_recovered {
     uint64_t incarnation, id;
     bool holds;
+    bool upgrades; /* to FEATURE_LEVEL_11 */
 };
 struct command_catalog {
     uint64_t term;     /* of the catalog */

@@ -164,6 +164,7 @@ enum err group_clone_create(struct io *io, struct group_clone *clone,
     if (!made.replicas[0].whole)
         return FAIL(ERR_IO, "cannot read back the new replica directory=%s", options->directory);
     made.incarnation = *incarnation;
+    made.upgrades = clone->upgrades;
     made.complete = false; /* turns the recovery hold on */
     return group_recovery_append(io, &made, &made.replicas[0], with.log_segment_bytes);
 }

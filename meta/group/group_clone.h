@@ -15,6 +15,7 @@ struct group_clone {
     bool keeps_bounds;             /* `fill` replaces them itself */
     struct meta_position position; /* of the rows */
     uint64_t state_hash;
+    bool upgrades; /* as in struct meta_recover_options */
     /* Supplies all rows through group_clone_write, and updates the seed's hash if it changes. */
     enum err (*fill)(struct io *io, struct group_clone *clone);
     /* Set by group_clone_create. */

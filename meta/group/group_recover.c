@@ -335,6 +335,7 @@ static enum err recover(struct io *io, struct recovery *recovery)
     TRY(lock_replicas(io, recovery));
     TRY(group_survey_load(io, options->directories, options->count, &recovery->survey));
     TRY(load_incarnation(io, &recovery->survey));
+    recovery->survey.upgrades = options->upgrades;
     report_replicas(recovery);
     if (recovery->survey.found == 0)
         return FAIL(ERR_NOT_FOUND, "no replica in %" PRIu32 " directories", options->count);

@@ -240,6 +240,7 @@ static enum err build(struct io *io, const struct meta_restore_options *options,
     struct restore restore = {
         .clone = {.position = section->position,
                   .state_hash = section->state_hash,
+                  .upgrades = options->upgrades,
                   .fill = section->rank == 0 ? fill_root : fill_section},
         .options = options,
         .section = section,

@@ -226,7 +226,8 @@ static enum err encode_recovered(const struct group_survey *survey, uint64_t wal
     struct command command = {.type = COMMAND_RECOVERED,
                               .recovered = {.incarnation = survey->incarnation.number,
                                             .id = survey->incarnation.lineage[0].id,
-                                            .holds = !survey->complete}};
+                                            .holds = !survey->complete,
+                                            .upgrades = survey->upgrades}};
     entry_header_encode(out, &(struct entry_header){.wall_ms = wall_ms});
     return command_encode(out, &command);
 }

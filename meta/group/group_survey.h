@@ -32,7 +32,8 @@ struct group_survey {
     uint32_t count;
     uint32_t found;
     struct meta_incarnation incarnation;
-    uint32_t best;                     /* the whole log that goes furthest; `count`: none */
+    bool upgrades; /* set by the caller of a recovery, as in struct meta_recover_options */
+    uint32_t best; /* the whole log that goes furthest; `count`: none */
     struct raft_membership membership; /* the newest of that log; no voter: none */
     bool quorum;                       /* the whole voters are one */
     bool complete;                     /* nothing acknowledged can be missing from the best log */

@@ -103,26 +103,23 @@ static void raise_to(uint64_t *counter, uint64_t floor)
 }
 
 /* From here on hosts of earlier releases are refused, so nothing stands against the level. */
-static enum err raise_feature_level(struct change *change)
+static enum err raise_feature_level(struct change *change, uint8_t level)
 {
-    static const uint8_t level = FEATURE_LEVEL_5;
-    struct command_setting unless_set = {
-        .kind = SETTING_FEATURE_LEVEL, .has_expected = true, .value = slice_of(&level, 1)};
-    enum err err = apply_setting_put(change, &unless_set);
-    return err == ERR_PRECONDITION ? OK : err;
+    struct command_setting setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)};
+    return change_has_level(change, level) ? OK : apply_setting_put(change, &setting);
 }
 
 /* Leases need no counter raised: they never begin below the first sequence of their term. */
 enum err apply_recovered(struct change *change, const struct command_recovered *command)
 {
     uint64_t epoch = change->applied.term >> META_EPOCH_TERM_BITS;
+    TRY(raise_feature_level(change, command->upgrades ? FEATURE_LEVEL_11 : FEATURE_LEVEL_5));
     TRY(witness_note_recovery(change));
     raise_to(&change->applied.stamp, epoch << EPOCH_STAMP_BITS);
     if (change->bounds->range.group != META_ROOT_GROUP) /* a restore gives all groups one epoch */
         range_separate_stamps(change, change->bounds->range.group);
     raise_to(&change->applied.bucket_id, epoch << EPOCH_ID_BITS);
     raise_to(&change->applied.volume_id, epoch << EPOCH_ID_BITS);
-    TRY(raise_feature_level(change));
 
     struct meta_recovery recovery;
     TRY(record_read(change, &recovery));

@@ -110,6 +110,7 @@ static void walk_survey(struct codec *codec, struct recover_response *response)
     CODEC_NUMBER(codec, response->has_meta_role, 1);
     CODEC_NUMBER(codec, response->has_seal_key, 1);
     CODEC_NUMBER(codec, response->is_new, 1);
+    CODEC_NUMBER(codec, response->has_old_format, 1);
     CODEC_NUMBER(codec, response->unusable_replicas, UINT32_MAX);
     WALK_TEXT(codec, response->claim);
     walk_position(codec, &response->catalog);

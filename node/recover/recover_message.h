@@ -69,7 +69,8 @@ struct recover_response {
     uint8_t cluster_id[16];
     uint64_t recovery_id; /* of its incarnation; 0: never recovered */
     bool has_root_leader, has_meta_role, has_seal_key;
-    bool is_new; /* it began with empty drives, and has not served yet */
+    bool has_old_format; /* below version 11 */
+    bool is_new;         /* it began with empty drives, and has not served yet */
     uint32_t unusable_replicas;
     char claim[HOST_ADDRESS_BYTES_MAX];
     struct meta_position catalog;

@@ -161,6 +161,12 @@ void recover_report_plan(const struct recover_session *session)
     }
     if (kept > 0)
         SAY(session, "unchanged: %" PRIu32 " range%s with a majority", kept, kept == 1 ? "" : "s");
+    bool has_old_format = false;
+    for (uint32_t i = 0; i < session->host_count; i++)
+        has_old_format |= session->hosts[i].has_old_format && !session->hosts[i].is_new;
+    if (has_old_format && kept < plan->step_count)
+        SAY(session, "upgrade: the recovery completes the upgrade to this release; hosts and "
+                     "gateways of earlier releases are then refused");
     if (plan->lacks_seal_key && session->backup.source_count > 0)
         SAY(session, "seal key: no host has it; it is taken from the backup");
     if (kept < plan->step_count || plan->fencing == FENCING_LACKS_ACCEPTORS)

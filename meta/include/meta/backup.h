@@ -169,6 +169,7 @@ struct meta_restore_options {
     /* Restore the root with the snapshot's directory, as if it were an outdated replica. The other
      * groups stay as they are. */
     bool is_root_only;
+    bool upgrades; /* as in struct meta_recover_options */
     uint64_t backup_ms;
     uint64_t term_max; /* the highest term of any backup, which may be of an abandoned restore */
     /* Supplies the snapshot's rows, like meta_snapshot_next. */

@@ -192,6 +192,7 @@ struct meta_recover_options {
     struct kv_provider *kv;
     bool accept_loss;
     bool dry_run;      /* only report */
+    bool upgrades;     /* to feature level 11; the caller keeps earlier releases out (I30) */
     bool has_register; /* it will fence the missing replicas, so the report does not warn of them */
     /* One line of the report; may be NULL. */
     void (*report)(void *context, const char *line);

@@ -17,7 +17,7 @@ struct restore_options {
     struct kv_provider *kv;
     uint64_t log_segment_bytes; /* 0: the default */
     bool accept_loss, dry_run;
-    bool replaces_replicas, is_root_only; /* as in struct meta_restore_options */
+    bool replaces_replicas, is_root_only, upgrades; /* as in struct meta_restore_options */
     /* For the simulator, whose stores do not move with their directory; otherwise NULL. */
     enum err (*copy_store)(struct io *io, void *context, const char *from, const char *to);
 };

@@ -140,28 +140,6 @@ static void remove_held(struct io *io, const char *directory)
 
 /* --- after a recovery or a restore --- */
 
-enum err catalog_is_awaited(struct io *io, struct storage *storage, bool *out_awaited)
-{
-    struct meta_recovery recovery;
-    uint64_t hosts[META_HOSTS_MAX];
-    uint32_t level = 0;
-    *out_awaited = false;
-    TRY(meta_recovery_find(io, storage->meta, &recovery));
-    if (!recovery.holds || recovery.incarnation == 0 || storage->peers.list == NULL)
-        return OK;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    uint32_t count = storage->peers.list(io, storage->peers.context, hosts);
-    for (uint32_t i = 0; level >= FEATURE_LEVEL_11 && i < count && !*out_awaited; i++) {
-        AUTO_VALUE(bytes) mark = {.max = META_SETTING_BYTES_MAX};
-        enum err err =
-            meta_setting_find(io, storage->meta, SETTING_CATALOG_MERGED, hosts[i], &mark);
-        if (err != ERR_NOT_FOUND)
-            TRY(err);
-        *out_awaited = mark.bytes < sizeof recovery.id || load_u64(mark.data) != recovery.id;
-    }
-    return OK;
-}
-
 enum err catalog_report(struct io *io, struct meta_client *meta, uint64_t host,
                         struct meta_position position)
 {

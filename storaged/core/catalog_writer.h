@@ -11,10 +11,6 @@ void catalog_catch_up(struct io *io, struct storage *storage);
 /* The same on each online host of a volume, or on all if `entry` is NULL. From any reactor. */
 void catalog_flush_volume(struct io *io, struct storage *storage, const struct volume_entry *entry);
 
-/* Whether another member, which may be offline, has yet to merge its catalog after a recovery.
- * Blocks that seem lost may then only have moved. */
-enum err catalog_is_awaited(struct io *io, struct storage *storage, bool *out_awaited);
-
 /* Call this after deciding that the volume map has superseded records on `drive`, and before
  * punching them. On any error they must stay for now. ERR_PRECONDITION: the loss of a recovery has
  * not been accepted. */

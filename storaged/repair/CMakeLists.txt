@@ -1,7 +1,7 @@
 # Background work: repair, scrub, garbage collection and compaction.
 shale_module(storaged_repair
     SOURCES audit.c audit_sample.c collector.c compaction.c coordinator.c damage.c dispatch.c
-            deferred.c drain.c estimate.c gone.c health.c inventory.c job_news.c job_reporter.c
+            drain.c estimate.c gone.c handover.c health.c inventory.c job_news.c job_reporter.c
             job_run.c job_wire.c jobs.c locate.c losses.c mend.c move.c needed.c progress.c
             readers.c rebalance_settings.c rebuild.c recode.c reencode.c repair.c scrub.c
             size_cache.c snapshot.c snapshot_targets.c throttle.c timeouts.c worker.c

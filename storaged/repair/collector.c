@@ -4,8 +4,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
-#include "deferred.h"
 #include "former_layouts.h"
+#include "handover.h"
 #include "index_rows.h"
 #include "last_copies.h"
 #include "meta/collection.h"
@@ -503,48 +503,6 @@ static enum err judge_live(struct io *io, struct storage *storage, struct drive 
     return err;
 }
 
-static enum err judge_key(struct io *io, struct storage *storage, struct drive *drive,
-                          const struct shard_key *key, enum block_status status,
-                          struct index_record *out, bool *out_punch)
-{
-    struct place place;
-    *out_punch = false;
-    switch (status) {
-    case BLOCK_HELD:
-        return OK;
-    case BLOCK_UNKNOWN:
-    case BLOCK_LIVE:
-        return judge_live(io, storage, drive, key, out, out_punch);
-    case BLOCK_NEVER:
-        *out_punch = true;
-        enum err err = find_record(io, drive, key, &place, out);
-        if (err != ERR_NOT_FOUND)
-            return err;
-        *out_punch = false;
-    }
-    return OK;
-}
-
-/* Keep the old records of blocks whose move is incomplete (I112). The list of a volume is written
- * before the move commits, and is read here after the map. */
-static enum err spare_deferred(struct io *io, struct storage *storage, struct index_record *records,
-                               uint32_t *count)
-{
-    struct deferred_list deferred = {0};
-    uint64_t volume = 0;
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < *count; i++) {
-        struct block_id block = records[i].key.block;
-        if (block.volume != volume)
-            TRY(deferred_load(io, storage, block.volume, &deferred));
-        volume = block.volume;
-        if (!deferred_list_has(&deferred, block.sequence))
-            records[kept++] = records[i];
-    }
-    *count = kept;
-    return OK;
-}
-
 static void note_pinned(struct pinned_orphans *pinned, struct drive *drive,
                         const struct index_record *records, uint32_t count)
 {
@@ -552,6 +510,36 @@ static void note_pinned(struct pinned_orphans *pinned, struct drive *drive,
         pinned->drives[pinned->count] = drive;
         pinned->keys[pinned->count++] = records[i].key;
     }
+}
+
+/* Records of blocks that may be live, whose slot is on another drive now. */
+static enum err find_moved(struct io *io, struct storage *storage, struct drive *drive,
+                           const struct shard_key *keys, const enum block_status *status,
+                           uint32_t count, struct index_record *records, uint32_t *found)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        bool has_moved = false;
+        if (status[i] == BLOCK_LIVE || status[i] == BLOCK_UNKNOWN)
+            TRY(judge_live(io, storage, drive, &keys[i], &records[*found], &has_moved));
+        *found += has_moved;
+    }
+    return OK;
+}
+
+static enum err add_orphans(struct io *io, struct drive *drive, const struct shard_key *keys,
+                            const enum block_status *status, uint32_t count,
+                            struct index_record *records, uint32_t *found)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct place place;
+        if (status[i] != BLOCK_NEVER)
+            continue;
+        enum err err = find_record(io, drive, &keys[i], &place, &records[*found]);
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
+        *found += err == OK;
+    }
+    return OK;
 }
 
 static enum err judge_page(struct io *io, struct storage *storage, struct drive *drive,
@@ -571,15 +559,16 @@ static enum err judge_page(struct io *io, struct storage *storage, struct drive 
     bool holds = false;
     if (err == OK)
         err = find_recovery_hold(io, storage, &holds);
-    for (uint32_t i = 0; err == OK && i < count; i++) {
-        bool punch = false;
-        if (holds && status[i] != BLOCK_NEVER)
-            continue;
-        err = judge_key(io, storage, drive, &keys[i], status[i], &records[found], &punch);
-        found += punch;
-    }
+    uint32_t moved = 0;
     if (err == OK)
-        err = spare_deferred(io, storage, records, &found);
+        err = find_moved(io, storage, drive, keys, status, count, records, &moved);
+    if (err == OK)
+        err = handover_run(io, storage, drive, records, moved, &found);
+    note_pinned(pinned, drive, records + found, moved - found);
+    if (holds)
+        found = 0;
+    if (err == OK)
+        err = add_orphans(io, drive, keys, status, count, records, &found);
     if (err == OK && found > 0)
         err = last_copies_spare(io, storage, drive, records, &found);
     if (err == OK && found > 0)

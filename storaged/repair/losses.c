@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "placement.h"
 #include "storaged/audit.h"
 #include "volumes.h"
 
@@ -123,7 +124,8 @@ static bool contains(const struct block_id *blocks, uint32_t count, struct block
     return false;
 }
 
-/* False only on evidence: the block was deleted, or enough of its shards were read just now. */
+/* False only on evidence: the block was deleted, or enough of its shards were read just now. Its
+ * other shards then go to repair, because a move may have committed without them. */
 static bool is_still_lost(struct io *io, struct storage *storage, struct block_id block)
 {
     struct block_ref ref;
@@ -134,14 +136,17 @@ static bool is_still_lost(struct io *io, struct storage *storage, struct block_i
         return false;
     if (volumes_find(io, storage, block.volume, &entry) != OK)
         return true;
-    unsigned good = 0;
-    for (unsigned slot = 0; slot < volume_slots(entry) && good < entry->volume.data_shards;
-         slot++) {
+    uint32_t bad = 0;
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++) {
         struct shard_wanted wanted = volume_wants(&entry->volume, &ref, slot);
         struct shard_state state;
-        good += target_check(io, entry->targets[slot], &wanted, &state) == OK;
+        bad |= (uint32_t)(target_check(io, entry->targets[slot], &wanted, &state) != OK) << slot;
     }
-    return good < entry->volume.data_shards;
+    if (__builtin_popcount(bad) > entry->volume.parity_shards)
+        return true;
+    for (; bad != 0; bad &= bad - 1)
+        storage_report_bad(storage, &ref, (unsigned)__builtin_ctz(bad));
+    return false;
 }
 
 /* A stored block that repair does not list was healed, deleted, or forgotten in a restart. True:

@@ -3,7 +3,6 @@
  * it, so writing it again is idempotent. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "deferred.h"
 #include "drives.h"
 #include "hosts.h"
 #include "meta/collection.h"
@@ -324,10 +323,8 @@ void mend_fiber(struct io *io, void *argument)
         if (goes_on && ticks % LIST_EVERY_TICKS == 0)
             goes_on = mend_list(io, storage);
         if (goes_on &&
-            (drives_have_returned(storage, &online) || ticks % UNREADABLE_EVERY_TICKS == 0)) {
-            (void)deferred_retry(io, storage); /* the list stays for the next time */
+            (drives_have_returned(storage, &online) || ticks % UNREADABLE_EVERY_TICKS == 0))
             look_again(io, storage);
-        }
         repair_show(storage);
         if (!goes_on)
             return;

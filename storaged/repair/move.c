@@ -3,11 +3,10 @@
 
 #include "base/log.h"
 #include "block_reader.h"
-#include "catalog_writer.h"
-#include "deferred.h"
 #include "drain.h"
 #include "gone.h"
 #include "meta/collection.h"
+#include "meta/features.h"
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
@@ -36,7 +35,6 @@ struct pass {
     bool warned_of_unwritten;
     bool knows_gone;
     uint32_t gone; /* gone_slots, asked for when the first block of a pass is unreadable */
-    struct deferred_list deferred;
 };
 
 /* Slots that their new drive does not have yet. */
@@ -135,12 +133,15 @@ static bool is_remnant(struct io *io, const struct pass *pass, const struct bloc
     return possible < volume_write_quorum(pass->volume);
 }
 
-/* False: the job must wait for the block instead. A drained drive is taken away, and reads use the
- * intact parts of a damaged record only while its drive has the slot. */
-static bool defer_shards(struct io *io, struct pass *pass, const struct rebuild *rebuild)
+/* Whether the job can commit without the block, whose old drives hand their shards over when they
+ * return (I112). A drained drive is taken away, and reads use the intact parts of a damaged record
+ * only while its drive has the slot. */
+static bool can_defer(struct io *io, const struct pass *pass, const struct rebuild *rebuild)
 {
     const struct volume *volume = pass->volume;
-    if (pass->run->failures < DEFER_AFTER_FAILURES)
+    uint32_t level = 0;
+    if (pass->run->failures < DEFER_AFTER_FAILURES ||
+        meta_feature_level(io, pass->storage->meta, &level) != OK || level < FEATURE_LEVEL_11)
         return false;
     for (uint32_t slots = rebuild->wanted; slots != 0; slots &= slots - 1) {
         uint8_t slot = (uint8_t)__builtin_ctz(slots);
@@ -149,12 +150,6 @@ static bool defer_shards(struct io *io, struct pass *pass, const struct rebuild 
         struct shard_state state;
         bool is_given_up = !target_is_ok(target) && (target == NULL || target->lost);
         if (!is_given_up && target_find(io, target, &wanted, &state) != ERR_NOT_FOUND)
-            return false;
-        struct deferred_shard shard = {.sequence = rebuild->ref->id.sequence,
-                                       .slot = slot,
-                                       .drive = volume->slots[slot],
-                                       .epoch = volume->slot_epochs[slot]};
-        if (!deferred_list_add(&pass->deferred, &shard))
             return false;
     }
     return true;
@@ -169,10 +164,6 @@ static enum err note_unreadable(struct io *io, struct pass *pass, const struct r
     if (!is_presumed || !meta_err_passes(err))
         TRY(err);
     bool may_be_live = now.bytes > 0 || err != OK;
-    bool may_have_moved = false; /* this move would supersede the one that took it away (I119) */
-    if (may_be_live)
-        TRY(catalog_is_awaited(io, pass->storage, &may_have_moved));
-    pass->incomplete = pass->incomplete || may_have_moved;
     if (now.bytes == 0 && (!is_presumed || is_remnant(io, pass, rebuild->ref)))
         return OK;
     TRY(job_run_check(io, pass->run)); /* another job may have moved its shards */
@@ -184,7 +175,7 @@ static enum err note_unreadable(struct io *io, struct pass *pass, const struct r
     bool waits = !is_lost_for_good(pass, rebuild);
     if (!waits)
         TRY(needs_old_records(io, pass, rebuild->ref, &waits));
-    if (waits && !defer_shards(io, pass, rebuild))
+    if (waits && !can_defer(io, pass, rebuild))
         pass->incomplete = true;
     return OK;
 }
@@ -290,7 +281,7 @@ static enum err move_block(struct io *io, void *context, const struct block_ref 
 /* Every block that is needed when its page is read. */
 static enum err pass_volume(struct io *io, struct pass *pass)
 {
-    pass->blocks = pass->deferred.count = 0;
+    pass->blocks = 0;
     pass->incomplete = pass->awaits_drive = pass->knows_gone = false;
     struct needed_scan scan = {.volume = pass->volume->id, .has_leases = pass->has_leases};
     TRY(job_run_blocks(io, pass->run, scan, UINT64_MAX, move_block, pass));
@@ -331,8 +322,6 @@ static enum err copy_and_check(struct io *io, struct pass *pass)
         if (!final && !storage_sleep(io, storage, wait_ms))
             return ERR_CANCELED;
     }
-    if (!pass->incomplete && pass->deferred.count > 0)
-        pass->incomplete = deferred_store(io, storage, pass->volume, &pass->deferred) != OK;
     if (pass->incomplete)
         return FAIL(ERR_FENCED, "blocks of placement group %" PRIu64 " are currently unreadable",
                     pass->volume->id);

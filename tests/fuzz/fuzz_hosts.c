@@ -2,7 +2,6 @@
  * accepted is within its bounds, and is encoded again to the same bytes. */
 #include "base/mem.h"
 #include "cluster/founding.h"
-#include "deferred.h"
 #include "group_envelope.h"
 #include "group_heartbeat.h"
 #include "group_query.h"
@@ -57,7 +56,6 @@ DEFINE_TRY(wire_keys, wire_keys)
 DEFINE_TRY(wire_report, wire_report)
 DEFINE_TRY(wire_pins, wire_pins)
 DEFINE_TRY(wire_pinned, wire_pinned)
-DEFINE_TRY(deferred_list, deferred_list)
 DEFINE_TRY(load_report, load_report)
 DEFINE_TRY(load_penalties, load_penalties)
 DEFINE_TRY(job_report, job_report)
@@ -100,8 +98,7 @@ static try_fn *const kinds[] = {
     try_load_penalties, try_remote_queries,   try_remote_query_results,
     try_gateway_record, try_pack_flags,       try_range_heartbeats,
     try_group_report,   try_host_load,        try_envelope,
-    try_deferred_list,  try_record_request,   try_record_page,
-    try_search_report,
+    try_record_request, try_record_page,      try_search_report,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

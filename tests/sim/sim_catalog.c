@@ -1,10 +1,14 @@
 /* A key range outlives the root's knowledge of what its objects refer to (I118 to I120).
  *
  * sim_catalog [FIRST_SEED [SEEDS [STORY]]] */
+#include "base/mem.h"
 #include "kms/manage.h"
+#include "meta/catalog.h"
+#include "meta/collection.h"
 #include "meta/recovery.h"
 #include "meta/volumes.h"
 #include "node/catalog_merge.h"
+#include "node/recovery_check.h"
 #include "sim_story_ranges.h"
 
 static enum err perform(struct io *io, struct host *host, void *request)
@@ -161,8 +165,67 @@ static void missed_buckets_return_with_their_objects(struct world *world)
     CHECK(world, lacks(first, "/locked?policy") && lacks(first, "/reused"));
 }
 
+/* Commits a move of every slot of a host to a drive that nobody will see again. */
+static enum err move_to_a_dying_drive(struct io *io, struct host *host, void *node_id)
+{
+    struct meta_client *meta = node_meta_client(host->node);
+    struct drive_record dying = {
+        .id = {{7}}, .node_id = 7, .mount_counter = 1, .standing = DRIVE_IN_SERVICE};
+    struct drive_id old = {0};
+    AUTO(drive_page) known = NULL;
+    AUTO(volume_page) page = NULL;
+    TRY(meta_drive_list(io, meta, &known));
+    for (uint32_t i = 0; i < known->count; i++)
+        old = known->drives[i].node_id == *(uint64_t *)node_id ? known->drives[i].id : old;
+    TRY(meta_drive_register(io, meta, &dying));
+    TRY(meta_volume_page(io, meta, 0, &page));
+    for (struct volume *volume = page->volumes; volume < page->volumes + page->count; volume++) {
+        for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++) {
+            struct drive_id targets[META_SHARDS_MAX] = {0};
+            targets[slot] = dying.id;
+            if (!drive_id_equal(&volume->slots[slot], &old) || volume->state == VOLUME_RETIRED)
+                continue;
+            TRY(meta_lease_close_volume(io, meta, volume->id));
+            TRY(meta_repair_start(io, meta, volume->id, 1u << slot, targets, volume));
+            TRY(meta_repair_done(io, meta, volume->id, volume->repair.id, volume));
+        }
+    }
+    meta_catalog_flush(io, meta);
+    return OK;
+}
+
+static enum err try_to_accept(struct io *io, struct host *host, void *force)
+{
+    AUTO_STRING objection = NULL;
+    return recovery_accept(io, host->node, *(bool *)force, &objection);
+}
+
+/* Of the 2+1 shards, the second host has one, and the third has one that the map has superseded. */
+static void old_shards_replace_the_dead_destination_of_a_missed_move(struct world *world)
+{
+    struct host *third = &world->hosts[2];
+    uint64_t node_id = storage_identity_of(node_storage(third->node))->node_id;
+    bool force = true;
+    leave(world);
+    CHECK(world, on(&world->hosts[0], move_to_a_dying_drive, &node_id) == OK);
+    recover_alone(world);
+    CHECK(world, on(&world->hosts[0], wipe, NULL) == OK);
+    reunite(world);
+    if (world->seed % 2 == 0)
+        CHECK(world, on(third, try_to_accept, &force) == OK);
+    (void)count_reclaimed(world); /* only to let the collectors run */
+    pass_time(world, 90 * SECOND_NS);
+    CHECK(world, has(&world->hosts[0], "/bucket/large", 2, LARGE));
+    force = false;
+    CHECK(world, on(third, try_to_accept, &force) == OK);
+    pass_time(world, 60 * SECOND_NS);
+    cut_power(&world->hosts[1]);
+    CHECK(world, has(&world->hosts[0], "/bucket/large", 2, LARGE));
+}
+
 static const struct story stories[] = {
     STORY(missed_volumes_return_after_each_recovery, 3, 2),
+    STORY(old_shards_replace_the_dead_destination_of_a_missed_move, 3, 1),
     STORY(both_histories_rotate_a_key, 3, 1),
     STORY(missed_buckets_return_with_their_objects, 3, 1),
 };

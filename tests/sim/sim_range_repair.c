@@ -8,7 +8,7 @@
 #include "meta/range_recovery.h"
 #include "meta/volumes.h"
 #include "sim_story_ranges.h"
-#include "storaged/records.h"
+#include "storaged/drive_records.h"
 
 enum { REBUILD_S = 40, STRAY_BYTES = 20000, MANY = RECORD_PAGE_MAX * 3 };
 
@@ -73,6 +73,7 @@ struct strays {
     /* Runs before the shards of a block are written; may be NULL. */
     enum err (*interrupt)(struct io *io, struct host *host, struct block_id block);
     struct block_id begun; /* the first id of the last block */
+    struct lease lease;    /* of the last block */
 };
 
 static enum err write_stray(struct io *io, struct host *host, struct storage_client *client,
@@ -80,7 +81,6 @@ static enum err write_stray(struct io *io, struct host *host, struct storage_cli
 {
     struct block_hint hint = {
         .bucket_name = SLICE_LITERAL("none"), .key = SLICE_LITERAL("stray"), .ordinal = 1};
-    struct lease lease;
     AUTO(block_writer) writer = NULL;
     AUTO(buf) buf = buf_new(STRAY_BYTES);
     memset(buf->data, (uint8_t)(index + 1), STRAY_BYTES);
@@ -89,7 +89,7 @@ static enum err write_stray(struct io *io, struct host *host, struct storage_cli
     if (strays->interrupt != NULL)
         TRY(strays->interrupt(io, host, strays->begun));
     TRY(block_writer_append(io, writer, buf, 0, STRAY_BYTES));
-    return block_writer_finish(io, writer, &strays->refs[index], &lease);
+    return block_writer_finish(io, writer, &strays->refs[index], &strays->lease);
 }
 
 static enum err write_strays(struct io *io, struct host *host, void *argument)
@@ -193,6 +193,82 @@ static void a_write_that_a_repair_has_missed_starts_again(struct world *world)
     CHECK(world, on(last, read_strays, &strays) == OK);
 }
 
+/* Retries until the range responds. */
+static enum err commit_stray(struct io *io, struct host *host, void *argument)
+{
+    struct strays *strays = argument;
+    struct meta_client *meta = node_meta_client(host->node);
+    struct bucket bucket;
+    struct object_written written;
+    enum err err = ERR_TIMEOUT;
+    while (meta_err_passes(err) && io_sleep_ms(io, 1) == OK) {
+        err = meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket);
+        if (err == OK)
+            err = meta_object_put(io, meta,
+                                  &(struct object_put){.bucket_id = bucket.id,
+                                                       .key = SLICE_LITERAL("y"),
+                                                       .bytes = STRAY_BYTES,
+                                                       .blocks = strays->refs,
+                                                       .leases = &strays->lease,
+                                                       .block_count = 1},
+                                  &written);
+    }
+    return err;
+}
+
+static enum err expect_rebuilt(struct io *io, struct host *host, void *argument)
+{
+    const struct lease *lease = argument;
+    struct volume volume;
+    TRY(meta_volume_find(io, node_meta_client(host->node), lease->volume, &volume));
+    for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++) {
+        if (volume.slot_epochs[slot] > lease->epoch)
+            return OK;
+    }
+    return ERR_BUSY;
+}
+
+static enum err remove_tree(struct io *io, struct host *host, void *path)
+{
+    (void)host;
+    enum err err = io_remove_tree(io, path);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* The commit races with the refusal of its lease, so the story repeats until it has won. */
+static void a_late_commit_finds_its_block_rebuilt(struct world *world)
+{
+    struct host *second = &world->hosts[1];
+    struct host *last = &world->hosts[2];
+    struct block_ref ref;
+    struct strays strays = {.count = 1, .refs = &ref};
+    split_at(last, "m");
+    AUTO_STRING replica =
+        mem_format("/d1/ranges/%016llx", (unsigned long long)group_of_key(last, "y"));
+    enum err err = ERR_STALE;
+    for (unsigned round = 0; err != OK; round++) {
+        CHECK(world, round < 20);
+        settle_ranges(last);
+        CHECK(world, on(last, write_strays, &strays) == OK);
+        stop(&world->hosts[0]);
+        stop(second);
+        CHECK(world, sim_move_directory(second->machine, replica, "/away") == OK);
+        start(second);
+        replace(&world->hosts[0]);
+        CHECK(world, on(last, expect_rebuilt, &strays.lease) == OK);
+        CHECK(world, call_s3_once(last, "GET", "/bucket/y", 0, 0) == 503);
+        stop(second);
+        CHECK(world, on(second, remove_tree, replica) == OK);
+        CHECK(world, sim_move_directory(second->machine, "/away", replica) == OK);
+        start(second);
+        err = on(last, commit_stray, &strays);
+        wait_until(world, is_united, world);
+    }
+    (void)count_reclaimed(world); /* only to let the collectors run */
+    stop(second);
+    CHECK(world, on(last, read_strays, &strays) == OK);
+}
+
 static enum err remove_segments(struct io *io, struct host *host, void *argument)
 {
     (void)host, (void)argument;
@@ -233,6 +309,7 @@ static const struct story stories[] = {
     STORY(writes_continue_and_idle_volumes_do_not_multiply, 3, 1),
     STORY(rebuilds_carry_what_the_hold_keeps, 3, 1),
     STORY(a_write_that_a_repair_has_missed_starts_again, 3, 1),
+    STORY(a_late_commit_finds_its_block_rebuilt, 3, 1),
     STORY(lost_shards_are_mended_while_a_range_is_down, 3, 1),
 };
 

@@ -1,12 +1,12 @@
 /* Jobs on four simulated hosts with the real state machine: who runs them, what happens when the
  * worker or the coordinator fails, and the operator's controls (I56). */
 #include "collector.h"
-#include "deferred.h"
 #include "gone.h"
 #include "jobs.h"
 #include "meta/features.h"
 #include "peers_test.h"
 #include "repair.h"
+#include "storaged/audit.h"
 #include "volumes.h"
 #include "worker.h"
 
@@ -516,13 +516,21 @@ static void collect(struct io *io, struct node *node)
     assert_int_equal(storage_collect(io, node->storage), OK);
 }
 
-/* Sets `number`. */
-static void count_deferred(struct io *io, struct node *node)
+static void record_losses(struct io *io, struct node *node)
+{
+    assert_int_equal(audit_record_losses(io, node->storage), OK);
+}
+
+static void require_all_shards(struct io *io, struct node *node)
 {
     AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
-    struct deferred_list list;
-    assert_int_equal(deferred_load(io, node->storage, entry->volume.id, &list), OK);
-    number = list.count;
+    struct block_ref ref = blocks[0].ref;
+    ref.id.volume = entry->volume.id;
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++) {
+        struct shard_wanted wanted = volume_wants(&entry->volume, &ref, slot);
+        struct shard_state state;
+        assert_int_equal(target_check(io, entry->targets[slot], &wanted, &state), OK);
+    }
 }
 
 static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(void **state)
@@ -537,6 +545,7 @@ static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(voi
     act(1, read_objects, 0);
     assert_int_equal(number, 1);
 
+    act(0, record_losses, 0);
     peer_stop(&peers->hosts[0]); /* the collector comes first, and the coordinator forgets */
     peer_start(&peers->hosts[3]);
     peers_pass(peers, 20000);
@@ -544,8 +553,37 @@ static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(voi
     peer_start(&peers->hosts[0]);
     peers_pass(peers, 10000);
     require_readable(1);
-    act(1, count_deferred, 0);
-    assert_int_equal(number, 0);
+    act(0, record_losses, 0);
+    peers_pass(peers, 5000);
+    act(1, require_all_shards, 0);
+}
+
+static void a_move_that_a_damaged_shard_stalls_yields_to_a_rebuild(void **state)
+{
+    (void)state;
+    act(0, raise_level, FEATURE_LEVEL_11);
+    act(1, write_large, 0);
+    for (uint32_t host = 0; host < HOSTS; host++)
+        act(host, damage_own_shards, 0);
+    act(0, move_first_slot, 0);
+    peers_pass(peers, 3000);
+    AUTO(volume_entry) entry = volumes_peek_block(storage_of(0), large.ref.id);
+    uint64_t worker = job_worker(storage_of(0), &entry->volume);
+    unsigned slot = volume_slots(entry) - 1;
+    while (entry->targets[slot]->host == 0 || entry->targets[slot]->host == worker ||
+           entry->targets[slot]->host == entry->targets[0]->host)
+        assert_true(--slot > 0);
+    uint32_t host = 0;
+    while (peers->hosts[host].id != entry->targets[slot]->host)
+        host++;
+    drive = entry->volume.slots[slot];
+    peer_stop(&peers->hosts[host]);
+    act(0, give_up_drive, 0);
+    peers_pass(peers, 70000);
+    assert_int_equal(volumes_slots_on(storage_of(0), &drive), 0);
+    peer_start(&peers->hosts[host]);
+    peers_pass(peers, 10000);
+    act(2, read_large, 0);
 }
 
 static void clients_of_any_host_slow_every_worker(void **state)
@@ -613,6 +651,7 @@ int main(void)
         TEST(no_move_deletes_a_damaged_shard_that_reads_still_use),
         TEST(a_drive_that_can_return_is_not_gone),
         TEST(an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive),
+        TEST(a_move_that_a_damaged_shard_stalls_yields_to_a_rebuild),
         TEST(clients_of_any_host_slow_every_worker),
         TEST(a_drive_that_is_registered_again_gets_a_new_timeout),
     };

@@ -14,11 +14,10 @@ void meta_catalog_attach(struct meta_client *client, meta_catalog_flush_fn *flus
     client->flush_catalog = flush;
 }
 
-void meta_catalog_flush(struct io *io, struct meta_client *client)
+enum err meta_catalog_flush(struct io *io, struct meta_client *client)
 {
     const struct meta_client *owner = client->parent != NULL ? client->parent : client;
-    if (owner->flush_catalog != NULL)
-        owner->flush_catalog(io, owner->flush_context);
+    return owner->flush_catalog != NULL ? owner->flush_catalog(io, owner->flush_context) : OK;
 }
 
 /* --- reading a catalog --- */

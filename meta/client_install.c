@@ -208,9 +208,9 @@ enum err client_command_installed(struct io *io, struct meta_client *client,
     TRY(client_propose(io, client, command, &result));
     if (result.kind != RESULT_STAMP)
         return OK; /* nothing was marked */
-    if (scope != CLUSTER_SCOPE)
-        meta_catalog_flush(io, client); /* I118 */
-    enum err err = client_install(io, client, scope);
+    enum err err = scope != CLUSTER_SCOPE ? meta_catalog_flush(io, client) : OK; /* I118 */
+    if (err == OK)
+        err = client_install(io, client, scope);
     if (err == OK || err == ERR_CANCELED)
         return err;
     return FAIL(ERR_OUTCOME_UNKNOWN, "cannot install the change in every range: %s", err_text(err));

@@ -56,7 +56,7 @@ static enum err commit(struct io *io, struct meta_client *client, const struct r
         return FAIL(ERR_BUSY, "group=%" PRIu64 " has split meanwhile", entry->range.group);
     TRY(err);
     if (entry->range.group == META_ROOT_GROUP)
-        meta_catalog_flush(io, client); /* buckets did not need it before the first split (I118) */
+        TRY(meta_catalog_flush(io, client)); /* buckets need it from the first split on (I118) */
     command.type = COMMAND_SPLIT_COMMIT;
     command.split.at = KEY_POSITION_FIRST;
     return client_command(io, client, &command);

@@ -480,8 +480,7 @@ static enum err serve_place(const struct request *request)
 
 static enum err store_catalog(struct io *io, const struct request *request)
 {
-    catalog_catch_up(io, request->storage);
-    return OK;
+    return catalog_catch_up(io, request->storage);
 }
 
 static enum err serve_catalog(const struct request *request)

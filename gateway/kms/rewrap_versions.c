@@ -70,7 +70,7 @@ bool rewrap_versions(struct io *io, struct kms *kms, const struct kms_inventory 
                      failure.detail[0] != '\0' ? failure.detail : failure.message);
     }
     if (has_worked)
-        meta_catalog_flush(io, kms->meta); /* the former master key may be removed now */
+        (void)meta_catalog_flush(io, kms->meta); /* or the hosts catch up by themselves */
     bool has_failed = sweep->has_failed;
     if (!sweep->has_noted)
         sweep->problem[0] = '\0';

@@ -110,7 +110,7 @@ enum err backup_config_publish(struct io *io, struct meta_client *meta, const ch
     if (level < FEATURE_LEVEL_11 || slice_equal_text(bytes_slice(&stored), location))
         return OK;
     TRY(meta_setting_put(io, meta, SETTING_BACKUP_PLACE, 0, NULL, slice_of_text(location)));
-    meta_catalog_flush(io, meta);
+    (void)meta_catalog_flush(io, meta); /* or the hosts catch up by themselves */
     return OK;
 }
 

@@ -17,6 +17,9 @@ enum {
     NAMES_BYTES_MAX = 1 << 20,
     FILE_OVERHEAD_BYTES = 128,
     REFRESH_MS = 1000,
+    SLOW_WRITE_MS = 1000, /* is not awaited if another drive of the host has the catalog */
+    HANGING_WRITE_MS = 10000,
+    LOOK_MS = 100,
     /* Bounds the work when a large map keeps changing: one round then covers many changes. */
     BYTES_PER_MS = 4096,
 };
@@ -195,14 +198,36 @@ static bool serves(struct storage *storage, uint32_t at)
     return drive_check(storage->drives[at]) == OK;
 }
 
-/* One catalog on its way to the drives, which write it concurrently. */
+static bool any_drive_is_current(const struct storage *storage)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
+        if (storage->catalog.written[i] == storage->catalog.hash)
+            return true;
+    }
+    return false;
+}
+
+/* One catalog on its way to the drives, which write it concurrently. A slow one finishes alone. */
 struct catalog_write {
     struct storage *storage;
-    struct slice content;
-    const char *held_name; /* NULL without a hold */
-    uint32_t drive;        /* of the fiber that starts next */
+    uint32_t references;
+    uint64_t hash;
+    struct bytes content;
+    char *held_name; /* NULL without a hold */
+    uint32_t drive;  /* of the fiber that starts next */
+    bool has_begun[STORAGE_DRIVES_LIFE_MAX];
     enum err err;
 };
+
+static void catalog_write_unref(struct catalog_write *write)
+{
+    if (--write->references > 0)
+        return;
+    bytes_deinit(&write->content);
+    mem_free(write->held_name);
+    mem_free(write);
+}
+DEFINE_AUTO(catalog_write, catalog_write_unref)
 
 /* A directory whose drive was removed or emptied must stay empty, so that it can be reused. */
 static void write_to_drive(struct io *io, void *argument)
@@ -213,38 +238,68 @@ static void write_to_drive(struct io *io, void *argument)
     const char *directory = storage->drives[drive]->directory;
     AUTO_STRING superblock = mem_format("%s/superblock", directory);
     struct file_info info;
+    write->references++;
+    storage->catalog.written[drive] = 0;
+    storage->catalog.writing_since_ns[drive] = io_now_ns(io);
     enum err err = io_stat(io, superblock, &info);
     if (err == OK)
         err = write_file(io, directory, write->held_name != NULL ? write->held_name : "catalog",
-                         write->content);
+                         bytes_slice(&write->content));
     if (err == OK && write->held_name == NULL)
         remove_held(io, directory);
     if (err == OK)
-        storage->catalog.written[drive] = storage->catalog.hash;
+        storage->catalog.written[drive] = write->hash;
     else
         write->err = err;
+    storage->catalog.writing_since_ns[drive] = 0;
+    catalog_write_unref(write);
+    signal_wake_all(io, &storage->catalog.caught_up);
 }
 
+/* Start the writes that can begin. *out_latest_ns: the start of the last that runs, or 0. */
+static enum err begin_writes(struct io *io, struct catalog_write *write, const struct drive *only,
+                             uint64_t *out_latest_ns)
+{
+    struct storage *storage = write->storage;
+    const struct catalog_progress *progress = &storage->catalog;
+    *out_latest_ns = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
+        if (progress->written[i] == write->hash ||
+            (only != NULL ? storage->drives[i] != only : !serves(storage, i)))
+            continue;
+        if (!write->has_begun[i] && progress->writing_since_ns[i] == 0) {
+            write->has_begun[i] = true;
+            write->drive = i;
+            TRY(fiber_group_spawn(io, &storage->background, write_to_drive, write));
+        }
+        if (progress->writing_since_ns[i] > *out_latest_ns)
+            *out_latest_ns = progress->writing_since_ns[i];
+    }
+    return OK;
+}
+
+/* ERR_TIMEOUT: a drive is still writing. */
 static enum err write_to_drives(struct io *io, struct catalog_write *write,
                                 const struct drive *only)
 {
     struct storage *storage = write->storage;
-    struct fiber_group writing;
-    fiber_group_init(&writing);
-    for (uint32_t i = 0; i < atomic_load(&storage->drive_count) && !atomic_load(&storage->stopping);
-         i++) {
-        if (storage->catalog.written[i] == storage->catalog.hash ||
-            (only != NULL ? storage->drives[i] != only : !serves(storage, i)))
-            continue;
-        write->drive = i;
-        if (fiber_group_spawn(io, &writing, write_to_drive, write) != OK)
-            write->err = ERR_BUSY;
+    while (!atomic_load(&storage->stopping) && !io_canceled(io)) {
+        uint64_t latest_ns = 0;
+        TRY(begin_writes(io, write, only, &latest_ns));
+        if (latest_ns == 0)
+            return write->err;
+        uint64_t patience_ms =
+            only == NULL && any_drive_is_current(storage) ? SLOW_WRITE_MS : HANGING_WRITE_MS;
+        if (io_now_ns(io) - latest_ns >= patience_ms * IO_NS_PER_MS)
+            return ERR_TIMEOUT;
+        (void)signal_wait(io, &storage->catalog.caught_up,
+                          io_now_ns(io) + LOOK_MS * IO_NS_PER_MS); /* or look again */
     }
-    fiber_group_wait(io, &writing);
-    return atomic_load(&storage->stopping) ? ERR_CANCELED : write->err;
+    return ERR_CANCELED;
 }
 
-/* Afterwards drives[i] is current if written[i] == catalog.hash. `only` may be NULL. */
+/* Afterwards drives[i] is current if written[i] == catalog.hash. If `only` is NULL, all are written,
+ * and the result is that of catalog_catch_up. */
 static enum err refresh(struct io *io, struct storage *storage, const struct drive *only)
 {
     struct catalog_progress *progress = &storage->catalog;
@@ -273,13 +328,20 @@ static enum err refresh(struct io *io, struct storage *storage, const struct dri
     /* It differs between the two files, and from that of a drive without a catalog. */
     progress->hash = catalog.content_hash << 2 | (recovery.holds ? 2 : 1);
     memcpy(catalog.cluster_id, storage->identity.cluster_id, sizeof catalog.cluster_id);
-    AUTO_VALUE(bytes) content = {.max = META_CATALOG_BYTES_MAX + FILE_OVERHEAD_BYTES};
-    meta_catalog_encode(&catalog, &content);
-    AUTO_STRING held_name =
-        recovery.holds ? mem_format(HELD_PREFIX "%016" PRIx64, recovery.id) : NULL;
-    struct catalog_write write = {
-        .storage = storage, .content = bytes_slice(&content), .held_name = held_name};
-    return write_to_drives(io, &write, only);
+    AUTO(catalog_write) write = mem_new(struct catalog_write);
+    *write = (struct catalog_write){
+        .storage = storage,
+        .references = 1,
+        .hash = progress->hash,
+        .content = {.max = META_CATALOG_BYTES_MAX + FILE_OVERHEAD_BYTES},
+        .held_name = recovery.holds ? mem_format(HELD_PREFIX "%016" PRIx64, recovery.id) : NULL};
+    meta_catalog_encode(&catalog, &write->content);
+    err = write_to_drives(io, write, only);
+    if (only != NULL || err == ERR_CANCELED)
+        return err;
+    return any_drive_is_current(storage)           ? OK
+           : err == ERR_TIMEOUT || err == ERR_BUSY ? err
+                                                   : ERR_NO_SPACE;
 }
 
 static enum err refresh_exclusively(struct io *io, struct storage *storage,
@@ -287,29 +349,26 @@ static enum err refresh_exclusively(struct io *io, struct storage *storage,
 {
     assert(io == storage->home);
     TRY(fiber_mutex_lock(io, &storage->catalog.mutex));
-    uint64_t until_ns = storage->catalog.rest_until_ns;
-    bool goes_on = until_ns <= io_now_ns(io) || storage_sleep_until(io, storage, until_ns);
-    enum err err = goes_on ? refresh(io, storage, only) : ERR_CANCELED;
+    enum err err = refresh(io, storage, only);
     fiber_mutex_unlock(io, &storage->catalog.mutex);
     return err;
 }
 
-static bool any_drive_is_current(const struct storage *storage)
+/* Only background work observes the rate limit. */
+static enum err rest_and_refresh(struct io *io, struct storage *storage, const struct drive *only)
 {
-    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
-        if (storage->catalog.written[i] == storage->catalog.hash)
-            return true;
-    }
-    return false;
+    uint64_t until_ns = storage->catalog.rest_until_ns;
+    bool goes_on = until_ns <= io_now_ns(io) || storage_sleep_until(io, storage, until_ns);
+    return goes_on ? refresh_exclusively(io, storage, only) : ERR_CANCELED;
 }
 
 enum err catalog_secure(struct io *io, struct storage *storage, struct drive *drive)
 {
-    enum err err = refresh_exclusively(io, storage, drive);
+    enum err err = rest_and_refresh(io, storage, drive);
     if (err != ERR_NO_SPACE)
         return err;
     /* A full drive must be able to free space: another drive of the host takes its part. */
-    (void)refresh_exclusively(io, storage, NULL); /* it fails for the full one */
+    (void)rest_and_refresh(io, storage, NULL); /* judged below */
     return any_drive_is_current(storage) || !storage->catalog.has_backups ? OK : err;
 }
 
@@ -320,32 +379,32 @@ static void serve_requests(struct io *io, void *argument)
     struct catalog_progress *progress = &storage->catalog;
     while (progress->served < progress->requested) {
         uint64_t requested = progress->requested;
-        progress->serving_since_ns = io_now_ns(io);
-        (void)refresh_exclusively(io, storage, NULL); /* catalog_fiber tries again */
+        progress->outcome = refresh_exclusively(io, storage, NULL);
         progress->served = requested;
         signal_wake_all(io, &progress->caught_up);
     }
 }
 
-void catalog_catch_up(struct io *io, struct storage *storage)
+enum err catalog_catch_up(struct io *io, struct storage *storage)
 {
     struct catalog_progress *progress = &storage->catalog;
     if (atomic_load(&storage->stopping))
-        return;
+        return ERR_BUSY;
     uint64_t request = ++progress->requested;
     if (request == progress->served + 1 &&
-        fiber_group_spawn(io, &storage->background, serve_requests, storage) != OK)
+        fiber_group_spawn(io, &storage->background, serve_requests, storage) != OK) {
         progress->served = request;
-    /* A write that hangs delays only the first callers. */
-    uint64_t until_ns = progress->serving_since_ns + CATALOG_WAIT_NS;
-    while (progress->served < request && signal_wait(io, &progress->caught_up, until_ns) == OK)
-        ;
+        return ERR_BUSY;
+    }
+    while (progress->served < request)
+        TRY(signal_wait(io, &progress->caught_up, 0));
+    return progress->outcome;
 }
 
 void catalog_fiber(struct io *io, void *argument)
 {
     struct storage *storage = argument;
     do
-        (void)refresh_exclusively(io, storage, NULL); /* tried again in the next round */
+        (void)rest_and_refresh(io, storage, NULL); /* tried again in the next round */
     while (storage_sleep(io, storage, REFRESH_MS));
 }

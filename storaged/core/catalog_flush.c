@@ -1,69 +1,124 @@
 /* Having hosts store the catalog now (I118); see storaged/catalog.h and catalog_writer.h. */
 #include "storaged/catalog.h"
 
-#include "base/mem.h"
 #include "catalog_writer.h"
 #include "meta/features.h"
+#include "peer.h"
+
+enum {
+    LOOK_MS = 100,
+    /* The wait for a minority. It matters less for a volume, whose blocks need most of its drives. */
+    VOLUME_GRACE_MS = 1000,
+    GRACE_MS = 3000,
+    WAIT_MS = 15000, /* longer than it takes to notice that a drive hangs */
+};
 
 struct flush {
     struct storage *storage;
     const struct volume_entry *entry; /* NULL: all hosts */
-    uint64_t hosts[META_HOSTS_MAX];   /* 0: this one */
+    struct flush_host {
+        uint64_t id;         /* 0: this one */
+        struct fiber *asker; /* while it runs */
+        enum { HOST_PENDING, HOST_STORED, HOST_UNABLE } state;
+    } hosts[META_HOSTS_MAX];
     uint32_t count, asked;
+    struct signal responded;
+    enum err err;
 };
 
-static void add_host_of(struct flush *flush, const struct target *target)
+/* NULL: there are too many. */
+static struct flush_host *find_or_add_host(struct flush *flush, uint64_t id)
 {
-    if (!target_is_ok(target) || flush->count == META_HOSTS_MAX)
-        return;
     for (uint32_t i = 0; i < flush->count; i++) {
-        if (flush->hosts[i] == target->host)
-            return;
+        if (flush->hosts[i].id == id)
+            return &flush->hosts[i];
     }
-    flush->hosts[flush->count++] = target->host;
+    if (flush->count == META_HOSTS_MAX)
+        return NULL;
+    flush->hosts[flush->count].id = id;
+    return &flush->hosts[flush->count++];
+}
+
+/* The drives that are online now, by the state of their hosts. */
+static void count_drives(struct flush *flush, uint32_t *stored, uint32_t *pending)
+{
+    struct storage *storage = flush->storage;
+    struct target *const *targets = flush->entry != NULL ? flush->entry->targets : storage->targets;
+    uint32_t count = flush->entry != NULL ? META_SHARDS_MAX : atomic_load(&storage->target_count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct flush_host *host =
+            target_is_ok(targets[i]) ? find_or_add_host(flush, targets[i]->host) : NULL;
+        *stored += host != NULL && host->state == HOST_STORED;
+        *pending += host != NULL && host->state == HOST_PENDING;
+    }
 }
 
 static void ask_next_host(struct io *io, void *argument)
 {
     struct flush *flush = argument;
-    const struct storage_peers *peers = &flush->storage->peers;
-    uint64_t host = flush->hosts[flush->asked++];
-    if (host == 0) {
-        catalog_catch_up(io, flush->storage);
-        return;
+    struct flush_host *host = &flush->hosts[flush->asked++];
+    host->asker = io_self(io);
+    (void)io_set_deadline(io, io_now_ns(io) + WAIT_MS * IO_NS_PER_MS); /* of this fiber only */
+    do {
+        struct rpc_request request = {.kind = WIRE_CATALOG, .class = RPC_CONSENSUS};
+        AUTO_VALUE(rpc_answer) answer = {0};
+        enum err err = host->id == 0 ? catalog_catch_up(io, flush->storage)
+                                     : peer_ask(io, flush->storage, host->id, &request, &answer);
+        bool is_unable = err == ERR_NO_SPACE || err == ERR_LIMIT;
+        host->state = err == OK ? HOST_STORED : is_unable ? HOST_UNABLE : HOST_PENDING;
+    } while (host->state == HOST_PENDING && io_sleep_ms(io, LOOK_MS) == OK);
+    host->asker = NULL;
+    signal_wake_all(io, &flush->responded);
+}
+
+static enum err await_hosts(struct io *io, struct flush *flush, struct fiber_group *askers)
+{
+    uint64_t grace_ms = flush->entry != NULL ? VOLUME_GRACE_MS : GRACE_MS;
+    for (uint64_t begun_ns = io_now_ns(io);
+         !io_canceled(io) && !atomic_load(&flush->storage->stopping);) {
+        uint64_t waited_ms = (io_now_ns(io) - begun_ns) / IO_NS_PER_MS;
+        uint32_t stored = 0;
+        uint32_t pending = 0;
+        count_drives(flush, &stored, &pending);
+        if (pending == 0 || (stored > pending && waited_ms >= grace_ms))
+            return OK;
+        if (waited_ms >= WAIT_MS)
+            return FAIL(ERR_BUSY, "too few hosts have stored the catalog");
+        if (flush->asked == flush->count)
+            (void)signal_wait(io, &flush->responded,
+                              io_now_ns(io) + LOOK_MS * IO_NS_PER_MS); /* or look again */
+        while (flush->asked < flush->count)
+            TRY(fiber_group_spawn(io, askers, ask_next_host, flush));
     }
-    struct rpc_peer *peer = peers->find(io, peers->context, host);
-    struct rpc_request request = {.kind = WIRE_CATALOG, .class = RPC_CONSENSUS};
-    AUTO_VALUE(rpc_answer) answer = {0};
-    (void)io_set_deadline(io, io_now_ns(io) + CATALOG_WAIT_NS);
-    if (peer != NULL)
-        (void)rpc_call(io, peer, &request, &answer); /* or the host catches up by itself */
+    return ERR_CANCELED;
 }
 
 static void flush_at_home(struct io *io, void *argument)
 {
     struct flush *flush = argument;
-    struct storage *storage = flush->storage;
-    struct target *const *targets = flush->entry != NULL ? flush->entry->targets : storage->targets;
-    uint32_t count = flush->entry != NULL ? META_SHARDS_MAX : atomic_load(&storage->target_count);
-    for (uint32_t i = 0; i < count; i++)
-        add_host_of(flush, targets[i]);
-    struct fiber_group asking;
-    fiber_group_init(&asking);
-    for (uint32_t i = 0; i < flush->count; i++)
-        (void)fiber_group_spawn(io, &asking, ask_next_host, flush); /* likewise */
-    fiber_group_wait(io, &asking);
+    struct fiber_group askers;
+    fiber_group_init(&askers);
+    signal_init(&flush->responded);
+    flush->err = await_hosts(io, flush, &askers);
+    for (uint32_t i = 0; i < flush->asked; i++) {
+        if (flush->hosts[i].asker != NULL)
+            io_cancel(io, flush->hosts[i].asker);
+    }
+    fiber_group_wait(io, &askers);
 }
 
-void catalog_flush_volume(struct io *io, struct storage *storage, const struct volume_entry *entry)
+enum err catalog_flush_volume(struct io *io, struct storage *storage,
+                              const struct volume_entry *entry)
 {
     uint32_t level = 0;
     struct flush flush = {.storage = storage, .entry = entry};
-    if (meta_feature_level(io, storage->meta, &level) == OK && level >= FEATURE_LEVEL_11)
+    TRY(meta_feature_level(io, storage->meta, &level));
+    if (level >= FEATURE_LEVEL_11)
         io_call(io, storage->home, flush_at_home, &flush);
+    return flush.err;
 }
 
-void catalog_flush(struct io *io, void *storage)
+enum err catalog_flush(struct io *io, void *storage)
 {
-    catalog_flush_volume(io, storage, NULL);
+    return catalog_flush_volume(io, storage, NULL);
 }

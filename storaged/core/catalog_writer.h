@@ -3,13 +3,15 @@
 #include "storage.h"
 
 enum { WIRE_CATALOG = 0x058 }; /* nothing -> nothing, after catalog_catch_up; feature level 11 */
-#define CATALOG_WAIT_NS IO_NS_PER_S
 
-/* Wait until the drives have the current catalog or have failed to store it, but no longer than
- * CATALOG_WAIT_NS. Concurrent calls share one write. */
-void catalog_catch_up(struct io *io, struct storage *storage);
-/* The same on each online host of a volume, or on all if `entry` is NULL. From any reactor. */
-void catalog_flush_volume(struct io *io, struct storage *storage, const struct volume_entry *entry);
+/* Wait until this host has stored the current catalog. Concurrent calls share one write.
+ * ERR_NO_SPACE: none of its drives can take it. ERR_LIMIT: it is too large. Other errors pass. */
+enum err catalog_catch_up(struct io *io, struct storage *storage);
+/* The same on the online hosts of a volume, or on all if `entry` is NULL. Hosts that cannot store it
+ * do not count, and a slow minority gets only a few seconds. ERR_BUSY: too many hosts are slow, so
+ * nothing may depend on the catalog yet. From any reactor. */
+enum err catalog_flush_volume(struct io *io, struct storage *storage,
+                              const struct volume_entry *entry);
 
 /* Call this after deciding that the volume map has superseded records on `drive`, and before
  * punching them. On any error they must stay for now. ERR_PRECONDITION: the loss of a recovery has

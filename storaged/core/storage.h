@@ -26,7 +26,7 @@ struct volume_entry {
     bool misplaced; /* it does not survive the failures that the cluster's policy promises */
     _Atomic uint32_t references;
     _Atomic bool drained;      /* no block is begun on it */
-    _Atomic bool is_cataloged; /* its hosts were asked to store this epoch (I118) */
+    _Atomic bool is_cataloged; /* its hosts have stored this epoch (I118) */
     /* The coordinator's notes (upkeep.h, provision.h); home reactor. */
     bool is_full, has_blocks, seal_is_due;
     uint64_t unused_since_ns, next_try_ns;
@@ -113,12 +113,13 @@ struct catalog_progress {
     struct fiber_mutex mutex;
     uint64_t index, hash;                      /* of the catalog that was read last */
     uint64_t written[STORAGE_DRIVES_LIFE_MAX]; /* the hash on each of `drives`; 0: not known */
-    uint64_t rest_until_ns;                    /* a large catalog is not read again before */
+    uint64_t writing_since_ns[STORAGE_DRIVES_LIFE_MAX]; /* 0: no write is running */
+    uint64_t rest_until_ns; /* a large catalog is not read again before */
     bool has_backups;
     bool compared;              /* with the map of a restore */
     uint64_t requested, served; /* calls of catalog_catch_up */
-    uint64_t serving_since_ns;
-    struct signal caught_up;
+    enum err outcome;           /* of the last that was served */
+    struct signal caught_up;    /* also when a write ends */
 };
 
 enum { PINNED_ORPHANS_MAX = 1024 };

@@ -32,15 +32,25 @@ static void retire(struct reactor_store *reactor, struct reactor_volume *volume)
 }
 
 /* A key range may outlive the root's knowledge of where its blocks are (I118). */
-static void ensure_cataloged(struct io *io, struct storage *storage, const struct lease *lease)
+static enum err ensure_cataloged(struct io *io, struct storage *storage, struct volume_entry *entry)
 {
-    AUTO(volume_entry) entry = volumes_peek(storage, lease->volume);
-    if (entry == NULL || entry->volume.epoch != lease->epoch) {
-        catalog_flush_volume(io, storage, NULL);
-    } else if (!atomic_load(&entry->is_cataloged)) {
-        catalog_flush_volume(io, storage, entry);
-        atomic_store(&entry->is_cataloged, true);
+    struct reactor_store *reactor = storage_reactor(io, storage);
+    while (!atomic_load(&entry->is_cataloged)) {
+        if (volume_at(reactor, entry->volume.id)->opening) {
+            TRY(signal_wait(io, &reactor->lease_opened, 0));
+        } else {
+            volume_at(reactor, entry->volume.id)->opening = true;
+            enum err err = catalog_flush_volume(io, storage, entry);
+            volume_at(reactor, entry->volume.id)->opening = false;
+            if (err == OK)
+                atomic_store(&entry->is_cataloged, true);
+            signal_wake_all(io, &reactor->lease_opened);
+            TRY(err);
+        }
+        if (atomic_load(&entry->drained))
+            return FAIL(ERR_STALE_EPOCH, "placement group is drained");
     }
+    return OK;
 }
 
 /* A fresh lease in the place of what is left of the old one. One fiber at a time. */
@@ -52,8 +62,6 @@ static enum err open_lease(struct io *io, struct storage *storage, uint64_t id)
     struct lease lease = {.volume = 0};
     enum err err =
         meta_lease_open(io, storage->meta, id, storage->identity.node_id, storage->boot, &lease);
-    if (err == OK)
-        ensure_cataloged(io, storage, &lease);
     struct reactor_volume *volume = volume_at(reactor, id);
     volume->opening = false;
     if (err == OK) {
@@ -106,6 +114,7 @@ enum err leases_take(struct io *io, struct storage *storage, struct volume_entry
                      struct held_lease **out_lease, struct block_id *out_block)
 {
     struct reactor_store *reactor = storage_reactor(io, storage);
+    TRY(ensure_cataloged(io, storage, entry));
     for (unsigned i = 0; !is_usable(volume_at(reactor, entry->volume.id), entry); i++) {
         if (i == OPEN_TRIES)
             return FAIL(ERR_BUSY, "leases are exhausted faster than they are granted");

@@ -165,6 +165,50 @@ static void missed_buckets_return_with_their_objects(struct world *world)
     CHECK(world, lacks(first, "/locked?policy") && lacks(first, "/reused"));
 }
 
+static void disturb_catalogs(struct world *world, struct sim_fault fault)
+{
+    for (uint32_t i = 0; i < world->host_count; i++)
+        sim_set_fault(world->hosts[i].machine, &fault);
+}
+
+static void writes_wait_for_slow_catalogs(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    bool encrypts = world->seed % 2 == 0;
+    split_at(first, "m");
+    leave(world);
+    disturb_catalogs(world,
+                     (struct sim_fault){.prefix = "/d1/catalog", .sync_latency_ns = 4 * SECOND_NS});
+    disturb_catalogs(world,
+                     (struct sim_fault){.prefix = "/d2/catalog", .sync_latency_ns = 4 * SECOND_NS});
+    if (encrypts)
+        put_encrypted(first, "/bucket/x");
+    else
+        CHECK(world, on(first, seal_all, NULL) == OK && put(first, "/bucket/x", 7, LARGE));
+    recover_alone(world);
+    reunite(world);
+    CHECK(world, has(first, "/bucket/x", 7, encrypts ? SMALL : LARGE));
+}
+
+static void write_with_a_new_volume_and_key(struct host *host)
+{
+    put_encrypted(host, "/bucket/x");
+    CHECK(host->world, on(host, seal_all, NULL) == OK && put(host, "/bucket/y", 7, LARGE));
+}
+
+static void full_drives_stop_no_write(struct world *world)
+{
+    disturb_catalogs(world, (struct sim_fault){.prefix = "/d1/catalog", .full = true});
+    write_with_a_new_volume_and_key(&world->hosts[0]);
+}
+
+static void a_hanging_drive_on_each_host_stops_no_write(struct world *world)
+{
+    disturb_catalogs(
+        world, (struct sim_fault){.prefix = "/d1/catalog", .sync_latency_ns = 25 * SECOND_NS});
+    write_with_a_new_volume_and_key(&world->hosts[0]);
+}
+
 /* Commits a move of every slot of a host to a drive that nobody will see again. */
 static enum err move_to_a_dying_drive(struct io *io, struct host *host, void *node_id)
 {
@@ -190,8 +234,7 @@ static enum err move_to_a_dying_drive(struct io *io, struct host *host, void *no
             TRY(meta_repair_done(io, meta, volume->id, volume->repair.id, volume));
         }
     }
-    meta_catalog_flush(io, meta);
-    return OK;
+    return meta_catalog_flush(io, meta);
 }
 
 static enum err try_to_accept(struct io *io, struct host *host, void *force)
@@ -226,6 +269,9 @@ static void old_shards_replace_the_dead_destination_of_a_missed_move(struct worl
 static const struct story stories[] = {
     STORY(missed_volumes_return_after_each_recovery, 3, 2),
     STORY(old_shards_replace_the_dead_destination_of_a_missed_move, 3, 1),
+    STORY(writes_wait_for_slow_catalogs, 3, 2),
+    STORY(full_drives_stop_no_write, 3, 1),
+    STORY(a_hanging_drive_on_each_host_stops_no_write, 3, 2),
     STORY(both_histories_rotate_a_key, 3, 1),
     STORY(missed_buckets_return_with_their_objects, 3, 1),
 };

@@ -8,11 +8,11 @@
 
 /* --- before something is referred to (I118) --- */
 
-typedef void meta_catalog_flush_fn(struct io *io, void *context);
+typedef enum err meta_catalog_flush_fn(struct io *io, void *context);
 /* Supply the storage service's implementation of meta_catalog_flush, before requests are served. */
 void meta_catalog_attach(struct meta_client *client, meta_catalog_flush_fn *flush, void *context);
-/* Wait, for a bounded time, until the online hosts have stored the current catalog. */
-void meta_catalog_flush(struct io *io, struct meta_client *client);
+/* Wait until the online hosts have stored the current catalog. ERR_BUSY: too many are slow. */
+enum err meta_catalog_flush(struct io *io, struct meta_client *client);
 
 /* --- merging; ERR_PRECONDITION: the recovery hold is off --- */
 

@@ -20,7 +20,7 @@ enum err catalog_load_before(struct io *io, const char *const *directories, uint
                              struct meta_catalog *out_catalog);
 
 /* The meta_catalog_flush_fn of a storage that has started. From any reactor. */
-void catalog_flush(struct io *io, void *storage);
+enum err catalog_flush(struct io *io, void *storage);
 
 /* Record that `host` has a catalog with changes that the root lacks and cannot merge. */
 enum err catalog_report(struct io *io, struct meta_client *meta, uint64_t host,

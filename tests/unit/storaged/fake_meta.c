@@ -10,6 +10,7 @@
 #include "meta/reencode.h"
 #include "meta/removal.h"
 #include "meta/settings.h"
+#include "meta/usage.h"
 #include "meta/volumes.h"
 #include <assert.h>
 #include <pthread.h>
@@ -719,6 +720,19 @@ enum err meta_reencode_cancel(struct io *io, struct meta_client *client, uint64_
 {
     (void)io, (void)client, (void)job, (void)out_volume;
     return ERR_UNSUPPORTED;
+}
+
+/* Only an audit needs it. */
+enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64_t *ids,
+                         uint32_t count, struct usage_page **out_page)
+{
+    (void)io, (void)client, (void)ids, (void)count, (void)out_page;
+    return ERR_UNSUPPORTED;
+}
+
+void usage_page_free(struct usage_page *page)
+{
+    assert(page == NULL);
 }
 
 /* --- settings: only the hosts of a cluster use them --- */

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "meta/recovery.h"
+#include "meta/reencode.h"
 #include "storaged/audit.h"
 #include "volumes.h"
 
@@ -43,6 +44,18 @@ static uint64_t find_origin(struct io *io, struct storage *storage, struct drive
     return origin.hint.write_id.volume != 0 ? origin.hint.write_id.volume : key->block.volume;
 }
 
+/* This host's map does not know which blocks a re-encoding has stranded. */
+static enum err find_stranded(struct io *io, struct storage *storage, struct block_id logical,
+                              struct block_ref *out_ref)
+{
+    AUTO(volume_entry) holder = volumes_peek_block(storage, logical);
+    struct block_id physical;
+    if (holder != NULL && holder->volume.id == logical.volume)
+        return OK;
+    TRY(meta_block_locate(io, storage->meta, logical, &physical));
+    return meta_block_find(io, storage->meta, &physical, 1, out_ref);
+}
+
 static enum err examine(struct io *io, struct storage *storage, struct drive *drive,
                         const struct index_record *records, uint32_t count,
                         struct suspects *suspects)
@@ -58,7 +71,10 @@ static enum err examine(struct io *io, struct storage *storage, struct drive *dr
     TRY(meta_block_find(io, storage->meta, suspects->mapped, count, suspects->found));
     uint32_t live_count = 0;
     for (uint32_t i = 0; i < count; i++) {
-        suspects->found[i].id.volume = suspects->origins[i];
+        struct block_id logical = {suspects->origins[i], suspects->mapped[i].sequence};
+        if (suspects->found[i].bytes == 0)
+            TRY(find_stranded(io, storage, logical, &suspects->found[i]));
+        suspects->found[i].id = logical;
         if (suspects->found[i].bytes > 0)
             suspects->live[live_count++] = suspects->found[i];
     }

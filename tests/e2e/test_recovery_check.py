@@ -102,7 +102,7 @@ def test_a_lost_repacking_prevents_acceptance(new_server, tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("work", ["move", "reencoding"])
+@pytest.mark.parametrize("work", ["move", "reencoding", "stranded"])
 def test_even_a_forced_acceptance_keeps_the_last_copy_of_a_block(new_server, tmp_path, work):
     server = three_drives(new_server, tmp_path, "--redundancy", "1+0", "--rebalance-delay", "1")
     objects = write(server, "o", 1)
@@ -115,6 +115,9 @@ def test_even_a_forced_acceptance_keeps_the_last_copy_of_a_block(new_server, tmp
     assert eventually(lambda: punched(server) == 1, SECONDS)
     recover_from_kept_replica(server, tmp_path, keeps_catalogs=False)
     assert f"{BUCKET}/o/0" in admin(server, "recovery", "accept", status=1)
+    if work == "stranded":  # the recovered root repeats the re-encoding
+        admin(server, "redundancy", "set", "2+1")
+        assert eventually(lambda: "could not be read" in admin(server, "rebalance", status=1), SECONDS)
     admin(server, "recovery", "accept", "force")
     assert_reported(server, {"o/0": "shards_missing"})  # a start looks for orphans
     server.stop()

@@ -298,7 +298,7 @@ static enum err write_to_drives(struct io *io, struct catalog_write *write,
     return ERR_CANCELED;
 }
 
-/* Afterwards drives[i] is current if written[i] == catalog.hash. If `only` is NULL, all are written,
+/* Afterwards drives[i] is current if written[i] == catalog.hash. Without `only`, all are written,
  * and the result is that of catalog_catch_up. */
 static enum err refresh(struct io *io, struct storage *storage, const struct drive *only)
 {

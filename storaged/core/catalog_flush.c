@@ -7,7 +7,7 @@
 
 enum {
     LOOK_MS = 100,
-    /* The wait for a minority. It matters less for a volume, whose blocks need most of its drives. */
+    /* The wait for a minority. Shorter for a volume, whose blocks need most of its drives. */
     VOLUME_GRACE_MS = 1000,
     GRACE_MS = 3000,
     WAIT_MS = 15000, /* longer than it takes to notice that a drive hangs */

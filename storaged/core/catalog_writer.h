@@ -7,7 +7,7 @@ enum { WIRE_CATALOG = 0x058 }; /* nothing -> nothing, after catalog_catch_up; fe
 /* Wait until this host has stored the current catalog. Concurrent calls share one write.
  * ERR_NO_SPACE: none of its drives can take it. ERR_LIMIT: it is too large. Other errors pass. */
 enum err catalog_catch_up(struct io *io, struct storage *storage);
-/* The same on the online hosts of a volume, or on all if `entry` is NULL. Hosts that cannot store it
+/* The same on the online hosts of a volume, or on all if `entry` is NULL. Hosts without room
  * do not count, and a slow minority gets only a few seconds. ERR_BUSY: too many hosts are slow, so
  * nothing may depend on the catalog yet. From any reactor. */
 enum err catalog_flush_volume(struct io *io, struct storage *storage,

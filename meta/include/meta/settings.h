@@ -36,7 +36,6 @@ enum setting_kind {
     SETTING_ADOPTION = 67,            /* meta/state/state_range_recovery.h */
     SETTING_RANGES = 70,              /* id: enum range_threshold; node/ranges/range_settings.h */
     SETTING_ABANDONED_KEY = 81,       /* id 0; node/abandoned_key.h */
-    SETTING_DEFERRED_SHARDS = 80,     /* id: volume; storaged/repair/deferred.h */
     SETTING_REPLICA_HOLDS = 82,       /* id: group; meta/replica_holds.h */
     SETTING_KEYS_CHANGED = 83,        /* id 0; meta/state/state_backup.h */
     SETTING_CHECK = 87,               /* id: enum check_row; node/check_record.h */

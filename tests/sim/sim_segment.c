@@ -5,8 +5,6 @@
 #include "segment.h"
 #include "sim_file.h"
 
-#include <stdio.h>
-
 /* The record borrows from `bytes`. */
 static bool read_record(const struct sim_file *file, const struct segment_identity *identity,
                         uint64_t offset, uint8_t bytes[RECORD_FOOTER_BYTES_MAX],
@@ -46,14 +44,11 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
         *stored = (struct stored_record){
             .block = record.block,
             .drive = header.identity.drive,
-            .bucket_id = record.hint.bucket_id,
             .epoch = record.epoch,
             .payload_bytes = record.payload_bytes,
             .slot = record.slot,
             .data_shards = record.data_shards,
             .parity_shards = record.parity_shards,
         };
-        if (record.hint.key.bytes > 0)
-            snprintf(stored->key, sizeof stored->key, "%.*s", SLICE_PRINT(record.hint.key));
     }
 }

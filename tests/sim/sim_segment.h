@@ -8,8 +8,6 @@ struct sim_file;
 struct stored_record {
     struct block_id block; /* as the record names it */
     struct drive_id drive;
-    uint64_t bucket_id;
-    char key[16]; /* its start; empty for a pack */
     uint64_t epoch;
     uint32_t payload_bytes;
     uint8_t slot, data_shards, parity_shards;

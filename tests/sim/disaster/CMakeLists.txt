@@ -6,7 +6,7 @@ set_target_properties(sim_disaster PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 target_include_directories(sim_disaster PRIVATE ..)
 target_link_libraries(sim_disaster PRIVATE node_admin node cluster gateway s3 meta storaged
-                      storaged_format kv runtime_sim base)
+                      meta_format storaged_format kv runtime_sim base)
 shale_see_private(sim_disaster runtime_sim)
 add_dependencies(seeded sim_disaster)
 add_dependencies(quick sim_disaster)

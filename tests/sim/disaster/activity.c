@@ -169,6 +169,8 @@ static void lose_contact(struct run *run)
     run_stop(run, run->lagging);
     run->totals[TOTAL_LAGGING]++;
     pass_time(&run->world, (run_draw(run, 12) == 0 ? LONG_ABSENCE_S : 3) * SECOND_NS);
+    if (run_draw(run, 4) == 0) /* otherwise few replicas would miss a repacking */
+        thin_out_packs(run);
 }
 
 void activity_run(struct run *run, struct activity_needs needs)

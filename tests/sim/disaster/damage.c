@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "oracle.h"
 
-enum { GROUPS_MAX = 32, REPLACEMENT_INTERVAL_S = 30 };
+enum { GROUPS_MAX = 32, REPLACEMENT_INTERVAL_S = 30, SPLIT_PATIENCE_S = 60 };
 
 struct damage damage_draw(struct run *run)
 {
@@ -121,6 +121,7 @@ void damage_strike(struct run *run, const struct damage *damage)
 {
     struct evidence *evidence = &run->evidence;
     uint32_t root_survivors = 0;
+    run->history.before_disaster = run->history.last;
     evidence_list_replicas(run);
     uint32_t victims = choose_replicas(run, damage, &root_survivors);
     choose_lost_hosts(run, damage, victims, root_survivors);
@@ -142,13 +143,25 @@ void damage_strike(struct run *run, const struct damage *damage)
     run_start(run, ~(run->absent | run->late));
 }
 
+static bool is_any_range_splitting(const struct run *run)
+{
+    for (unsigned i = 0; i < run->evidence.replica_count; i++) {
+        const struct found_replica *replica = &run->evidence.replicas[i];
+        if (replica->is_splitting && replica == evidence_newest(run, replica->group, false))
+            return true;
+    }
+    return false;
+}
+
 void damage_prolong(struct run *run)
 {
-    bool is_served[CHANGES_MAX];
+    bool is_served[CHANGES_MAX] = {false};
     oracle_find_served(run, is_served);
     oracle_check_other_ranges(run, is_served);
     if (run_draw(run, 3) == 0)
         return;
+    if (is_any_range_splitting(run)) /* it keeps its voters for so long (I95) */
+        pass_time(&run->world, SPLIT_PATIENCE_S * SECOND_NS);
     uint32_t remaining = run->storage_hosts;
     for (unsigned left = __builtin_popcount(remaining) > 3 ? 3 : 2; left > 0; left--) {
         unsigned host = run_draw_host(run, remaining);

@@ -1,8 +1,10 @@
 /* See evidence.h. */
 #include "evidence.h"
 
+#include "backup_transfer.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "rows.h"
 #include "run.h"
 #include "sim_machine.h"
 
@@ -93,15 +95,21 @@ static bool suffice(const struct volume *volume, uint32_t slots)
     return __builtin_popcount(slots) >= volume->data_shards;
 }
 
+static bool can_restore_block(const struct evidence *evidence, const struct shard_list *shards,
+                              struct block_id block)
+{
+    const struct volume *volume = volume_of(evidence, block);
+    return volume != NULL && suffice(volume, slots_of(shards, volume, block.sequence, false));
+}
+
 bool evidence_can_restore(const struct run *run, const struct shard_list *shards, unsigned change)
 {
-    for (unsigned i = 0; i < run->evidence.replica_count; i++) {
-        struct block_id block = run->evidence.replicas[i].blocks[change];
-        const struct volume *volume = volume_of(&run->evidence, block);
-        if (volume != NULL && suffice(volume, slots_of(shards, volume, block.sequence, false)))
+    const struct evidence *evidence = &run->evidence;
+    for (unsigned i = 0; i < evidence->replica_count; i++) {
+        if (can_restore_block(evidence, shards, evidence->replicas[i].blocks[change]))
             return true;
     }
-    return false;
+    return can_restore_block(evidence, shards, evidence->backup_blocks[change]);
 }
 
 static bool is_block_beyond_parity(const struct run *run, struct block_id block)
@@ -124,10 +132,50 @@ bool evidence_is_beyond_parity(const struct run *run, unsigned change)
 {
     const struct evidence *evidence = &run->evidence;
     for (unsigned i = 0; i < evidence->replica_count; i++) {
-        if (is_block_beyond_parity(run, evidence->replicas[i].blocks[change]))
+        const struct found_replica *replica = &evidence->replicas[i];
+        if (evidence_survives(replica) && is_block_beyond_parity(run, replica->blocks[change]))
             return true;
     }
-    return false;
+    return is_block_beyond_parity(run, evidence->backup_blocks[change]);
+}
+
+/* --- the backup --- */
+
+static enum err note_backup_row(struct evidence *evidence, struct slice key, struct slice value)
+{
+    struct version_row version = {0};
+    struct part_row part = {0};
+    if (key.data[0] == TABLE_CURRENT || key.data[0] == TABLE_HISTORY)
+        TRY(version_row_decode(value, &version));
+    if (key.data[0] == TABLE_PART)
+        TRY(part_row_decode(value, &part));
+    if (version.blocks.bytes > 0)
+        evidence->backup_blocks[version.bytes % CHANGES_MAX] = row_block(version.blocks, 0).id;
+    if (part.blocks.bytes > 0)
+        evidence->backup_blocks[part.part.bytes % CHANGES_MAX] = row_block(part.blocks, 0).id;
+    return OK;
+}
+
+static enum err read_newest_backup(struct io *io, struct host *host, void *evidence)
+{
+    AUTO(backup_store) store = store_directory_new(BACKUPS);
+    AUTO_VALUE(backup_list) list = {0};
+    AUTO_VALUE(backup_reader) reader = {0};
+    AUTO_VALUE(bytes) batch = {.max = META_ROWS_BYTES_MAX};
+    struct backup_keys keys;
+    TRY(backup_store_list(io, store, NULL, &list));
+    CHECK(host->world, list.count > 0);
+    TRY(backup_reader_open(io, &reader, store, list.entries[list.count - 1].name));
+    TRY(backup_key_unwrap(SLICE_LITERAL(PASSPHRASE), &reader.header.key, &keys));
+    backup_reader_unlock(&reader, keys.backup);
+    for (bool has_ended = false; !has_ended; bytes_clear(&batch)) {
+        TRY(backup_reader_next(io, &reader, &batch, &has_ended));
+        for (struct slice rows = bytes_slice(&batch), key, value; rows.bytes > 0;) {
+            TRY(meta_rows_next(&rows, &key, &value));
+            TRY(note_backup_row(evidence, key, value));
+        }
+    }
+    return OK;
 }
 
 /* --- replicas --- */
@@ -136,7 +184,8 @@ static void add_replica(struct run *run, unsigned host, uint64_t group, const ch
 {
     struct evidence *evidence = &run->evidence;
     struct file_info info;
-    if (sim_disk_stat(run->world.hosts[host].machine->disk, directory, &info) != OK)
+    AUTO_STRING identity = mem_format("%s/identity", directory);
+    if (sim_disk_stat(run->world.hosts[host].machine->disk, identity, &info) != OK)
         return;
     CHECK(&run->world, evidence->replica_count < REPLICAS_MAX);
     struct found_replica *replica = &evidence->replicas[evidence->replica_count++];
@@ -239,6 +288,7 @@ static enum err inspect(struct io *io, struct host *workstation, void *argument)
     TRY(meta_offline_check(io, copy, &replica->log));
     TRY(meta_offline_open(io, &options, &inspection->offline));
     replica->range = *meta_offline_range(inspection->offline);
+    replica->is_splitting = meta_offline_has_foreign_blocks(inspection->offline);
     replica->is_readable = replica->range.group == replica->group && replica->log.last_index > 0;
     CHECK(workstation->world, !replica->is_readable || read_buckets(io, inspection) == OK);
     meta_offline_close(io, inspection->offline);
@@ -280,6 +330,8 @@ void evidence_read(struct run *run)
     while (evidence->copy_count < evidence->replica_count)
         read_copy(run, &evidence->replicas[evidence->copy_count++]);
     CHECK(&run->world, evidence->volumes != NULL);
+    if (run->history.has_backup)
+        CHECK(&run->world, on(run->backup_host, read_newest_backup, evidence) == OK);
 }
 
 bool evidence_survives(const struct found_replica *replica)

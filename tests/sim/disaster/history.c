@@ -146,17 +146,14 @@ static bool upload_one_part(struct run *run, const struct request *put)
     return succeeds(run, &call);
 }
 
-static struct item *draw_item(struct run *run, const struct history_bucket *bucket)
+static struct item *item_for(struct history *history, const struct history_bucket *bucket,
+                             const char *key)
 {
-    struct history *history = &run->history;
-    struct item drawn = {.bucket = bucket};
-    drawn.key[0] = (char)('a' + run_draw(run, KEY_LETTERS));
-    drawn.key[1] = (char)('0' + run_draw(run, 5));
     for (unsigned i = 0; !bucket->is_versioned && i < history->item_count; i++) {
-        if (history->items[i].bucket == bucket && strcmp(history->items[i].key, drawn.key) == 0)
+        if (history->items[i].bucket == bucket && strcmp(history->items[i].key, key) == 0)
             return &history->items[i];
     }
-    history->items[history->item_count] = drawn;
+    history->items[history->item_count] = (struct item){.bucket = bucket, .key = {key[0], key[1]}};
     return &history->items[history->item_count++];
 }
 
@@ -181,13 +178,14 @@ static void end_change(struct run *run, struct client_change *change, bool is_ac
              item->key, change->bytes, is_acknowledged);
 }
 
-void history_put(struct run *run, const struct history_bucket *bucket, enum size_class size)
+static void put_key(struct run *run, const struct history_bucket *bucket, const char *key,
+                    enum size_class size)
 {
     static const uint32_t bytes_min[SIZE_CLASS_COUNT] = {0, 2 << 10, 20 << 10, 20 << 10};
     struct history *history = &run->history;
     if (history->last + 1 == CHANGES_MAX)
         return;
-    struct item *item = draw_item(run, bucket);
+    struct item *item = item_for(history, bucket, key);
     bool overwrites = history->changes[item->last].bytes > 0;
     uint32_t bytes = bytes_min[size] * (1 + run_draw(run, 4));
     struct client_change *change = begin_change(history, item);
@@ -210,6 +208,13 @@ void history_put(struct run *run, const struct history_bucket *bucket, enum size
     run->totals[TOTAL_ENCRYPTED] += sim_encryption_mode(target) != SSE_NONE;
 }
 
+void history_put(struct run *run, const struct history_bucket *bucket, enum size_class size)
+{
+    char key[3] = {(char)('a' + run_draw(run, KEY_LETTERS))};
+    key[1] = (char)('0' + run_draw(run, 5));
+    put_key(run, bucket, key, size);
+}
+
 static char *target_of(const char *bucket, const char *key, const char *version)
 {
     return mem_format("/%s/%s%s%s", bucket, key, version[0] != '\0' ? "?versionId=" : "", version);
@@ -225,6 +230,17 @@ void history_delete(struct run *run, struct item *item)
     AUTO_VALUE(call) call = {.request = {.method = "DELETE", .target = target}};
     if (change != NULL)
         end_change(run, change, succeeds(run, &call));
+}
+
+bool history_change(struct run *run, struct item *item)
+{
+    const struct history *history = &run->history;
+    unsigned before = history->last;
+    if (run_draw(run, 3) == 0)
+        history_delete(run, item);
+    else
+        put_key(run, item->bucket, item->key, run_draw(run, SIZE_CLASS_COUNT));
+    return history->last == before || history->changes[history->last].is_acknowledged;
 }
 
 unsigned history_state_at(const struct history *history, const struct item *item, unsigned horizon)
@@ -335,6 +351,7 @@ static void list_bucket(struct run *run, struct client_view *view, const char na
 struct client_view *client_view_take(struct run *run)
 {
     struct client_view *view = mem_new(struct client_view);
+    view->last = run->history.last;
     char name[NAME_BYTES] = "";
     AUTO_VALUE(call) call = {.request = {.method = "GET", .target = "/"}};
     if (!succeeds(run, &call))

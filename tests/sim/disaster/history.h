@@ -35,6 +35,7 @@ struct history {
     struct item items[CHANGES_MAX];
     struct client_change changes[CHANGES_MAX];
     unsigned bucket_count, item_count, last;
+    unsigned before_disaster; /* the last change that may be lost */
     bool has_backup;
     unsigned backed_up; /* the last change before a completed backup was requested */
 };
@@ -47,6 +48,8 @@ void history_add_bucket(struct run *run);
 void history_configure(struct run *run, const char *target, const char *document);
 /* Write a random key of the bucket. */
 void history_put(struct run *run, const struct history_bucket *bucket, enum size_class size);
+/* Overwrite the item's key or delete the item. False: that was not acknowledged. */
+bool history_change(struct run *run, struct item *item);
 /* Delete the item if it exists. */
 void history_delete(struct run *run, struct item *item);
 /* The item's last acknowledged change up to `horizon`, or 0. */
@@ -62,6 +65,7 @@ struct seen_version {
 struct client_view {
     struct seen_version versions[2 * CHANGES_MAX];
     unsigned count;
+    unsigned last; /* change before it was taken */
     bool has_bucket[BUCKETS_MAX];
 };
 

@@ -79,12 +79,27 @@ static struct client_view *judge(struct run *run)
     return view;
 }
 
-static unsigned count_unreadable(const struct client_view *view)
+/* A member of a pack can be readable from one shard, although the pack as a whole is lost. */
+static bool is_intact(const struct run *run, const struct client_view *view)
 {
-    unsigned count = 0;
-    for (unsigned i = 0; i < view->count; i++)
-        count += view->versions[i].status != 200;
-    return count;
+    for (unsigned i = 0; i < view->count; i++) {
+        const struct seen_version *seen = &view->versions[i];
+        bool was_replaced = run->history.changes[seen->change].item->last != seen->change;
+        if (seen->status != 200 ||
+            (!seen->is_rescued && (was_replaced || evidence_is_beyond_parity(run, seen->change))))
+            return false;
+    }
+    return true;
+}
+
+static void resume_writes(struct run *run, const struct client_view *view)
+{
+    for (unsigned i = 0; i < view->count; i++) {
+        struct item *item = run->history.changes[view->versions[i].change].item;
+        if (!view->versions[i].is_rescued && run_draw(run, 4) == 0 && !history_change(run, item))
+            run_fail(run, "%s/%s cannot be changed after the recovery", item->bucket->name,
+                     item->key);
+    }
 }
 
 static void count_outcome(struct run *run, const struct client_view *view)
@@ -109,20 +124,20 @@ static void accept_and_judge(struct run *run)
 {
     struct client_view *before = judge(run);
     AUTO_VALUE(shard_list) shards = shard_list_read(run, UINT32_MAX);
-    bool are_hosts_away = (run->absent | run->late) != 0;
-    bool is_accepted = (!are_hosts_away || run_draw(run, 2) == 0) && operator_accept(run);
-    if (are_hosts_away && is_accepted)
-        operator_collect(run);
-    if (are_hosts_away) {
+    if ((run->absent | run->late) != 0) {
+        bool is_accepted = run_draw(run, 2) == 0 && operator_accept(run);
+        if (is_accepted)
+            operator_collect(run);
         operator_reunite(run);
         if (!is_accepted) {
             mem_free(before);
             before = judge(run);
         }
-        is_accepted = operator_accept(run);
     }
-    if (!is_accepted && count_unreadable(before) == 0)
-        run_fail(run, "accept is refused, although all hosts run and every version is readable");
+    bool must_accept = is_intact(run, before);
+    resume_writes(run, before);
+    if (!operator_accept(run) && must_accept)
+        run_fail(run, "accept is refused, although all hosts run and every version is intact");
     operator_collect(run);
     struct client_view *after = client_view_take(run);
     oracle_check_accepted(run, before, &shards, after);

@@ -31,6 +31,8 @@ static unsigned state_in(const struct history *history, const struct found_repli
 
 static unsigned newest_surviving_state(const struct run *run, const struct item *item)
 {
+    if (item->last > run->history.before_disaster)
+        return item->last;
     unsigned newest = history_state_at(&run->history, item, run->history.backed_up);
     for (unsigned i = 0; i < run->evidence.replica_count; i++) {
         const struct found_replica *replica = &run->evidence.replicas[i];
@@ -103,9 +105,13 @@ void oracle_check_other_ranges(struct run *run, const bool is_served[CHANGES_MAX
     const struct history *history = &run->history;
     struct client_view *view = mem_new(struct client_view);
     for (unsigned i = 0; i < history->item_count; i++) {
-        const struct client_change *last = &history->changes[history->items[i].last];
+        struct item *item = &run->history.items[i];
+        if (is_served[i] && run_draw(run, 8) == 0 && !history_change(run, item))
+            run_fail(run, "promise 2: %s/%s cannot be changed while another range is down",
+                     item->bucket->name, item->key);
+        const struct client_change *last = &history->changes[item->last];
         if (is_served[i] && last->is_acknowledged && last->bytes > 0)
-            client_view_add(view, last->item);
+            client_view_add(view, item);
     }
     client_view_read(run, view);
     for (unsigned i = 0; i < view->count; i++) {
@@ -189,7 +195,9 @@ void oracle_check_accepted(struct run *run, const struct client_view *before,
     AUTO_VALUE(shard_list) shards = shard_list_read(run, UINT32_MAX);
     for (unsigned i = 0; i < before->count; i++) {
         const struct seen_version *seen = &before->versions[i];
-        if (is_readable(after, seen->change, seen->is_rescued))
+        bool is_replaced =
+            !seen->is_rescued && run->history.changes[seen->change].item->last > before->last;
+        if (is_replaced || is_readable(after, seen->change, seen->is_rescued))
             continue;
         if (seen->status == 200)
             run_fail(run, "promise 4: %s/%s of change %u was readable before accept", seen->bucket,

@@ -8,7 +8,7 @@
 /* 1. No item is older than in a surviving replica or the backup. A version that no client has
  * replaced is readable, unless more of its shards were lost than it has parity. */
 void oracle_check_recovered(struct run *run, const struct client_view *view);
-/* 2. Every key of a range that has kept its majority is served. */
+/* 2. Every key of a range that has kept its majority can be read, and a sample can be changed. */
 void oracle_check_other_ranges(struct run *run, const bool is_served[CHANGES_MAX]);
 /* Those items, by index, just after the disaster. */
 void oracle_find_served(const struct run *run, bool out_is_served[CHANGES_MAX]);

@@ -101,20 +101,6 @@ static enum err cancel_job(struct io *io, struct storage *storage, const struct 
     return volumes_take(storage, &now);
 }
 
-/* A volume has one job at a time, so a move of other slots keeps a lost one from being rebuilt. */
-static bool delays_rebuild(const struct snapshot *snapshot, uint32_t job)
-{
-    const struct plan_placement *placement =
-        &snapshot->volumes[snapshot->running[job].volume].placement;
-    const struct volume *row = snapshot->job_rows[job];
-    uint32_t lost = 0;
-    for (unsigned slot = 0; slot < plan_width(placement->profile); slot++)
-        lost |= (uint32_t)(snapshot->cluster.drives[placement->drives[slot]].standing == DRIVE_LOST)
-                << slot;
-    return snapshot->cluster.scope == PLAN_EVERYTHING && lost != 0 &&
-           (row->repair.slots & ~lost) != 0;
-}
-
 enum err dispatch_review(struct io *io, struct storage *storage, struct dispatch *dispatch,
                          struct snapshot *snapshot, bool *out_changed)
 {
@@ -125,14 +111,12 @@ enum err dispatch_review(struct io *io, struct storage *storage, struct dispatch
         snapshot->running[i].stalled = job.state == JOB_RETRYING;
         snapshot->running[i].written_bytes = job.bytes;
         bool is_surplus = job.state == JOB_RETRYING && ++stalled > STALLED_JOBS_MAX;
-        bool yields = job.state == JOB_RETRYING && delays_rebuild(snapshot, i);
-        if (job.state != JOB_FAILED && job.state != JOB_SILENT && !is_surplus && !yields)
+        if (job.state != JOB_FAILED && job.state != JOB_SILENT && !is_surplus)
             continue;
         bool is_silent = job.state == JOB_SILENT;
         TRY(cancel_job(io, storage, snapshot->job_rows[i],
                        is_silent    ? "its worker does not report"
                        : is_surplus ? "too many jobs are retrying"
-                       : yields     ? "it delays a rebuild"
                                     : "a target drive failed"));
         note_failure(io, dispatch, snapshot->rows[snapshot->running[i].volume],
                      is_silent ? ERR_TIMEOUT : job.err, job.worker);

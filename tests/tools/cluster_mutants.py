@@ -162,7 +162,6 @@ MUTANTS = (
            "open.sizes[i].blocks > 0", ("sim_range_repair", "1", "1", "writes_continue")),
     Mutant("deferred-shard-is-collected", "storaged/repair/handover.c", "level < FEATURE_LEVEL_11", "true",
            ("sim_catalog", "1", "1", "old_shards")),
-    Mutant("stalled-move-delays-the-rebuild", "storaged/repair/dispatch.c", " && !yields)", ")", ("test_worker",)),
     Mutant("slow-catalog-is-not-awaited", "storaged/core/catalog_flush.c", "stored > pending && ", "",
            ("sim_catalog", "1", "2", "writes_wait")),
     Mutant("lease-closes-without-every-range", "meta/client_lease.c", "TRY(ranges_visit_all(io, client, refuse_in",

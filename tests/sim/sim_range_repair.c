@@ -216,16 +216,23 @@ static enum err commit_stray(struct io *io, struct host *host, void *argument)
     return err;
 }
 
+/* A slot has moved since the block was written, and every slot has its shard. */
 static enum err expect_rebuilt(struct io *io, struct host *host, void *argument)
 {
-    const struct lease *lease = argument;
+    const struct strays *strays = argument;
+    struct block_id block = strays->refs[0].id;
     struct volume volume;
-    TRY(meta_volume_find(io, node_meta_client(host->node), lease->volume, &volume));
-    for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++) {
-        if (volume.slot_epochs[slot] > lease->epoch)
-            return OK;
+    bool has_moved = false;
+    TRY(meta_volume_find(io, node_meta_client(host->node), block.volume, &volume));
+    struct record_page *page = mem_new(struct record_page);
+    for (unsigned slot = 0; slot < (unsigned)volume.data_shards + volume.parity_shards; slot++) {
+        has_moved |= volume.slot_epochs[slot] > strays->lease.epoch;
+        CHECK(host->world, storage_list_records(io, node_storage(host->node), &volume.slots[slot],
+                                                block, RECORD_PAGE_MAX, page) == OK);
+        CHECK(host->world, page->count > 0 && block_id_equal(page->records[0].block, block));
     }
-    return ERR_BUSY;
+    mem_free(page);
+    return has_moved ? OK : ERR_BUSY;
 }
 
 static enum err remove_tree(struct io *io, struct host *host, void *path)
@@ -255,7 +262,7 @@ static void a_late_commit_finds_its_block_rebuilt(struct world *world)
         CHECK(world, sim_move_directory(second->machine, replica, "/away") == OK);
         start(second);
         replace(&world->hosts[0]);
-        CHECK(world, on(last, expect_rebuilt, &strays.lease) == OK);
+        CHECK(world, on(last, expect_rebuilt, &strays) == OK);
         CHECK(world, call_s3_once(last, "GET", "/bucket/y", 0, 0) == 503);
         stop(second);
         CHECK(world, on(second, remove_tree, replica) == OK);
@@ -265,6 +272,7 @@ static void a_late_commit_finds_its_block_rebuilt(struct world *world)
         wait_until(world, is_united, world);
     }
     (void)count_reclaimed(world); /* only to let the collectors run */
+    CHECK(world, on(last, expect_rebuilt, &strays) == OK);
     stop(second);
     CHECK(world, on(last, read_strays, &strays) == OK);
 }

@@ -25,6 +25,7 @@ LIVES = ("sim_cluster", "--seeds", "60", "--base", "1")
 EVENTS = (*LIVES, "--events", "--faults", "3")
 BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
+DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
 SPLIT_MODEL = ("test_split_model",)
 
 
@@ -400,6 +401,16 @@ MUTANTS = (
     Mutant("gateway-clock-votes", "cluster/clock.c", "clock->follows = true;", "", ("sim_gateways", "1", "1", "clock")),
     Mutant("gateway-writers-are-not-drained", "storaged/repair/drain.c", "TRY(drain_gateways(io, storage, volume));",
            "(void)drain_gateways;", ("sim_gateways", "1", "1", "a_repair")),
+    Mutant("promise-1-replaced-blocks-are-freed", "meta/state/state_replaced.c", "old->layout == LAYOUT_INLINE ||",
+           "true ||", DISASTERS),
+    Mutant("promise-2-repair-waits-for-a-range", "storaged/repair/needed.c", "*out_must = level >= FEATURE_LEVEL_11;",
+           "*out_must = false;", DISASTERS),
+    Mutant("promise-3-packs-are-not-checked", "node/version_audit.c", "member->object->layout != LAYOUT_INLINE &&",
+           "!layout_is_small(member->object->layout) &&", DISASTERS),
+    Mutant("promise-4-accept-frees-what-ranges-use", "meta/references_block.c",
+           "if (found->ref.bytes > 0)\n        return identity->if_live;",
+           "if (found->ref.bytes > 0 && identity->if_open != BLOCK_NEVER)\n        return identity->if_live;",
+           DISASTERS),
 )  # fmt: skip
 
 
@@ -423,7 +434,7 @@ def passes_without_mutant(test: tuple[str, ...]) -> bool:
 
 def control_of(test: tuple[str, ...], failure: str) -> tuple[str, ...]:
     """The part of the test that failed: one seed of the simulator, or a whole unit test."""
-    if test[0] == "sim_cluster" and failure.startswith("seed "):
+    if test[0] in ("sim_cluster", "sim_disaster") and failure.startswith("seed "):
         return (*test, "--seeds", "1", "--base", failure.removeprefix("seed "))
     return test
 

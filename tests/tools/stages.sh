@@ -20,6 +20,7 @@ full_stages=(
     "no-io-uring      the unit and end-to-end tests with io_uring blocked by seccomp"
     "fuzz             libFuzzer, 30 s per target"
     "soak-events      100 simulated clusters with encrypted objects and event notifications"
+    "soak-recovery    500 simulated disasters, checked against the four promises of recovery"
     "soak-drive       1,000 simulator seeds of a host with one drive"
     "soak-cluster     1,000 simulated clusters, checked against the documented fault tolerance"
     "soak-growth      1,000 simulated clusters that grow, shrink and change their profiles"
@@ -292,8 +293,8 @@ stage_fuzz() { fuzz 30; }
 
 # The soaks run copies of the simulators, because other stages rebuild build/release meanwhile.
 prepare_soaks() {
-    build sim_node sim_cluster
-    install -D -t build/soak build/release/tests/sim/sim_{node,cluster}
+    build sim_node sim_cluster sim_disaster
+    install -D -t build/soak build/release/tests/sim/sim_{node,cluster,disaster}
 }
 
 soak() { tests/tools/soak.sh "build/soak/$1" "${@:2}"; } # PROGRAM SEEDS BASE [ARGS]
@@ -302,6 +303,7 @@ stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
 stage_soak_node() { soak sim_node 2000 200000; }
 stage_soak_cluster() { soak sim_cluster 1000 300000 --promise all --faults 3; }
 stage_soak_growth() { soak sim_cluster 1000 400000 --growth --faults 3; }
+stage_soak_recovery() { soak sim_disaster 500 700000; }
 stage_soak_events() { soak sim_cluster 100 500000 --events --encrypt --versions --faults 3; }
 
 # Only the first workload packs, and only the second has forced recoveries.

@@ -10,3 +10,6 @@ target_link_libraries(sim_disaster PRIVATE node_admin node cluster gateway s3 me
 shale_see_private(sim_disaster runtime_sim)
 add_dependencies(seeded sim_disaster)
 add_dependencies(quick sim_disaster)
+
+shale_sim_test(disaster_0 "quick;full" sim_disaster --seeds 4 --base 1)
+shale_sim_test(disaster_1 full sim_disaster --seeds 4 --base 5)

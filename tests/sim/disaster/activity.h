@@ -1,5 +1,5 @@
-/* The life of a cluster before its disaster: client changes, background work, and hosts that go away
- * meanwhile and so keep outdated replicas. */
+/* The life of a cluster before its disaster: client changes, background work, and hosts that go
+ * away meanwhile and so keep outdated replicas. */
 #pragma once
 #include "run.h"
 

@@ -69,7 +69,8 @@ static uint32_t choose_replicas(struct run *run, const struct damage *damage,
     return victims;
 }
 
-/* A recovery needs one host with the cluster's drives, and without a backup its replica of the root. */
+/* A recovery needs one host with the cluster's drives, and without a backup its replica of the
+ * root. */
 static void choose_lost_hosts(struct run *run, const struct damage *damage, uint32_t victims,
                               uint32_t root_survivors)
 {
@@ -143,11 +144,13 @@ void damage_strike(struct run *run, const struct damage *damage)
     run_start(run, ~(run->absent | run->late));
 }
 
+/* A split lasts until every voter has its replica of the child, and both halves are cleaned. */
 static bool is_any_range_splitting(const struct run *run)
 {
-    for (unsigned i = 0; i < run->evidence.replica_count; i++) {
-        const struct found_replica *replica = &run->evidence.replicas[i];
-        if (replica->is_splitting && replica == evidence_newest(run, replica->group, false))
+    for (uint64_t group = META_ROOT_GROUP; group <= GROUPS_MAX; group++) {
+        const struct found_replica *newest = evidence_newest(run, group, false);
+        if (newest != NULL &&
+            (newest->is_cleaning || (run->lagging & ~hosts_of_group(&run->evidence, group)) != 0))
             return true;
     }
     return false;

@@ -14,5 +14,6 @@ struct damage {
 struct damage damage_draw(struct run *run);
 /* Record the evidence, destroy replicas and hosts, and start the survivors and the replacements. */
 void damage_strike(struct run *run, const struct damage *damage);
-/* While only key ranges are down: check the other keys, and replace storage hosts one after another. */
+/* While only key ranges are down: check the other keys, and replace storage hosts one after
+ * another. */
 void damage_prolong(struct run *run);

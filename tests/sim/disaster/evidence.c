@@ -288,7 +288,7 @@ static enum err inspect(struct io *io, struct host *workstation, void *argument)
     TRY(meta_offline_check(io, copy, &replica->log));
     TRY(meta_offline_open(io, &options, &inspection->offline));
     replica->range = *meta_offline_range(inspection->offline);
-    replica->is_splitting = meta_offline_has_foreign_blocks(inspection->offline);
+    replica->is_cleaning = meta_offline_has_foreign_blocks(inspection->offline);
     replica->is_readable = replica->range.group == replica->group && replica->log.last_index > 0;
     CHECK(workstation->world, !replica->is_readable || read_buckets(io, inspection) == OK);
     meta_offline_close(io, inspection->offline);

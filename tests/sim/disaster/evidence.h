@@ -17,7 +17,7 @@ struct found_replica {
     bool is_readable;           /* otherwise it was still being created, and the rest is unset */
     struct meta_offline_log log;
     struct key_range range;
-    bool is_splitting;
+    bool is_cleaning; /* after a split */
     bool has_bucket[BUCKETS_MAX];
     bool has_version[CHANGES_MAX];
     struct block_id blocks[CHANGES_MAX]; /* the logical id of each version's only block, or null */
@@ -65,5 +65,6 @@ struct shard_list shard_list_read(const struct run *run, uint32_t hosts);
 void shard_list_deinit(struct shard_list *list);
 /* Whether the shards suffice for a block in which some replica has the version. */
 bool evidence_can_restore(const struct run *run, const struct shard_list *shards, unsigned change);
-/* Whether the loss of drives has left too few shards of a block in which a surviving replica or the backup has the version. A block that the cluster itself has deleted does not count. */
+/* Whether the loss of drives has left too few shards of a block in which a surviving replica or the
+ * backup has the version. A block that the cluster itself has deleted does not count. */
 bool evidence_is_beyond_parity(const struct run *run, unsigned change);

@@ -1,8 +1,8 @@
 /* What the client of sim_disaster has written, and what it sees when it reads everything.
  *
- * An item is a key of an unversioned bucket, or one version of a key. Changes are made one at a time
- * and numbered from 1. An object's size modulo CHANGES_MAX is the number of its change, so a listing
- * or a replica identifies each version even if its bytes cannot be read. */
+ * An item is a key of an unversioned bucket, or one version of a key. Changes are made one at a
+ * time and numbered from 1. An object's size modulo CHANGES_MAX is the number of its change, so a
+ * listing or a replica identifies each version even if its bytes cannot be read. */
 #pragma once
 #include "sim_request.h"
 

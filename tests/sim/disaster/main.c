@@ -2,8 +2,8 @@
  *
  * sim_disaster [--seeds N] [--base SEED] [--verbose]
  *
- * Each seed draws a layout, the activity and staleness (activity.h), the disaster (damage.h) and the
- * operator's way to recover (operator.h) independently. */
+ * Each seed draws a layout, the activity and staleness (activity.h), the disaster (damage.h) and
+ * the operator's way to recover (operator.h) independently. */
 #include "activity.h"
 #include "base/log.h"
 #include "base/mem.h"

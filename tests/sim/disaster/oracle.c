@@ -15,7 +15,8 @@ static unsigned next_deletion(const struct history *history, const struct item *
     return 0;
 }
 
-/* A log has no gaps, so a replica has every change that was acknowledged before its newest version. */
+/* A log has no gaps, so a replica has every change that was acknowledged before its newest version.
+ */
 static unsigned state_in(const struct history *history, const struct found_replica *replica,
                          const struct item *item)
 {

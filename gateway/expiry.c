@@ -36,7 +36,8 @@ struct scan {
     uint64_t postponed; /* expirations whose event did not fit into its queue */
     uint64_t unmoved;   /* transitions that failed */
     enum err unmoved_cause;
-    bool skipped; /* a key range was unavailable */
+    bool skipped;            /* a key range was unavailable */
+    struct key_bound resume; /* the end of a range that takes no changes */
     struct bytes key;
     struct key_state state; /* of `key` */
 };
@@ -82,6 +83,27 @@ static enum err begin_page(struct io *io, struct scan *scan)
     return OK;
 }
 
+static bool is_skipped(const struct scan *scan, struct slice key)
+{
+    return slice_compare(key, key_bound_position(&scan->resume).key) < 0;
+}
+
+/* Continue with the next key range after a change of `key` has failed. Returns `cause` if the
+ * bucket has none. */
+static enum err skip_range(struct io *io, struct scan *scan, struct slice key, enum err cause)
+{
+    AUTO(list_page) page = NULL;
+    struct list_query query = {.bucket_id = scan->bucket->id, .after = key, .max = 1};
+    if (cause != ERR_NO_SPACE && !meta_err_passes(cause))
+        return cause;
+    TRY(meta_version_list_range(io, scan->options->meta, &query, &scan->skipped, &page,
+                                &scan->resume));
+    if (scan->resume.key_bytes == 0)
+        return cause;
+    scan->skipped = true;
+    return OK;
+}
+
 /* A refusal is not an error: a client was faster. *out_gone: the version no longer exists. */
 static enum err expire(struct io *io, struct scan *scan, struct expire_request *request,
                        const struct lifecycle_object *object, bool *out_gone)
@@ -95,6 +117,8 @@ static enum err expire(struct io *io, struct scan *scan, struct expire_request *
         *out_gone = true; /* the other pass deletes it, so it is not worth moving */
         return OK;
     }
+    if (is_skipped(scan, request->key))
+        return OK;
     request->bucket_id = scan->bucket->id;
     request->rules_hash = scan->rules_hash;
     struct event_origin origin = {.bucket = slice_of_text(scan->bucket->name)};
@@ -109,7 +133,9 @@ static enum err expire(struct io *io, struct scan *scan, struct expire_request *
     }
     if (err == ERR_STALE)
         return load_rules(io, scan);
-    return *out_gone || err == ERR_PRECONDITION || err == ERR_LOCKED ? OK : err;
+    if (*out_gone || err == ERR_PRECONDITION || err == ERR_LOCKED)
+        return OK;
+    return skip_range(io, scan, request->key, err);
 }
 
 /* The last entry of a truncated page, whose key goes to `after`; NULL: the listing is complete. */
@@ -134,7 +160,7 @@ static enum err transition(struct io *io, struct scan *scan, const struct list_e
                            const struct lifecycle_object *object, struct expire_request *request)
 {
     struct meta_client *meta = scan->options->meta;
-    if (scan->transitioner == NULL || entry->is_marker)
+    if (scan->transitioner == NULL || entry->is_marker || is_skipped(scan, entry->key))
         return OK;
     struct class_names *names = &scan->transitioner->names;
     if (class_name(names, entry->storage_class) == NULL)
@@ -165,7 +191,7 @@ static enum err transition(struct io *io, struct scan *scan, const struct list_e
     if (err == OK || err == ERR_NOT_FOUND || err == ERR_PRECONDITION)
         return OK;
     if (err == ERR_CANCELED || err == ERR_NO_SPACE || meta_err_passes(err))
-        return err;
+        return skip_range(io, scan, entry->key, err);
     scan->unmoved++;
     scan->unmoved_cause = err;
     return OK;
@@ -316,8 +342,11 @@ static enum err scan_bucket(struct io *io, const struct expiry_options *options,
             .bucket = bucket,
             .key = {.max = META_KEY_BYTES_MAX}};
     enum err err = scan_versions(io, &scan);
-    if (err == OK && transitioner == NULL)
-        err = scan_uploads(io, &scan);
+    scan.resume.key_bytes = 0;
+    if (transitioner == NULL && (err == OK || err == ERR_NO_SPACE || meta_err_passes(err))) {
+        enum err of_uploads = scan_uploads(io, &scan); /* which may be in other ranges */
+        err = err == OK ? of_uploads : err;
+    }
     if (scan.moved > 0)
         log_info("lifecycle: applied transition rules bucket=%s count=%" PRIu64, bucket->name,
                  scan.moved);
@@ -330,9 +359,10 @@ static enum err scan_bucket(struct io *io, const struct expiry_options *options,
                  "full; see `shale admin targets` bucket=%s count=%" PRIu64,
                  bucket->name, scan.postponed);
     if (scan.skipped)
-        log_warn("lifecycle: skipped a key range without a leader; see `shale admin ranges` "
-                 "bucket=%s",
-                 bucket->name);
+        log_warn(
+            "lifecycle: skipped a key range without a leader or space; see `shale admin ranges` "
+            "bucket=%s",
+            bucket->name);
     if (scan.expired > 0)
         log_info("lifecycle: applied expiration rules bucket=%s count=%" PRIu64, bucket->name,
                  scan.expired);

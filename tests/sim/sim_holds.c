@@ -216,6 +216,32 @@ static void a_replaced_voter_counts_while_its_host_is_away(struct world *world)
     EVENTUALLY(world, holds_at(first).bytes == 0 && punched(world) > before);
 }
 
+static enum err toggle_drive(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    if (io_rename(io, "/pulled", "/d1") != OK)
+        TRY(io_rename(io, "/d1", "/pulled"));
+    return io_sync_parent(io, "/d1");
+}
+
+static void a_replaced_voter_counts_while_its_drive_is_away(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    stop_all(world);
+    CHECK(world, on(last, toggle_drive, NULL) == OK);
+    start_all(world);
+    pass_time(world, 10 * SECOND_NS);
+    set_transition_rule(first);
+    EVENTUALLY(world, holds_at(first).bytes == LARGE);
+    CHECK(world, holds_at(first).host == id_of(last));
+    stop_all(world);
+    CHECK(world, on(last, toggle_drive, NULL) == OK);
+    start_all(world);
+    pass_time(world, 10 * SECOND_NS);
+    EVENTUALLY(world, holds_at(first).bytes == 0);
+}
+
 /* Leave room for writes, but less than a tenth of the drive. */
 static enum err fill_drive(struct io *io, struct host *host, void *argument)
 {
@@ -303,6 +329,25 @@ static void background_work_passes_a_range_that_is_down(struct world *world)
     EVENTUALLY(world, gauge_of(first, "shale_kms_rewraps_pending") == 0);
 }
 
+static void transitions_pass_a_range_that_only_reads(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    split_at(first, "a");
+    split_at(first, "m");
+    CHECK(world, put(first, "/bucket/z", 3, LARGE));
+    set_transition_rule(first); /* no pass is due before start_all shortens the day */
+    AUTO_STRING range = mem_format("/d1/ranges/%016" PRIx64, group_of_key(first, "a"));
+    stop_all(world);
+    start_all(world);
+    CHECK(world, put(first, "/bucket/b", 3, SMALL));
+    sim_set_fault(first->machine,
+                  &(struct sim_fault){.prefix = range, .sync_latency_ns = 400 * SECOND_NS});
+    EVENTUALLY(world, is_cold(first, "z"));
+    CHECK(world, has(first, "/bucket/large", 2, LARGE) && !is_cold(first, "large"));
+    stop_all(world);
+    sim_clear_faults(first->machine);
+}
+
 static const struct story stories[] = {
     STORY(space_returns_at_once_while_no_replica_lags, 1, 2),
     STORY(space_returns_at_once_while_no_replica_lags, 3, 1),
@@ -310,6 +355,8 @@ static const struct story stories[] = {
     STORY(rewrites_wait_while_space_is_held_and_short, 3, 1),
     STORY(background_work_passes_a_range_that_is_down, 3, 1),
     STORY(a_replaced_voter_counts_while_its_host_is_away, 6, 1),
+    STORY(a_replaced_voter_counts_while_its_drive_is_away, 3, 2),
+    STORY(transitions_pass_a_range_that_only_reads, 1, 1),
 };
 
 int main(int argc, char **argv)

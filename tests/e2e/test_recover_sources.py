@@ -1,0 +1,116 @@
+"""`shale recover` uses the sources of its plan, also outdated ones and those of an earlier release."""
+
+import time
+
+import pytest
+from ledger import content
+from test_backup import admin
+from test_lifecycle import set_rules
+from test_packing import SOON, resume, wait_until_packed
+from test_range_recovery import BODIES, check, ranges, settle
+from test_recover_command import destroy, fill, put, recover, schedule, starting
+from test_rolling_upgrade import release
+from wire import eventually
+
+pytestmark = pytest.mark.full
+
+
+def split(host, key="m/2"):
+    admin(host, "ranges", "split", f"data/{key}")
+    assert eventually(lambda: len(ranges(host)) == 2, 60)
+
+
+def run_with(cluster, wrapper):
+    for host in cluster.hosts:
+        host.wrapper = wrapper
+    return cluster
+
+
+def miss_a_split(host, stale):
+    fill(host)
+    admin(stale, "usage")  # a linearizable read, so its replica has everything
+    stale.kill9()
+    assert eventually(lambda: host.admin("/buckets/usage")[0] == 200, 60)
+    split(host)
+
+
+def test_an_outdated_root_is_the_source_of_a_lost_child(new_cluster):
+    cluster = new_cluster(5, 1, ["--reactors", "1"]).start()
+    first, *others, stale = cluster.hosts
+    settle(first, 1)
+    miss_a_split(first, stale)
+    destroy([first], "ranges")
+    destroy(others, "meta", "ranges")
+    with starting(*cluster.hosts):
+        assert recover("--cluster", cluster.list, "--accept-loss", "--abandon").count("replica of range 1 ") == 2
+    admin(first, "recovery", "accept")
+    check(first, BODIES)
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_root_adopts_its_child_behind_a_register_and_a_gateway(new_role_cluster, is_old):
+    cluster = run_with(new_role_cluster("mmmsssg"), release(10) if is_old else []).start()
+    gone, second, stale, *_, gateway = cluster.hosts
+    assert eventually(lambda: all(host.metrics().get("shale_recovery_fenced") for host in cluster.hosts[:6]), 90)
+    miss_a_split(gateway, stale)
+    bodies = dict(BODIES)
+    put(gateway, bodies, "zz")
+    destroy([gone, second], "meta")
+    if is_old:
+        cluster.kill9()
+    run_with(cluster, [])
+    with starting(*(cluster.hosts[1:] if is_old else [second, stale])):
+        assert ("upgrade:" in recover("--cluster", cluster.list, "--accept-loss")) == is_old
+    assert eventually(lambda: gateway.admin("/health/ready")[0] == 200, 60)
+    check(gateway, bodies)
+
+
+def test_a_backup_of_an_earlier_release_adopts_a_newer_range(new_cluster, tmp_path):
+    cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
+    first, bodies = cluster.hosts[0], dict(BODIES)
+    fill(first)
+    backups = schedule(first, tmp_path)
+    split(first)
+    put(first, bodies, "zz")
+    destroy(cluster.hosts, "meta")
+    with starting(*run_with(cluster, []).hosts[:2]):
+        recover("--cluster", cluster.list, "--accept-loss", "--from", backups)
+    check(first, bodies)
+
+
+def test_an_abandoned_range_of_an_earlier_release_is_rescued_while_a_host_is_missing(new_cluster):
+    cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
+    fill(cluster.hosts[0])
+    split(cluster.hosts[0])
+    settle(cluster.hosts[0], 2)
+    destroy(cluster.hosts, "ranges")
+    with starting(*run_with(cluster, []).hosts[:2]):
+        assert "rescued objects: 2" in recover("--cluster", cluster.list, "--accept-loss", "--abandon")
+
+
+def test_one_range_is_restored_after_repacking_and_a_transition(new_cluster, tmp_path):
+    cluster = new_cluster(3, 1, [*SOON, "--reactors", "1", "--lifecycle-day", "1"]).start()
+    first, s3 = cluster.hosts[0], cluster.hosts[0].client()
+    fill(first)
+    split(first)
+    admin(first, "rebalance", "pause")
+    members = {f"p/{number}": content(number, 16 << 10) for number in range(20)}
+    for key, body in members.items():
+        s3.put_object(Bucket="data", Key=key, Body=body)
+    resume(first)
+    wait_until_packed(cluster.hosts, 20)
+    schedule(first, tmp_path)
+    for key in list(members)[3:]:
+        s3.delete_object(Bucket="data", Key=key)
+    wait_until_packed(cluster.hosts, 23)
+    transitions = [{"Days": 1, "StorageClass": "STANDARD_IA"}]
+    set_rules(s3, "data", {"Filter": {"ObjectSizeGreaterThan": 50_000}, "Transitions": transitions})
+    assert eventually(lambda: s3.head_object(Bucket="data", Key="z").get("StorageClass") == "STANDARD_IA", 60)
+    s3.delete_bucket_lifecycle(Bucket="data")
+    bodies = BODIES | members
+    put(first, bodies, "b")
+    time.sleep(5)  # the collector would delete the old blocks meanwhile
+    destroy(cluster.hosts, "ranges")
+    assert "0 unreadable" in recover("--cluster", cluster.start().list, "--accept-loss")
+    admin(first, "recovery", "accept")
+    check(first, bodies)

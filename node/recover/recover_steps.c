@@ -138,6 +138,7 @@ static enum err survey_and_plan(struct io *io, struct recover_session *session)
         session->is_expected[i] = session->hosts[i].phase != HOST_UNREACHABLE;
     recover_report_hosts(session);
     if (options->backup_location != NULL || session->plan.lacks_seal_key ||
+        session->plan.steps[0].action == ACTION_NO_SOURCE ||
         may_lose_changes(&session->plan, &all)) {
         TRY(recover_find_backup(io, session));
         make_plan(session);

@@ -95,11 +95,19 @@ static bool suffice(const struct volume *volume, uint32_t slots)
     return __builtin_popcount(slots) >= volume->data_shards;
 }
 
+/* In any encoding that the block has had. */
 static bool can_restore_block(const struct evidence *evidence, const struct shard_list *shards,
                               struct block_id block)
 {
-    const struct volume *volume = volume_of(evidence, block);
-    return volume != NULL && suffice(volume, slots_of(shards, volume, block.sequence, false));
+    for (uint32_t i = 0; i < shards->count; i++) {
+        const struct stored_record *record = &shards->records[i];
+        if (!block_id_equal(logical_id(evidence->volumes, record->block), block))
+            continue;
+        struct volume volume = {.id = record->block.volume, .data_shards = record->data_shards};
+        if (suffice(&volume, slots_of(shards, &volume, block.sequence, false)))
+            return true;
+    }
+    return false;
 }
 
 bool evidence_can_restore(const struct run *run, const struct shard_list *shards, unsigned change)

@@ -169,6 +169,7 @@ bool operator_accept(struct run *run)
 {
     bool is_accepted = run_admin_post(run, "/recovery/accept");
     run->totals[is_accepted ? TOTAL_ACCEPTED : TOTAL_REFUSED]++;
+    run->has_accepted |= is_accepted;
     return is_accepted;
 }
 

@@ -15,8 +15,7 @@ static unsigned next_deletion(const struct history *history, const struct item *
     return 0;
 }
 
-/* A log has no gaps, so a replica has every change that was acknowledged before its newest version.
- */
+/* A log has no gaps, so a replica has all that was acknowledged before its newest version. */
 static unsigned state_in(const struct history *history, const struct found_replica *replica,
                          const struct item *item)
 {
@@ -200,7 +199,7 @@ void oracle_check_accepted(struct run *run, const struct client_view *before,
             !seen->is_rescued && run->history.changes[seen->change].item->last > before->last;
         if (is_replaced || is_readable(after, seen->change, seen->is_rescued))
             continue;
-        if (seen->status == 200)
+        if (seen->status == 200 && run->has_accepted)
             run_fail(run, "promise 4: %s/%s of change %u was readable before accept", seen->bucket,
                      seen->key, seen->change);
         if (evidence_can_restore(run, shards_before, seen->change) &&

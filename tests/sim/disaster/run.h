@@ -65,7 +65,7 @@ struct run {
     uint64_t *totals;
     uint32_t meta_hosts, storage_hosts;
     uint32_t out_s;
-    bool has_register;
+    bool has_register, has_accepted;
     struct readiness_report readiness[RUN_HOSTS_MAX];
     struct host *backup_host;       /* has the destination, outside its drives */
     uint32_t lagging;               /* went away before the disaster */

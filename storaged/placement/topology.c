@@ -147,8 +147,10 @@ static enum err load_layout(struct io *io, const struct storage *storage,
     *out = (struct layout){.host_count = 0};
     struct layout_host *own =
         is_member(storage) ? member_entry(io, storage, out, storage->identity.node_id) : NULL;
-    TRY(load_flags(io, storage, out));
     TRY(profile_settings_load(io, storage, out));
+    /* Nothing waits between the flags and the drives. Otherwise a host and its replacement could
+     * both count, and raise the committed parity for good. */
+    TRY(load_flags(io, storage, out));
     if (own != NULL)
         own->flags = own_flags(storage);
     for (uint32_t i = 0; i < drives->count; i++) {

@@ -22,7 +22,9 @@ static uint32_t hosts_of_group(const struct evidence *evidence, uint64_t group)
 {
     uint32_t hosts = 0;
     for (unsigned i = 0; i < evidence->replica_count; i++)
-        hosts |= (uint32_t)(evidence->replicas[i].group == group) << evidence->replicas[i].host;
+        hosts |=
+            (uint32_t)(evidence->replicas[i].group == group && !evidence->replicas[i].is_removed)
+            << evidence->replicas[i].host;
     return hosts;
 }
 
@@ -60,7 +62,8 @@ static uint32_t choose_replicas(struct run *run, const struct damage *damage,
         uint32_t survivors = !is_hit ? hosts : spares_none ? 0 : draw_minority(run, hosts);
         for (unsigned i = 0; i < evidence->replica_count; i++) {
             struct found_replica *replica = &evidence->replicas[i];
-            replica->is_lost |= replica->group == group && !set_has(survivors, replica->host);
+            replica->is_lost |=
+                replica->group == group && set_has(hosts & ~survivors, replica->host);
         }
         victims |= hosts & ~survivors;
         has_hit_range |= is_hit;

@@ -197,24 +197,37 @@ static void add_replica(struct run *run, unsigned host, uint64_t group, const ch
         return;
     CHECK(&run->world, evidence->replica_count < REPLICAS_MAX);
     struct found_replica *replica = &evidence->replicas[evidence->replica_count++];
-    *replica = (struct found_replica){.host = host, .group = group};
+    *replica = (struct found_replica){
+        .host = host, .group = group, .is_removed = strchr(directory, '.') != NULL};
     snprintf(replica->directory, sizeof replica->directory, "%s", directory);
+}
+
+static void list_group(struct run *run, unsigned host, uint64_t group, const char *parent)
+{
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    (void)sim_disk_list(run->world.hosts[host].machine->disk, parent, &names); /* it may be gone */
+    for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        AUTO_STRING directory = mem_format("%s/%s", parent, name);
+        if (strcmp(name, "meta") == 0 || strstr(name, "meta.removed-") == name)
+            add_replica(run, host, group, directory);
+    }
 }
 
 static void list_drive(struct run *run, unsigned host, unsigned drive)
 {
     AUTO_STRING ranges = mem_format("%s/ranges", drives[drive]);
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    add_replica(run, host, META_ROOT_GROUP, replicas[drive]);
+    list_group(run, host, META_ROOT_GROUP, drives[drive]);
     (void)sim_disk_list(run->world.hosts[host].machine->disk, ranges,
                         &names); /* it may have none */
     for (size_t at = 0; at < names.bytes; at += strlen((const char *)names.data + at) + 1) {
         const char *name = (const char *)names.data + at;
         char *end = NULL;
         uint64_t group = strtoull(name, &end, 16);
-        AUTO_STRING directory = mem_format("%s/%s/meta", ranges, name);
+        AUTO_STRING directory = mem_format("%s/%s", ranges, name);
         if (*end == '\0')
-            add_replica(run, host, group, directory);
+            list_group(run, host, group, directory);
     }
 }
 
@@ -319,6 +332,52 @@ static void read_copy(struct run *run, struct found_replica *replica)
     volume_page_free(inspection.volumes);
 }
 
+/* All are copied before any virtual time passes. */
+static void read_listed_replicas(struct run *run)
+{
+    struct evidence *evidence = &run->evidence;
+    for (unsigned i = evidence->copy_count; i < evidence->replica_count; i++) {
+        const struct found_replica *replica = &evidence->replicas[i];
+        const struct host *host = &run->world.hosts[replica->host];
+        AUTO_STRING copy = path_of_copy(run, replica);
+        /* A simulated store keeps its path when its directory is renamed. */
+        AUTO_STRING store =
+            mem_format("%.*s", (int)strcspn(replica->directory, "."), replica->directory);
+        /* A replica that is being created may lack either. */
+        (void)sim_copy_directory(host->machine, replica->directory, run_workstation(run)->machine,
+                                 copy);
+        (void)kv_memory_copy(host->stores, store, copy);
+    }
+    while (evidence->copy_count < evidence->replica_count)
+        read_copy(run, &evidence->replicas[evidence->copy_count++]);
+}
+
+static bool is_known(const struct evidence *evidence, const struct found_replica *replica)
+{
+    for (unsigned i = 0; i < evidence->copy_count; i++) {
+        const struct found_replica *known = &evidence->replicas[i];
+        if (known->host == replica->host && known->is_readable &&
+            strcmp(known->directory, replica->directory) == 0)
+            return true;
+    }
+    return false;
+}
+
+void evidence_add_new_ranges(struct run *run)
+{
+    struct evidence *evidence = &run->evidence;
+    evidence_list_replicas(run);
+    unsigned count = evidence->copy_count;
+    for (unsigned i = count; i < evidence->replica_count; i++) {
+        const struct found_replica *replica = &evidence->replicas[i];
+        if (replica->group != META_ROOT_GROUP && !set_has(run->late, replica->host) &&
+            !is_known(evidence, replica))
+            evidence->replicas[count++] = *replica;
+    }
+    evidence->replica_count = count;
+    read_listed_replicas(run);
+}
+
 void evidence_read(struct run *run)
 {
     struct evidence *evidence = &run->evidence;
@@ -326,17 +385,7 @@ void evidence_read(struct run *run)
     shard_list_deinit(&evidence->late);
     evidence->stored = shard_list_read(run, ~(run->emptied | run->absent));
     evidence->late = shard_list_read(run, run->late);
-    for (unsigned i = evidence->copy_count; i < evidence->replica_count; i++) {
-        const struct found_replica *replica = &evidence->replicas[i];
-        const struct host *host = &run->world.hosts[replica->host];
-        AUTO_STRING copy = path_of_copy(run, replica);
-        /* A replica that is being created may lack either. */
-        (void)sim_copy_directory(host->machine, replica->directory, run_workstation(run)->machine,
-                                 copy);
-        (void)kv_memory_copy(host->stores, replica->directory, copy);
-    }
-    while (evidence->copy_count < evidence->replica_count)
-        read_copy(run, &evidence->replicas[evidence->copy_count++]);
+    read_listed_replicas(run);
     CHECK(&run->world, evidence->volumes != NULL);
     if (run->history.has_backup)
         CHECK(&run->world, on(run->backup_host, read_newest_backup, evidence) == OK);
@@ -353,7 +402,8 @@ const struct found_replica *evidence_newest(const struct run *run, uint64_t grou
     const struct found_replica *newest = NULL;
     for (unsigned i = 0; i < run->evidence.replica_count; i++) {
         const struct found_replica *replica = &run->evidence.replicas[i];
-        if (replica->group != group || !replica->is_readable || (must_survive && replica->is_lost))
+        if (replica->group != group || replica->is_removed || !replica->is_readable ||
+            (must_survive && replica->is_lost))
             continue;
         if (newest == NULL || newest->log.last_term < replica->log.last_term ||
             (newest->log.last_term == replica->log.last_term &&
@@ -370,7 +420,7 @@ static bool has_majority_of(const struct run *run, uint64_t group,
     for (unsigned i = 0; i < run->evidence.replica_count; i++) {
         const struct found_replica *replica = &run->evidence.replicas[i];
         for (uint32_t j = 0; j < voters->count; j++) {
-            if (replica->group == group && evidence_survives(replica) &&
+            if (replica->group == group && !replica->is_removed && evidence_survives(replica) &&
                 replica->log.replica_id == voters->ids[j])
                 surviving |= UINT32_C(1) << j;
         }

@@ -13,8 +13,9 @@ struct found_replica {
     unsigned host;
     uint64_t group;
     char directory[NAME_BYTES]; /* DIR/meta or DIR/ranges/GROUP/meta */
-    bool is_lost;               /* destroyed, or on a host that misses the recovery */
-    bool is_readable;           /* otherwise it was still being created, and the rest is unset */
+    bool is_removed;  /* from its group, but not yet deleted; the directory has a suffix */
+    bool is_lost;     /* destroyed, or on a host that misses the recovery */
+    bool is_readable; /* otherwise it was still being created, and the rest is unset */
     struct meta_offline_log log;
     struct key_range range;
     bool is_cleaning; /* after a split */
@@ -45,6 +46,9 @@ void evidence_deinit(struct evidence *evidence);
 void evidence_list_replicas(struct run *run);
 /* Read the listed replicas, the volumes and the shards as they are now. */
 void evidence_read(struct run *run);
+/* Add the replicas of key ranges that have appeared since: a copy has finished, or a power cut has
+ * undone a deletion. */
+void evidence_add_new_ranges(struct run *run);
 /* Remove a replica of a stopped host. */
 void evidence_destroy_replica(struct run *run, struct found_replica *replica);
 /* Give a stopped host empty drives. */

@@ -140,6 +140,7 @@ static void recover_fully(struct run *run)
 void operator_recover(struct run *run)
 {
     pass_time(&run->world, (1 + run_draw(run, 6)) * SECOND_NS);
+    evidence_add_new_ranges(run);
     mount_backups(run,
                   &run->world.hosts[run_draw_host(run, run_started_hosts(run) & ~run->emptied)]);
     if (run_draw(run, 5) == 0 && !evidence_has_majority(run, META_ROOT_GROUP))

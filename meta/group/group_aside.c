@@ -244,8 +244,12 @@ static enum err sweep(struct io *io, struct meta_group *root)
         TRY(io_sleep_ms(io, SWEEP_RETRY_MS));
     if (root->ranges->state != RANGES_RUNNING)
         return ERR_CLOSED;
-    for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1)
-        (void)io_remove_tree(io, (const char *)paths.data + at); /* or after the next start */
+    for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1) {
+        const char *path = (const char *)paths.data + at;
+        /* If it returned after a power cut, it could name blocks that were freed since (I115). */
+        if (io_remove_tree(io, path) == OK)
+            (void)io_sync_parent(io, path); /* or it is removed after the next start */
+    }
     return OK;
 }
 

@@ -98,7 +98,9 @@ bool group_lacks_drive(const struct meta_group *group)
         if (drive->listed && (!drive->usable || drive->unknown || drive->broken))
             return true;
     }
-    return false;
+    /* A removed replica is a source for a recovery until it is deleted. */
+    const struct group_ranges *ranges = group->range != NULL ? group->range->ranges : group->ranges;
+    return ranges != NULL && ranges->asides.sweeper != NULL;
 }
 
 static void limit_to_former_members(const struct meta_group *group, struct group_holds *holds)

@@ -348,7 +348,31 @@ static void transitions_pass_a_range_that_only_reads(struct world *world)
     sim_clear_faults(first->machine);
 }
 
+static unsigned count_stored_replicas(struct world *world)
+{
+    AUTO_VALUE(bytes) disks = {.max = 1 << 20};
+    unsigned count = 0;
+    for (uint32_t i = 0; i < world->host_count; i++)
+        sim_describe_disk(world->hosts[i].machine, &disks);
+    bytes_append_byte(&disks, 0);
+    for (const char *at = (const char *)disks.data; (at = strstr(at, "/identity")) != NULL; at++)
+        count++;
+    return count;
+}
+
+/* Nothing is held for it any more, so a recovery must not find it. */
+static void a_deleted_replica_does_not_return_after_a_power_cut(struct world *world)
+{
+    split_at(&world->hosts[0], "f");
+    split_at(&world->hosts[0], "m");
+    pass_time(world, 20 * SECOND_NS); /* voters move to the two hosts that have none */
+    CHECK(world, count_stored_replicas(world) == 3 * 5);
+    stop_all(world);
+    CHECK(world, count_stored_replicas(world) == 3 * 5);
+}
+
 static const struct story stories[] = {
+    STORY(a_deleted_replica_does_not_return_after_a_power_cut, 7, 1),
     STORY(space_returns_at_once_while_no_replica_lags, 1, 2),
     STORY(space_returns_at_once_while_no_replica_lags, 3, 1),
     STORY(a_lagging_survivor_reads_repacked_and_transitioned_objects, 3, 1),

@@ -51,6 +51,7 @@ MUTANTS = {
     "storaged/core/catalog.c write_file": ("catalog-name", ["test_catalog"]),
     "kv/rocks_open.c rocks_flush_db": ("rocks-flush", ["test_kv_rocks"]),
     "kv/rocks_open.c rocks_sync_parent": ("rocks-parent", ["test_kv_rocks"]),
+    "meta/group/group_aside.c sweep": ("removed-replica", ["sim_holds", "1", "12", "a_deleted"]),
     "meta/group/group_copy.c flush_on_lane": ("copy-flush", ["test_group"]),
     "meta/group/group_clone.c flush_on_lane": ("clone-flush", ["test_group_clone"]),
     "meta/group/group_clone.c group_clone_make_place#1": ("clone-ranges", ["test_group_clone"]),

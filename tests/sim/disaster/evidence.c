@@ -22,11 +22,17 @@ void evidence_deinit(struct evidence *evidence)
     shard_list_deinit(&evidence->destroyed);
 }
 
+static unsigned drive_count(const struct world *world)
+{
+    assert(world->drive_count <= sizeof drives / sizeof drives[0]);
+    return world->drive_count;
+}
+
 /* --- shards --- */
 
 static void read_shards(const struct host *host, struct shard_list *list)
 {
-    for (unsigned drive = 0; drive < host->world->drive_count; drive++) {
+    for (unsigned drive = 0; drive < drive_count(host->world); drive++) {
         AUTO_STRING directory = mem_format("%s/segments", drives[drive]);
         AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
         (void)sim_disk_list(host->machine->disk, directory, &names); /* the drive may be empty */
@@ -234,7 +240,7 @@ static void list_drive(struct run *run, unsigned host, unsigned drive)
 void evidence_list_replicas(struct run *run)
 {
     for (unsigned host = 0; host < run->world.host_count; host++) {
-        for (unsigned drive = 0; drive < run->world.drive_count; drive++)
+        for (unsigned drive = 0; drive < drive_count(&run->world); drive++)
             list_drive(run, host, drive);
     }
 }
@@ -469,7 +475,7 @@ void evidence_destroy_host(struct run *run, unsigned number)
     read_shards(host, &evidence->destroyed);
     for (unsigned i = 0; i < evidence->replica_count; i++)
         evidence->replicas[i].is_lost |= evidence->replicas[i].host == number;
-    for (unsigned i = 0; i < run->world.drive_count; i++) {
+    for (unsigned i = 0; i < drive_count(&run->world); i++) {
         AUTO_STRING path = mem_format("%s", drives[i]);
         CHECK(&run->world, on(host, remove_directory, path) == OK);
     }

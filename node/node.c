@@ -702,7 +702,8 @@ static enum err refuse_removed(const struct node_options *options)
     return ERR_FENCED;
 }
 
-/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry or a request of `shale recover`. */
+/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry or a
+ * request of `shale recover`. */
 enum err node_start(struct io *io, const struct node_options *options, struct node **out_node)
 {
     assert((options->directory_count == 0) == (options->roles == HOST_ROLE_GATEWAY));

@@ -203,7 +203,7 @@ bool change_affects_catalog(const struct change *change)
         struct slice key = change->rows[i]->key;
         if (key.data[0] < TABLE_BUCKET_NAME)
             continue;
-        /* Backups change `released_through`, and the recovery hold decides which file is written. */
+        /* Backups change `released_through`, and the recovery hold selects the file. */
         if (catalog_has_key(key) || is_setting(key, SETTING_BACKUP_CONFIG) ||
             is_setting(key, SETTING_BACKUP_STATUS) || is_setting(key, SETTING_RECOVERY))
             return !change->opens_lease;

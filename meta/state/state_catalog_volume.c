@@ -51,18 +51,9 @@ static unsigned slot_count(const struct volume *volume)
 
 /* --- the two rules --- */
 
-static bool merges_catalogs(struct change *change)
-{
-    struct row_key key = row_key_2(TABLE_SETTING, SETTING_FEATURE_LEVEL, 0);
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct slice level;
-    return CHANGE_READ(change, &key, bytes_row, &value, &level) == OK && level.bytes == 1 &&
-           level.data[0] >= FEATURE_LEVEL_11;
-}
-
 enum err catalog_seal_volumes(struct change *change)
 {
-    if (!merges_catalogs(change))
+    if (!change_has_level(change, FEATURE_LEVEL_11))
         return change->broken;
     struct row_key prefix = row_key_table(TABLE_VOLUME);
     AUTO_VALUE(change_scan) scan;
@@ -83,7 +74,7 @@ enum err catalog_seal_volumes(struct change *change)
 enum err catalog_raise_epoch(struct change *change, struct volume *volume)
 {
     uint64_t first = change->applied.volume_id >> EPOCH_ID_BITS << EPOCH_ID_BITS;
-    if (volume->epoch < first && merges_catalogs(change))
+    if (volume->epoch < first && change_has_level(change, FEATURE_LEVEL_11))
         volume->epoch = first;
     return change->broken;
 }

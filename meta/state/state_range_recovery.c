@@ -51,12 +51,6 @@ static enum err write_number(struct change *change, enum setting_kind kind, uint
     return change->broken;
 }
 
-static bool has_level_11(struct change *change)
-{
-    uint64_t level = 0;
-    return read_number(change, SETTING_FEATURE_LEVEL, 0, &level) == OK && level >= FEATURE_LEVEL_11;
-}
-
 static struct row_key adoption_key(uint64_t id)
 {
     return row_key_2(TABLE_SETTING, SETTING_ADOPTION, id);
@@ -69,7 +63,7 @@ static enum err retire(struct change *change, uint64_t group, uint64_t successor
 
 static enum err mark_unsettled(struct change *change)
 {
-    if (!has_level_11(change))
+    if (!change_has_level(change, FEATURE_LEVEL_11))
         return change->broken;
     return write_number(change, SETTING_ADOPTION, ADOPTION_UNSETTLED, change_session_id(change));
 }
@@ -121,7 +115,8 @@ enum err range_recovery_begin(struct change *change, bool may_have_lost)
         return OK;
     if (change_has(change, &forbidden) == OK)
         change_delete(change, &forbidden);
-    else if (may_have_lost && has_level_11(change) && change_has(change, &floor) != OK)
+    else if (may_have_lost && change_has_level(change, FEATURE_LEVEL_11) &&
+             change_has(change, &floor) != OK)
         TRY(write_floor(change));
     TRY(change->broken);
     return renew_split(change);

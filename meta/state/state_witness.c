@@ -21,13 +21,9 @@ static struct row_key release_key(struct block_id id)
 
 static enum err note(struct change *change, struct row_key key, uint64_t number)
 {
-    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key level_key = row_key_2(TABLE_SETTING, SETTING_FEATURE_LEVEL, 0);
-    struct slice level;
-    enum err err = CHANGE_READ(change, &level_key, bytes_row, &row, &level);
-    if (err == OK && level.bytes == 1 && level.data[0] >= FEATURE_LEVEL_11) /* I30 */
+    if (change_has_level(change, FEATURE_LEVEL_11)) /* I30 */
         CHANGE_WRITE(change, &key, number_row, number);
-    return err == ERR_NOT_FOUND ? OK : err;
+    return change->broken;
 }
 
 enum err witness_note_recovery(struct change *change)

@@ -40,13 +40,13 @@ struct recover_plan {
 
 /* Replaces the contents of `plan`, which begins as zeros. */
 void recover_plan_make(const struct recover_facts *facts, struct recover_plan *plan);
-/* Leaves zeros. */
 /* The keys of each step with the group whose rows they get, which is 0 if there is none. The
  * caller frees the array. */
 struct key_range *recover_plan_origins(const struct recover_plan *plan);
 /* The first of such ranges for which `plan` has only an older group or none; NULL. */
 const struct key_range *recover_plan_find_setback(const struct recover_plan *plan,
                                                   const struct key_range *origins, uint32_t count);
+/* Leaves zeros. */
 void recover_plan_deinit(struct recover_plan *plan);
 /* The number of steps with this action. */
 uint32_t recover_plan_count(const struct recover_plan *plan, enum recover_action action);

@@ -127,8 +127,8 @@ struct meta_catalog {
 void meta_catalog_deinit(struct meta_catalog *catalog);
 
 /* Read the catalog at a linearizable point; the caller sets its cluster id. ERR_NOT_FOUND: backups
- * were never enabled, and the cluster is below FEATURE_LEVEL_11; with `always`, only below FEATURE_LEVEL_7. ERR_EXISTS: nothing has changed
- * since the entry `known_index`. */
+ * were never enabled, and the cluster is below FEATURE_LEVEL_11; with `always`, only below
+ * FEATURE_LEVEL_7. ERR_EXISTS: nothing has changed since the entry `known_index`. */
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
                            bool always, struct meta_catalog *catalog);
 /* Whether `catalog` has a completed move or re-encoding that `other` lacks. Both were read or

@@ -1,4 +1,4 @@
-/* The register that fences recoveries (docs/recovery-reference.md#fencing), as the operator sees it. */
+/* The operator's view of the register (docs/recovery-reference.md#fencing). */
 #pragma once
 #include "node/node.h"
 

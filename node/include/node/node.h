@@ -85,9 +85,9 @@ uint64_t node_seconds(struct io *io, const struct node *node); /* since it serve
 bool node_ready(const struct node *node);
 /* The node started without a metadata quorum, and refuses every write. */
 bool node_reads_only(const struct node *node);
-/* The node is to install a recovered root, or its metadata was recovered elsewhere, or it is a gateway whose
- * registration or seal key is no longer valid. Stop it and start it again: it then rejoins.
- * From any reactor. */
+/* The node is to install a recovered root, or its metadata was recovered elsewhere, or it is a
+ * gateway whose registration or seal key is no longer valid. Stop it and start it again: it then
+ * rejoins. From any reactor. */
 bool node_must_restart(const struct node *node);
 /* This host was removed from the cluster. Finish its requests and stop it; node_start fails with
  * ERR_FENCED on these drives from now on. From any reactor. */

@@ -54,6 +54,8 @@ struct cluster {
     struct members members; /* with this one, once it joined */
     struct tombstones tombstones;
     bool was_removed;
+    bool is_displaced;
+    bool has_left_seat; /* since this start */
     bool is_gateway;
     struct rpc *rpc;
     struct buf_pool *pool;
@@ -233,6 +235,40 @@ void cluster_allow_growth(struct cluster *cluster)
     cluster->allows_growth = true;
 }
 
+static void leave_seat(struct cluster *cluster, struct member *own)
+{
+    log_warn("cluster: this host was replaced while it was away; rejoining as an additional host");
+    member_leave_seat(own);
+    memcpy(own->address, cluster->list.own_address, sizeof own->address);
+    cluster->is_displaced = false;
+    cluster->has_left_seat = true;
+    cluster->table_changed = true;
+}
+
+/* A host never drops itself from its table, or its next start would take the seat back from its
+ * replacement. False: `other` is that replacement, and the two have the same address. */
+static bool make_room_for(struct cluster *cluster, const struct member *other)
+{
+    struct member *own = members_find(&cluster->members, cluster->hello.node_id);
+    if (own == NULL || other->seat != own->seat || other->number < own->number)
+        return true;
+    if (strcmp(other->address, cluster->list.own_address) != 0) {
+        leave_seat(cluster, own);
+        return true;
+    }
+    if (!cluster->is_displaced)
+        log_error("cluster: cannot rejoin: another host has replaced this one at %s; run the "
+                  "replacement there, and start this host with its drives at a new address",
+                  other->address);
+    cluster->is_displaced = true;
+    return false;
+}
+
+bool cluster_is_displaced(const struct cluster *cluster)
+{
+    return cluster->is_displaced;
+}
+
 /* Each host alone knows what is true of itself. */
 static enum err take_members(struct cluster *cluster, struct slice text)
 {
@@ -245,7 +281,8 @@ static enum err take_members(struct cluster *cluster, struct slice text)
     for (uint32_t i = 0; err == OK && i < members->count; i++) {
         bool changed = false;
         if (members->of[i].node_id != cluster->hello.node_id &&
-            !tombstones_cover(&cluster->tombstones, &members->of[i]))
+            !tombstones_cover(&cluster->tombstones, &members->of[i]) &&
+            make_room_for(cluster, &members->of[i]))
             err = members_put_within(&cluster->members, &members->of[i], members_max(cluster),
                                      &changed);
         cluster->table_changed |= changed;
@@ -485,17 +522,45 @@ enum err cluster_meet(struct io *io, struct cluster *cluster)
 
 /* --- the table of members --- */
 
+/* 0: this process is not in the table. */
+static uint64_t own_seat(struct cluster *cluster)
+{
+    const struct member *own = members_find(&cluster->members, cluster->hello.node_id);
+    return own != NULL ? own->seat : 0;
+}
+
+/* `text` is a valid table. */
+static bool has_seat(struct slice text, uint64_t seat)
+{
+    struct members *members = mem_new(struct members);
+    struct codec codec = codec_reader(text);
+    members_walk(&codec, members);
+    bool has = false;
+    for (uint32_t i = 0; i < members->count; i++)
+        has |= members->of[i].seat == seat;
+    mem_free(members);
+    return has;
+}
+
 static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc_peer *peer)
 {
     AUTO_VALUE(bytes) text = {.max = RPC_HEAD_BYTES_MAX};
     AUTO_VALUE(rpc_answer) answer = {0};
+    uint64_t seat = own_seat(cluster);
     write_members(cluster, &text);
     struct rpc_request request = {.kind = KIND_MEMBERS, .head = bytes_slice(&text)};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
     enum err err = rpc_call(io, peer, &request, &answer);
     (void)io_set_deadline(io, former_ns);
     TRY(err);
-    return take_members(cluster, bytes_slice(&answer.head));
+    TRY(take_members(cluster, bytes_slice(&answer.head)));
+    if (seat == 0 || has_seat(bytes_slice(&answer.head), seat))
+        return OK;
+    /* A tombstone covers the seat: that of this host, or of its replacement. */
+    ask_if_removed(io, cluster, peer);
+    if (!cluster->was_removed && !cluster->has_left_seat)
+        leave_seat(cluster, members_find(&cluster->members, cluster->hello.node_id));
+    return OK;
 }
 
 /* Those of the list that are in the table are connected as members. */

@@ -30,11 +30,23 @@ struct member *members_find_successor(struct members *members, uint64_t seat, ui
     return NULL;
 }
 
+void member_leave_seat(struct member *host)
+{
+    uint8_t former[2 * sizeof(uint64_t)];
+    store_u64(former, host->node_id);
+    store_u64(former + sizeof(uint64_t), host->seat);
+    host->seat = hash64_of(slice_of(former, sizeof former));
+    host->changes++;
+}
+
 /* The clock keeps numbers apart that two hosts give without knowing of each other. */
 void members_seat(struct members *members, struct member *host, uint64_t now_ms)
 {
     const struct member *before = members_find_address(members, host->address);
     host->seat = before != NULL ? before->seat : host->node_id;
+    /* In earlier releases, a replaced host dropped itself from its own table. */
+    if (before == NULL && members_find_successor(members, host->seat, 0) != NULL)
+        member_leave_seat(host);
     host->number = now_ms;
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->of[i].number >= host->number)

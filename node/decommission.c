@@ -238,6 +238,8 @@ static void run_round(struct io *io, struct decommission *d)
         depart(io, d, 0);
     else if (own != NULL && own->stopping)
         depart(io, d, NOT_READY_NS);
+    else if (cluster_is_displaced(cluster) && d->cluster->fence->starter != NULL)
+        io_cancel(io, d->cluster->fence->starter); /* no leader will ever call its replica */
 }
 
 static void work(struct io *io, void *argument)

@@ -484,6 +484,8 @@ static enum err join_as_gateway(struct io *io, const struct node_options *option
 static enum err join_as_member(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
+    if (node->cluster.cluster != NULL && cluster_is_displaced(node->cluster.cluster))
+        return FAIL(ERR_MISMATCH, "another host has replaced this one at its address");
     node->reads_only = node_metadata_reads_only(io, metadata);
     readiness_begin_step(node->readiness, "registering the drives with the metadata service");
     if (node->reads_only) {

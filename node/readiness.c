@@ -172,6 +172,10 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
         bytes_append_text(out, "stopping: this host has been removed from the cluster");
         return false;
     }
+    if (cluster_is_displaced(readiness->cluster->cluster)) {
+        bytes_append_text(out, "another host has replaced this one; restart it at a new address");
+        return false;
+    }
     if (unread_ns >= NOT_READY_NS) {
         const char *obstacle = node_register_obstacle(readiness->reg);
         if (obstacle == NULL)

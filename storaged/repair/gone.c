@@ -11,7 +11,7 @@ static bool host_confirms(struct io *io, const struct storage *storage,
                           const struct drive_record *record)
 {
     if (storage->peers.find(io, storage->peers.context, record->node_id) == NULL)
-        return true; /* replaced or removed, and cannot rejoin */
+        return true; /* removed or replaced; if it rejoins, it hands its shards over (I112) */
     AUTO_VALUE(rpc_answer) answer = {0};
     struct rpc_request request = {.kind = WIRE_DRIVE_GONE,
                                   .class = RPC_CONSENSUS,

@@ -10,7 +10,7 @@
 enum {
     OUT_S = 600,         /* an absent drive counts as lost after this */
     OUT_NO_SPARE_S = 60, /* when the next loss would lose data */
-    OUT_REPLACED_S = 5,  /* when another host has the place of its host, so that it never comes */
+    OUT_REPLACED_S = 5,  /* when another host has the place of its host */
 };
 
 static struct absence *note_absence(struct io *io, struct repair *repair, const struct drive_id *id)

@@ -106,6 +106,8 @@ const struct tombstones *cluster_tombstones(const struct cluster *cluster);
 void cluster_set_tombstones(struct cluster *cluster, const struct tombstones *tombstones);
 /* Another host has reported that this one was removed from the cluster. */
 bool cluster_was_removed(const struct cluster *cluster);
+/* This host has the address of its replacement, so no member calls it. The remedy is logged. */
+bool cluster_is_displaced(const struct cluster *cluster);
 
 /* What a host sends to ask for a sealed key: it names the formats that the host can read. */
 struct slice cluster_seal_request(void);

@@ -43,6 +43,8 @@ struct member *members_find(struct members *members, uint64_t node_id);
 struct member *members_find_address(struct members *members, const char *address);
 /* Who has the seat of a member, when that is another one by now; NULL. */
 struct member *members_find_successor(struct members *members, uint64_t seat, uint64_t number);
+/* Give a replaced host an unused seat, so that it can be a member beside its replacement. */
+void member_leave_seat(struct member *host);
 /* Seat and number of a host that joins; its node id and address are filled in. */
 void members_seat(struct members *members, struct member *host, uint64_t now_ms);
 /* Take what is newer about a host, and let it have its seat. `out_changed`: the table did.

@@ -425,6 +425,42 @@ static void strangers_are_refused(void **state)
     world_free(world);
 }
 
+static void restart_with(struct host *host, const struct drives *drives)
+{
+    sim_kill(host->machine);
+    sim_power_on(host->machine);
+    host->drives = *drives;
+    start(host);
+    run_for(host->world, 10 * IO_NS_PER_S);
+}
+
+static void a_replaced_host_rejoins_only_at_a_new_address(void **state)
+{
+    (void)state;
+    struct world *world = world_new(seeds_first(), 3);
+    struct host *host = &world->hosts[1];
+    for (uint32_t i = 0; i < 3; i++)
+        start(&world->hosts[i]);
+    run_for(world, 10 * IO_NS_PER_S);
+    struct drives original = host->drives;
+    restart_with(host, &(struct drives){0});
+    struct drives replacement = host->drives;
+    for (unsigned i = 0; i < 2; i++) { /* the second start has the table that the first saved */
+        restart_with(host, &original);
+        assert_true(cluster_is_displaced(host->cluster));
+        original = host->drives;
+    }
+    restart_with(host, &replacement);
+    assert_true(is_whole(world));
+    world_add(world);
+    for (unsigned i = 0; i < 2; i++) {
+        restart_with(&world->hosts[3], &original);
+        assert_true(is_whole(world));
+        original = world->hosts[3].drives;
+    }
+    world_free(world);
+}
+
 static void keys_go_under_the_secret(void **state)
 {
     (void)state;
@@ -457,6 +493,7 @@ int main(void)
         cmocka_unit_test(failures_are_noticed_through_three_connections),
         cmocka_unit_test(a_new_member_becomes_known_to_hosts_that_it_cannot_reach),
         cmocka_unit_test(strangers_are_refused),
+        cmocka_unit_test(a_replaced_host_rejoins_only_at_a_new_address),
         cmocka_unit_test(keys_go_under_the_secret),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

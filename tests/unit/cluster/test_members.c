@@ -85,6 +85,10 @@ static void a_host_that_comes_back_empty_takes_its_seat(void **state)
     members_seat(&members, &third, 1000);
     assert_int_equal(third.seat, 4);
     assert_int_equal(third.number, 1000);
+    first = member_of(1, "d:1"); /* at a new address, it leaves the seat to its replacement */
+    members_seat(&members, &first, 2000);
+    assert_true(put(&members, &first));
+    assert_non_null(members_find(&members, 3));
 }
 
 static void a_full_table_takes_no_other_host(void **state)

@@ -1,0 +1,91 @@
+"""Hosts that turn up with intact drives after they were replaced; see docs/clusters.md."""
+
+import json
+
+import pytest
+from server import NotStarted
+from test_backup import admin
+from test_range_recovery import BODIES, check
+from test_recover_command import fill, launch, starting
+from wire import eventually
+
+pytestmark = pytest.mark.full
+
+
+def address(host):
+    return host.flags[host.flags.index("--cluster-address") + 1]
+
+
+def start_three(new_cluster, spare_count):
+    """The spare hosts have addresses, but are in no list."""
+    cluster = new_cluster(3 + spare_count)
+    cluster.list = ",".join(map(address, cluster.hosts[:3]))
+    for host in cluster.hosts:
+        host.flags[host.flags.index("--cluster") + 1] = cluster.list
+    cluster.hosts, spares = cluster.hosts[:3], cluster.hosts[3:]
+    cluster.start().wait_until_whole()
+    fill(cluster.hosts[0])
+    return cluster, spares
+
+
+def swap_drives(host, spare):
+    host.kill9()
+    host.directories, spare.directories = spare.directories, host.directories
+
+
+def count_hosts(host):
+    return len(json.loads(host.admin("/cluster")[1])["hosts"])
+
+
+@pytest.mark.parametrize("accepts_first", [False, True])
+def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accepts_first):
+    cluster, originals = start_three(new_cluster, 2)
+    survivor, *replacements = cluster.hosts
+    for host, original in zip(replacements, originals, strict=True):
+        swap_drives(host, original)
+    assert eventually(lambda: not survivor.is_ready(), 30)
+    with starting(*replacements):
+        said = launch("--cluster", cluster.list, "--accept-loss").communicate()[0]
+        assert "done" in said, said
+    assert eventually(lambda: "stored the list of unreadable blocks" in survivor.log(), 60)
+    if accepts_first:
+        admin(survivor, "recovery", "accept", "force")
+
+    cluster.hosts += originals
+    for host in originals:
+        host.start()
+    assert eventually(lambda: not any(host.metrics()["shale_blocks_unreadable"] for host in cluster.hosts), 120)
+    check(survivor, BODIES)
+    cluster.kill9()
+    cluster.start()
+    assert [count_hosts(host) for host in cluster.hosts] == [5] * 5
+
+    admin(survivor, "recovery", "accept")
+    admin(survivor, "hosts", "remove", *map(address, originals), "--allow-lower-parity")
+    assert eventually(lambda: all(host.process.poll() == 3 for host in originals), 120)
+    for _ in originals:
+        cluster.hosts.pop().kill9()
+    cluster.wait_until_whole()
+    check(replacements[0], BODIES)
+
+
+def test_an_original_is_refused_at_its_address_until_its_replacement_is_removed(new_cluster):
+    cluster, (spare,) = start_three(new_cluster, 1)
+    first, _, host = cluster.hosts
+    swap_drives(host, spare)
+    host.start()
+    cluster.wait_until_whole()
+    swap_drives(host, spare)
+    for _ in range(2):
+        with pytest.raises(NotStarted, match="at a new address"):
+            host.start()
+
+    swap_drives(host, spare)
+    host.start()
+    cluster.wait_until_whole()
+    admin(first, "hosts", "remove", address(host), "--allow-lower-parity")
+    assert eventually(lambda: count_hosts(first) == 2, 120)
+    swap_drives(host, spare)
+    host.start()
+    assert eventually(lambda: count_hosts(first) == 3, 30)
+    check(host, BODIES)

@@ -443,6 +443,19 @@ static void keep_lease(struct io *io, struct backup_runner *runner, const struct
                                &run); /* tried again at the next look */
 }
 
+/* Each backup publishes its location, but the last one may predate the upgrade to level 11. */
+static void publish_once(struct io *io, struct backup_runner *runner,
+                         const struct backup_view *view)
+{
+    struct meta_client *meta = runner->options.meta;
+    uint32_t level = 0;
+    if (runner->has_published || meta_feature_level(io, meta, &level) != OK ||
+        level < FEATURE_LEVEL_11)
+        return;
+    runner->has_published = view->status.last.name[0] == '\0' ||
+                            backup_config_publish(io, meta, view->config.location) == OK;
+}
+
 /* Returns how long to wait for the next look. */
 static uint64_t look(struct io *io, struct backup_runner *runner)
 {
@@ -453,6 +466,7 @@ static uint64_t look(struct io *io, struct backup_runner *runner)
     if (node_id_is_gateway(runner->identity->node_id))
         return IDLE_POLL_NS; /* what it wrote to a directory would vanish with it (I82) */
     keep_lease(io, runner, &view);
+    publish_once(io, runner, &view);
     enum backup_space space = view.holds.blocks > 0 ? find_space(io, runner) : BACKUP_SPACE_AMPLE;
     bool runs_elsewhere =
         backup_is_running(&view) && view.status.run.host != runner->identity->node_id;

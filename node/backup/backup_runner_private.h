@@ -11,7 +11,7 @@ struct backup_runner {
     struct fiber_group fibers;
     struct fiber *watcher, *worker;
     struct signal wake;
-    bool woken;
+    bool woken, has_published;
     uint64_t run_id;               /* that the worker has claimed last */
     uint64_t unreachable_since_ns; /* a backup is due, but the directory is not here; 0: not so */
     struct range_holds ranges;     /* of the watcher */

@@ -78,6 +78,19 @@ def test_a_backup_of_an_earlier_release_adopts_a_newer_range(new_cluster, tmp_pa
     check(first, bodies)
 
 
+def test_the_schedule_of_an_earlier_release_is_found_after_the_upgrade(new_cluster, tmp_path):
+    cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
+    fill(cluster.hosts[0])
+    location = str(schedule(cluster.hosts[0], tmp_path)).encode()
+    cluster.kill9()
+    run_with(cluster, []).start()
+    assert eventually(lambda: any(location in path.read_bytes() for path in tmp_path.rglob("catalog")), 60)
+    destroy(cluster.hosts, "meta")
+    with starting(*cluster.hosts):
+        recover("--cluster", cluster.list, "--accept-loss")
+    check(cluster.hosts[0], BODIES)
+
+
 def test_an_abandoned_range_of_an_earlier_release_is_rescued_while_a_host_is_missing(new_cluster):
     cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
     fill(cluster.hosts[0])

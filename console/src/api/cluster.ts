@@ -92,6 +92,8 @@ export interface Placement {
 
 export interface Affected {
   objects: { bucket: string; key: string; version_id: string; bytes: number; state: RedundancyState }[];
+  /** A key range that is down was skipped. */
+  incomplete?: boolean;
   marker: string | null;
 }
 
@@ -109,16 +111,26 @@ export interface Traffic {
 
 export const hostName = (host: Host): string => host.address ?? "This host";
 
+interface DriveList {
+  drives: Drive[];
+  others?: (Drive & { host: string })[];
+  unknown_hosts?: number;
+}
+
 export async function getCluster(signal: AbortSignal): Promise<Cluster> {
-  const [cluster, { drives, others = [] }] = await Promise.all([
+  const [cluster, { drives, others = [], unknown_hosts = 0 }] = await Promise.all([
     getJson<Cluster>("admin/cluster", { signal }),
-    getJson<{ drives: Drive[]; others?: (Drive & { host: string })[] }>("admin/drives", { signal }),
+    getJson<DriveList>("admin/drives", { signal }),
   ]);
   const listed = (host: Host) => others.filter((drive) => drive.host === host.address);
   // Behind a load balancer two hosts may have responded; `drives` are those of the one that `others` leaves out.
   const owner = cluster.hosts.find((host) => host.state === "here" && listed(host).length === 0);
+  // Hosts that are away are reported already.
+  const isUnknown = unknown_hosts > cluster.hosts.filter((host) => host.state === "away").length;
+  const doubts = isUnknown ? ["a host did not respond, so it is unknown whether its drives have failed"] : [];
   return {
     ...cluster,
+    actions: [...(cluster.actions ?? []), ...doubts],
     hosts: cluster.hosts.map((host) => ({ ...host, drives: host === owner ? drives : listed(host) })),
   };
 }

@@ -24,8 +24,9 @@ function AffectedDialog() {
   return (
     <Dialog title="Objects below their redundancy target" wide>
       <Loaded of={page}>
-        {({ objects, marker }) => (
+        {({ objects, incomplete, marker }) => (
           <>
+            {incomplete && <p role="alert">A key range is unavailable, so this list is incomplete.</p>}
             <Table
               label="Affected objects"
               rows={objects}

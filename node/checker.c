@@ -487,7 +487,8 @@ void checker_assess(struct io *io, struct node *node, struct node_health *health
     if (err == OK && covers_recovery(&now) && now.result.unreadable > 0) {
         *data = assessment_lost(data->target);
         health->data_advice =
-            "restore, overwrite or delete the objects that shale admin unreadable lists";
+            "bring back the drives or keys of the objects that shale admin unreadable lists; if "
+            "those are gone for good, overwrite or delete the objects";
     } else if (data->known && (err != OK || find_doubt(&now) != NULL)) {
         *data = (struct assessment){.target = data->target};
         health->data_advice = err == OK ? find_doubt(&now) : NULL;

@@ -338,7 +338,7 @@ static const struct action actions[] = {
      .choices = "force",
      .help =
          "Discard what the recovery left behind, and reclaim the space held for it. `force` "
-         "does so even if data may have moved, a host is offline or a key range is unavailable."},
+         "does so even if that data could restore an object, or the objects cannot be checked."},
     {.name = "holds release",
      RUN(admin_release_holds_command, .once = true),
      .help = "Reclaim the space that is held for lagging metadata replicas. A recovery from such a "

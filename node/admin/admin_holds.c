@@ -35,6 +35,8 @@ void admin_describe_holds(struct node *node, json_t *response)
 
 void admin_release_holds(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
+    if (admin_refuse_query(io, exchange))
+        return;
     uint64_t bytes = backup_runner_replica_holds(node_backup(admin->node)).bytes;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
     enum err err = meta_replica_holds_give_up(io, node_meta_client(admin->node));

@@ -40,6 +40,14 @@ void admin_respond_error(struct io *io, struct exchange *exchange, unsigned stat
     admin_respond_json(io, exchange, status, json_pack("{s:o}", "error", admin_json_text(message)));
 }
 
+bool admin_refuse_query(struct io *io, struct exchange *exchange)
+{
+    bool has_query = slice_find(exchange->head.target, '?') + 1 < exchange->head.target.bytes;
+    if (has_query)
+        admin_respond_error(io, exchange, 400, "this request takes no parameters");
+    return has_query;
+}
+
 json_t *admin_json_text(const char *text)
 {
     json_t *string = json_string(text);

@@ -12,6 +12,9 @@ void admin_respond_json(struct io *io, struct exchange *exchange, unsigned statu
 /* {"error": message} */
 void admin_respond_error(struct io *io, struct exchange *exchange, unsigned status,
                          const char *message);
+/* For a route without parameters, where an ignored `?dry-run` would do harm. True: the request has
+ * a query, and was refused. */
+bool admin_refuse_query(struct io *io, struct exchange *exchange);
 /* A directory may have any bytes in its name; JSON has UTF-8. */
 json_t *admin_json_text(const char *text);
 json_t *admin_json_number(uint64_t number);

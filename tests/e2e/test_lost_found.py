@@ -9,6 +9,7 @@ import urllib.request
 
 import pytest
 from server import Server
+from test_admin import ask
 from test_backup import admin, destroy_replicas, folder, punched, restore
 from test_operations import error_of
 from test_placement import build
@@ -137,6 +138,8 @@ def test_records_are_offered_to_root_alone(new_server, tmp_path):
     assert "recovery accept" in admin(server, "recovery", "discard", status=1)
     admin(server, "recovery", "accept")
     assert eventually(lambda: punched(server) >= 8, 60)
+    for route in ["/recovery/discard", "/holds/release"]:
+        assert ask(server, "POST", f"{route}?dry_run=true")[0] == 400
     assert_offers(server, expected, found)
     admin(server, "recovery", "discard")
     assert found not in buckets(s3) and FOUND in buckets(s3)

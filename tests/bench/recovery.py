@@ -2,8 +2,8 @@
 
     build/venv/bin/python tests/bench/recovery.py [--ranges 64] [--runs 3]
 
-Three hosts store the same objects in one range besides the root, or in many. Two hosts then lose their replicas of these
-ranges. The time is that of the whole command, including the check of all objects. Runs alternate.
+Three hosts store the same objects in one range besides the root, or in many. Two hosts then lose their replicas of
+these ranges. The time is that of the whole command, including the check of all objects. Runs alternate.
 """
 
 import argparse
@@ -81,9 +81,8 @@ def main():
             runs.append(measure(count))
             print(f"{count:3} ranges: {runs[-1][0]:.1f} s, {runs[-1][1]:.1f} s of processor time", flush=True)
     one, many = ([statistics.median(column) for column in zip(*runs, strict=True)] for runs in results.values())
-    print(
-        f"medians: {one[0]:.1f} s and {many[0]:.1f} s ({many[0] / one[0]:.2f}x); processor {one[1]:.1f} s and {many[1]:.1f} s"
-    )
+    print(f"medians: {one[0]:.1f} s and {many[0]:.1f} s ({many[0] / one[0]:.2f}x)")
+    print(f"processor time: {one[1]:.1f} s and {many[1]:.1f} s")
 
 
 if __name__ == "__main__":

@@ -387,7 +387,7 @@ static void restored_ranges_issue_different_stamps(void **state)
         AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
         AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
         entry_header_encode(&entry, &(struct entry_header){0});
-        EXPECT_OK(command_encode(&entry, COMMAND(RECOVERED, .recovered = {1, 1, true})));
+        EXPECT_OK(command_encode(&entry, COMMAND(RECOVERED, .recovered = {1, 1, true, false})));
         EXPECT_OK(state_apply(the_lane(), store->state, state_position(store->state).index + 1,
                               UINT64_C(5) << META_EPOCH_TERM_BITS, bytes_slice(&entry), &answer));
         struct row_key key = row_key_table(TABLE_APPLIED);

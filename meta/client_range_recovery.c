@@ -298,7 +298,7 @@ static enum err check(struct io *io, struct batch *batch)
     TRY(read_directory(io, batch));
     TRY(run_step(io, batch, META_RANGES_MAX, check_down));
     TRY(group_list_sources(io, batch->root, &batch->replicas, &batch->replica_count));
-    TRY(group_aside_add_sources(io, batch->root, &batch->replicas, &batch->replica_count));
+    TRY(group_aside_add_sources(io, batch->root, &batch->replicas, &batch->replica_count, NULL));
     return run_step(io, batch, 1, choose_source);
 }
 

@@ -81,7 +81,10 @@ static enum err survey_replicas(struct io *io, struct meta_group *root, void *co
     struct recover_response *response = context;
     struct range_source *sources = NULL;
     uint32_t count = 0;
-    TRY(meta_range_sources(io, root, &sources, &count));
+    AUTO_VALUE(bytes) unusable = {.max = RPC_BODY_BYTES_MAX};
+    TRY(meta_range_sources(io, root, &sources, &count, &unusable));
+    for (size_t at = 0; at < unusable.bytes; at += strlen((const char *)unusable.data + at) + 1)
+        recover_response_add_unusable(response, (const char *)unusable.data + at);
     for (uint32_t i = 0; i < count && count <= RECOVER_SOURCES_MAX - META_DRIVES_MAX; i++)
         recover_response_add_source(response)->of = sources[i];
     mem_free(sources);
@@ -115,6 +118,18 @@ static enum err survey(struct io *io, struct call *call)
     response->is_new = !cluster->had_metadata && !agent->is_serving;
     memcpy(response->claim, agent->claim, sizeof response->claim);
     return refuse(call, OK, report != NULL ? report->install_failure : "");
+}
+
+static enum err verify_replicas(struct io *io, struct meta_group *root, void *context)
+{
+    (void)context;
+    return meta_range_sources_verify(io, root);
+}
+
+static enum err verify(struct io *io, struct call *call)
+{
+    TRY(metadata_peers_use_group(io, call->agent->cluster->metadata, verify_replicas, NULL));
+    return survey(io, call);
 }
 
 /* --- the root --- */
@@ -259,6 +274,7 @@ static const struct {
     [RECOVER_SEAL_KEY] = {read_backup, false},
     [RECOVER_RANGES] = {recover_ranges, true},
     [RECOVER_RESULT] = {find_result, true},
+    [RECOVER_VERIFY] = {verify, false},
 };
 
 /* A fiber of its own, which a stop can cancel without losing the response. */

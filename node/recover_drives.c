@@ -46,18 +46,44 @@ static void survey_acceptor(struct io *io, const char *directory, struct recover
         response->acceptors[response->acceptor_count++] = file.id;
 }
 
-static void add_log(const struct meta_offline_log *log, struct recover_response *response)
+/* A server has usually listed the replica as set aside, with the position of its store. */
+static struct recover_source *source_of_log(const struct meta_offline_log *log,
+                                            struct recover_response *response)
 {
+    for (uint32_t i = 0; i < response->source_count; i++) {
+        const struct range_source *known = &response->sources[i].of;
+        if (known->is_aside && known->range.group == META_ROOT_GROUP &&
+            known->replica_id == log->replica_id)
+            return &response->sources[i];
+    }
     struct recover_source *source = recover_response_add_source(response);
-    source->is_down = log->damage_file[0] != '\0';
     source->of.range.group = META_ROOT_GROUP;
     key_bound_set(&source->of.range.end, KEY_POSITION_END);
     source->of.last = (struct meta_position){.term = log->last_term, .index = log->last_index};
     source->of.replica_id = log->replica_id;
+    return source;
+}
+
+static void add_log(const struct meta_offline_log *log, struct recover_response *response)
+{
+    struct recover_source *source = source_of_log(log, response);
+    source->is_down = log->damage_file[0] != '\0';
+    source->of.is_aside = false;
     source->of.voter_count = log->voters.count;
     source->of.old_voter_count = log->old_voters.count;
     memcpy(source->of.voters, log->voters.ids, sizeof source->of.voters);
     memcpy(source->of.old_voters, log->old_voters.ids, sizeof source->of.old_voters);
+}
+
+/* Takes as long as the store is large. A full drive goes unverified, as in meta_recover. */
+static enum err verify_store(struct io *io, struct kv_provider *kv, const char *directory,
+                             struct meta_offline_log *log)
+{
+    struct meta_position last = {log->last_term, log->last_index};
+    enum err err = meta_replica_verify(io, kv, directory, log, &last);
+    log->last_term = last.term;
+    log->last_index = last.index;
+    return err == ERR_NO_SPACE ? OK : err;
 }
 
 static enum err survey_logs(struct io *io, const struct recover_drives *drives, bool has_server,
@@ -71,11 +97,15 @@ static enum err survey_logs(struct io *io, const struct recover_drives *drives, 
     }
     for (uint32_t i = 0; i < drives->count && !response->has_root_leader; i++) {
         struct meta_offline_log log;
+        if (recover_response_is_unusable(response, paths.of[i]))
+            continue;
         enum err err = meta_offline_check(io, paths.of[i], &log);
+        if (err == OK && log.replica_id != 0 && !has_server)
+            err = verify_store(io, drives->kv, paths.of[i], &log);
         if (err == OK && log.replica_id != 0 && (!has_server || log.damage_file[0] != '\0'))
             add_log(&log, response);
         else if (err == OK || err == ERR_IO || err == ERR_CORRUPT)
-            response->unusable_replicas++;
+            recover_response_add_unusable(response, paths.of[i]);
         else if (err != ERR_NOT_FOUND)
             return err;
     }

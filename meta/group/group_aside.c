@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
+#include "group_sources.h"
 #include "group_survey.h"
 #include "query_split.h"
 #include "replica_path.h"
@@ -135,23 +136,28 @@ static void open_on_lane(struct lane *lane, void *argument)
     opening->err = open_store(lane, opening);
 }
 
-/* A root with entries that a recovery has given up belongs to another history. */
+/* ERR_MISMATCH: a root with entries that a recovery has given up belongs to another history. */
 static enum err open_replica(struct io *io, const struct meta_group *root, struct opening *opening)
 {
     struct aside_replica *replica = opening->replica;
     const struct meta_offline_log *log = &opening->store.log.found;
     const struct reconciler *r = root->reconciler;
     TRY(offline_log_load(io, replica->directory, &opening->store.log));
-    if (log->damage_file[0] != '\0' || log->replica_id != replica->source.replica_id ||
-        memcmp(log->cluster_id, r->options.cluster_id, sizeof log->cluster_id) != 0 ||
-        (log->group_id == META_ROOT_GROUP &&
-         meta_incarnation_lacks(&r->incarnation, log->last_term, log->last_index)))
+    if (log->replica_id != replica->source.replica_id ||
+        memcmp(log->cluster_id, r->options.cluster_id, sizeof log->cluster_id) != 0)
         return ERR_CORRUPT;
-    replica->source.last = (struct meta_position){log->last_term, log->last_index};
     TRY(lane_new(io, "meta-aside", 1, &opening->store.lane));
     TRY(lane_run(io, opening->store.lane, open_on_lane, opening));
-    TRY(opening->err);
-    return state_position(opening->state).index <= log->last_index ? OK : ERR_CORRUPT;
+    TRY(opening->err == ERR_NOT_FOUND ? ERR_CORRUPT : opening->err);
+    struct meta_position last = group_source_reach(log, opening->state);
+    replica->source.last = last;
+    replica->source.is_damaged = log->damage_file[0] != '\0';
+    if (group_source_keeps_rows(opening->state, &replica->source.range))
+        group_source_date_kept_rows(root, &replica->source);
+    if (log->group_id == META_ROOT_GROUP &&
+        meta_incarnation_lacks(&r->incarnation, last.term, last.index))
+        return ERR_MISMATCH;
+    return last.index > 0 && state_position(opening->state).index <= last.index ? OK : ERR_CORRUPT;
 }
 
 enum err group_aside_read(struct io *io, struct meta_group *root, struct aside_replica *replica,
@@ -166,8 +172,10 @@ enum err group_aside_read(struct io *io, struct meta_group *root, struct aside_r
     state_free(opening.state);
     kv_close(opening.store.kv);
     offline_log_deinit(&opening.store.log);
-    if (err == OK || err == ERR_CORRUPT)
+    if (err == OK || err == ERR_CORRUPT) {
         replica->is_usable = err == OK;
+        replica->is_corrupt = err != OK;
+    }
     fiber_mutex_unlock(io, &root->ranges->asides.mutex);
     return err;
 }
@@ -189,7 +197,7 @@ static enum err examine(struct io *io, struct meta_group *root, const char *path
     replica->directory = mem_format("%s", path);
     replica->source = (struct range_source){.replica_id = identity.replica_id, .is_aside = true};
     enum err err = group_aside_read(io, root, replica, NULL, NULL);
-    if (err != OK && err != ERR_CORRUPT) {
+    if (err != OK && err != ERR_CORRUPT && err != ERR_MISMATCH) {
         forget(replica);
         return err;
     }
@@ -199,7 +207,8 @@ static enum err examine(struct io *io, struct meta_group *root, const char *path
 }
 
 enum err group_aside_add_sources(struct io *io, struct meta_group *root,
-                                 struct range_source **sources, uint32_t *count)
+                                 struct range_source **sources, uint32_t *count,
+                                 struct bytes *unusable)
 {
     AUTO_VALUE(bytes) paths = {.max = NAMES_BYTES_MAX};
     list_paths(io, root, false, &paths);
@@ -207,9 +216,12 @@ enum err group_aside_add_sources(struct io *io, struct meta_group *root,
         return OK;
     for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1) {
         struct aside_replica *replica = NULL;
-        enum err err = examine(io, root, (const char *)paths.data + at, &replica);
+        const char *path = (const char *)paths.data + at;
+        enum err err = examine(io, root, path, &replica);
         if (err == ERR_CANCELED || err == ERR_BUSY || err == ERR_TIMEOUT)
             return err;
+        if (unusable != NULL && (err == OK ? replica->is_corrupt : err != ERR_NOT_FOUND))
+            add_path(unusable, path);
         if (err != OK || !replica->is_usable)
             continue;
         *sources = mem_resize(*sources, (*count + 1) * sizeof **sources);

@@ -15,7 +15,7 @@ struct aside_replica {
     char *directory;
     struct range_source source;
     uint64_t store_bytes;
-    bool is_usable;
+    bool is_usable, is_corrupt; /* neither: it belongs to another history */
 };
 
 struct group_asides {
@@ -28,9 +28,11 @@ struct group_asides {
 void group_asides_init(struct group_asides *asides);
 void group_asides_deinit(struct group_asides *asides);
 
-/* Append them to an array of sources, unless all ranges serve. */
+/* Append them to an array of sources, unless all ranges serve. `unusable` is as in
+ * meta_range_sources. */
 enum err group_aside_add_sources(struct io *io, struct meta_group *root,
-                                 struct range_source **sources, uint32_t *count);
+                                 struct range_source **sources, uint32_t *count,
+                                 struct bytes *unusable);
 /* Of such a source. Lives as long as the root. */
 struct aside_replica *group_aside_find(const struct meta_group *root,
                                        const struct range_source *source);

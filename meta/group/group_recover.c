@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "group_copy.h"
 #include "group_core.h"
+#include "group_sources.h"
 #include "group_survey.h"
 #include "incarnation_file.h"
 #include "meta/group.h"
@@ -21,6 +22,8 @@ struct recovery {
     const struct meta_recover_options *options;
     struct group_survey survey;
     struct file *locks[META_DRIVES_MAX];
+    struct meta_position reach[META_DRIVES_MAX]; /* as by meta_replica_verify */
+    bool is_corrupt[META_DRIVES_MAX];            /* its store */
     bool has_ranges; /* some drive has replicas of other groups than the root */
 };
 
@@ -72,6 +75,9 @@ static void report_replicas(const struct recovery *recovery)
         const struct meta_offline_log *log = &replica->log.found;
         if (!replica->found)
             report(recovery, "%s: no replica", replica->directory);
+        else if (recovery->is_corrupt[i])
+            report(recovery, "%s: replica %016" PRIx64 ", unusable: its state store is damaged",
+                   replica->directory, log->replica_id);
         else if (replica->whole || replica->superseded)
             report(recovery,
                    "%s: replica %016" PRIx64 ", last term %" PRIu64 ", last index %" PRIu64 ", %s",
@@ -93,12 +99,10 @@ static enum err choose_damaged(struct recovery *recovery)
     struct group_survey *survey = &recovery->survey;
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct meta_offline_log *log = &survey->replicas[i].log.found;
-        if (!survey->replicas[i].found || log->replica_id == 0)
+        if (!survey->replicas[i].found || log->replica_id == 0 || recovery->is_corrupt[i])
             continue;
-        const struct meta_offline_log *best =
-            survey->best == survey->count ? NULL : &survey->replicas[survey->best].log.found;
-        if (best == NULL || log->last_term > best->last_term ||
-            (log->last_term == best->last_term && log->last_index > best->last_index))
+        if (survey->best == survey->count ||
+            meta_position_before(recovery->reach[survey->best], recovery->reach[i]))
             survey->best = i;
     }
     return survey->best < survey->count ? OK : ERR_NOT_FOUND;
@@ -147,6 +151,37 @@ static enum err store_open(struct io *io, struct store *store)
     TRY(lane_new(io, "recover-read", COPY_THREADS, &store->read_lane));
     TRY(lane_run(io, store->lane, open_on_lane, store));
     return store->err;
+}
+
+enum err meta_replica_verify(struct io *io, struct kv_provider *kv, const char *directory,
+                             const struct meta_offline_log *log, struct meta_position *out_last)
+{
+    AUTO_STRING path = state_path(directory, log->replica_id);
+    AUTO_VALUE(store) store = {.path = path, .provider = kv};
+    enum err err = store_open(io, &store);
+    TRY(err == ERR_NOT_FOUND || err == ERR_IO ? ERR_CORRUPT : err);
+    *out_last = group_source_reach(log, store.state);
+    return group_source_verify_store(io, store.lane, store.kv);
+}
+
+/* Opening a store writes to it, so a dry run does not, and a full drive goes unverified. */
+static enum err verify_stores(struct io *io, struct recovery *recovery)
+{
+    for (uint32_t i = 0; i < recovery->survey.count; i++) {
+        struct survey_replica *replica = &recovery->survey.replicas[i];
+        const struct meta_offline_log *log = &replica->log.found;
+        recovery->reach[i] = (struct meta_position){log->last_term, log->last_index};
+        if (!replica->found || log->replica_id == 0 || recovery->options->dry_run)
+            continue;
+        enum err err = meta_replica_verify(io, recovery->options->kv, replica->directory, log,
+                                           &recovery->reach[i]);
+        if (err != ERR_CORRUPT && err != ERR_NO_SPACE)
+            TRY(err);
+        recovery->is_corrupt[i] = err == ERR_CORRUPT;
+        replica->whole &= err != ERR_CORRUPT;
+    }
+    group_survey_judge(&recovery->survey);
+    return OK;
 }
 
 static enum err make_from_store(struct io *io, const struct recovery *recovery,
@@ -336,6 +371,7 @@ static enum err recover(struct io *io, struct recovery *recovery)
     TRY(group_survey_load(io, options->directories, options->count, &recovery->survey));
     TRY(load_incarnation(io, &recovery->survey));
     recovery->survey.upgrades = options->upgrades;
+    TRY(verify_stores(io, recovery));
     report_replicas(recovery);
     if (recovery->survey.found == 0)
         return FAIL(ERR_NOT_FOUND, "no replica in %" PRIu32 " directories", options->count);

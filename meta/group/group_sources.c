@@ -7,6 +7,7 @@
 #include "group_reconcile.h"
 #include "server_core.h"
 #include "state_range_recovery.h"
+#include "state_split.h"
 
 #define OPEN_WAIT_NS (10 * IO_NS_PER_S)
 enum { POLL_MS = 20 };
@@ -20,6 +21,26 @@ struct meta_position group_source_last(const struct meta_server *server)
     last.index = status.last_index;
     (void)raft_term_get(server->raft, last.index, &last.term); /* it has its last entry */
     return last;
+}
+
+struct meta_position group_source_reach(const struct meta_offline_log *log, struct state *state)
+{
+    struct meta_position logged = {log->last_term, log->last_index};
+    struct meta_position stored = {state_position(state).term, state_position(state).index};
+    return meta_position_before(logged, stored) ? stored : logged;
+}
+
+bool group_source_keeps_rows(struct state *state, const struct key_range *range)
+{
+    return key_bound_compare(&range->end, &state_bounds(state)->range.end) > 0;
+}
+
+/* No host has served those keys since the recovery (I122). */
+void group_source_date_kept_rows(const struct meta_group *root, struct range_source *source)
+{
+    const struct meta_fork *fork = &meta_group_incarnation(root)->lineage[0];
+    if (source->last.term >= fork->term)
+        source->kept_at = (struct meta_position){fork->last_term, fork->last_index};
 }
 
 struct meta_server *group_source_replica(const struct meta_group *root,
@@ -79,13 +100,14 @@ static enum err await_replicas(struct io *io, const struct meta_group *root)
 
 struct inspection {
     struct key_range range;
-    bool is_unplaced;
+    bool is_unplaced, keeps_rows;
 };
 
 static enum err inspect(struct lane *lane, struct state *state, void *argument)
 {
     struct inspection *found = argument;
     TRY(state_source_range(lane, state, &found->range));
+    found->keeps_rows = group_source_keeps_rows(state, &found->range);
     return group_clone_is_unplaced(lane, state, &found->is_unplaced);
 }
 
@@ -105,6 +127,8 @@ static bool describe(struct io *io, struct meta_server *server, struct range_sou
     struct fiber_group *readers = &server->readers[io_reactor_index(io)];
     fiber_group_enter(readers); /* so that it is not closed */
     enum err err = group_read_state(io, server, inspect, &found, true);
+    if (found.keeps_rows && server->options.group_id == META_ROOT_GROUP)
+        group_source_date_kept_rows(server->group, source);
     fiber_group_leave(io, readers);
     source->range = found.range;
     return err == OK && !(found.is_unplaced && is_current);
@@ -132,11 +156,12 @@ static enum err list(struct io *io, const struct meta_group *root,
 }
 
 enum err meta_range_sources(struct io *io, struct meta_group *root,
-                            struct range_source **out_sources, uint32_t *out_count)
+                            struct range_source **out_sources, uint32_t *out_count,
+                            struct bytes *unusable)
 {
     TRY(await_replicas(io, root));
     TRY(list(io, root, out_sources, out_count));
-    enum err err = group_aside_add_sources(io, root, out_sources, out_count);
+    enum err err = group_aside_add_sources(io, root, out_sources, out_count, unusable);
     if (err != OK)
         mem_free(TAKE(*out_sources));
     return err;
@@ -147,4 +172,75 @@ enum err group_list_sources(struct io *io, struct meta_group *root,
 {
     enum err err = await_replicas(io, root);
     return err == OK || err == ERR_BUSY ? list(io, root, out_sources, out_count) : err;
+}
+
+/* --- verifying them --- */
+
+struct verification {
+    struct kv *kv;
+    enum err err;
+};
+
+static void verify_on_lane(struct lane *lane, void *argument)
+{
+    struct verification *job = argument;
+    job->err = kv_verify(lane, job->kv);
+}
+
+enum err group_source_verify_store(struct io *io, struct lane *lane, struct kv *kv)
+{
+    struct verification job = {.kv = kv};
+    TRY(lane_run(io, lane, verify_on_lane, &job));
+    return job.err == ERR_IO ? ERR_CORRUPT : job.err;
+}
+
+static bool is_closing(const struct reconciler *r)
+{
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        const struct group_drive *drive = r->drives[i];
+        if (drive->server != NULL ? drive->server->failed : drive->broken && drive->busy)
+            return !r->stopping;
+    }
+    return false;
+}
+
+static enum err verify_running(struct io *io, struct meta_server *server)
+{
+    if (server == NULL || meta_group_ready(server->group))
+        return OK;
+    const struct reconciler *r = server->group->reconciler;
+    struct fiber_group *readers = &server->readers[io_reactor_index(io)];
+    fiber_group_enter(readers); /* so that it is not closed */
+    enum err err = group_source_verify_store(io, server->read_lane, server->kv);
+    if (err == ERR_CORRUPT)
+        server_fail(server, err, "verification");
+    fiber_group_leave(io, readers);
+    uint64_t until_ns = io_now_ns(io) + OPEN_WAIT_NS;
+    while (err == ERR_CORRUPT && is_closing(r) && io_now_ns(io) < until_ns)
+        TRY(io_sleep_ms(io, POLL_MS));
+    return err;
+}
+
+static enum err verify_aside(struct io *io, const struct aside_store *store, void *context)
+{
+    (void)context;
+    return group_source_verify_store(io, store->lane, store->kv);
+}
+
+/* A replica that the first pass stops returns in the second as one that is set aside. */
+enum err meta_range_sources_verify(struct io *io, struct meta_group *root)
+{
+    struct range_source *sources = NULL;
+    uint32_t count = 0;
+    enum err err = OK;
+    TRY(group_list_sources(io, root, &sources, &count));
+    while (count > 0 && (err == OK || err == ERR_CORRUPT))
+        err = verify_running(io, group_source_replica(root, &sources[--count]));
+    if (err == OK || err == ERR_CORRUPT)
+        err = group_aside_add_sources(io, root, &sources, &count, NULL);
+    while (count > 0 && (err == OK || err == ERR_CORRUPT || err == ERR_NOT_FOUND))
+        err = group_aside_read(io, root, group_aside_find(root, &sources[--count]), verify_aside,
+                               NULL);
+    mem_free(sources);
+    return err == ERR_CORRUPT || err == ERR_NOT_FOUND ? OK : err;
 }

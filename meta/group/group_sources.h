@@ -4,7 +4,10 @@
 #include "meta/group.h"
 #include "meta/range_recovery.h"
 
+struct kv;
+struct lane;
 struct meta_server;
+struct state;
 
 /* meta_range_sources, but only the running replicas, without any that does not open in time. */
 enum err group_list_sources(struct io *io, struct meta_group *root,
@@ -14,5 +17,13 @@ struct meta_server *group_source_replica(const struct meta_group *root,
                                          const struct range_source *source);
 /* The end of the replica's log. */
 struct meta_position group_source_last(const struct meta_server *server);
+/* The end of the intact entries of a stopped replica, or the position of its store if later. */
+struct meta_position group_source_reach(const struct meta_offline_log *log, struct state *state);
+/* Whether `range`, from state_source_range, includes keys that the root has given away. */
+bool group_source_keeps_rows(struct state *state, const struct key_range *range);
+/* Set `kept_at` of such a source. */
+void group_source_date_kept_rows(const struct meta_group *root, struct range_source *source);
+/* Read the whole store. ERR_CORRUPT, also after a read error. */
+enum err group_source_verify_store(struct io *io, struct lane *lane, struct kv *kv);
 /* The other members of the cluster. Returns their number. */
 uint32_t group_list_other_hosts(const struct meta_group *root, uint64_t out_hosts[META_HOSTS_MAX]);

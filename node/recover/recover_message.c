@@ -5,6 +5,7 @@
 #include "split_rows.h"
 
 #include <openssl/crypto.h>
+#include <stdio.h>
 
 enum { MESSAGE_VERSION = 1, WRAPPED_KEY_BYTES_MAX = 128 };
 
@@ -25,6 +26,7 @@ void recover_request_deinit(struct recover_request *request)
 
 void recover_response_deinit(struct recover_response *response)
 {
+    mem_free(response->unusable);
     mem_free(response->members);
     mem_free(response->buckets);
     mem_free(response->sources);
@@ -38,6 +40,25 @@ struct recover_source *recover_response_add_source(struct recover_response *resp
     response->sources = mem_resize(response->sources, (at + 1) * sizeof *response->sources);
     response->sources[at] = (struct recover_source){0};
     return &response->sources[at];
+}
+
+bool recover_response_is_unusable(const struct recover_response *response, const char *directory)
+{
+    for (uint32_t i = 0; i < response->unusable_count; i++) {
+        if (strncmp(response->unusable[i], directory, sizeof *response->unusable - 1) == 0)
+            return true;
+    }
+    return false;
+}
+
+void recover_response_add_unusable(struct recover_response *response, const char *directory)
+{
+    if (response->unusable_count == RECOVER_UNUSABLE_MAX ||
+        recover_response_is_unusable(response, directory))
+        return;
+    uint32_t at = response->unusable_count++;
+    response->unusable = mem_resize(response->unusable, (at + 1) * sizeof *response->unusable);
+    (void)snprintf(response->unusable[at], RECOVER_PROBLEM_BYTES, "%s", directory); /* may be cut */
 }
 
 /* --- fields --- */
@@ -78,6 +99,8 @@ static void walk_source(struct codec *codec, struct recover_source *source)
     walk_ids(codec, of->voters, &of->voter_count, RANGE_SOURCE_VOTERS_MAX);
     walk_ids(codec, of->old_voters, &of->old_voter_count, RANGE_SOURCE_VOTERS_MAX);
     CODEC_NUMBER(codec, of->is_aside, 1);
+    CODEC_NUMBER(codec, of->is_damaged, 1);
+    walk_position(codec, &of->kept_at);
     CODEC_NUMBER(codec, source->is_down, 1);
 }
 
@@ -85,7 +108,7 @@ void recover_request_walk(struct codec *codec, struct recover_request *request)
 {
     struct backup_destination *destination = &request->backup.destination;
     codec_version(codec, MESSAGE_VERSION);
-    CODEC_NUMBER(codec, request->operation, RECOVER_RESULT);
+    CODEC_NUMBER(codec, request->operation, RECOVER_VERIFY);
     codec_u64(codec, &request->token);
     WALK_TEXT(codec, request->claim);
     CODEC_NUMBER(codec, request->root, ALL_FROM_BACKUP);
@@ -111,7 +134,9 @@ static void walk_survey(struct codec *codec, struct recover_response *response)
     CODEC_NUMBER(codec, response->has_seal_key, 1);
     CODEC_NUMBER(codec, response->is_new, 1);
     CODEC_NUMBER(codec, response->has_old_format, 1);
-    CODEC_NUMBER(codec, response->unusable_replicas, UINT32_MAX);
+    WALK_LENGTH(codec, response->unusable, response->unusable_count, RECOVER_UNUSABLE_MAX);
+    for (uint32_t i = 0; i < response->unusable_count; i++)
+        WALK_TEXT(codec, response->unusable[i]);
     WALK_TEXT(codec, response->claim);
     walk_position(codec, &response->catalog);
     register_file_walk(codec, &response->register_file);

@@ -11,6 +11,7 @@ enum {
     RECOVER_RPC_KIND = 0x050,
     RECOVER_SOURCES_MAX = 4 * META_RANGES_MAX,
     RECOVER_BUCKETS_MAX = 1000, /* whose names are reported */
+    RECOVER_UNUSABLE_MAX = 256, /* likewise */
     RECOVER_PROBLEM_BYTES = 1024,
 };
 
@@ -24,6 +25,7 @@ enum recover_operation {
     RECOVER_SEAL_KEY,    /* write that of the backup to the drives */
     RECOVER_RANGES,
     RECOVER_RESULT,
+    RECOVER_VERIFY, /* read the stores of the sources, and then survey */
 };
 
 /* The numbers are sent. */
@@ -71,7 +73,8 @@ struct recover_response {
     bool has_root_leader, has_meta_role, has_seal_key;
     bool has_old_format; /* below version 11 */
     bool is_new;         /* it began with empty drives, and has not served yet */
-    uint32_t unusable_replicas;
+    uint32_t unusable_count;
+    char (*unusable)[RECOVER_PROBLEM_BYTES]; /* directories of replicas that cannot be read */
     char claim[HOST_ADDRESS_BYTES_MAX];
     struct meta_position catalog;
     struct register_file register_file;
@@ -101,6 +104,8 @@ struct recover_response {
 void recover_response_deinit(struct recover_response *response);
 /* Append a zeroed source, which is valid until the next call. */
 struct recover_source *recover_response_add_source(struct recover_response *response);
+bool recover_response_is_unusable(const struct recover_response *response, const char *directory);
+void recover_response_add_unusable(struct recover_response *response, const char *directory);
 
 /* A reader needs a zeroed message, and deinit also after a failure. Safe on any bytes. */
 void recover_request_walk(struct codec *codec, struct recover_request *request);

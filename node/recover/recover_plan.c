@@ -42,14 +42,25 @@ static void weigh_voters(const struct recover_facts *facts, struct recover_step 
 
 /* --- sources --- */
 
-static bool is_better(const struct recover_source *a, const struct recover_source *b)
+struct meta_position recover_source_position(const struct range_source *source, uint64_t group)
 {
-    if (b == NULL || range_source_is_better(&a->of, &b->of))
-        return true;
-    return !range_source_is_better(&b->of, &a->of) && b->is_down && !a->is_down;
+    return group != META_ROOT_GROUP && source->kept_at.index != 0 ? source->kept_at : source->last;
 }
 
-/* A damaged replica can only become the root, and its bounds are unknown. */
+/* Than the source that the step has. */
+static bool is_better(const struct recover_source *source, const struct recover_step *step)
+{
+    if (step->source == NULL)
+        return true;
+    struct range_source a = source->of;
+    struct range_source b = step->source->of;
+    a.last = recover_source_position(&a, step->group);
+    b.last = recover_source_position(&b, step->group);
+    return range_source_is_better(&a, &b) ||
+           (!range_source_is_better(&b, &a) && step->source->is_down && !source->is_down);
+}
+
+/* A damaged replica of the root can only become the root again. */
 static void choose_source(const struct recover_facts *facts, struct recover_step *step)
 {
     step->action = ACTION_NO_SOURCE;
@@ -58,7 +69,7 @@ static void choose_source(const struct recover_facts *facts, struct recover_step
             const struct recover_source *source = &holder(facts, i)->sources[j];
             if (!key_range_contains(&source->of.range, step->start) ||
                 (step->group == META_ROOT_GROUP ? source->of.is_aside : source->is_down) ||
-                !is_better(source, step->source))
+                !is_better(source, step))
                 continue;
             step->source = source;
             step->host = i;
@@ -82,8 +93,7 @@ static uint64_t choose_end(const struct recover_facts *facts, struct recover_ste
             struct key_position start = key_bound_position(&source->of.range.start);
             int from_end = key_position_compare(start, step->end);
             if (key_position_compare(start, step->start) <= 0 || from_end > 0 ||
-                (from_end == 0 ? source->of.range.group < next_group
-                               : !is_better(source, step->source)))
+                (from_end == 0 ? source->of.range.group < next_group : !is_better(source, step)))
                 continue;
             step->end = start;
             next_group = source->of.range.group;

@@ -50,3 +50,5 @@ const struct key_range *recover_plan_find_setback(const struct recover_plan *pla
 void recover_plan_deinit(struct recover_plan *plan);
 /* The number of steps with this action. */
 uint32_t recover_plan_count(const struct recover_plan *plan, enum recover_action action);
+/* The position up to which the source has the changes to the keys of that group. */
+struct meta_position recover_source_position(const struct range_source *source, uint64_t group);

@@ -33,10 +33,11 @@ void recover_report_hosts(const struct recover_session *session)
         else if (host->is_new && host->source_count == 0)
             SAY(session, "%s: empty drives", address);
         else
-            SAY(session, "%s: %" PRIu32 " metadata replica%s%s", address, host->source_count,
-                host->source_count == 1 ? "" : "s",
-                host->unusable_replicas > 0 ? "; another cannot be opened, see the host's log"
-                                            : "");
+            SAY(session, "%s: %" PRIu32 " metadata replica%s", address, host->source_count,
+                host->source_count == 1 ? "" : "s");
+        for (uint32_t j = 0; j < host->unusable_count; j++)
+            SAY(session, "  not used: %s is damaged or cannot be opened; see the host's log",
+                host->unusable[j]);
     }
 }
 
@@ -83,7 +84,8 @@ static void report_source(const struct recover_session *session, const struct re
 {
     const struct range_source *source = &step->source->of;
     char time[S3_DATE_EXTENDED_CHARS + 1] = "that index";
-    if (source->tick_ms != 0)
+    struct meta_position last = recover_source_position(source, step->group);
+    if (source->tick_ms != 0 && !meta_position_before(last, source->last))
         s3_date_format_extended(source->tick_ms, time);
     if (step->action == ACTION_FROM_BACKUP)
         SAY(session, "  source: the backup");
@@ -91,11 +93,10 @@ static void report_source(const struct recover_session *session, const struct re
         SAY(session,
             "  source: the %sreplica of range %" PRIu64 " on %s, at term %" PRIu64
             ", index %" PRIu64,
-            step->source->is_down ? "damaged "
-            : source->is_aside    ? "former "
-                                  : "",
-            source->range.group, session->addresses[step->host], source->last.term,
-            source->last.index);
+            step->source->is_down || source->is_damaged ? "damaged "
+            : source->is_aside                          ? "former "
+                                                        : "",
+            source->range.group, session->addresses[step->host], last.term, last.index);
     if (step->is_lossless)
         SAY(session, "  loses:  nothing");
     else

@@ -71,6 +71,49 @@ static enum err plan_first(struct io *io, struct recover_session *session, struc
     return err == ERR_WOULD_BLOCK && plan->fencing == FENCING_LACKS_ACCEPTORS ? OK : err;
 }
 
+struct verification {
+    bool is_done[RECOVER_HOSTS_MAX];
+    bool has_changed;
+    enum err err;
+};
+
+static void verify_on_host(struct io *io, struct recover_session *session, uint32_t host,
+                           void *context)
+{
+    struct verification *verification = context;
+    struct recover_request request = {.operation = RECOVER_VERIFY};
+    AUTO_VALUE(recover_response) response = {0};
+    bool is_source = false;
+    for (uint32_t i = 0; i < session->plan.step_count; i++) {
+        const struct recover_step *step = &session->plan.steps[i];
+        is_source |= step->action == ACTION_FROM_REPLICA && step->host == host &&
+                     recover_takes_step(session->options, step);
+    }
+    if (!is_source || verification->is_done[host])
+        return;
+    verification->is_done[host] = true;
+    if (recover_call(io, session, host, &request, &response) != OK)
+        verification->err = recover_say(session, response.err,
+                                        "cannot verify the replicas on %s: %s; repeat the command",
+                                        session->addresses[host], response.problem);
+    verification->has_changed |= response.source_count < session->hosts[host].source_count ||
+                                 response.unusable_count > session->hosts[host].unusable_count;
+}
+
+/* Plan until all chosen replicas have been read in full. A stopped host's survey does that. */
+static enum err plan_verified(struct io *io, struct recover_session *session, uint32_t seconds_max,
+                              recover_condition_fn *plan)
+{
+    struct verification verification = {.has_changed = true};
+    while (verification.has_changed && verification.err == OK) {
+        TRY(recover_await(io, session, seconds_max, plan));
+        verification.has_changed = false;
+        if (!session->is_offline)
+            recover_each_host(io, session, verify_on_host, &verification);
+    }
+    return verification.err;
+}
+
 static bool may_lose_changes(const struct recover_plan *plan, const struct recover_options *options)
 {
     for (uint32_t i = 0; i < plan->step_count; i++) {
@@ -133,7 +176,7 @@ static enum err survey_and_plan(struct io *io, struct recover_session *session)
     const struct recover_options *options = session->options;
     struct recover_options all = {.only_range = options->only_range, .abandons = true};
     TRY(recover_find_hosts(io, session));
-    TRY(recover_await(io, session, PLAN_WAIT_S, plan_first));
+    TRY(plan_verified(io, session, PLAN_WAIT_S, plan_first));
     for (uint32_t i = 0; i < session->host_count; i++)
         session->is_expected[i] = session->hosts[i].phase != HOST_UNREACHABLE;
     recover_report_hosts(session);
@@ -314,7 +357,7 @@ static enum err recover_ranges(struct io *io, struct recover_session *session)
 {
     const struct recover_plan *plan = &session->plan;
     if (session->directory.source_count == 0)
-        TRY(recover_await(io, session, UINT32_MAX, plan_with_directory));
+        TRY(plan_verified(io, session, UINT32_MAX, plan_with_directory));
     for (uint32_t i = 0, failed = 0; i < META_RANGES_MAX && failed < FAILED_ROUNDS_MAX; i++) {
         struct round round = {0};
         TRY(check_as_printed(session));
@@ -326,7 +369,7 @@ static enum err recover_ranges(struct io *io, struct recover_session *session)
         failed += round.recovered == 0;
         if (round.recovered == 0)
             TRY(io_sleep_ms(io, RETRY_MS));
-        TRY(recover_await(io, session, UINT32_MAX, plan_with_directory));
+        TRY(plan_verified(io, session, UINT32_MAX, plan_with_directory));
     }
     session->outcome.down_ranges = plan->step_count - recover_plan_count(plan, ACTION_KEEP);
     return OK;

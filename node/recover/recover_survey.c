@@ -38,6 +38,7 @@ enum err recover_call(struct io *io, struct recover_session *session, uint32_t h
     enum recover_operation operation = request->operation;
     bool is_short = operation == RECOVER_SURVEY || operation == RECOVER_CLAIM ||
                     operation == RECOVER_FIND_DOWN || operation == RECOVER_RESULT;
+    is_short &= !session->is_offline; /* that survey reads the stores */
     uint64_t deadline_ns = deadline_after(io, session, is_short ? SHORT_CALL_S : UINT32_MAX);
     assert(host < session->host_count);
     recover_response_deinit(response);

@@ -570,7 +570,7 @@ static enum err find_replica(struct io *io, struct host *host, void *group)
 {
     struct range_source *sources = NULL;
     uint32_t count = 0;
-    TRY(meta_range_sources(io, node_meta(host->node), &sources, &count));
+    TRY(meta_range_sources(io, node_meta(host->node), &sources, &count, NULL));
     while (count > 0 && sources[count - 1].range.group != *(uint64_t *)group)
         count--;
     mem_free(sources);

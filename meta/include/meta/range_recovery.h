@@ -25,14 +25,29 @@ struct range_source {
     uint64_t replica_id;
     uint64_t voters[RANGE_SOURCE_VOTERS_MAX], old_voters[RANGE_SOURCE_VOTERS_MAX];
     uint32_t voter_count, old_voter_count; /* old voters: of a joint membership */
-    bool is_aside; /* it no longer runs, names no voters, and cannot become the root */
+    bool is_aside;   /* it no longer runs, names no voters, and cannot become the root */
+    bool is_damaged; /* aside, and `last` is the end of its intact entries or of its store */
+    /* Of a recovered root that keeps the rows of an adopted range: their age. Otherwise zeros. */
+    struct meta_position kept_at;
 };
 
 /* The replicas on this host, including the root's. Needs no leader, and may be called during
  * meta_group_start. The caller frees the array. ERR_BUSY: some are still being opened after several
- * seconds. ERR_CLOSED: the group is stopping or fenced. */
+ * seconds. ERR_CLOSED: the group is stopping or fenced. The directories of unreadable ones
+ * are appended to `unusable`, each with its NUL, unless that is NULL. */
 enum err meta_range_sources(struct io *io, struct meta_group *root,
-                            struct range_source **out_sources, uint32_t *out_count);
+                            struct range_source **out_sources, uint32_t *out_count,
+                            struct bytes *unusable);
+/* Read the whole store of each of them that has no leader. A corrupt one stops, and is unusable
+ * until the next start. */
+enum err meta_range_sources_verify(struct io *io, struct meta_group *root);
+
+struct kv_provider;
+struct meta_offline_log;
+/* The same for the replica with that log, while no server runs. *out_last is the end of its intact
+ * entries, or the position of its store if that is later. ERR_CORRUPT. */
+enum err meta_replica_verify(struct io *io, struct kv_provider *kv, const char *directory,
+                             const struct meta_offline_log *log, struct meta_position *out_last);
 
 /* Whether `a` is newer than `b` for a key that both contain. A group takes its keys over from
  * groups with lower ids. */

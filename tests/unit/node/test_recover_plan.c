@@ -148,6 +148,21 @@ static void a_former_replica_seeds_only_children_and_its_loss_is_a_setback(void 
     mem_free(printed);
 }
 
+static void rows_that_a_recovered_root_has_kept_are_as_old_as_its_source(void **state)
+{
+    AUTO_VALUE(site) site = {0};
+    (void)state;
+    struct recover_source *root = add(&site, 0, 1, END, 20);
+    root->of.kept_at = (struct meta_position){.term = 1, .index = 7};
+    struct recover_source *section = add(&site, BACKUP, 1, END, 8);
+    expect(&site, "1:host0");
+    add(&site, DIRECTORY, 1, 10, 0);
+    add(&site, DIRECTORY, 2, END, 0)->is_down = true;
+    expect(&site, "1:keep 2:backup");
+    section->of.last.index = 7;
+    expect(&site, "1:keep 2:host0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +172,7 @@ int main(void)
         cmocka_unit_test(the_directory_decides_what_is_down),
         cmocka_unit_test(fencing_needs_a_majority_of_the_newest_acceptors),
         cmocka_unit_test(a_former_replica_seeds_only_children_and_its_loss_is_a_setback),
+        cmocka_unit_test(rows_that_a_recovered_root_has_kept_are_as_old_as_its_source),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

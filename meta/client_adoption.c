@@ -1,6 +1,7 @@
 /* A recovered root adopts the groups that it has missed (I122); see meta/range_recovery.h. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "group_aside.h"
 #include "group_core.h"
 #include "group_sources.h"
 #include "meta/quota.h"
@@ -47,6 +48,8 @@ static enum err offer_groups(struct io *io, struct meta_client *client, struct m
     struct range_source *sources = NULL;
     uint32_t count = 0;
     enum err err = group_list_sources(io, root, &sources, &count);
+    if (err == OK)
+        err = group_aside_add_damaged(io, root, &sources, &count);
     for (uint32_t i = 0; err == OK && i < count; i++) {
         const struct key_range *range = &sources[i].range;
         err = offer_group(io, client, range->next_group, &range->end);

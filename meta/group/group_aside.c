@@ -206,13 +206,12 @@ static enum err examine(struct io *io, struct meta_group *root, const char *path
     return OK;
 }
 
-enum err group_aside_add_sources(struct io *io, struct meta_group *root,
-                                 struct range_source **sources, uint32_t *count,
-                                 struct bytes *unusable)
+static enum err add_sources(struct io *io, struct meta_group *root, bool only_damaged,
+                            struct range_source **sources, uint32_t *count, struct bytes *unusable)
 {
     AUTO_VALUE(bytes) paths = {.max = NAMES_BYTES_MAX};
     list_paths(io, root, false, &paths);
-    if (paths.bytes == 0 || all_ranges_serve(io, root))
+    if (paths.bytes == 0 || (!only_damaged && all_ranges_serve(io, root)))
         return OK;
     for (size_t at = 0; at < paths.bytes; at += strlen((const char *)paths.data + at) + 1) {
         struct aside_replica *replica = NULL;
@@ -224,10 +223,26 @@ enum err group_aside_add_sources(struct io *io, struct meta_group *root,
             add_path(unusable, path);
         if (err != OK || !replica->is_usable)
             continue;
+        if (only_damaged &&
+            (!replica->source.is_damaged || replica->source.range.group == META_ROOT_GROUP))
+            continue;
         *sources = mem_resize(*sources, (*count + 1) * sizeof **sources);
         (*sources)[(*count)++] = replica->source;
     }
     return OK;
+}
+
+enum err group_aside_add_sources(struct io *io, struct meta_group *root,
+                                 struct range_source **sources, uint32_t *count,
+                                 struct bytes *unusable)
+{
+    return add_sources(io, root, false, sources, count, unusable);
+}
+
+enum err group_aside_add_damaged(struct io *io, struct meta_group *root,
+                                 struct range_source **sources, uint32_t *count)
+{
+    return add_sources(io, root, true, sources, count, NULL);
 }
 
 /* A replica that was renamed has several entries. */

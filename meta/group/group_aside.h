@@ -33,6 +33,9 @@ void group_asides_deinit(struct group_asides *asides);
 enum err group_aside_add_sources(struct io *io, struct meta_group *root,
                                  struct range_source **sources, uint32_t *count,
                                  struct bytes *unusable);
+/* Append those of other groups than the root whose log is damaged, even if all ranges serve. */
+enum err group_aside_add_damaged(struct io *io, struct meta_group *root,
+                                 struct range_source **sources, uint32_t *count);
 /* Of such a source. Lives as long as the root. */
 struct aside_replica *group_aside_find(const struct meta_group *root,
                                        const struct range_source *source);

@@ -5,7 +5,7 @@ import shutil
 import pytest
 from ledger import content
 from server import Server
-from test_backup import admin
+from test_backup import admin, shale
 from test_range_recovery import BODIES, check, settle
 from test_recover_command import destroy, fill, put, recover, schedule, starting
 from test_recover_sources import split
@@ -95,9 +95,33 @@ def test_the_damaged_replica_that_goes_furthest_is_used(new_cluster, is_flushed)
             damage(host.directories[0], f"{replica}/log/*", f"/late-{number}".encode())
     with starting(*cluster.hosts):
         assert recover("--cluster", cluster.list, "--accept-loss").count("the damaged replica") == 2
+    admin(first, "recovery", "accept")
     for key, body in bodies.items():
         if is_flushed or not key.endswith(("-3", "-4", "-5")):
             assert first.client().get_object(Bucket="data", Key=key)["Body"].read() == body
+
+
+@pytest.mark.parametrize("source", ["the damaged replica", "the backup"])
+def test_a_root_that_missed_a_split_yields_to_a_newer_source(new_cluster, tmp_path, source):
+    cluster = new_cluster(3, 1, ["--reactors", "1"]).start()
+    (first, second, stale), bodies = cluster.hosts, BODIES | INLINE
+    fill_stores(first)
+    backups = schedule(first, tmp_path)
+    check(stale, bodies)
+    stale.kill9()
+    assert eventually(lambda: first.admin("/buckets/usage")[0] == 200, 60)
+    put(first, bodies, "p/backed-up")
+    admin(first, "backup", "now")
+    split(first)
+    put(first, {}, "p/late", "p/later", "p/latest")
+    destroy([first], "meta")
+    destroy([second], "meta", "ranges")
+    damage(first.directories[0], "ranges/*/meta/log/*", b"p/late")
+    if source == "the backup":
+        corrupt(first.directories[0], "ranges/*/meta", "n")
+    shale("meta", "recover", "--accept-loss", *stale.directories)
+    assert f"source: {source}" in recover("--cluster", cluster.start().list, "--accept-loss", "--from", backups)
+    check(first, bodies)
 
 
 def test_a_single_host_is_recovered_from_its_intact_store(tmp_path):

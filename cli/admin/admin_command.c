@@ -339,13 +339,13 @@ static const struct action actions[] = {
      .help =
          "Discard what the recovery left behind, and reclaim the space held for it. `force` "
          "does so even if that data could restore an object, or the objects cannot be checked."},
+    {.name = "recovery discard",
+     RUN(admin_recovery),
+     .help = "Delete the lost-and-found bucket and its objects."},
     {.name = "holds release",
      RUN(admin_release_holds_command, .once = true),
      .help = "Reclaim the space that is held for lagging metadata replicas. A recovery from such a "
              "replica then loses the objects that were repacked or transitioned without it."},
-    {.name = "recovery discard",
-     RUN(admin_recovery),
-     .help = "Delete the lost-and-found bucket and its objects."},
     {.name = "log-level",
      .operands = "[LEVEL]",
      RUN(run_log_level),

@@ -8,18 +8,6 @@
 
 enum { BATCH_BYTES = 64 << 10 }; /* an entry ends with the row that exceeds this */
 
-void meta_catalog_attach(struct meta_client *client, meta_catalog_flush_fn *flush, void *context)
-{
-    client->flush_context = context;
-    client->flush_catalog = flush;
-}
-
-enum err meta_catalog_flush(struct io *io, struct meta_client *client)
-{
-    const struct meta_client *owner = client->parent != NULL ? client->parent : client;
-    return owner->flush_catalog != NULL ? owner->flush_catalog(io, owner->flush_context) : OK;
-}
-
 /* --- reading a catalog --- */
 
 struct row {

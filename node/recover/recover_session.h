@@ -16,7 +16,7 @@ struct recover_session {
     uint32_t host_count;
     char addresses[RECOVER_HOSTS_MAX][HOST_ADDRESS_BYTES_MAX];
     struct recover_response hosts[RECOVER_HOSTS_MAX];
-    /* It responded when the plan was made, so later steps do not go on without its replicas. */
+    /* It has responded once, so no step goes on without its replicas while it restarts. */
     bool is_expected[RECOVER_HOSTS_MAX];
 
     struct recover_response backup, directory;

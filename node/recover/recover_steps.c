@@ -177,8 +177,6 @@ static enum err survey_and_plan(struct io *io, struct recover_session *session)
     struct recover_options all = {.only_range = options->only_range, .abandons = true};
     TRY(recover_find_hosts(io, session));
     TRY(plan_verified(io, session, PLAN_WAIT_S, plan_first));
-    for (uint32_t i = 0; i < session->host_count; i++)
-        session->is_expected[i] = session->hosts[i].phase != HOST_UNREACHABLE;
     recover_report_hosts(session);
     if (options->backup_location != NULL || session->plan.lacks_seal_key ||
         session->plan.steps[0].action == ACTION_NO_SOURCE ||

@@ -85,12 +85,13 @@ static void survey_host(struct io *io, struct recover_session *session, uint32_t
                         void *context)
 {
     struct recover_request request = {.operation = RECOVER_SURVEY,
-                                      .wants_catalog = !session->is_expected[host]};
+                                      .wants_catalog = session->printed == NULL};
     struct recover_response *survey = &session->hosts[host];
     (void)context;
     /* A host has no handler while it takes the register over, nor has an earlier release. */
     if (recover_call(io, session, host, &request, survey) == ERR_UNSUPPORTED)
         survey->phase = HOST_OPENING;
+    session->is_expected[host] |= survey->phase != HOST_UNREACHABLE;
     for (uint32_t i = 0; i < survey->member_count; i++)
         (void)recover_add_host(session, survey->members[i]); /* the loop reaches it too */
 }

@@ -27,6 +27,7 @@ struct recover_session {
     uint32_t printed_count;
     uint32_t root_host;          /* that installs the root */
     uint64_t former_recovery_id; /* that it had before */
+    uint64_t settled_ns;         /* before which no loss is reported */
     struct recover_outcome outcome;
 };
 

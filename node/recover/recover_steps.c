@@ -7,6 +7,8 @@
 #include <openssl/crypto.h>
 
 enum { PLAN_WAIT_S = 90, FAILED_ROUNDS_MAX = 3, RETRY_MS = 1000 };
+/* In which restarted hosts notice each other's drives. That voids a check made without them. */
+#define SETTLE_NS (5 * IO_NS_PER_S)
 
 static void make_plan(struct recover_session *session)
 {
@@ -400,7 +402,8 @@ static enum err has_result(struct io *io, struct recover_session *session, struc
     const struct recover_result *result = &response.result;
     TRY(ask_root(io, session, RECOVER_RESULT, &response, awaited));
     bool has_all_ranges = session->outcome.down_ranges == 0;
-    if (!result->is_checked || (has_all_ranges && result->unknown_ranges > 0))
+    bool is_early = result->unreadable + result->unknown > 0 && io_now_ns(io) < session->settled_ns;
+    if (!result->is_checked || is_early || (has_all_ranges && result->unknown_ranges > 0))
         bytes_append_format(awaited, "the check of all objects (%" PRIu64 " so far)",
                             result->checked);
     else if (has_all_ranges && !result->is_rescued)
@@ -426,6 +429,7 @@ static enum err run(struct io *io, struct recover_session *session)
         return recover_say(session, OK, "done: start the server, and run `shale admin recovery`");
     TRY(recover_ranges(io, session));
     TRY(report_down_ranges(session));
+    session->settled_ns = io_now_ns(io) + SETTLE_NS;
     return recover_await(io, session, UINT32_MAX, has_result);
 }
 

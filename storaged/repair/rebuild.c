@@ -28,6 +28,7 @@ struct job {
     struct buf *units[META_SHARDS_MAX];           /* computed, of the present stripe */
     struct hasher *hasher;
     struct shard_origin origin;
+    uint32_t newly_bad; /* sources found damaged that nobody is about to repair */
 };
 
 static unsigned slots_of(const struct job *job)
@@ -122,7 +123,7 @@ static void give_up_source(struct job *job, unsigned slot, enum err err)
         return;
     rebuild->bad |= 1u << slot;
     if (!has_bit(rebuild->wanted, slot) && !has_bit(rebuild->ref->missing, slot))
-        storage_report_bad(rebuild->storage, rebuild->ref, slot);
+        job->newly_bad |= 1u << slot;
 }
 
 static enum err take_geometry(struct job *job, unsigned slot)
@@ -424,6 +425,11 @@ enum err rebuild_block(struct io *io, struct rebuild *rebuild)
     enum err err = copy_some(io, job);
     if (err == OK && rebuild->wanted != 0)
         err = decode_all(io, job);
+    /* In a block that is beyond repair, each damaged shard would queue the others for ever. */
+    if (err != ERR_CORRUPT || rebuild->target_failed) {
+        for (uint32_t bad = job->newly_bad; bad != 0; bad &= bad - 1)
+            storage_report_bad(rebuild->storage, rebuild->ref, (unsigned)__builtin_ctz(bad));
+    }
     reset(job);
     mem_free(job->origin.memory);
     mem_free(job);

@@ -105,6 +105,28 @@ static void flipped_bits_are_found_and_repaired(void **state)
     }
 }
 
+static void scrub_beyond_repair(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    scrub_all(io, node);
+    assert_true(gauge_of(node, "shale_blocks_unreadable") > 0);
+    uint64_t reported = node->storage->repair_queue.reported;
+    assert_int_equal(io_sleep_ms(io, 20000), OK);
+    assert_int_equal(node->storage->repair_queue.reported, reported);
+    node_stop(io, node);
+}
+
+static void a_block_beyond_repair_is_reported_and_leaves_the_queue(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 6);
+    node_run(&many->node, start_write_stop);
+    for (uint32_t i = 0; i < many->node.directory_count; i++)
+        damage(&many->node, many->node.directories[i], 30);
+    node_run(&many->node, scrub_beyond_repair);
+    many_free(many);
+}
+
 static void scrub_sound(struct io *io, struct node *node)
 {
     assert_int_equal(node_start(io, node), OK);
@@ -221,6 +243,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(flipped_bits_are_found_and_repaired),
+        cmocka_unit_test(a_block_beyond_repair_is_reported_and_leaves_the_queue),
         cmocka_unit_test(sound_drives_are_read_once_and_left_alone),
         cmocka_unit_test(shards_that_are_not_there_are_written_again),
         cmocka_unit_test(a_pass_by_itself_goes_on_over_restarts),

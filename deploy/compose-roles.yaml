@@ -1,5 +1,5 @@
 # Separate roles on one machine, to try them: three metadata hosts, three storage hosts and two
-# gateways. The cluster tolerates the loss of any one container. See docs/roles.md.
+# gateways. The cluster tolerates the loss of any one container. See docs/operate/roles.md.
 #   ./dev image && docker load -i build/image/shale.tar
 #   export SHALE_CLUSTER_SECRET=$(openssl rand -hex 32) SHALE_ROOT_USER=operator SHALE_ROOT_PASSWORD=...
 #   docker compose -f deploy/compose-roles.yaml up --detach

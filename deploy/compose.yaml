@@ -4,7 +4,7 @@
 #   export SHALE_CLUSTER_SECRET=$(openssl rand -hex 32) SHALE_ROOT_USER=operator SHALE_ROOT_PASSWORD=...
 #   docker compose -f deploy/compose.yaml up --detach
 # To create buckets, also export SHALE_BUCKETS=a,b; for settings and users, edit provision.yaml.
-# S3 is served on ports 9001 to 9004. In production, use one machine per host; see docs/clusters.md.
+# S3 is served on ports 9001 to 9004. In production, use one machine per host; see docs/operate/clusters.md.
 x-host: &host
   image: shale:latest
   command: [server, "/data/drive-{1...2}"]

@@ -1,4 +1,4 @@
-# What the hosts of compose.yaml create when they start; see docs/provisioning.md.
+# What the hosts of compose.yaml create when they start; see docs/use/provisioning.md.
 buckets:
 #  uploads:
 #    versioning: true

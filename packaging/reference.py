@@ -1,4 +1,4 @@
-"""Print docs/configuration.md, generated from the program's option tables: reference.py PROGRAM"""
+"""Print docs/reference/configuration.md, generated from the program's option tables: reference.py PROGRAM"""
 
 import itertools
 import json
@@ -19,8 +19,8 @@ INTRODUCTION = """\
 # Configuration reference
 
 Shale is configured with flags and environment variables, and buckets and users can be declared in a
-[provisioning file](provisioning.md). `shale COMMAND --help` and the manual pages (`man shale-server`) describe the same
-flags as this page.
+[provisioning file](../use/provisioning.md). `shale COMMAND --help` and the manual pages (`man shale-server`) describe
+the same flags as this page.
 
 - Write a value as `--flag VALUE` or `--flag=VALUE`. A value can start with a dash.
 - Flags and operands can be mixed. After `--`, every argument is an operand.
@@ -36,7 +36,7 @@ SERVICE = """\
 ## systemd service
 
 The Debian package's service reads its variables from `/etc/default/shale`. It accepts those of `shale server`, and
-one more. The units for [separate roles](roles.md#systemd) read the same variables from files of their own.
+one more. The units for [separate roles](../operate/roles.md#systemd) read the same variables from files of their own.
 
 | Variable | Default | Meaning |
 |---|---|---|

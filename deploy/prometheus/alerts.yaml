@@ -1,5 +1,5 @@
 # Prometheus alerting rules (rule_files:). They expect a job named shale that scrapes /metrics on each host's
-# admin listener. See docs/metrics.md for the metrics and docs/troubleshooting.md for remedies.
+# admin listener. See docs/reference/metrics.md for the metrics and docs/operate/troubleshooting.md for remedies.
 groups:
   - name: shale
     rules:
@@ -67,7 +67,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: drive {{ $labels.directory }} is out of service"
-          description: "Its data is rebuilt on other drives. Replace the drive; see docs/drives.md."
+          description: "Its data is rebuilt on other drives. Replace the drive; see docs/operate/drives.md."
       - alert: ShaleDriveMissing
         expr: shale_drive_state == 4 or shale_drive_state == 7
         for: 5m
@@ -115,28 +115,28 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the metadata replicas have diverged and no majority agrees"
-          description: "Hosts may return different results. Start or upgrade the other hosts; see docs/recovery-reference.md."
+          description: "Hosts may return different results. Start or upgrade the other hosts; see docs/reference/recovery-reference.md."
       - alert: ShaleRangesUnavailable
         expr: shale_ranges_unavailable > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} key ranges have no leader"
-          description: "Requests for their keys fail. Run `shale admin ranges` and start the offline voters; see docs/ranges.md."
+          description: "Requests for their keys fail. Run `shale admin ranges` and start the offline voters; see docs/reference/ranges.md."
       - alert: ShaleProvisioningSkipped
         expr: shale_provision_skipped_items > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} skipped items of its provisioning file"
-          description: "The log of its start gives the causes. Correct the file or the cluster, then restart it; see docs/provisioning.md."
+          description: "The log of its start gives the causes. Correct the file or the cluster, then restart it; see docs/use/provisioning.md."
       - alert: ShaleBackupOverdue
         expr: max(shale_backup_overdue) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: No metadata backup has completed for two intervals
-          description: "Run `shale admin backup` for the cause; see docs/backup.md."
+          description: "Run `shale admin backup` for the cause; see docs/operate/backup.md."
       - alert: ShaleBackupFailing
         expr: max(shale_backup_consecutive_failures) > 0
         for: 30m
@@ -163,7 +163,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is rejecting a host that was recovered independently"
-          description: "Both sides serve different data. Stop one and run `shale meta set-aside` there; see docs/recovery-reference.md."
+          description: "Both sides serve different data. Stop one and run `shale meta set-aside` there; see docs/reference/recovery-reference.md."
       - alert: ShaleErrors
         expr: >
           sum by (instance) (rate(shale_http_answers_total{server="s3",class="5xx"}[5m]))
@@ -179,7 +179,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: new connections are being queued"
-          description: "The host is out of file descriptors or memory, or at its connection limit; see docs/troubleshooting.md."
+          description: "The host is out of file descriptors or memory, or at its connection limit; see docs/operate/troubleshooting.md."
       - alert: ShaleDamageFound
         expr: increase(shale_scrub_errors_total[1h]) > 0
         labels: {severity: warning}
@@ -192,21 +192,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: some data cannot be moved"
-          description: Run `shale admin rebalance` for the cause and the remedy; see docs/rebalancing.md.
+          description: Run `shale admin rebalance` for the cause and the remedy; see docs/operate/rebalancing.md.
       - alert: ShaleNotificationTargetFailing
         expr: max by (job, target) (shale_notification_target_failing) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Events cannot be delivered to the notification target {{ $labels.target }}"
-          description: Run `shale admin targets` for the cause. The events stay queued; see docs/notifications.md.
+          description: Run `shale admin targets` for the cause. The events stay queued; see docs/use/notifications.md.
       - alert: ShaleNotificationQueueFilling
         expr: max by (job, target) (shale_notification_queue_events / shale_notification_queue_limit_events) > 0.8
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The queue of the notification target {{ $labels.target }} is {{ $value | humanizePercentage }} full"
-          description: A full queue rejects writes or drops events. Repair the target or raise its limit; see docs/notifications.md.
+          description: A full queue rejects writes or drops events. Repair the target or raise its limit; see docs/use/notifications.md.
       - alert: ShaleNotificationsDropped
         expr: max by (job, target) (increase(shale_notification_dropped_total[1h])) > 0
         labels: {severity: warning}
@@ -233,20 +233,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot use a master key"
-          description: Requests for encrypted objects fail. Run `shale admin kms status` for the cause; see docs/keys.md.
+          description: Requests for encrypted objects fail. Run `shale admin kms status` for the cause; see docs/operate/keys.md.
       - alert: ShaleKeyChangeIncomplete
         expr: shale_kms_master_key_differs > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is configured with a master key that the cluster does not use"
-          description: Give all hosts the same master key, and keep the former one; see docs/keys.md.
+          description: Give all hosts the same master key, and keep the former one; see docs/operate/keys.md.
       - alert: ShaleVaultTokenExpires
         expr: shale_kms_token_expiry_seconds > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the Vault token expires at {{ $value | humanizeTimestamp }} and cannot be renewed"
-          description: Replace the token, or the secret ID of the AppRole; see docs/keys.md.
+          description: Replace the token, or the secret ID of the AppRole; see docs/operate/keys.md.
       - alert: ShaleCertificateExpires
         expr: shale_tls_certificate_expiry_seconds - time() < 14 * 86400
         for: 1h

@@ -37,7 +37,7 @@ def kms(host, *words, status=0):
 
 
 def described(host, path):
-    """The response to a GET, checked against docs/admin-api.json; empty if it fails."""
+    """The response to a GET, checked against docs/reference/admin-api.json; empty if it fails."""
     status, text = host.admin(path)
     if status != 200:
         return {}

@@ -1,4 +1,4 @@
-"""`shale admin` on a cluster, and docs/admin-api.json against what the admin listener does."""
+"""`shale admin` on a cluster, and docs/reference/admin-api.json against what the admin listener does."""
 
 import json
 import pathlib
@@ -14,7 +14,7 @@ from wire import eventually
 
 from cluster import Cluster
 
-API = json.loads((pathlib.Path(__file__).parents[2] / "docs/admin-api.json").read_text())
+API = json.loads((pathlib.Path(__file__).parents[2] / "docs/reference/admin-api.json").read_text())
 KEY = "dir/a key with ü & = ?"
 
 

@@ -10,8 +10,8 @@ from test_admin import basic
 from test_admin_auth import shale_admin
 from wire import eventually
 
-API = json.loads((pathlib.Path(__file__).parents[2] / "docs/admin-api.json").read_text())
-# From docs/authorization.md.
+API = json.loads((pathlib.Path(__file__).parents[2] / "docs/reference/admin-api.json").read_text())
+# From docs/reference/authorization.md.
 ROUTES = {
     "GET metrics": "Prometheus",
     "GET metrics/buckets": "Prometheus",

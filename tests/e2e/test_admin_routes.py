@@ -14,7 +14,7 @@ from server import BINARY, Server
 from test_admin_auth import shale_admin
 from wire import eventually
 
-API = json.loads((pathlib.Path(__file__).parents[2] / "docs/admin-api.json").read_text())
+API = json.loads((pathlib.Path(__file__).parents[2] / "docs/reference/admin-api.json").read_text())
 ROUTES = json.loads(subprocess.run([BINARY, "__routes"], capture_output=True, check=True).stdout)
 CHANGES = [route for route in ROUTES if route["method"] != "GET"]
 STRANGER = {"Via": "1.1 proxy"}  # ends the exemption of loopback callers

@@ -1,4 +1,4 @@
-"""Metadata backups and restores (docs/backup.md, docs/recovery.md)."""
+"""Metadata backups and restores (docs/operate/backup.md, docs/operate/recovery.md)."""
 
 import json
 import os

@@ -21,7 +21,7 @@ def test_clusters_of_other_sizes(new_cluster, noise, hosts, drives):
 
 
 def test_the_second_of_two_hosts_goes_on_alone(new_cluster, noise):
-    """As docs/clusters.md says: by `shale meta recover`, since the first one had the voters."""
+    """As docs/operate/clusters.md says: by `shale meta recover`, since the first one had the voters."""
     cluster = new_cluster(2).start()
     first, second = cluster.hosts
     first.client().create_bucket(Bucket="two-hosts")

@@ -1,4 +1,4 @@
-"""Turning the encryption between hosts off and on (docs/clusters.md)."""
+"""Turning the encryption between hosts off and on (docs/operate/clusters.md)."""
 
 import pytest
 from test_backup import admin

@@ -1,4 +1,4 @@
-"""Service accounts, limited keys and sessions give nothing that outlives or exceeds them (docs/users.md)."""
+"""Service accounts, limited keys and sessions give nothing that outlives or exceeds them (docs/use/users.md)."""
 
 import base64
 import json

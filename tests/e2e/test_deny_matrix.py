@@ -1,7 +1,7 @@
 """A Deny of each action and condition key blocks each way of sending the value, and nothing else.
 
 The tables follow the Service Authorization Reference and "Required permissions for Amazon S3 API operations",
-not the server's own table. The last test checks that they cover docs/authorization.md.
+not the server's own table. The last test checks that they cover docs/reference/authorization.md.
 """
 
 import dataclasses
@@ -539,7 +539,7 @@ def test_a_deny_blocks_every_way_of_sending(request, hosts, kind, name):
 
 
 def test_the_tables_cover_the_manual():
-    text = (pathlib.Path(__file__).parents[2] / "docs/authorization.md").read_text()
+    text = (pathlib.Path(__file__).parents[2] / "docs/reference/authorization.md").read_text()
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in text.splitlines() if line.startswith("| ")]
     groups = {row[0]: set(re.findall(r"`(\w+:[^`/]+)", row[1])) for row in rows if len(row) == 2}
     documented = {row[0]: row[1:] for row in rows if len(row) == 4 and row[1].startswith("`s3:")}

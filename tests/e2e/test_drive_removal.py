@@ -1,4 +1,4 @@
-"""A drained drive that is taken out leaves no alarm behind (docs/drives.md, "Removing a drive")."""
+"""A drained drive that is taken out leaves no alarm behind (docs/operate/drives.md, "Removing a drive")."""
 
 import json
 import subprocess

@@ -20,7 +20,7 @@ from test_clients import Aws
 from wire import eventually
 
 MIB = 1 << 20
-CHUNK = 65504  # bytes of plaintext in a chunk (docs/formats.md)
+CHUNK = 65504  # bytes of plaintext in a chunk (docs/internals/formats.md)
 SSE = "x-amz-server-side-encryption"
 KEY, OTHER_KEY = (random.Random(seed).randbytes(32) for seed in (1001, 1002))
 CONTEXT = wire.base64_text(json.dumps({"department": "sales"}).encode())
@@ -477,7 +477,7 @@ def test_aws_cli_through_three_hosts(new_cluster, tmp_path, noise):
 
 @pytest.mark.full
 def test_the_manuals_recipe_encrypts_in_place_and_keeps_the_attributes(site, s3, tmp_path, noise):
-    manual = (pathlib.Path(__file__).parents[2] / "docs/encryption.md").read_text()
+    manual = (pathlib.Path(__file__).parents[2] / "docs/use/encryption.md").read_text()
     bucket = site.bucket()
     recipe = re.search(r"```bash\n(.*?)```", manual, re.DOTALL)[1].replace("photos", bucket)
     objects = {"large": (noise + noise[:MIB], "STANDARD_IA"), "-a b+ü%41\\\t ": (b"small", "STANDARD")}

@@ -1,4 +1,4 @@
-"""Notification rules and the messages that operations cause (docs/event-messages.md)."""
+"""Notification rules and the messages that operations cause (docs/reference/event-messages.md)."""
 
 import json
 import time

@@ -1,4 +1,4 @@
-"""`shale import` from a real MinIO into three hosts, and the shell blocks of docs/moving-from-minio.md."""
+"""`shale import` from a real MinIO into three hosts, and the shell blocks of docs/start/moving-from-minio.md."""
 
 import base64
 import datetime
@@ -268,7 +268,7 @@ def test_the_shell_blocks_of_the_manual_move_a_minio(minio, new_server):
     minio.mc("admin", "policy", "attach", "old", "readwrite", "--user", "app")
     variables = {"OLD_ENDPOINT": minio.url, "OLD_USER": KEYS[0], "OLD_PASSWORD": KEYS[1], "NEW_ENDPOINT": new.url}
     variables |= {"NEW_ADMIN": f"{new.address}:{new.admin_port}", "NEW_USER": ACCESS_KEY, "NEW_PASSWORD": SECRET_KEY}
-    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/moving-from-minio.md").read_text(), re.M | re.S)
+    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/start/moving-from-minio.md").read_text(), re.M | re.S)
     script = "set -euo pipefail\n" + "\n".join(blocks)
     subprocess.run(["bash", "-c", script], env=minio.environment | variables, cwd=minio.folder, check=True, timeout=300)
     app = client_of(new.url, "app", "app-password")

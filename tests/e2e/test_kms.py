@@ -1,4 +1,4 @@
-"""Master keys, named keys and their rotation (docs/keys.md). Vault: test_kms_vault.py."""
+"""Master keys, named keys and their rotation (docs/operate/keys.md). Vault: test_kms_vault.py."""
 
 import base64
 import concurrent.futures

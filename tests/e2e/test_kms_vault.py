@@ -1,4 +1,4 @@
-"""Master keys in the transit engine of a real `vault server -dev` on loopback (docs/keys.md)."""
+"""Master keys in the transit engine of a real `vault server -dev` on loopback (docs/operate/keys.md)."""
 
 import concurrent.futures
 import contextlib

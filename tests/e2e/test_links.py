@@ -11,7 +11,7 @@ FILES = {
     "[e](@guide~#comment)\n",
     "@guide~": "# The `--io` flag\n## Notes\n## Notes\n```sh\n# comment\n[f](code)\n```\n[g](#notes) [h](../deploy)\n"
     "[i](#notes-2)\n![j](missing.png)\n",
-    "@invariants~": "",
+    "@internals/invariants~": "",
     "deploy/alerts.yaml": "see @guide~#notes.\nsee @gone~\n",
     "cli/main.c": "/* @guide~#gone */\n",
 }
@@ -24,7 +24,7 @@ def expand(text):
 def test_missing_files_and_headings_are_reported(tmp_path):
     for name, text in FILES.items():
         path = tmp_path / expand(name)
-        path.parent.mkdir(exist_ok=True)
+        path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(expand(text))
     done = subprocess.run([sys.executable, ROOT / "tests/tools/tidy.py", tmp_path], capture_output=True, text=True)
     assert done.returncode == 1

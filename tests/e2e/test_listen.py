@@ -1,4 +1,4 @@
-"""ListenBucketNotification and ListenNotification, the requests behind `mc watch` (docs/notifications.md)."""
+"""ListenBucketNotification and ListenNotification, the requests behind `mc watch` (docs/use/notifications.md)."""
 
 import contextlib
 import http.client

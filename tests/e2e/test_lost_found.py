@@ -1,4 +1,4 @@
-"""The lost-and-found bucket (docs/lost-and-found.md)."""
+"""The lost-and-found bucket (docs/operate/lost-and-found.md)."""
 
 import json
 import os

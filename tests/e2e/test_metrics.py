@@ -1,4 +1,4 @@
-"""docs/metrics.md has every metric that a host serves; alerts and the dashboard name only such; promtool agrees."""
+"""docs/reference/metrics.md lists every metric; alerts and the dashboard use only those; promtool agrees."""
 
 import json
 import re
@@ -13,7 +13,7 @@ from wire import eventually
 
 from cluster import Cluster
 
-PAGE = ROOT / "docs/metrics.md"
+PAGE = ROOT / "docs/reference/metrics.md"
 ALERTS = ROOT / "deploy/prometheus/alerts.yaml"
 DASHBOARD = ROOT / "deploy/grafana/shale.json"
 NAME = r"\b((?:shale|process)_[a-z0-9_]+)"

@@ -1,4 +1,4 @@
-"""The shell blocks of docs/moving-from-minio.md, between two servers. test_import_minio.py runs those that need mc."""
+"""The shell blocks of docs/start/moving-from-minio.md, between two servers. test_import_minio.py runs the rest."""
 
 import os
 import re
@@ -6,7 +6,7 @@ import subprocess
 
 from server import ACCESS_KEY, BINARY, ROOT, SECRET_KEY
 
-PAGE = ROOT / "docs/moving-from-minio.md"
+PAGE = ROOT / "docs/start/moving-from-minio.md"
 
 
 def test_the_objects_of_another_server_are_copied(new_server, noise, tmp_path):

@@ -1,4 +1,4 @@
-"""`shale admin targets` and the delivery to webhooks and NATS, on one host (docs/notifications.md)."""
+"""`shale admin targets` and the delivery to webhooks and NATS, on one host (docs/use/notifications.md)."""
 
 import base64
 import json

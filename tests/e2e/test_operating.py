@@ -11,7 +11,15 @@ from server import BINARY, LEAVE_DISKS, ROOT
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs its own mount and network namespaces")
 
 # In one shell and in this order. The pages up to offline-tools share the server that the first one starts.
-PAGES = ["installation", "clients", "monitoring", "users", "drives", "offline-tools", "https", "clusters"]
+PAGES = [
+    "start/installation",
+    "start/clients",
+    "operate/monitoring",
+    "use/users",
+    "operate/drives",
+    "operate/offline-tools",
+]
+PAGES += ["operate/https", "operate/clusters"]
 
 
 def examples(page):
@@ -56,14 +64,14 @@ def test_every_example_of_the_manual(tmp_path):
 
 @pytest.mark.full
 def test_every_example_of_backup(tmp_path):
-    run_isolated(tmp_path, examples("docs/installation.md") + examples("docs/backup.md"))
+    run_isolated(tmp_path, examples("docs/start/installation.md") + examples("docs/operate/backup.md"))
 
 
 @pytest.mark.full
 def test_the_runbook_needs_no_other_page(tmp_path):
-    assert run_isolated(tmp_path, examples("docs/recovery.md")).count("\ndone: check your data") == 3
+    assert run_isolated(tmp_path, examples("docs/operate/recovery.md")).count("\ndone: check your data") == 3
 
 
 def test_the_runbook_is_short_and_forces_nothing():
-    text = (ROOT / "docs/recovery.md").read_text()
+    text = (ROOT / "docs/operate/recovery.md").read_text()
     assert len(text.split()) < 1500 and "accept force" not in text

@@ -240,11 +240,11 @@ def test_watch_does_not_repeat_a_change(shale, server):
 def test_the_configuration_reference_is_current():
     command = [sys.executable, "-B", ROOT / "packaging/reference.py", BINARY]
     generated = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    assert (ROOT / "docs/configuration.md").read_text() == generated, "run ./dev docs"
+    assert (ROOT / "docs/reference/configuration.md").read_text() == generated, "run ./dev docs"
 
 
 def test_every_variable_that_the_program_reads_is_documented():
-    reference = (ROOT / "docs/configuration.md").read_text()
+    reference = (ROOT / "docs/reference/configuration.md").read_text()
     folders = [path for path in ROOT.iterdir() if (path / "CMakeLists.txt").exists() and path.name != "tests"]
     sources = "".join(path.read_text() for folder in folders for path in folder.rglob("*.c"))
     sources += (ROOT / "packaging/default").read_text()

@@ -1,4 +1,4 @@
-"""Small objects move from the metadata into packs, unnoticed by clients (docs/packing.md)."""
+"""Small objects move from the metadata into packs, unnoticed by clients (docs/internals/packing.md)."""
 
 import concurrent.futures
 import json

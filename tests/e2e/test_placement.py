@@ -1,4 +1,4 @@
-"""Where shards and voters are placed: a cluster survives the failures that docs/clusters.md promises."""
+"""Where shards and voters are placed: a cluster survives the failures that docs/operate/clusters.md promises."""
 
 import collections
 import json

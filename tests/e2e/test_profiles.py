@@ -1,4 +1,4 @@
-"""`shale admin redundancy` and `shale admin classes` (docs/rebalancing.md)."""
+"""`shale admin redundancy` and `shale admin classes` (docs/operate/rebalancing.md)."""
 
 import json
 

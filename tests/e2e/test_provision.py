@@ -1,4 +1,4 @@
-"""--buckets, --provision and `shale admin provision`, against the promises of docs/provisioning.md."""
+"""--buckets, --provision and `shale admin provision`, against the promises of docs/use/provisioning.md."""
 
 import base64
 import concurrent.futures
@@ -19,7 +19,7 @@ from test_rolling_upgrade import release, start_previous, switch
 from wire import eventually
 
 APP_SECRET = "app-secret-0123456789"
-EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/provisioning.md").read_text(), re.S)[1]
+EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/use/provisioning.md").read_text(), re.S)[1]
 EVERYTHING = ROOT / "tests/fuzz/corpus/provision/everything.yaml"
 
 

@@ -1,4 +1,4 @@
-"""Bucket usage and hard quotas (docs/quotas.md)."""
+"""Bucket usage and hard quotas (docs/use/quotas.md)."""
 
 import concurrent.futures
 import json

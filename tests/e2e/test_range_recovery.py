@@ -1,4 +1,4 @@
-"""Disasters in a cluster with several key ranges (docs/recovery.md, docs/offline-tools.md)."""
+"""Disasters in a cluster with several key ranges (docs/operate/recovery.md, docs/operate/offline-tools.md)."""
 
 import json
 import re

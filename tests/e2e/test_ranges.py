@@ -1,4 +1,4 @@
-"""Key ranges with real processes: what docs/ranges.md promises."""
+"""Key ranges with real processes: what docs/reference/ranges.md promises."""
 
 import collections
 import concurrent.futures

@@ -1,4 +1,4 @@
-"""`shale admin rebalance`: progress, pause, rate limit and waiting (docs/rebalancing.md)."""
+"""`shale admin rebalance`: progress, pause, rate limit and waiting (docs/operate/rebalancing.md)."""
 
 import json
 import shutil

@@ -1,4 +1,4 @@
-"""`shale recover` keeps the promises of docs/recovery.md on running hosts."""
+"""`shale recover` keeps the promises of docs/operate/recovery.md on running hosts."""
 
 import concurrent.futures
 import contextlib

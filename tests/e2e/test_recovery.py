@@ -189,7 +189,7 @@ def test_a_host_that_was_restored_from_a_backup_and_recovered_is_followed(new_cl
         assert get(one, "object") == noise[:100_000] and get(one, "later") is None
 
 
-# --- the handshake of format version 4, written from docs/formats.md ---
+# --- the handshake of format version 4, written from docs/internals/formats.md ---
 
 HELLO, REFUSAL = 1, 2
 

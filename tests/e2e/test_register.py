@@ -1,4 +1,4 @@
-"""The register that fences forced recoveries (docs/recovery-reference.md#fencing)."""
+"""The register that fences forced recoveries (docs/reference/recovery-reference.md#fencing)."""
 
 import concurrent.futures
 import json

@@ -1,4 +1,4 @@
-"""What `shale admin status` advises when the register fails (docs/monitoring.md)."""
+"""What `shale admin status` advises when the register fails (docs/operate/monitoring.md)."""
 
 import pytest
 from test_recovery import admin

@@ -1,4 +1,4 @@
-"""Hosts that turn up with intact drives after they were replaced; see docs/clusters.md."""
+"""Hosts that turn up with intact drives after they were replaced; see docs/operate/clusters.md."""
 
 import json
 

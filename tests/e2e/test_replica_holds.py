@@ -1,4 +1,4 @@
-"""Rewritten packs stay on the drives while a metadata replica lags (docs/packing.md)."""
+"""Rewritten packs stay on the drives while a metadata replica lags (docs/internals/packing.md)."""
 
 import json
 

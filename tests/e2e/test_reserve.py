@@ -8,7 +8,7 @@ from server import run
 from wire import Connection, eventually
 
 MIB = 1 << 20
-RESERVE_MIB = 128  # of a drive under 2.5 GiB (docs/drives.md)
+RESERVE_MIB = 128  # of a drive under 2.5 GiB (docs/operate/drives.md)
 BODY = os.urandom(16000)
 
 

@@ -23,7 +23,7 @@ MISSING_UPLOAD = "0" * 32
 KEY_NAME = "model-key"
 TARGET_NAME = "model-target"
 
-# The features that docs/s3-compatibility.md lists as unsupported.
+# The features that docs/reference/s3-compatibility.md lists as unsupported.
 UNSUPPORTED = re.compile(
     "Analytics|Inventory|Metrics|IntelligentTiering|Metadata|Abac|Session|Directory|Torrent|Select|Rename|WriteGet"
     "|Annotation|GetPart$|DefaultStorageClass|UpdateObjectEncryption|(Put|Delete)BucketReplication"

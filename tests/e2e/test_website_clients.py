@@ -21,7 +21,7 @@ from cluster import Cluster
 
 pytestmark = pytest.mark.full
 
-MANUAL = (ROOT / "docs/websites.md").read_text()
+MANUAL = (ROOT / "docs/use/websites.md").read_text()
 LISTENER = ["--website-address", "127.0.0.1:0"]
 
 

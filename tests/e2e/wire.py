@@ -16,7 +16,7 @@ import time
 import urllib.parse
 import xml.etree.ElementTree
 
-DISCARDED_BODY_BYTES_MAX = 8 << 20  # docs/s3-compatibility.md
+DISCARDED_BODY_BYTES_MAX = 8 << 20  # docs/reference/s3-compatibility.md
 UNSIGNED = "UNSIGNED-PAYLOAD"
 CHUNKS_SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 CHUNKS_SIGNED_TRAILER = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"

@@ -117,7 +117,7 @@ def volumes(tmp_path):
 
 def test_every_shell_block_of_the_page(volumes):
     volumes("store", "")
-    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
+    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/operate/kubernetes.md").read_text(), re.M | re.S)
     assert len(blocks) == 8
     programs = [f'{name}() {{ command "{program}" "$@"; }}\nexport -f {name}' for name, program in
                 (("helm", HELM), ("kubectl", KUBECTL))]  # fmt: skip

@@ -11,7 +11,7 @@ CODE_SPAN = re.compile(r"`[^`\n]*`")
 HEADING = re.compile(r"^#{1,6} +(.+?) *$", re.M)
 LINK = re.compile(r"\]\(([^()\s]+)(?: +\"[^\"]*\")?\)")
 # In comments, messages and deployment files, pages are named from the root of the repository.
-MENTION = re.compile(r"(?<![\w/.-])docs/[\w-]+\.md(?:#[\w-]+)?")
+MENTION = re.compile(r"(?<![\w/.-])docs/[\w/-]+\.md(?:#[\w-]+)?")
 
 
 def without_fenced_blocks(text: str) -> str:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Style rules that neither the compiler nor clang-format checks (docs/style.md).
+"""Style rules that neither the compiler nor clang-format checks (docs/internals/style.md).
 
 usage: tidy.py ROOT [--report]
 
@@ -15,7 +15,7 @@ from links import broken_links
 
 FOLDERS = ["base", "runtime", "rpc", "cluster", "kv", "erasure", "meta", "storaged", "gateway", "node", "cli", "tests"]
 TEXT_SUFFIXES = {".c", ".cc", ".h", ".S", ".py", ".sh", ".cmake", ".txt", ".proto"}
-LINKING_FILES = ["*.md", "docs/**/*.md", "docs/*.json", "tests/*/*.md", "deploy/**/*", "packaging/**/*", "dev"]
+LINKING_FILES = ["*.md", "docs/**/*.md", "docs/**/*.json", "tests/*/*.md", "deploy/**/*", "packaging/**/*", "dev"]
 C_SUFFIXES = {".c", ".cc", ".h", ".S"}
 COLUMNS_MAX = 100
 COLUMNS_MAX_PYTHON = 140
@@ -78,11 +78,11 @@ def check_references(root, path, lines, invariants, complain):
     """Pages and invariants that are named exist."""
     for number, line in enumerate(lines, 1):
         for page in PAGE.findall(line):
-            if not any((root / folder / page).is_file() for folder in ("", "docs", path.parent)):
+            if not any((root / folder / page).is_file() for folder in ("", path.parent)):
                 complain(path, number, f"{page} is not there")
         for name in INVARIANT.findall(line) if path.suffix in C_SUFFIXES else ():
             if name not in invariants:
-                complain(path, number, f"{name} is not in docs/invariants.md")
+                complain(path, number, f"{name} is not in docs/internals/invariants.md")
 
 
 def check_c(path, lines, complain):
@@ -143,9 +143,9 @@ def main(arguments):
     def complain(where, number, what):
         violations.append(f"{where}:{number}: {what}")
 
-    rows = (root / "docs/invariants.md").read_text(encoding="utf-8")
+    rows = (root / "docs/internals/invariants.md").read_text(encoding="utf-8")
     invariants = set(re.findall(r"^\| ([IL]\d+) \|", rows, re.M))
-    for path in [*root.glob("*.md"), *root.glob("docs/*.md")]:
+    for path in [*root.glob("*.md"), *root.glob("docs/**/*.md")]:
         lines = path.read_text(encoding="utf-8").split("\n")
         check_references(root, path.relative_to(root), lines, invariants, complain)
     for path in files_with_links(root):

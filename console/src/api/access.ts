@@ -1,4 +1,4 @@
-// Users, groups, policies and access keys (docs/admin-api.json).
+// Users, groups, policies and access keys (docs/reference/admin-api.json).
 import { getJson, postJson, type Query, readText, request } from "./http";
 import type { Question } from "./permissions";
 

@@ -1,4 +1,4 @@
-// Backups of the metadata (docs/backup.md).
+// Backups of the metadata (docs/operate/backup.md).
 import { getJson, postJson } from "./http";
 
 export interface Backup {

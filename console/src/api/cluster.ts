@@ -1,4 +1,4 @@
-// The state of hosts, drives and data (docs/admin-api.json).
+// The state of hosts, drives and data (docs/reference/admin-api.json).
 import { type Change, changeQuery } from "./estimate";
 import { getJson, postJson } from "./http";
 

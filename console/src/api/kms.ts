@@ -1,4 +1,4 @@
-// Encryption keys (docs/keys.md).
+// Encryption keys (docs/operate/keys.md).
 import { getJson, postJson } from "./http";
 
 export interface MasterKey {

@@ -1,4 +1,4 @@
-// A bucket's notification rules, and the targets that administrators define (docs/notifications.md).
+// A bucket's notification rules, and the targets that administrators define (docs/use/notifications.md).
 import { getJson, postJson } from "./http";
 import { getXmlSetting, putSetting } from "./s3";
 import { child, children, leaf, node, optionalLeaf, text } from "./xml";

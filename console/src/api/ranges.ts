@@ -1,4 +1,4 @@
-// The key ranges of the metadata (docs/ranges.md).
+// The key ranges of the metadata (docs/reference/ranges.md).
 import { getJson } from "./http";
 
 export interface KeyRange {

@@ -1,4 +1,4 @@
-// Progress and control of background data movement (docs/rebalancing.md).
+// Progress and control of background data movement (docs/operate/rebalancing.md).
 import { getJson, postJson } from "./http";
 
 export type WorkReason = "rebuild" | "tolerance" | "spread" | "drain" | "profile" | "balance";

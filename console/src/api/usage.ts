@@ -1,4 +1,4 @@
-// How much each bucket stores, and its quota (docs/admin-api.json).
+// How much each bucket stores, and its quota (docs/reference/admin-api.json).
 import { forEachConcurrently } from "../lib/concurrency";
 import { isDenied } from "./errors";
 import { getJson, postJson } from "./http";

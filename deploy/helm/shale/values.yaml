@@ -61,7 +61,7 @@ existingSecret: ""
 
 # Buckets, users, keys and policies that every pod that serves S3 applies before it becomes ready.
 provision:
-  content: {} # a provisioning file, such as {buckets: [uploads]}; see docs/provisioning.md
+  content: {} # a provisioning file, such as {buckets: [uploads]}; see docs/use/provisioning.md
   # A Secret whose keys the content can name as {file: /secrets/KEY}.
   secretName: ""
   # Validate the content in a Job before an installation or upgrade changes anything.
@@ -78,7 +78,7 @@ tls:
   # A Secret of type kubernetes.io/tls that enables HTTPS for S3. Renewals need no restart.
   secretName: ""
 
-# The master key of encryption at rest (docs/keys.md). Without one, a generated key on the drives is
+# The master key of encryption at rest (docs/operate/keys.md). Without one, a generated key on the drives is
 # used. Other --kms flags go into `settings`.
 encryption:
   # A Secret with the key file as master.key. Changes need no restart.

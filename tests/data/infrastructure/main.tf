@@ -1,4 +1,4 @@
-# Every sub-resource of a bucket that Shale supports. docs/clients.md explains the provider block.
+# Every sub-resource of a bucket that Shale supports. docs/start/clients.md explains the provider block.
 terraform {
   required_providers {
     aws = { source = "registry.terraform.io/hashicorp/aws" }

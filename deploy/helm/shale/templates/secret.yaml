@@ -10,7 +10,7 @@ generated only when this render can see that the release has none yet.
 {{- /* With access to the cluster even an empty list has a kind; `helm template` gets an empty map. */}}
 {{- $connected := (lookup "v1" "Secret" .Release.Namespace "").kind }}
 {{- if not (or $connected (and .Values.root.user .Values.root.password .Values.clusterSecret)) }}
-{{- fail "cannot generate secrets without access to the cluster (helm template, Argo CD, --dry-run): each render would differ and lock restarted pods out; set existingSecret, or all of root.user, root.password and clusterSecret. A running release must keep its current values: see \"GitOps\" in docs/kubernetes.md" }}
+{{- fail "cannot generate secrets without access to the cluster (helm template, Argo CD, --dry-run): each render would differ and lock restarted pods out; set existingSecret, or all of root.user, root.password and clusterSecret. A running release must keep its current values: see \"GitOps\" in docs/operate/kubernetes.md" }}
 {{- end }}
 {{- $old := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict }}
 {{- $current := get $old "cluster-secret" | b64dec }}

@@ -5,5 +5,5 @@ foreach(name acl session web_token error date uri name head request sigv4 chunke
     shale_unit_test(${name} USES s3 base PRIVATE s3)
 endforeach()
 target_compile_definitions(test_policy_manual PRIVATE
-    AUTHORIZATION_MANUAL="${PROJECT_SOURCE_DIR}/docs/authorization.md")
+    AUTHORIZATION_MANUAL="${PROJECT_SOURCE_DIR}/docs/reference/authorization.md")
 shale_unit_test(web_token_forms USES s3 base PkgConfig::CRYPTO)

@@ -1,4 +1,4 @@
-"""Service accounts, limited keys and sessions give nothing that outlives or exceeds them (docs/use/users.md)."""
+"""Delegated credentials give nothing that outlives or exceeds them (docs/reference/credentials.md)."""
 
 import base64
 import json

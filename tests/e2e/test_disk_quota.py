@@ -1,4 +1,4 @@
-"""Drives under a quota: the file system reports free space and refuses to allocate it (docs/operate/drives.md)."""
+"""Drives under a quota: free space is reported but cannot be allocated (docs/internals/drive-space.md)."""
 
 import os
 import time

@@ -1,4 +1,4 @@
-"""Who can use the named keys of SSE-KMS (docs/operate/keys.md)."""
+"""Who can use the named keys of SSE-KMS (docs/reference/encryption-reference.md)."""
 
 import pytest
 from access_site import Request, allow, document, running_site

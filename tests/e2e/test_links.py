@@ -1,4 +1,4 @@
-"""The link check of tests/tools/tidy.py reports broken links, and only those."""
+"""tests/tools/tidy.py reports broken links and guides that are too long, and only those."""
 
 import subprocess
 import sys
@@ -12,7 +12,7 @@ FILES = {
     "@guide~": "# The `--io` flag\n## Notes\n## Notes\n```sh\n# comment\n[f](code)\n```\n[g](#notes) [h](../deploy)\n"
     "[i](#notes-2)\n![j](missing.png)\n",
     "@internals/invariants~": "",
-    "deploy/alerts.yaml": "see @guide~#notes.\nsee @gone~\n",
+    "deploy/alerts.yaml": "see @guide~#notes.\nsee @use/gone~\n",
     "cli/main.c": "/* @guide~#gone */\n",
 }
 
@@ -21,17 +21,29 @@ def expand(text):
     return text.replace("@", "docs/").replace("~", ".md")
 
 
-def test_missing_files_and_headings_are_reported(tmp_path):
-    for name, text in FILES.items():
-        path = tmp_path / expand(name)
+def tidy(root, files):
+    for name, text in files.items():
+        path = root / expand(name)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(expand(text))
-    done = subprocess.run([sys.executable, ROOT / "tests/tools/tidy.py", tmp_path], capture_output=True, text=True)
+    return subprocess.run([sys.executable, ROOT / "tests/tools/tidy.py", root], capture_output=True, text=True)
+
+
+def test_the_guides_and_the_runbook_have_word_limits(tmp_path):
+    words = {"@start/a~": 14_000, "@use/b~": 14_500, "@operate/recovery~": 1_499, "@internals/invariants~": 50_000}
+    assert tidy(tmp_path, {name: "word " * count for name, count in words.items()}).returncode == 0
+    done = tidy(tmp_path, {"@operate/recovery~": "word " * 1_500})
+    assert done.returncode == 1
+    assert "30000 words, must stay under 30000" in done.stdout and "1500 words, must stay under 1500" in done.stdout
+
+
+def test_missing_files_and_headings_are_reported(tmp_path):
+    done = tidy(tmp_path, FILES)
     assert done.returncode == 1
     assert set(done.stdout.splitlines()) == {
         expand("README~:2: broken link @guide~#comment: no such heading"),
         expand("@guide~:9: broken link #notes-2: no such heading"),
         expand("@guide~:10: broken link missing.png: no such file"),
-        expand("deploy/alerts.yaml:2: broken link @gone~: no such file"),
+        expand("deploy/alerts.yaml:2: broken link @use/gone~: no such file"),
         expand("cli/main.c:1: broken link @guide~#gone: no such heading"),
     }

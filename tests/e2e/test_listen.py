@@ -1,4 +1,4 @@
-"""ListenBucketNotification and ListenNotification, the requests behind `mc watch` (docs/use/notifications.md)."""
+"""ListenBucketNotification and ListenNotification, for `mc watch` (docs/reference/notification-targets.md)."""
 
 import contextlib
 import http.client

@@ -207,7 +207,7 @@ def test_other_commands_are_refused_and_store_nothing(mc):
         done = mc.run(f"admin {line}")
         assert done.returncode != 0, done
         assert "not supported by Shale" in done.stdout + done.stderr, done
-    for kind in ("iam", "bucket"):  # mc discards the server's message, as docs/start/mc.md says
+    for kind in ("iam", "bucket"):  # mc discards the server's message, as docs/reference/mc-commands.md says
         assert "Failed to parse server response" in mc.error(f"admin cluster {kind} export s")
     assert mc.text("ls --recursive s/minio") == ""
     (mc.home / "file").write_text("data")

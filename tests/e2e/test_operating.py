@@ -58,8 +58,16 @@ def test_the_readme_stores_an_object(tmp_path):
     assert run_isolated(tmp_path, start + examples("README.md")).endswith("stored\n")
 
 
+@pytest.mark.full
 def test_every_example_of_the_manual(tmp_path):
     run_isolated(tmp_path, "".join(examples(f"docs/{page}.md") for page in PAGES))
+
+
+@pytest.mark.full
+def test_the_guides_to_versioning_lifecycle_and_object_lock(tmp_path):
+    pages = ["start/installation", "use/versioning", "use/lifecycle", "use/object-lock"]
+    output = run_isolated(tmp_path, "".join(examples(f"docs/{page}.md") for page in pages))
+    assert re.findall(r"^refused: (.*)", output, re.M) == ["retention", "legal hold"]
 
 
 @pytest.mark.full
@@ -72,6 +80,5 @@ def test_the_runbook_needs_no_other_page(tmp_path):
     assert run_isolated(tmp_path, examples("docs/operate/recovery.md")).count("\ndone: check your data") == 3
 
 
-def test_the_runbook_is_short_and_forces_nothing():
-    text = (ROOT / "docs/operate/recovery.md").read_text()
-    assert len(text.split()) < 1500 and "accept force" not in text
+def test_the_runbook_forces_nothing():
+    assert "accept force" not in (ROOT / "docs/operate/recovery.md").read_text()

@@ -1,5 +1,5 @@
 /* The messages between a host and its monitors (monitors.h). Pure; decoding is safe on any bytes.
- * Formats: docs/formats.md#monitors. */
+ * Formats: docs/internals/formats.md#monitors. */
 #pragma once
 #include "cluster/members.h"
 

@@ -60,7 +60,7 @@ static enum err report_catalog(struct io *io, const struct node_recovery *recove
         return OK;
     TRY(catalog_report(io, recovery->meta, identity->node_id, own.position));
     log_error("node: data may have been moved by changes that the recovery lost; see "
-              "docs/recovery.md before you accept it term=%" PRIu64 " index=%" PRIu64,
+              "docs/operate/recovery.md before you accept it term=%" PRIu64 " index=%" PRIu64,
               own.position.term, own.position.index);
     return OK;
 }

@@ -1,6 +1,6 @@
-/* What a host stores on its drives about removals (docs/formats.md#removed-hosts): that it was
- * removed itself, and which other hosts were. Both are copies of what the cluster knows, so a drive
- * that fails to store them is skipped. */
+/* What a host stores on its drives about removals (docs/internals/formats.md#removed-hosts): that
+ * it was removed itself, and which other hosts were. Both are copies of what the cluster knows, so
+ * a drive that fails to store them is skipped. */
 #pragma once
 #include "cluster/tombstones.h"
 #include "node/node.h"

@@ -1,5 +1,5 @@
 /* The key that seals secrets in the metadata (meta_client_seal): one for the node, in the file
- * `seal-key` of each of its drives. docs/formats.md */
+ * `seal-key` of each of its drives. docs/internals/formats.md */
 #pragma once
 #include "meta/client.h"
 

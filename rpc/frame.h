@@ -1,6 +1,6 @@
 /* The header of a frame, the unit of what hosts send each other: header, head, body.
  *
- * Layout: docs/formats.md, "Frames between hosts". Pure: bytes in, struct out. */
+ * Layout: docs/internals/formats.md, "Frames between hosts". Pure: bytes in, struct out. */
 #pragma once
 #include "base/err.h"
 #include "base/slice.h"

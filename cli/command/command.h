@@ -1,6 +1,6 @@
 /* Command-line interface tables. Each command declares its flags, environment variables and
  * operands once. The parser, --help, usage errors, shell completion, the manual pages and
- * docs/configuration.md are all derived from that declaration.
+ * docs/reference/configuration.md are all derived from that declaration.
  *
  * A setting takes its default, then its variable, then its flag; the last one wins. Flags and
  * operands may be mixed, "--" ends the flags, and flags are never abbreviated.

@@ -3,7 +3,7 @@
 #include "extract.h"
 
 enum { CANDIDATES_MAX = 1 << 20, LISTED_MAX = 1 << 24 };
-/* A sequence begins with the Raft term of its lease (docs/formats.md). */
+/* A sequence begins with the Raft term of its lease (docs/internals/formats.md). */
 enum { SEQUENCE_TERM_SHIFT = 24 };
 
 static bool is_asked_for(const struct extract_options *options, const struct block_hint *hint)

@@ -1,5 +1,5 @@
-/* Authorization to use a named key of SSE-KMS (docs/keys.md). It needs no Allow, but a Deny of the
- * kms: action in a policy of the caller refuses it (I146). */
+/* Authorization to use a named key of SSE-KMS (docs/reference/encryption-reference.md). It needs no
+ * Allow, but a Deny of the kms: action in a policy of the caller refuses it (I146). */
 #pragma once
 #include "context.h"
 

@@ -1,4 +1,4 @@
-/* See gateway/revocations.h, and docs/formats.md for the records. */
+/* See gateway/revocations.h, and docs/internals/formats.md for the records. */
 #include "gateway/revocations.h"
 
 #include "base/encode.h"

@@ -1,5 +1,5 @@
 /* How to reach a target: the part of its definition that is stored sealed, as a JSON object
- * (docs/formats.md). */
+ * (docs/internals/formats.md). */
 #pragma once
 #include "gateway/http_trust.h"
 #include "gateway/url.h"

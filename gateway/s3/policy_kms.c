@@ -1,4 +1,4 @@
-/* Statements about the named keys of SSE-KMS (docs/keys.md). */
+/* Statements about the named keys of SSE-KMS (docs/reference/encryption-reference.md). */
 #include "policy_private.h"
 
 static struct slice without_prefix(struct slice text, const char *prefix)

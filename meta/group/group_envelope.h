@@ -1,4 +1,5 @@
-/* How the groups of key ranges share the root's peers (docs/formats.md#messages-of-key-ranges).
+/* How the groups of key ranges share the root's peers
+ * (docs/internals/formats.md#messages-of-key-ranges).
  *
  *     message or request | 2 u8 | group varint | as the root would send it |
  *

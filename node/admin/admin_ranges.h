@@ -1,4 +1,4 @@
-/* The key ranges of the metadata on the admin listener (docs/ranges.md). */
+/* The key ranges of the metadata on the admin listener (docs/reference/ranges.md). */
 #pragma once
 #include "admin.h"
 

@@ -1,4 +1,5 @@
-/* Which admin actions a request needs from a caller who is not root (docs/authorization.md). */
+/* Which admin actions a request needs from a caller who is not root
+ * (docs/reference/authorization.md). */
 #pragma once
 #include "admin_auth.h"
 #include "s3/policy_admin.h"

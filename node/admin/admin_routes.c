@@ -1,4 +1,5 @@
-/* See admin_routes.h. docs/admin-api.json describes each row, and a test compares them. */
+/* See admin_routes.h. docs/reference/admin-api.json describes each row, and a test compares
+ * them. */
 #include "admin_routes.h"
 
 #include "admin_backup.h"

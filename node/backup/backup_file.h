@@ -1,4 +1,4 @@
-/* The format of a backup, as pure functions. Byte layout: docs/formats.md#backups.
+/* The format of a backup, as pure functions. Byte layout: docs/internals/formats.md#backups.
  *
  *     | header | frame | frame | ... | last frame |
  *

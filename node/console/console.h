@@ -1,4 +1,5 @@
-/* The server side of the web console: its assets and its API, below /console/ (docs/security.md).
+/* The server side of the web console: its assets and its API, below /console/
+ * (docs/reference/security.md).
  *
  * The browser signs nothing. Sign-in returns a ticket that holds temporary credentials, and the
  * server signs S3 requests with them, so proxies are free to change the host, the scheme and the

@@ -1,4 +1,4 @@
-/* Copies of a superblock: docs/formats.md#superblock. */
+/* Copies of a superblock: docs/internals/formats.md#superblock. */
 #include "superblock.h"
 
 #include "base/crc.h"

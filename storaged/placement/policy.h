@@ -1,5 +1,5 @@
 /* Derives the redundancy policy of a cluster from its layout. Pure: hosts that see the same layout
- * get the same policy. docs/clusters.md states the result for operators. */
+ * get the same policy. docs/reference/placement.md states the result for operators. */
 #pragma once
 #include "base/codec.h"
 #include "meta/storage_class.h"

@@ -2,8 +2,9 @@
  *
  * A cluster neither starts nor serves without a majority of the acceptors. That cannot be avoided:
  * if a majority of the voters could serve alone, it could also serve behind a partition. The
- * acceptors must therefore keep their majority through every failure that docs/clusters.md and
- * docs/roles.md promise to tolerate. Let f be the number of storage hosts that may fail.
+ * acceptors must therefore keep their majority through every failure that docs/operate/clusters.md
+ * and docs/operate/roles.md promise to tolerate. Let f be the number of storage hosts that may
+ * fail.
  *
  *  1. Use the largest n of 7, 5 and 3 for which n storage hosts satisfy rules 2 and 3. Each has one
  *     acceptor. Hosts without a voter of the root group come first.

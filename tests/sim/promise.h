@@ -1,4 +1,5 @@
-/* The failures that docs/clusters.md promises a cluster survives, derived from its layout alone.
+/* The failures that docs/operate/clusters.md promises a cluster survives, derived from its layout
+ * alone.
  *
  * This is the simulator's oracle. It restates the manual and includes nothing of the product, so a
  * mistake in placement or status cannot be repeated here. Change it only with the manual. */

@@ -1,5 +1,5 @@
-/* Placement follows load (docs/rebalancing.md). Clients write through all hosts in turn, and the
- * shards are counted on the drives.
+/* Placement follows load (docs/internals/data-movement.md). Clients write through all hosts in
+ * turn, and the shards are counted on the drives.
  *
  * sim_load [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"

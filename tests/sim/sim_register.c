@@ -473,7 +473,8 @@ static void the_register_outlasts_the_replacement_of_a_voter(struct world *world
     CHECK(world, register_id(other) == id);
 }
 
-/* docs/clusters.md: once the votes have moved, the metadata again tolerates two failures. */
+/* docs/reference/placement.md: once the votes have moved, the metadata again tolerates two
+ * failures. */
 static void five_survivors_of_seven_tolerate_two_more_failures(struct world *world)
 {
     await_register(&world->hosts[0], 7);
@@ -563,8 +564,8 @@ static void acceptors_follow_the_hosts(struct world *world)
 
 /* --- outages --- */
 
-/* docs/clusters.md: a request waits up to 10 s. The lease ends before the host refuses requests by
- * itself, so some are sent in between. */
+/* docs/internals/failure-handling.md: a request waits up to 10 s. The lease ends before the host
+ * refuses requests by itself, so some are sent in between. */
 static void check_prompt_refusals(struct world *world, uint32_t lost)
 {
     struct host *client = first_of(world, draw_hosts(world, all_hosts(world) & ~lost, 1));

@@ -1,5 +1,6 @@
 /* The roles of a process, as a set of bits. `shale server` has all three; `shale gateway`,
- * `shale storaged` and `shale meta` have one each. The values are stored (docs/formats.md). */
+ * `shale storaged` and `shale meta` have one each. The values are stored
+ * (docs/internals/formats.md). */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

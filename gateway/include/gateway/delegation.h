@@ -1,4 +1,4 @@
-/* What a caller with delegated credentials may do to keys (I143, docs/users.md).
+/* What a caller with delegated credentials may do to keys (I143, docs/reference/credentials.md).
  *
  * Credentials are delegated unless they are root's key, a password, or a key of a user without a
  * password that is no service account. A policy, an expiry or a maker of their own makes those

@@ -1,4 +1,5 @@
-/* What the metadata service keeps, as the callers see it. Encodings: docs/formats.md#rows. */
+/* What the metadata service keeps, as the callers see it. Encodings:
+ * docs/internals/formats.md#rows. */
 #pragma once
 #include "base/hash.h"
 #include "base/own.h"

@@ -1,4 +1,4 @@
-/* The operator's view of the register (docs/recovery-reference.md#fencing). */
+/* The operator's view of the register (docs/reference/recovery-reference.md#fencing). */
 #pragma once
 #include "node/node.h"
 

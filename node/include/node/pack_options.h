@@ -1,4 +1,4 @@
-/* When small objects are packed into blocks; see docs/packing.md. */
+/* When small objects are packed into blocks; see docs/internals/packing.md. */
 #pragma once
 #include <stdint.h>
 

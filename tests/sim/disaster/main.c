@@ -1,4 +1,5 @@
-/* Random disasters and their recovery, judged by the four promises of docs/recovery.md (oracle.h).
+/* Random disasters and their recovery, judged by the four promises of docs/operate/recovery.md
+ * (oracle.h).
  *
  * sim_disaster [--seeds N] [--base SEED] [--plain] [--verbose]
  *

@@ -1,4 +1,4 @@
-/* What the operator does after a disaster, following docs/recovery.md. */
+/* What the operator does after a disaster, following docs/operate/recovery.md. */
 #pragma once
 #include "run.h"
 

@@ -1,4 +1,4 @@
-/* The four promises of docs/recovery.md, judged from the client's history and the disks.
+/* The four promises of docs/operate/recovery.md, judged from the client's history and the disks.
  *
  * What the product reports is only ever the subject of a check, and never excuses a loss. A broken
  * promise ends the process. Change these rules only with the manual. */

@@ -1,4 +1,5 @@
-/* The backup format under every small damage, and the rules of the schedule (docs/backup.md). */
+/* The backup format under every small damage, and the rules of the schedule
+ * (docs/operate/backup.md). */
 #include "backup_schedule.h"
 
 #include <setjmp.h>

@@ -40,7 +40,7 @@ static void every_type_is_read_as_written(void **state)
     }
 }
 
-/* docs/formats.md, "Frames between hosts": other releases rely on each byte. */
+/* docs/internals/formats.md, "Frames between hosts": other releases rely on each byte. */
 static void the_layout_is_that_of_the_formats(void **state)
 {
     (void)state;

@@ -1,5 +1,5 @@
-/* Drives made of records, byte by byte as docs/formats.md says, without the code that serves: for
- * the tools that read what others wrote. Slot i of every block is on drive i. */
+/* Drives made of records, byte by byte as docs/internals/formats.md says, without the code that
+ * serves: for the tools that read what others wrote. Slot i of every block is on drive i. */
 #pragma once
 #include "base/crc.h"
 #include "base/log.h"

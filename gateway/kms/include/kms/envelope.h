@@ -1,5 +1,5 @@
 /* The envelope of an encrypted object version or upload: its data key, wrapped by one version of a
- * named key or by the customer's key. Pure functions; the layout is in docs/formats.md.
+ * named key or by the customer's key. Pure functions; the layout is in docs/internals/formats.md.
  *
  * The wrapping authenticates every other field, so an envelope that opens has not been altered. */
 #pragma once

@@ -1,4 +1,4 @@
-/* The text of a master key file, as pure functions (docs/keys.md#the-key-file). */
+/* The text of a master key file, as pure functions (docs/operate/keys.md#the-key-file). */
 #pragma once
 #include "kms/envelope.h"
 

@@ -1,5 +1,5 @@
 /* What the metadata stores about keys, as settings (meta/settings.h). Pure functions; the layouts
- * are in docs/formats.md. */
+ * are in docs/internals/formats.md. */
 #pragma once
 #include "kms/config.h"
 #include "kms/envelope.h"

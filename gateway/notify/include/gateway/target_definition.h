@@ -1,4 +1,5 @@
-/* Definitions of notification targets, as administrators write them (docs/notifications.md).
+/* Definitions of notification targets, as administrators write them
+ * (docs/reference/notification-targets.md).
  *
  * A definition is a JSON object. `name` and `url` are required, and `subject` for NATS:
  *

@@ -1,5 +1,5 @@
-/* The actions of the admin API (docs/authorization.md). They have MinIO's names where MinIO has a
- * corresponding action.
+/* The actions of the admin API (docs/reference/authorization.md). They have MinIO's names where
+ * MinIO has a corresponding action.
  *
  * An Allow grants them only through an Action that starts with "admin:". Policies with "*" or
  * NotAction were written when these actions did not exist, and must not turn their users into

@@ -1,5 +1,5 @@
 /* The authorization table: for each operation, the actions that it requires and the condition keys
- * that its requests supply. docs/authorization.md prints it.
+ * that its requests supply. docs/reference/authorization.md prints it.
  *
  * Sources: Amazon S3 User Guide, "Required permissions for Amazon S3 API operations"; Service
  * Authorization Reference, "Actions defined by Amazon S3". */

@@ -41,7 +41,8 @@ struct website {
     const struct website_rule *rules;
 };
 
-/* Append the stored form (docs/formats.md) of a configuration that the XML parser accepted. */
+/* Append the stored form (docs/internals/formats.md) of a configuration that the XML parser
+ * accepted. */
 void website_encode(struct bytes *out, const struct website *website);
 /* The result borrows from `stored` and `out_rules`. ERR_CORRUPT, ERR_UNSUPPORTED. */
 enum err website_decode(struct slice stored, struct website_rule out_rules[WEBSITE_RULES_MAX],

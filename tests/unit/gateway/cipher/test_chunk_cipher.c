@@ -1,4 +1,4 @@
-/* The format of encrypted data, as docs/formats.md describes it. */
+/* The format of encrypted data, as docs/internals/formats.md describes it. */
 #include "base/text.h"
 #include "gateway/chunk_cipher.h"
 

@@ -1,4 +1,4 @@
-/* Which versions of libmicrohttpd the server trusts, against docs/s3-compatibility.md. */
+/* Which versions of libmicrohttpd the server trusts, against docs/reference/s3-compatibility.md. */
 #include "gateway/http.h"
 #include "http_version.h"
 

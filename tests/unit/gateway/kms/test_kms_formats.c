@@ -1,4 +1,5 @@
-/* Key files, key ids and envelopes, as docs/keys.md and docs/formats.md describe them. */
+/* Key files, key ids and envelopes, as docs/operate/keys.md and docs/internals/formats.md describe
+ * them. */
 #include "base/text.h"
 #include "kms/key_file.h"
 
@@ -84,7 +85,7 @@ static void every_form_of_a_key_id_names_the_key(void **state)
     }
 }
 
-/* Computed from docs/formats.md with Python's cryptography package. */
+/* Computed from docs/internals/formats.md with Python's cryptography package. */
 static const char envelope_hex[] =
     "01020766696e616e636503027b7d0178090000000000000000000000000000006140d04b40eccb49"
     "aba8a59ea01540d2a1e5bc749f7fb89f139c71acfa89a665530ef41cda97d85567f879f47f3e17ab";

@@ -1,4 +1,4 @@
-/* Retry-After, against RFC 9110 §10.2.3 and the bound in docs/notifications.md. */
+/* Retry-After, against RFC 9110 §10.2.3 and the bound in docs/reference/notification-targets.md. */
 #include "retry_after.h"
 
 #include <setjmp.h>

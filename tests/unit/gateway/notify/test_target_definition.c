@@ -1,4 +1,5 @@
-/* Definitions of notification targets, against the rules in docs/notifications.md. */
+/* Definitions of notification targets, against the rules in
+ * docs/reference/notification-targets.md. */
 #include "gateway/target_definition.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* Which statements grant and deny admin actions (docs/authorization.md). */
+/* Which statements grant and deny admin actions (docs/reference/authorization.md). */
 #include "base/mem.h"
 #include "s3/policy.h"
 

@@ -1,4 +1,4 @@
-/* docs/authorization.md prints the tables that the server uses. */
+/* docs/reference/authorization.md prints the tables that the server uses. */
 #include "base/bytes.h"
 #include "s3/policy_operation.h"
 

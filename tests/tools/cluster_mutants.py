@@ -2,9 +2,9 @@
 """Deliberate bugs in what makes several hosts one cluster: a test must fail for each.
 
 A mutant is one text of the sources replaced by another, in the copy that sync_mutants.py makes. Of the simulator it
-is printed which seed caught it.
+is printed which seed caught it. --changed leaves out the mutants that mutant_cache.py knows.
 
-  tests/tools/cluster_mutants.py [--list | --check] [NAME...]
+  tests/tools/cluster_mutants.py [--list | --check | --changed | NAME...]
 """
 
 from __future__ import annotations
@@ -496,10 +496,19 @@ def main(arguments: list[str]) -> int:
         for mutant in MUTANTS:
             print(f"{mutant.name:32} {mutant.path:28} {mutant.test[0]}")
         return 0
+    names = sync_mutants.chosen_names(arguments, [mutant.name for mutant in MUTANTS])
     sync_mutants.copy_tree()
-    chosen = [mutant for mutant in MUTANTS if not arguments or mutant.name in arguments]
-    survived = [mutant.name for mutant in chosen if not try_mutant(mutant)]
-    print(f"cluster_mutants: {len(chosen)} mutants, {len(survived)} survived {' '.join(survived)}")
+    cache = sync_mutants.open_cache()
+    chosen = [mutant for mutant in MUTANTS if mutant.name in names]
+    if "--changed" in arguments:
+        chosen = [mutant for mutant in chosen if not cache.was_caught(mutant, mutant.path, mutant.test)]
+    survived = []
+    for mutant in chosen:
+        caught = try_mutant(mutant)
+        cache.record(mutant, mutant.path, mutant.test, caught)
+        survived += [] if caught else [mutant.name]
+    unchanged = len(names) - len(chosen)
+    print(f"cluster_mutants: {len(chosen)} mutants, {unchanged} unchanged, {len(survived)} survived", *survived)
     return 1 if survived else 0
 
 

@@ -6,9 +6,9 @@ has a row in MUTANTS: a name and the test that catches its removal. A site witho
 without a site, and a mutant that survives are failures.
 
 The sources are copied to build/mutants/source, a mutant is one call there replaced by success, and
-build/mutants/build has the tests.
+build/mutants/build has the tests. --changed leaves out the mutants that mutant_cache.py knows.
 
-  tests/tools/sync_mutants.py [--list] [NAME...]
+  tests/tools/sync_mutants.py [--list | --changed | NAME...]
 """
 
 import concurrent.futures
@@ -21,6 +21,8 @@ import subprocess
 import sys
 import tempfile
 import time
+
+from mutant_cache import MutantCache
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPY = ROOT / "build" / "mutants" / "source"
@@ -251,6 +253,18 @@ def try_mutant(site, name, test):
     return caught
 
 
+def chosen_names(arguments: list[str], known: list[str]) -> list[str]:
+    names = [argument for argument in arguments if argument != "--changed"]
+    if unknown := [name for name in names if name not in known]:
+        sys.exit(f"unknown mutant or option: {' '.join(unknown)}; --list prints the mutants")
+    return names or known
+
+
+def open_cache() -> MutantCache:
+    build(["build.ninja"])  # brings compile_commands.json up to date
+    return MutantCache(COPY, BUILD)
+
+
 def main(arguments):
     copy_tree()
     sites = {site.key: site for site in all_sites()}
@@ -265,16 +279,24 @@ def main(arguments):
         print(f"sync_mutants: no mutant for {key}")
     for key in stale:
         print(f"sync_mutants: no such site: {key}")
-    chosen = {key: row for key, row in MUTANTS.items() if key in sites and (not arguments or row[0] in arguments)}
+    names = chosen_names(arguments, [row[0] for row in MUTANTS.values()])
+    cache = open_cache()
+    chosen = {key: row for key, row in MUTANTS.items() if key in sites and row[0] in names}
+    if "--changed" in arguments:
+        chosen = {key: row for key, row in chosen.items() if not cache.was_caught(key, sites[key].path, row[1])}
     tests = {row[1][0]: row[1] for row in chosen.values()}
-    build(sorted(tests))
+    build(["build.ninja", *sorted(tests)])
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         passed = dict(zip(tests, pool.map(passes, tests.values()), strict=True))
     broken = [name for name in tests if not passed[name]]
     if broken:
         sys.exit(f"sync_mutants: fails without a mutant: {' '.join(broken)}")
-    survived = [row[0] for key, row in chosen.items() if not try_mutant(sites[key], *row)]
-    print(f"sync_mutants: {len(chosen)} mutants, {len(survived)} survived")
+    survived = []
+    for key, (name, test) in chosen.items():
+        caught = try_mutant(sites[key], name, test)
+        cache.record(key, sites[key].path, test, caught)
+        survived += [] if caught else [name]
+    print(f"sync_mutants: {len(chosen)} mutants, {len(names) - len(chosen)} unchanged, {len(survived)} survived")
     return 1 if survived or missing or stale else 0
 
 

@@ -8,6 +8,7 @@ import random
 import shutil
 
 import pytest
+import skips
 from names import unique
 from server import LoopDisk, Server, loop_disks_missing
 from wire import eventually
@@ -163,7 +164,9 @@ def noise():
 def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
-    if report.failed:
+    if report.skipped and not hasattr(report, "wasxfail") and not skips.is_expected(report.longrepr[2]):
+        report.outcome, report.longrepr = "failed", f"unexpected skip (see skips.py): {report.longrepr[2]}"
+    elif report.failed:
         for one in Server.made[-6:]:  # every host of a cluster
             # A line that is repeated would push out the one that tells the cause.
             first = {}

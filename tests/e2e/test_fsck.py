@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 from ledger import content
-from server import BINARY, NotStarted, Server
+from server import BINARY, Server
 from wire import Connection, encode_path, eventually, multipart_etag, request
 
 MIB = 1 << 20
@@ -385,10 +385,7 @@ def stop_when_freed(server):
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory):
-    try:
-        drives = make_drives(tmp_path_factory.mktemp("fsck-three"), 3, stop_when_freed)
-    except NotStarted:
-        pytest.skip("no server of three drives")
+    drives = make_drives(tmp_path_factory.mktemp("fsck-three"), 3, stop_when_freed)
     status, found, errors = fsck("--no-metadata", *drives)
     assert status == 0, (found, errors)
     return drives

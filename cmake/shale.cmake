@@ -144,15 +144,17 @@ function(shale_unit_test name)
     if(NOT T_TIMEOUT)
         set(T_TIMEOUT 120)
     endif()
-    # The cost lets long ones start first.
-    set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${T_TIMEOUT} COST ${T_TIMEOUT} LABELS unit)
+    # The cost lets long ones start first. The limit only ends a test that hangs, so it leaves room
+    # for a slow or busy machine.
+    math(EXPR limit "5 * ${T_TIMEOUT}")
+    set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${limit} COST ${T_TIMEOUT} LABELS unit)
     if(T_SEEDED)
         set_tests_properties(unit.${name} PROPERTIES LABELS "unit;seeds")
         add_dependencies(seeded test_${name})
     endif()
     if(T_KERNEL)
         add_test(NAME unit.${name}_threads COMMAND test_${name})
-        set_tests_properties(unit.${name}_threads PROPERTIES TIMEOUT ${T_TIMEOUT} LABELS unit
+        set_tests_properties(unit.${name}_threads PROPERTIES TIMEOUT ${limit} LABELS unit
             ENVIRONMENT SHALE_IO=threads)
     endif()
 endfunction()

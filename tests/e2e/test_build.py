@@ -10,6 +10,7 @@ import pytest
 from server import ROOT
 
 
+@pytest.mark.full
 def test_plain_cmake_is_optimised(tmp_path):
     subprocess.run(["cmake", "-S", ROOT, "-B", tmp_path], check=True, capture_output=True)
     commands = json.loads((tmp_path / "compile_commands.json").read_text())

@@ -223,7 +223,7 @@ def check_no_wrong_bytes(server, crowd):
                 assert any(matches(value, answer.body) for value in entry.allowed()), f"wrong bytes of {key}"
 
 
-@pytest.mark.parametrize("gone", [0, 1])
+@pytest.mark.parametrize("gone", [0, pytest.param(1, marks=pytest.mark.full)])
 def test_one_of_two_drives_emptied(new_server, tmp_path, gone):
     """With the learner's drive nothing but its copies goes; with that of the only voter, writes wait for the operator."""
     server = new_server(directories_of(tmp_path, 2))

@@ -136,7 +136,11 @@ def new_https(tmp_path, authority):
         one.kill9()
 
 
-@pytest.mark.parametrize("kind", [Aws, Boto3, S3cmd, Rclone], ids=lambda kind: kind.name)
+@pytest.mark.parametrize(
+    "kind",
+    [Boto3, Rclone, *(pytest.param(kind, marks=pytest.mark.full) for kind in (Aws, S3cmd))],
+    ids=lambda kind: kind.name,
+)
 def test_clients_get_what_they_put_at_all_sizes(kind, https, tmp_path):
     client = kind(https, tmp_path)
     bucket = f"https-{client.name}"

@@ -152,6 +152,7 @@ def test_the_register_is_retired_when_the_parity_outgrows_it(new_role_cluster):
     assert "five storage hosts" in fencing(host)["reason"]
 
 
+@pytest.mark.soak
 def test_the_register_waits_for_the_last_host_of_an_upgrade(new_cluster):
     cluster = new_cluster(7, 1, FLAGS)
     previous = release(9)

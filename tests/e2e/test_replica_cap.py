@@ -90,6 +90,7 @@ def test_offline_tools_and_a_forced_recovery_with_a_host_that_has_no_replica(new
     assert eventually(lambda: admin(spare, "recovery", "accept")[0] == 0)
 
 
+@pytest.mark.soak
 def test_an_upgrade_deletes_the_learner(new_cluster, noise):
     cluster = new_cluster(6, 1, FLAGS)
     previous = release(8)

@@ -196,6 +196,7 @@ def test_a_host_gives_up_the_storage_role_only_when_it_is_drained(new_role_clust
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_roles_wait_for_the_upgrade(new_role_cluster, noise):
     cluster = new_role_cluster("**s")
     *servers, storaged = cluster.hosts

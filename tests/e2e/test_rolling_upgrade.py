@@ -31,6 +31,12 @@ def release(version):
     return ["sh", "-c", 'shift; exec "$0" "$@"', binary]
 
 
+def each_release(versions):
+    """Parameters for a test. Building a release takes minutes, so only a soak uses more than the oldest and newest."""
+    always = (min(REVISIONS), max(REVISIONS))
+    return [pytest.param(version, marks=() if version in always else pytest.mark.soak) for version in versions]
+
+
 @pytest.fixture(scope="module")
 def previous():
     return release(4)
@@ -92,7 +98,7 @@ def check_encryption_waits_for_the_upgrade(upgraded):
     assert (status, "finish the upgrade first" in str(text)) == (409, True)
 
 
-@pytest.mark.parametrize("version", REVISIONS)
+@pytest.mark.parametrize("version", each_release(REVISIONS))
 def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
     previous = release(version)
     cluster = start_previous(new_cluster, previous)
@@ -153,6 +159,7 @@ def wait_for_agreement(cluster):
     assert not any(host.metrics()["shale_meta_hash_mismatches_total"] for host in cluster.hosts)
 
 
+@pytest.mark.soak
 def test_three_releases_work_together_and_replicas_stay_identical(new_cluster, previous):
     cluster = start_previous(new_cluster, previous)
     first, second, third = cluster.hosts
@@ -190,6 +197,7 @@ def wait_for_leader(hosts):
     return leaders[0]
 
 
+@pytest.mark.soak
 def test_the_count_survives_crashes_while_clients_write(new_cluster):
     cluster = start_previous(new_cluster, release(5))
     first, second, third = cluster.hosts
@@ -253,6 +261,7 @@ def test_an_offline_host_holds_the_upgrade_and_lifecycle_resumes_after_it(new_cl
     assert eventually(lambda: keys(s3, "aging") == [], SECONDS_MAX)
 
 
+@pytest.mark.soak
 def test_the_earlier_release_restores_a_backup_from_an_unfinished_upgrade(new_cluster, tmp_path):
     earlier, backups = release(9), folder(tmp_path)
     cluster = start_previous(new_cluster, earlier)

@@ -27,11 +27,11 @@ from usage import check_usage
 from cluster import Cluster
 
 ARCHIVES = [f"version-{version}-{drives}" for version in range(1, 11) for drives in ("one-drive", "three-drives")]
-QUICK_ARCHIVES = [ARCHIVES[2 * number + number % 2] for number in range(len(ARCHIVES) // 2)]
+QUICK_ARCHIVES = [ARCHIVES[0], "version-4-three-drives", "version-7-one-drive", ARCHIVES[-1]]
 EXTRACTED = ["plain/inline", "plain/block", "copy/parts"]
 
 
-# The default suite opens one archive of each format version.
+# The default suite opens the oldest and the newest archive, and two between them.
 @pytest.fixture(
     params=[pytest.param(name, marks=[] if name in QUICK_ARCHIVES else pytest.mark.full) for name in ARCHIVES]
 )

@@ -13,7 +13,7 @@ from test_app_defaults import send
 from test_clients import Aws, S3cmd, curl
 from test_https import Authority
 from test_lifecycle import set_rules
-from test_rolling_upgrade import LATEST, level, release, switch
+from test_rolling_upgrade import LATEST, each_release, level, release, switch
 from test_website import INDEX, Site, website_endpoint
 from wire import eventually
 
@@ -100,7 +100,7 @@ def test_the_website_listener_has_a_certificate_of_its_own(new_server, tmp_path)
     assert f"Location: https://{site.bucket}/new\r\n" in curl(f"{url}/old", "-i", *options)[1]
 
 
-@pytest.mark.parametrize("version", [4, 7])
+@pytest.mark.parametrize("version", each_release([4, 7]))
 def test_what_older_hosts_cannot_read_waits_for_the_upgrade(new_cluster, version):
     cluster = new_cluster(3, drives=1)
     for host in cluster.hosts:

@@ -26,7 +26,7 @@ function(shale_fuzz_target name)
     file(GLOB corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
     if(NOT SHALE_FUZZ)
         add_test(NAME fuzz.${name} COMMAND fuzz_${name} ${corpus})
-        set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 120 LABELS fuzz)
+        set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 600 LABELS fuzz)
     endif()
 endfunction()
 

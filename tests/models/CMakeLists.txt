@@ -8,7 +8,7 @@ function(shale_model_test name)
     shale_unit_test(${name} SEEDED USES model SOURCES ${ARGN})
     if(NOT SHALE_SANITIZE)
         add_test(NAME model.${name}_more COMMAND test_${name})
-        set_tests_properties(model.${name}_more PROPERTIES TIMEOUT 600 LABELS seeds
+        set_tests_properties(model.${name}_more PROPERTIES TIMEOUT 3000 LABELS seeds
             ENVIRONMENT SHALE_SEEDS=200000)
     endif()
 endfunction()

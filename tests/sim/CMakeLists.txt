@@ -68,9 +68,10 @@ target_link_libraries(sim_scale PRIVATE node cluster gateway s3 meta storaged kv
 add_dependencies(seeded sim_register sim_gateways sim_scale)
 add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
-# `./dev test` runs these under the sanitizers, except those labelled `full`, and those labelled
-# `quick` in the release build, which the target `quick` builds. `./dev full` runs the rest. They
-# run at the lowest priority on a virtual clock, so their limit is processor time.
+# `./dev test` runs the tests labelled `quick` in the release build, and also under the sanitizers
+# unless they are labelled `full`. `./dev full` runs the others in the release build, and `./dev soak`
+# under the sanitizers. They run at the lowest priority on a virtual clock, so their limit is
+# processor time.
 add_custom_target(quick)
 add_dependencies(quick sim_register sim_holds sim_availability)
 add_dependencies(quick sim_range_repair sim_range_recovery)
@@ -82,17 +83,13 @@ function(shale_sim_test name labels program)
     set_tests_properties(sim.${name} PROPERTIES TIMEOUT 3600 COST 300 LABELS "sim;seeds;${labels}")
 endfunction()
 
-# The first seed of a simulation is the test NAME_0, and the following ones are NAME_1, which only
-# `./dev full` runs.
+# One fixed seed of a randomized simulation. The stages sim-* of `./dev full` run fresh ones.
 function(shale_sim_seeds name labels base)
-    if(SHALE_SANITIZE)
-        set(more 3)
-    else()
-        set(more 29)
-    endif()
-    math(EXPR next_base "${base} + 1")
     shale_sim_test(${name}_0 "${labels}" ${ARGN} --seeds 1 --base ${base})
-    shale_sim_test(${name}_1 full ${ARGN} --seeds ${more} --base ${next_base})
+    if(SHALE_SANITIZE)
+        math(EXPR next_base "${base} + 1")
+        shale_sim_test(${name}_1 soak ${ARGN} --seeds 3 --base ${next_base})
+    endif()
 endfunction()
 
 shale_sim_seeds(node quick 0 sim_node)
@@ -159,19 +156,18 @@ shale_sim_test(sources_combined "quick;full" sim_sources 1 1 logs_that_are_damag
 shale_sim_test(sources full sim_sources 1 2)
 shale_sim_test(range_down "quick;full" sim_range_repair 1 1 hosts_are_replaced)
 shale_sim_test(range_repair full sim_range_repair 1 2)
-shale_sim_test(catalog_1 quick sim_catalog 1 1)
+shale_sim_test(catalog_1 "quick;full" sim_catalog 1 1)
 shale_sim_test(catalog full sim_catalog 2 3)
 shale_sim_test(backup full sim_backup 1 4)
 shale_sim_test(holds_0 quick sim_holds 1 1 a_lagging_survivor)
 shale_sim_test(holds full sim_holds 1 2)
 shale_sim_test(load_0 quick sim_load 1 1 four_hosts)
-shale_sim_test(load_2 "quick;full" sim_load 2 1)
-foreach(seed 3 4 5)
+foreach(seed 2 3 4 5)
     shale_sim_test(load_${seed} full sim_load ${seed} 1)
 endforeach()
 shale_sim_test(slow_drive "quick;full" sim_slow)
 shale_sim_test(scale_16_0 "quick;full" sim_scale 1 1 sixteen)
 shale_sim_test(scale_16_1 full sim_scale 2 2 sixteen)
-shale_sim_test(scale_50 "quick;full" sim_scale 1 1 fifty)
+shale_sim_test(scale_50 full sim_scale 1 1 fifty)
 
 add_subdirectory(disaster)

@@ -9,7 +9,9 @@
 set -uo pipefail
 binary=$1 seeds=$2 base=$3
 shift 3
-chunk=25
+# Short runs are divided too, so that they use all cores.
+chunk=$((seeds / (4 * $(nproc)) + 1))
+[ $chunk -le 25 ] || chunk=25
 seed_seconds=${SOAK_SEED_SECONDS:-120}
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null; rm -rf "$work"' EXIT
@@ -51,7 +53,8 @@ run_chunk() { # BASE COUNT
         local seed
         seed=$(last_seed "$out")
         # The indented lines that follow the cause are the state of each host.
-        echo "FAILED seed $seed: $(lines "$out" | grep -aEv '^(seed)? ' | tail -2 | tr '\n' ' ')" |
+        echo "FAILED ${binary##*/} --seeds 1 --base $seed ${arguments[*]}:" \
+            "$(lines "$out" | grep -aEv '^(seed)? ' | tail -2 | tr '\n' ' ')" |
             tee -a "$work/failed"
         at=$((${seed:-$end} + 1))
     done

@@ -1,70 +1,56 @@
-# The stages of `./dev test` and `./dev full`. ./dev sources this file and provides need, venv,
-# build and configure_and_build. A stage NAME is the function stage_NAME, with underscores for
-# hyphens. Each stage of `full` can run alone.
+# The stages of `./dev test`, `./dev full` and `./dev soak`. ./dev sources this file and provides
+# need, venv, build and configure_and_build; stage_runner.sh runs the stages. Each stage of `full`
+# and `soak` can run alone. A stage that both have does more when $suite is "soak".
 
-# In the order in which `./dev full` runs them: cheap stages first. The soaks run in the background.
+# These run in the background, with ten times as many seeds in a soak.
+simulation_stages=(
+    "sim-node         simulated hosts with one to eight drives"
+    "sim-cluster      simulated clusters, checked against the documented fault tolerance"
+    "sim-features     simulated clusters with versions, encryption, events, roles and packs"
+    "sim-growth       simulated clusters that grow, shrink and change their profiles"
+    "sim-ranges       simulated clusters whose key ranges split, move and are recovered"
+    "sim-recovery     simulated disasters, checked against the four promises of recovery"
+)
+
+# In the order in which they run: cheap stages first.
 full_stages=(
     "test             everything in ./dev test"
     "foreign          the third-party S3 conformance suite (needs Go)"
-    "seeds            the randomized tests with all their seeds; more simulator seeds under ASan"
-    "tsan             the multithreaded modules under ThreadSanitizer"
-    "clang            the unit tests built with clang; each public header compiled alone"
+    "seeds            the randomized unit tests with all their seeds; the simulated scenarios"
+    "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
+    "clang            everything compiled with clang, each public header alone; the unit tests"
     "analyzer         the static analyzers of gcc and clang on the code without I/O"
     "mutants-raft     deliberate bugs in the Raft core; a test must catch each"
     "mutants-disk     simulated disks that ignore syncs; the simulator must catch each"
-    "mutants-sync     each sync removed from the source in turn; a test must catch each"
-    "mutants-cluster  deliberate bugs in the cluster code; a test must catch each"
+    "mutants-sync     each sync removed in turn, unless its file and its test are unchanged"
+    "mutants-cluster  deliberate bugs in the cluster code, unless file and test are unchanged"
     "e2e-full         the end-to-end tests that are marked full"
+    "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
-    "no-io-uring      the unit and end-to-end tests with io_uring blocked by seccomp"
-    "fuzz             libFuzzer, 30 s per target"
-    "soak-events      100 simulated clusters with encrypted objects and event notifications"
-    "soak-recovery    500 simulated disasters, checked against the four promises of recovery"
-    "soak-drive       1,000 simulator seeds of a host with one drive"
-    "soak-cluster     1,000 simulated clusters, checked against the documented fault tolerance"
-    "soak-growth      1,000 simulated clusters that grow, shrink and change their profiles"
-    "soak-ranges      1,000 simulated clusters whose key ranges split, move and are recovered"
-    "soak-node        2,000 simulator seeds of a host with one to eight drives"
+    "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
+    "fuzz             libFuzzer, 5 s per target"
+    "${simulation_stages[@]}"
 )
 
-# --- running and reporting ---
+soak_stages=(
+    "scenarios-asan   all simulated scenarios under ASan and UBSan"
+    "clang            the unit tests and the simulated scenarios built with clang"
+    "mutants-sync     every sync removed in turn"
+    "mutants-cluster  every deliberate bug in the cluster code"
+    "e2e-soak         the end-to-end tests that are marked soak, such as upgrades from each release"
+    "no-io-uring      all quick end-to-end tests with io_uring blocked"
+    "fuzz             libFuzzer, 60 s per target"
+    "${simulation_stages[@]}"
+)
 
-# Run a stage and record its result in $stage_results. A failure does not stop the caller. Never
-# call this in a condition: bash would then ignore failing commands inside the stage.
-run_stage() { # NAME
-    local began=$SECONDS status result=passed
-    echo "== $1"
-    set +e
-    (
-        set -e
-        "stage_${1//-/_}"
-    )
-    status=$?
-    set -e
-    [ $status -eq 0 ] || result=FAILED
-    printf '%-16s %s %5d s\n' "$1" $result $((SECONDS - began)) | tee -a "$stage_results"
-}
+is_soak() { [ "$suite" = soak ]; }
 
-begin_stages() {
-    stage_results=$(mktemp) stages_began=$SECONDS
-}
-
-# Print all results; fail if a stage failed.
-end_stages() { # COMMAND
-    local result=passed
-    ! grep -q FAILED "$stage_results" || result=FAILED
-    echo "== summary"
-    cat "$stage_results"
-    rm "$stage_results"
-    echo "./dev $1: $result in $((SECONDS - stages_began)) s"
-    [ $result = passed ]
-}
+# A small quarantine keeps memory in the processor's cache, which saves a quarter of the time.
+asan_options=detect_stack_use_after_return=0:malloc_context_size=4:quarantine_size_mb=8
 
 run_ctest() { # FOLDER_IN_BUILD [ARGS of ctest]
-    # A small quarantine keeps memory in the processor's cache, which saves a quarter of the time.
-    ASAN_OPTIONS=detect_stack_use_after_return=0:malloc_context_size=4:quarantine_size_mb=8 \
-        ctest --test-dir "build/$1" --output-on-failure --no-tests=error \
+    ASAN_OPTIONS=$asan_options ctest --test-dir "build/$1" --output-on-failure --no-tests=error \
         -j $(($(nproc) + 1)) "${@:2}"
 }
 
@@ -89,12 +75,16 @@ e2e_mount() { # FOLDER
 }
 
 # The tests mostly wait for processes and timers, so more files run at a time than there are cores.
-e2e_parallel() ( # MARKERS
+e2e_parallel() ( # MARKERS [AREA...]
+    files=("${@:2}")
+    files=("${files[@]/#/tests/e2e/test_}")
+    files=("${files[@]/%/.py}")
     folder=$(e2e_folder)
     trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
     e2e_mount "$folder" 2>/dev/null || true
     "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -n 6 --dist loadfile \
-        --no-loadscope-reorder --basetemp "$folder/tests" -m "$1 and not alone" tests/e2e
+        --no-loadscope-reorder --basetemp "$folder/tests" -m "$1 and not alone" \
+        "${files[@]:-tests/e2e}"
 )
 
 # Limits on time and memory are tested with no other test running, and on a real disk.
@@ -125,48 +115,34 @@ stage_chart() { tests/kubernetes/run.sh; }
 stage_sim() {
     local status=0
     run_ctest release/tests/sim -L quick || status=1
-    until grep -q '^build-asan ' "$stage_results"; do sleep 1; done
-    has_passed build-asan && run_ctest asan/tests/sim -LE full || status=1
+    until has_ended build-asan; do sleep 1; done
+    has_passed build-asan && run_ctest asan/tests/sim -LE "full|soak" || status=1
     return $status
 }
 
-# Run stages at the lowest priority, with their output in LOG. They use the processor time that the
-# other tests leave idle without delaying them, so they must not depend on the wall clock.
-in_background() { # LOG STAGE...
-    (
-        renice -n 19 -p "$BASHPID" >/dev/null
-        for stage in "${@:2}"; do run_stage "$stage"; done
-    ) >"$1" 2>&1 &
-}
-
-# Wait for in_background, and show its output without the compiler's progress lines.
-finish_background() { # PID LOG
-    wait "$1"
-    grep -av '^\[[0-9]*/[0-9]*\] ' "$2"
-}
-
-has_passed() { grep -q "^$1  *passed" "$stage_results"; }
-
 run_tests() {
-    local building checking
-    begin_stages
+    local stages=(build lint e2e build-asan unit sim limits) building checking
+    begin_suite test
+    rm -f "$logs"/*
     run_stage build
-    has_passed build || end_stages test
-    in_background build/build-asan.log build-asan
+    has_passed build || end_suite build
+    in_background build-asan
     building=$!
-    in_background build/lint-and-sim.log lint sim
+    in_background lint sim
     checking=$!
     run_stage e2e
-    finish_background $building build/build-asan.log
+    finish_background $building build-asan
     if has_passed build-asan; then run_stage unit; fi
     run_stage limits
-    finish_background $checking build/lint-and-sim.log
-    if has "${HELM:-helm}"; then run_stage chart; fi
-    echo "(build-asan, lint and sim ran in the background)" >>"$stage_results"
-    end_stages test
+    finish_background $checking lint sim
+    if has "${HELM:-helm}"; then
+        stages+=(chart)
+        run_stage chart
+    fi
+    end_suite "${stages[@]}"
 }
 
-# --- ./dev full ---
+# --- ./dev full and ./dev soak ---
 
 stage_test() { run_tests; }
 
@@ -175,24 +151,47 @@ stage_foreign() {
     tests/foreign/run.sh
 }
 
+# The scenarios in tests/sim/CMakeLists.txt keep their seeds; `./dev test` has run the quick ones.
 stage_seeds() {
-    local status=0
     build seeded
-    configure_and_build asan quick sim_gateways
-    run_ctest release -L seeds || status=1
-    run_ctest asan -L full || status=1
-    return $status
+    SHALE_SEED_BASE=$seed_base run_ctest release -L seeds -LE 'quick|soak'
+}
+
+stage_scenarios_asan() {
+    configure_and_build asan seeded quick
+    run_ctest asan -L 'full|soak'
+}
+
+# Run end-to-end tests with the server of a sanitizer build. The reports go to files, because a test
+# that kills a server, or expects it to fail, would overlook them.
+e2e_sanitized() { # PRESET MARKERS AREA...
+    local status=0 reports=$PWD/build/$1/reports
+    build
+    configure_and_build "$1" shale
+    rm -rf "$reports" && mkdir -m 1777 "$reports"
+    SHALE_BINARY=$PWD/build/$1/shale ASAN_OPTIONS=$asan_options:log_path=$reports/asan \
+        UBSAN_OPTIONS=print_stacktrace=1:log_path=$reports/ubsan \
+        TSAN_OPTIONS=suppressions=$PWD/tests/data/tsan.supp:log_path=$reports/tsan \
+        e2e_parallel "${@:2}" || status=1
+    [ -n "$(ls "$reports")" ] || return $status
+    head -n 60 "$reports"/*
+    grep -h '^SUMMARY\|runtime error' "$reports"/* | sort -u | sed 's/^/FAILED /'
+    return 1
 }
 
 stage_tsan() {
-    local modules=(buf fiber reactor lane file sync metrics http)
+    local status=0 modules=(buf fiber reactor lane file sync metrics http)
     configure_and_build tsan "${modules[@]/#/test_}"
-    run_ctest tsan -R "^unit\.($(IFS='|' && echo "${modules[*]}"))\$"
+    run_ctest tsan -R "^unit\.($(IFS='|' && echo "${modules[*]}"))\$" || status=1
+    e2e_sanitized tsan full loaded_cluster || status=1
+    return $status
 }
 
 stage_clang() {
+    local labels=unit
+    ! is_soak || labels='unit|sim'
     configure_and_build clang all all_verify_interface_header_sets
-    run_ctest clang -L 'unit|sim'
+    run_ctest clang -L "$labels"
 }
 
 # Lint runs the other checks of clang-tidy.
@@ -219,27 +218,43 @@ stage_mutants_disk() {
     tests/tools/disk_mutants.sh build/release/tests/sim/sim_node
 }
 
-stage_mutants_sync() { tests/tools/sync_mutants.py; }
-stage_mutants_cluster() { tests/tools/cluster_mutants.py; }
+mutants() { if is_soak; then "$1"; else "$1" --changed; fi; } # SCRIPT
+stage_mutants_sync() { mutants tests/tools/sync_mutants.py; }
+stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 
 stage_e2e_full() {
     local status=0
     build
-    e2e_parallel "full and not apps" || status=1
-    e2e_alone "full and not apps" || status=1
+    e2e_parallel "full and not apps and not soak" || status=1
+    e2e_alone "full and not apps and not soak" || status=1
     return $status
 }
 
+stage_e2e_soak() {
+    build
+    e2e_parallel soak
+}
+
 # The files that test S3 through the shared server (tests/e2e/conftest.py).
+s3_areas=(acl app_defaults bucket_policy clients listing listing_markers object_lock operations
+    policy_files post_policy quota request_documents service_model sessions tags_and_cors users
+    versioning)
+
+# Tests that limit or measure the server's memory, or preload a library into it, cannot run here.
+stage_e2e_asan() {
+    local status=0
+    e2e_sanitized asan "not full" "${s3_areas[@]}" admin admin_command admin_routes backup cluster \
+        crash encryption hostile https import kms lifecycle notification_targets packing provision \
+        ranges recover_command roles website || status=1
+    e2e_sanitized asan full loaded_cluster || status=1
+    return $status
+}
+
 stage_e2e_roles() {
-    local names=(acl app_defaults bucket_policy clients listing listing_markers object_lock
-        operations policy_files post_policy quota request_documents service_model sessions
-        tags_and_cors users versioning)
-    names=("${names[@]/#/tests/e2e/test_}")
-    venv
+    local files=("${s3_areas[@]/#/tests/e2e/test_}")
     build
     SHALE_E2E_ROLES=1 SHALE_E2E_RANGES=1 \
-        build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${names[@]/%/.py}"
+        build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${files[@]/%/.py}"
 }
 
 # Debian does not package these programs, so they come from conda-forge.
@@ -275,7 +290,7 @@ stage_apps() {
 
 # A unit test that does not link the kernel's engine runs in the simulator only, and cannot notice.
 stage_no_io_uring() {
-    local status=0 program names=https
+    local status=0 program names=https areas=()
     e2e_wrapper=(build/venv/bin/python tests/tools/without_io_uring.py)
     build
     configure_and_build clang
@@ -284,80 +299,65 @@ stage_no_io_uring() {
     done
     "${e2e_wrapper[@]}" ctest --test-dir build/clang --output-on-failure --no-tests=error \
         -j $(($(nproc) + 1)) -R "^unit\.($names)(_threads)?\$" || status=1
-    e2e_parallel "not full" || status=1
+    is_soak || areas=(cluster crash drives durability hostile https operations start)
+    e2e_parallel "not full" "${areas[@]}" || status=1
     e2e_alone "not full" || status=1
     return $status
 }
 
-stage_fuzz() { fuzz 30; }
+stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
-# The soaks run copies of the simulators, because other stages rebuild build/release meanwhile.
-prepare_soaks() {
+# The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
+prepare_simulations() {
     build sim_node sim_cluster sim_disaster
-    install -D -t build/soak build/release/tests/sim/sim_{node,cluster,disaster}
+    install -D -t "build/$suite-simulators" build/release/tests/sim/sim_{node,cluster,disaster}
 }
 
-soak() { tests/tools/soak.sh "build/soak/$1" "${@:2}"; } # PROGRAM SEEDS BASE [ARGS]
-
-stage_soak_drive() { soak sim_node 1000 100000 --drives 1; }
-stage_soak_node() { soak sim_node 2000 200000; }
-stage_soak_cluster() { soak sim_cluster 1000 300000 --promise all --faults 3; }
-stage_soak_growth() { soak sim_cluster 1000 400000 --growth --faults 3; }
-stage_soak_recovery() { soak sim_disaster 500 700000; }
-stage_soak_events() { soak sim_cluster 100 500000 --events --encrypt --versions --faults 3; }
-
-# Only the first workload packs, and only the second has forced recoveries.
-stage_soak_ranges() {
-    local status=0
-    soak sim_cluster 400 610000 --splits --pack --versions --faults 3 || status=1
-    soak sim_cluster 400 600000 --splits --promise all --faults 3 || status=1
-    soak sim_cluster 200 620000 --splits --growth --faults 3 || status=1
+# Each row is the number of seeds in `./dev full`, a program and its arguments.
+simulate() { # ROW...
+    local status=0 row words
+    for row in "$@"; do
+        read -ra words <<<"$row"
+        ! is_soak || words[0]=$((words[0] * 10))
+        echo "${words[*]:1}"
+        tests/tools/soak.sh "build/$suite-simulators/${words[1]}" "${words[0]}" "$seed_base" \
+            "${words[@]:2}" || status=1
+    done
     return $status
 }
 
-# Run the stages, and the soaks in the processor time that the stages leave idle.
-run_beside_soaks() { # SOAKS STAGE...
-    local log=build/soaks.log soaking stage
-    set -m # a process group of its own, so that an interrupt can end all simulators
-    # shellcheck disable=SC2086
-    in_background $log $1
-    soaking=$!
-    set +m
-    # shellcheck disable=SC2064
-    trap "kill -- -$soaking 2>/dev/null" EXIT
-    for stage in "${@:2}"; do run_stage "$stage"; done
-    echo "== waiting for the soaks; their output is in $log"
-    finish_background $soaking $log
-    trap - EXIT
-    echo "(the soaks ran in the background)" >>"$stage_results"
+stage_sim_node() { simulate "200 sim_node" "100 sim_node --drives 1" "3 sim_node --encrypt"; }
+
+stage_sim_cluster() {
+    simulate "100 sim_cluster --promise all --faults 3" \
+        "3 sim_cluster --promise default --faults 3" \
+        "3 sim_cluster --faults 3"
 }
 
-full() { # [--list | STAGE...]
-    local known=("${full_stages[@]%% *}") stage soaks=() others=()
-    if [ "${1:-}" = --list ]; then
-        printf '%s\n' "${full_stages[@]}"
-        return
-    fi
-    for stage in "$@"; do
-        [[ " ${known[*]} " == *" $stage "* && $stage != *" "* ]] ||
-            { echo "dev: unknown stage '$stage'; see ./dev full --list" >&2 && exit 2; }
-    done
-    [ $# -gt 0 ] || set -- "${known[@]}"
-    need "${build_packages[@]}" "${test_packages[@]}"
-    venv
-    begin_stages
-    for stage in "$@"; do
-        case $stage in
-        test) run_stage test ;; # first and alone: its own background stages use the idle time
-        soak-*) soaks+=("$stage") ;;
-        *) others+=("$stage") ;;
-        esac
-    done
-    [ ${#soaks[@]} -eq 0 ] || prepare_soaks
-    if [[ ${#soaks[@]} -gt 0 && ${#others[@]} -gt 0 ]]; then
-        run_beside_soaks "${soaks[*]}" "${others[@]}"
-    else
-        for stage in "${soaks[@]}" "${others[@]}"; do run_stage "$stage"; done
-    fi
-    end_stages full
+stage_sim_features() {
+    simulate "10 sim_cluster --events --encrypt --versions --faults 3" \
+        "3 sim_cluster --events --faults 3" \
+        "3 sim_cluster --versions --faults 3" \
+        "3 sim_cluster --encrypt --versions --faults 3" \
+        "3 sim_cluster --roles --faults 3" \
+        "3 sim_cluster --gateways --faults 3" \
+        "3 sim_cluster --pack --encrypt --versions --faults 3" \
+        "3 sim_cluster --pack --roles --gateways --faults 3"
 }
+
+stage_sim_growth() {
+    simulate "100 sim_cluster --growth --faults 3" \
+        "3 sim_cluster --encrypt --growth --faults 3" \
+        "3 sim_cluster --pack --growth --faults 3"
+}
+
+# Only the workloads with --promise have forced recoveries.
+stage_sim_ranges() {
+    simulate "40 sim_cluster --splits --pack --versions --faults 3" \
+        "40 sim_cluster --splits --promise all --faults 3" \
+        "20 sim_cluster --splits --growth --faults 3" \
+        "3 sim_cluster --splits --pack --encrypt --versions --faults 3" \
+        "3 sim_cluster --splits --roles --gateways --faults 3"
+}
+
+stage_sim_recovery() { simulate "50 sim_disaster"; }

@@ -1,4 +1,4 @@
-# Random disasters under the oracle for recoveries. Longer runs: ./dev full soak-recovery.
+# Random disasters under the oracle for recoveries. Longer runs: ./dev full sim-recovery.
 add_executable(sim_disaster main.c activity.c damage.c evidence.c history.c operator.c oracle.c
                run.c ../sim_admin_call.c ../sim_encryption.c ../sim_request.c ../sim_segment.c
                ../sim_story.c)

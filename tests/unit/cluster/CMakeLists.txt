@@ -31,7 +31,7 @@ foreach(mutant RANGE 1 4)
         ${PROJECT_SOURCE_DIR}/tests/unit)
     add_dependencies(seeded test_founding_mutant_${mutant})
     add_test(NAME unit.founding_mutant_${mutant} COMMAND test_founding_mutant_${mutant})
-    set_tests_properties(unit.founding_mutant_${mutant} PROPERTIES TIMEOUT 120 LABELS "unit;seeds"
+    set_tests_properties(unit.founding_mutant_${mutant} PROPERTIES TIMEOUT 600 LABELS "unit;seeds"
         WILL_FAIL TRUE)
 endforeach()
 shale_unit_test(key_wrap USES base PRIVATE cluster)

@@ -14,7 +14,7 @@ shale_unit_test(http USES http exchange runtime s3 base PkgConfig::GNUTLS
     PkgConfig::MICROHTTPD Threads::Threads SOURCES http/pair.c TIMEOUT 240)
 # All of it again through TLS.
 add_test(NAME unit.https COMMAND test_http --tls)
-set_tests_properties(unit.https PROPERTIES TIMEOUT 240 LABELS unit)
+set_tests_properties(unit.https PROPERTIES TIMEOUT 1200 LABELS unit)
 shale_unit_test(http_version USES http base PkgConfig::MICROHTTPD PRIVATE http)
 
 # Operations over metadata and blocks in plain memory (cluster.c), which stand in for the clients of

@@ -6,6 +6,10 @@ foreach(test bucket_cache entry seal state_session state_bucket state_object sta
         state_relocate state_usage state_volume state_import state_pack)
     shale_unit_test(${test} USES kv base PRIVATE meta)
 endforeach()
+shale_unit_test(commands USES kv base PRIVATE meta)
+target_compile_definitions(test_commands PRIVATE
+    COMMANDS_FILE="${PROJECT_SOURCE_DIR}/tests/data/commands.txt")
+target_compile_options(test_commands PRIVATE -Wno-missing-field-initializers)
 shale_unit_test(state_reencode USES kv base PRIVATE meta)
 shale_unit_test(reencode_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(references SEEDED USES kv base PRIVATE meta)

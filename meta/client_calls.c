@@ -1,7 +1,6 @@
 /* The client, and the calls that carry its commands and queries to a group; see calls.h. */
 #include "client_core.h"
 
-#include "command_scope.h"
 #include "install_calls.h"
 #include "meta/features.h"
 #include "query_bounded.h"

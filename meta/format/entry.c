@@ -1,6 +1,7 @@
 /* Encoding of entries, commands and results. */
 #include "entry.h"
 #include "meta/chunks.h"
+#include "meta/features.h"
 #include "meta/settings.h"
 #include "meta/storage_class.h"
 #include "usage_rows.h"
@@ -92,8 +93,9 @@ static void walk_use(struct codec *codec, struct block_use *use)
     codec_number(codec, &use->lease_to, UINT64_MAX);
 }
 
-static void walk_bucket(struct codec *codec, struct command_bucket *bucket)
+static void walk_bucket(struct codec *codec, struct command *command)
 {
+    struct command_bucket *bucket = &command->bucket;
     codec_slice(codec, &bucket->name, META_BUCKET_NAME_BYTES_MAX);
     codec_slice(codec, &bucket->owner, OWNER_BYTES_MAX);
     codec_slice(codec, &bucket->region, OWNER_BYTES_MAX);
@@ -128,8 +130,9 @@ static void walk_put(struct codec *codec, struct command *command)
         walk_use(codec, &put->uses[i]);
 }
 
-static void walk_copy(struct codec *codec, struct command_copy *copy)
+static void walk_copy(struct codec *codec, struct command *command)
 {
+    struct command_copy *copy = &command->copy;
     codec_number(codec, &copy->source_bucket_id, UINT64_MAX);
     walk_key(codec, &copy->source_key);
     codec_number(codec, &copy->source_stamp, UINT64_MAX);
@@ -142,15 +145,17 @@ static void walk_copy(struct codec *codec, struct command_copy *copy)
     codec_slice(codec, &copy->tags, META_TAGS_BYTES_MAX);
 }
 
-static void walk_delete(struct codec *codec, struct command_delete *delete)
+static void walk_delete(struct codec *codec, struct command *command)
 {
+    struct command_delete *delete = &command->delete;
     codec_number(codec, &delete->bucket_id, UINT64_MAX);
     walk_key(codec, &delete->key);
     walk_conditions(codec, &delete->conditions);
 }
 
-static void walk_lock(struct codec *codec, struct command_lock *lock)
+static void walk_lock(struct codec *codec, struct command *command)
 {
+    struct command_lock *lock = &command->lock;
     codec_number(codec, &lock->bucket_id, UINT64_MAX);
     walk_key(codec, &lock->key);
     walk_version_ref(codec, &lock->ref);
@@ -165,16 +170,18 @@ static void walk_protection(struct codec *codec, struct object_protection *prote
     codec_slice(codec, &protection->acl, META_ACL_BYTES_MAX);
 }
 
-static void walk_acl(struct codec *codec, struct command_acl *acl)
+static void walk_acl(struct codec *codec, struct command *command)
 {
+    struct command_acl *acl = &command->acl;
     codec_number(codec, &acl->bucket_id, UINT64_MAX);
     walk_key(codec, &acl->key);
     walk_version_ref(codec, &acl->ref);
     codec_slice(codec, &acl->acl, META_ACL_BYTES_MAX);
 }
 
-static void walk_upload(struct codec *codec, struct command_upload *upload)
+static void walk_upload(struct codec *codec, struct command *command)
 {
+    struct command_upload *upload = &command->upload;
     codec_number(codec, &upload->bucket_id, UINT64_MAX);
     walk_key(codec, &upload->key);
     codec_number(codec, &upload->upload_id, UINT64_MAX);
@@ -184,15 +191,17 @@ static void walk_upload(struct codec *codec, struct command_upload *upload)
     CODEC_NUMBER(codec, upload->checksum_type, UINT8_MAX);
 }
 
-static void walk_tag(struct codec *codec, struct command_tag *tag)
+static void walk_tag(struct codec *codec, struct command *command)
 {
+    struct command_tag *tag = &command->tag;
     codec_number(codec, &tag->bucket_id, UINT64_MAX);
     walk_key(codec, &tag->key);
     codec_slice(codec, &tag->tags, META_TAGS_BYTES_MAX);
 }
 
-static void walk_config(struct codec *codec, struct command_config *config)
+static void walk_config(struct codec *codec, struct command *command)
 {
+    struct command_config *config = &command->config;
     codec_number(codec, &config->bucket_id, UINT64_MAX);
     CODEC_NUMBER(codec, config->kind, BUCKET_CONFIG_KIND_MAX);
     codec_slice(codec, &config->value, META_BUCKET_CONFIG_BYTES_MAX);
@@ -218,8 +227,9 @@ static void walk_complete(struct codec *codec, struct command *command)
     }
 }
 
-static void walk_volume(struct codec *codec, struct command_volume *volume)
+static void walk_volume(struct codec *codec, struct command *command)
 {
+    struct command_volume *volume = &command->volume;
     CODEC_NUMBER(codec, volume->data_shards, META_SHARDS_MAX);
     CODEC_NUMBER(codec, volume->parity_shards, META_SHARDS_MAX);
     size_t slots = (size_t)volume->data_shards + volume->parity_shards;
@@ -229,8 +239,9 @@ static void walk_volume(struct codec *codec, struct command_volume *volume)
         codec_raw(codec, volume->slots, slots * sizeof volume->slots[0]);
 }
 
-static void walk_lease(struct codec *codec, struct command_lease *lease)
+static void walk_lease(struct codec *codec, struct command *command)
 {
+    struct command_lease *lease = &command->lease;
     codec_number(codec, &lease->volume, UINT64_MAX);
     codec_number(codec, &lease->from, UINT64_MAX);
     codec_number(codec, &lease->to, UINT64_MAX);
@@ -264,8 +275,9 @@ static void walk_free_done(struct codec *codec, struct command *command)
         codec_number(codec, &done->positions[i], UINT64_MAX);
 }
 
-static void walk_drive(struct codec *codec, struct drive_record *drive)
+static void walk_drive(struct codec *codec, struct command *command)
 {
+    struct drive_record *drive = &command->drive;
     codec_raw(codec, drive->id.bytes, sizeof drive->id.bytes);
     codec_u64(codec, &drive->node_id);
     codec_number(codec, &drive->capacity_bytes, UINT64_MAX);
@@ -273,8 +285,9 @@ static void walk_drive(struct codec *codec, struct drive_record *drive)
     codec_u64(codec, &drive->boot);
 }
 
-static void walk_repair(struct codec *codec, struct command_repair *repair)
+static void walk_repair(struct codec *codec, struct command *command)
 {
+    struct command_repair *repair = &command->repair;
     codec_number(codec, &repair->volume, UINT64_MAX);
     codec_number(codec, &repair->repair, UINT64_MAX);
     CODEC_NUMBER(codec, repair->slots, (1u << META_SHARDS_MAX) - 1);
@@ -296,8 +309,9 @@ static void walk_repaired(struct codec *codec, struct command *command)
     }
 }
 
-static void walk_reencode_start(struct codec *codec, struct reencode_request *start)
+static void walk_reencode_start(struct codec *codec, struct command *command)
 {
+    struct reencode_request *start = &command->reencode_start;
     codec_number(codec, &start->source, UINT64_MAX);
     codec_number(codec, &start->end, UINT64_MAX);
     CODEC_NUMBER(codec, start->data_shards, META_SHARDS_MAX);
@@ -322,15 +336,17 @@ static void walk_reencode_done(struct codec *codec, struct command *command)
         codec_number(codec, &done->stranded[i], UINT64_MAX);
 }
 
-static void walk_identity(struct codec *codec, struct identity *identity)
+static void walk_identity(struct codec *codec, struct command *command)
 {
+    struct identity *identity = &command->identity;
     codec_text(codec, identity->access_key, sizeof identity->access_key);
     codec_text(codec, identity->secret_key, sizeof identity->secret_key);
     CODEC_NUMBER(codec, identity->root, 1);
 }
 
-static void walk_recovered(struct codec *codec, struct command_recovered *recovered)
+static void walk_recovered(struct codec *codec, struct command *command)
 {
+    struct command_recovered *recovered = &command->recovered;
     uint32_t flags = 2u * recovered->upgrades + recovered->holds;
     codec_number(codec, &recovered->incarnation, UINT64_MAX);
     codec_u64(codec, &recovered->id);
@@ -341,8 +357,9 @@ static void walk_recovered(struct codec *codec, struct command_recovered *recove
     }
 }
 
-static void walk_access(struct codec *codec, struct command_access *access)
+static void walk_access(struct codec *codec, struct command *command)
 {
+    struct command_access *access = &command->access;
     CODEC_NUMBER(codec, access->kind, ACCESS_KIND_LAST);
     codec_slice(codec, &access->name, META_ACCESS_NAME_BYTES_MAX);
     codec_slice(codec, &access->value, META_ACCESS_VALUE_BYTES_MAX);
@@ -350,8 +367,9 @@ static void walk_access(struct codec *codec, struct command_access *access)
         codec_fail(codec);
 }
 
-static void walk_setting(struct codec *codec, struct command_setting *setting)
+static void walk_setting(struct codec *codec, struct command *command)
 {
+    struct command_setting *setting = &command->setting;
     CODEC_NUMBER(codec, setting->kind, UINT8_MAX);
     codec_number(codec, &setting->id, UINT64_MAX);
     CODEC_NUMBER(codec, setting->has_expected, 1);
@@ -359,7 +377,7 @@ static void walk_setting(struct codec *codec, struct command_setting *setting)
     codec_slice(codec, &setting->value, META_SETTING_BYTES_MAX);
 }
 
-static void walk_expire(struct codec *codec, struct expire_request *expire)
+static void walk_reason(struct codec *codec, struct expire_request *expire)
 {
     CODEC_NUMBER(codec, expire->kind, EXPIRE_UPLOAD);
     codec_number(codec, &expire->bucket_id, UINT64_MAX);
@@ -373,6 +391,11 @@ static void walk_expire(struct codec *codec, struct expire_request *expire)
     CODEC_NUMBER(codec, expire->newer_min, EXPIRE_NEWER_MAX);
     if (codec_reading(codec) && expire->kind == 0)
         codec_fail(codec);
+}
+
+static void walk_expire(struct codec *codec, struct command *command)
+{
+    walk_reason(codec, &command->expire);
 }
 
 static void walk_rewrap(struct codec *codec, struct command *command)
@@ -395,7 +418,7 @@ static void walk_rewrap(struct codec *codec, struct command *command)
 static void walk_relocate(struct codec *codec, struct command *command)
 {
     struct relocation *relocate = &command->relocate;
-    walk_expire(codec, &relocate->reason);
+    walk_reason(codec, &relocate->reason);
     if (relocate->reason.kind > EXPIRE_NONCURRENT)
         codec_fail(codec);
     CODEC_NUMBER(codec, relocate->from_class, STORAGE_CLASS_COUNT - 1);
@@ -430,8 +453,9 @@ static void walk_pack(struct codec *codec, struct command *command)
     }
 }
 
-static void walk_quota(struct codec *codec, struct quota_change *change)
+static void walk_quota(struct codec *codec, struct command *command)
 {
+    struct quota_change *change = &command->quota;
     codec_number(codec, &change->bucket_id, UINT64_MAX);
     CODEC_NUMBER(codec, change->sets_bytes, 1);
     CODEC_NUMBER(codec, change->sets_objects, 1);
@@ -451,303 +475,372 @@ static void walk_ack(struct codec *codec, struct command *command)
         codec_number(codec, &ack->positions[i], UINT64_MAX);
 }
 
-/* A type that is not listed is an entry of a later release. */
+static void walk_session(struct codec *codec, struct command *command)
+{
+    codec_u64(codec, &command->session.holder);
+    codec_u64(codec, &command->session.boot);
+}
+
+static void walk_tick(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->tick.tick_ms, UINT64_MAX);
+}
+
+static void walk_host(struct codec *codec, struct command *command)
+{
+    codec_u64(codec, &command->host.host);
+    codec_number(codec, &command->host.term, UINT64_MAX);
+}
+
+static void walk_catalog(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->catalog.position.term, UINT64_MAX);
+    codec_number(codec, &command->catalog.position.index, UINT64_MAX);
+    codec_slice(codec, &command->catalog.rows, CATALOG_MERGE_BYTES_MAX);
+}
+
+static void walk_access_replace(struct codec *codec, struct command *command)
+{
+    walk_access(codec, command);
+    codec_slice(codec, &command->access.expected, META_ACCESS_VALUE_BYTES_MAX);
+}
+
+static void walk_standing(struct codec *codec, struct command *command)
+{
+    codec_raw(codec, command->drive.id.bytes, sizeof command->drive.id.bytes);
+    CODEC_NUMBER(codec, command->drive.standing, DRIVE_LOST);
+}
+
+static void walk_job(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->reencode_end.job, UINT64_MAX);
+}
+
+static void walk_volume_class(struct codec *codec, struct command *command)
+{
+    walk_volume(codec, command);
+    CODEC_NUMBER(codec, command->volume.storage_class, STORAGE_CLASS_COUNT - 1);
+}
+
+static void walk_volume_id(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->volume_id, UINT64_MAX);
+}
+
+static void walk_swept_volume(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->swept_volume.id, UINT64_MAX);
+    codec_number(codec, &command->swept_volume.epoch, UINT64_MAX);
+}
+
+static void walk_volume_range(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->range.origin, UINT64_MAX);
+    codec_number(codec, &command->range.from, UINT64_MAX);
+    codec_number(codec, &command->range.to, UINT64_MAX);
+}
+
+static void walk_part_encrypted(struct codec *codec, struct command *command)
+{
+    command->put.encrypted = true;
+    walk_put(codec, command);
+}
+
+static void walk_put_encrypted(struct codec *codec, struct command *command)
+{
+    command->put.encrypted = true;
+    walk_put(codec, command);
+    walk_protection(codec, &command->put.protection);
+    CODEC_NUMBER(codec, command->put.storage_class, STORAGE_CLASS_COUNT - 1);
+    codec_encryption(codec, &command->put.encryption);
+}
+
+static void walk_upload_encrypted(struct codec *codec, struct command *command)
+{
+    walk_upload(codec, command);
+    walk_protection(codec, &command->upload.protection);
+    CODEC_NUMBER(codec, command->upload.storage_class, STORAGE_CLASS_COUNT - 1);
+    codec_encryption(codec, &command->upload.encryption);
+}
+
+static void walk_copy_etag(struct codec *codec, struct command *command)
+{
+    walk_copy(codec, command);
+    command->copy.replace_etag = true;
+    codec_etag(codec, &command->copy.etag);
+}
+
+static void walk_version_delete(struct codec *codec, struct command *command)
+{
+    walk_delete(codec, command);
+    walk_version_ref(codec, &command->delete.ref);
+    CODEC_NUMBER(codec, command->delete.conditions.bypass, 1);
+}
+
+static void walk_version_tag(struct codec *codec, struct command *command)
+{
+    walk_tag(codec, command);
+    walk_version_ref(codec, &command->tag.ref);
+}
+
+static void walk_upload_lock(struct codec *codec, struct command *command)
+{
+    walk_upload(codec, command);
+    codec_lock(codec, &command->upload.protection.lock);
+}
+
+static void walk_put_protected(struct codec *codec, struct command *command)
+{
+    walk_put(codec, command);
+    walk_protection(codec, &command->put.protection);
+    if (command->type == COMMAND_OBJECT_PUT_CLASS)
+        codec_storage_class(codec, &command->put.storage_class);
+}
+
+static void walk_copy_protected(struct codec *codec, struct command *command)
+{
+    walk_copy(codec, command);
+    CODEC_NUMBER(codec, command->copy.replace_etag, 1);
+    if (command->copy.replace_etag)
+        codec_etag(codec, &command->copy.etag);
+    walk_protection(codec, &command->copy.protection);
+    if (command->type == COMMAND_OBJECT_COPY_CLASS)
+        codec_storage_class(codec, &command->copy.storage_class);
+}
+
+static void walk_upload_protected(struct codec *codec, struct command *command)
+{
+    walk_upload(codec, command);
+    walk_protection(codec, &command->upload.protection);
+    if (command->type == COMMAND_UPLOAD_CREATE_CLASS)
+        codec_storage_class(codec, &command->upload.storage_class);
+}
+
+static void walk_stage(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->stage.bucket_id, UINT64_MAX);
+    codec_number(codec, &command->stage.intent, UINT64_MAX);
+    walk_use(codec, &command->stage.use);
+    if (command->type == COMMAND_BLOCK_STAGE_KEYED)
+        walk_key(codec, &command->stage.key);
+}
+
+static void walk_intent(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->intent, UINT64_MAX);
+}
+
+static void walk_keyed_intent(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->keyed_intent.bucket_id, UINT64_MAX);
+    walk_key(codec, &command->keyed_intent.key);
+    codec_number(codec, &command->keyed_intent.intent, UINT64_MAX);
+}
+
+static void walk_split(struct codec *codec, struct command *command)
+{
+    codec_command_split(codec, &command->split);
+}
+
+static void walk_hint(struct codec *codec, struct command *command)
+{
+    codec_command_hint(codec, &command->hint);
+}
+
+static void walk_holds(struct codec *codec, struct command *command)
+{
+    CODEC_NUMBER(codec, command->holds.action, HOLDS_RELEASE_REPLACED);
+    codec_number(codec, &command->holds.through, UINT64_MAX);
+}
+
+static void walk_target(struct codec *codec, struct command *command)
+{
+    codec_event_target(codec, &command->target.target);
+    codec_slice(codec, &command->target.sealed, EVENT_SEALED_BYTES_MAX);
+}
+
+static void walk_target_name(struct codec *codec, struct command *command)
+{
+    codec_text(codec, command->target.target.name, sizeof command->target.target.name);
+}
+
+static void walk_swept_target(struct codec *codec, struct command *command)
+{
+    codec_text(codec, command->target.target.name, sizeof command->target.target.name);
+    codec_number(codec, &command->target.version, UINT64_MAX);
+}
+
+static void walk_scope_version(struct codec *codec, struct command *command)
+{
+    codec_scope_version(codec, &command->scope);
+}
+
+static void walk_scope(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->scope.scope, UINT64_MAX);
+}
+
+static void walk_bucket_install(struct codec *codec, struct command *command)
+{
+    codec_bucket_install(codec, &command->bucket_install);
+}
+
+static void walk_cluster_install(struct codec *codec, struct command *command)
+{
+    codec_cluster_install(codec, &command->cluster_install, &command->memory);
+}
+
+static void walk_grant(struct codec *codec, struct command *command)
+{
+    codec_quota_grant(codec, &command->grant);
+}
+
+static void walk_discard(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->discard.target_id, UINT64_MAX);
+    codec_number(codec, &command->discard.through, UINT64_MAX);
+}
+
+static void walk_event(struct codec *codec, struct command *command)
+{
+    codec_event(codec, &command->event);
+}
+
+static void walk_nothing(struct codec *codec, struct command *command)
+{
+    (void)codec;
+    (void)command;
+}
+
+/* --- descriptors --- */
+
+#define DEFINE_POSITION(name, fields)                                                              \
+    static struct key_position position_of_##name(const struct command *command)                   \
+    {                                                                                              \
+        return (struct key_position){.bucket_id = command->fields.bucket_id,                       \
+                                     .key = command->fields.key};                                  \
+    }
+DEFINE_POSITION(put, put)
+DEFINE_POSITION(copy, copy)
+DEFINE_POSITION(delete, delete)
+DEFINE_POSITION(upload, upload)
+DEFINE_POSITION(complete, complete)
+DEFINE_POSITION(tag, tag)
+DEFINE_POSITION(acl, acl)
+DEFINE_POSITION(lock, lock)
+DEFINE_POSITION(expire, expire)
+DEFINE_POSITION(relocate, relocate.reason)
+DEFINE_POSITION(event, event)
+DEFINE_POSITION(stage, stage)
+DEFINE_POSITION(intent, keyed_intent)
+
+static struct key_position position_of_pack(const struct command *command)
+{
+    const struct pack_commit *pack = &command->pack;
+    return (struct key_position){.bucket_id = pack->bucket_id,
+                                 .key = pack->count > 0 ? pack->members[0].key : slice_of(NULL, 0)};
+}
+
+struct descriptor {
+    void (*walk)(struct codec *codec, struct command *command); /* NULL: an unused number */
+    enum command_scope scope;
+    struct key_position (*position)(const struct command *command); /* with SCOPE_KEY */
+    uint32_t level;
+    enum command_space space;
+};
+
+#define IN_KEY(name) SCOPE_KEY, position_of_##name
+#define IN_GROUP SCOPE_GROUP, NULL
+#define IN_ROOT SCOPE_ROOT, NULL
+#define IN_WHOLE SCOPE_WHOLE, NULL
+#define DESCRIPTOR(name, number, codec, scope, level, space)                                       \
+    [number] = {walk_##codec, IN_##scope, FEATURE_LEVEL_##level, COMMAND_SPACE_##space},
+static const struct descriptor descriptors[UINT8_MAX + 1] = {COMMANDS(DESCRIPTOR)};
+
+static const struct descriptor *descriptor_of(enum command_type type)
+{
+    assert(type <= UINT8_MAX && descriptors[type].walk != NULL);
+    return &descriptors[type];
+}
+
+enum command_scope command_scope(enum command_type type)
+{
+    return descriptor_of(type)->scope;
+}
+
+bool command_position(const struct command *command, struct key_position *out_position)
+{
+    const struct descriptor *descriptor = descriptor_of(command->type);
+    if (descriptor->scope == SCOPE_KEY)
+        *out_position = descriptor->position(command);
+    return descriptor->scope == SCOPE_KEY;
+}
+
+/* The entry that first raises the level cannot wait for it. */
+uint32_t command_level(const struct command *command)
+{
+    if (command->type == COMMAND_SETTING_PUT && command->setting.kind == SETTING_FEATURE_LEVEL)
+        return FEATURE_LEVEL_4;
+    return descriptor_of(command->type)->level;
+}
+
+/* Only the gateway interprets policies, ACLs and access records, so every change of one counts,
+ * except a new user or key. Lifecycle rules and the end of a lock lead to deletions. */
+static bool fields_delete_or_revoke(const struct command *command)
+{
+    const struct command_access *access = &command->access;
+    const struct command_lock *lock = &command->lock;
+    const struct quota_change *quota = &command->quota;
+    if (command->type == COMMAND_ACCESS_REPLACE)
+        return access->expected.bytes > 0 ||
+               (access->kind != ACCESS_USER && access->kind != ACCESS_KEY);
+    if (command->type == COMMAND_BUCKET_CONFIG) {
+        enum bucket_config_kind kind = command->config.kind;
+        return command->config.value.bytes == 0 || kind == BUCKET_CONFIG_POLICY ||
+               kind == BUCKET_CONFIG_PUBLIC_ACCESS || kind == BUCKET_CONFIG_OWNERSHIP ||
+               kind == BUCKET_CONFIG_ACL || kind == BUCKET_CONFIG_CORS ||
+               kind == BUCKET_CONFIG_LIFECYCLE;
+    }
+    if (command->type == COMMAND_OBJECT_TAG || command->type == COMMAND_VERSION_TAG)
+        return command->tag.tags.bytes == 0;
+    if (command->type == COMMAND_VERSION_LOCK)
+        return lock->sets_hold ? !lock->lock.hold : lock->bypass || lock->lock.mode == LOCK_NONE;
+    return command->type == COMMAND_QUOTA_PUT && quota->quota.bytes == 0 &&
+           quota->quota.objects == 0;
+}
+
+enum command_space command_space_class(const struct command *command)
+{
+    enum command_space space = descriptor_of(command->type)->space;
+    return space == COMMAND_SPACE_METADATA && fields_delete_or_revoke(command)
+               ? COMMAND_SPACE_DELETE
+               : space;
+}
+
+enum command_space command_peek_space_class(struct slice bytes)
+{
+    const struct descriptor *descriptor = &descriptors[command_peek_type(bytes)];
+    if (descriptor->walk != NULL && descriptor->space != COMMAND_SPACE_METADATA)
+        return descriptor->space;
+    struct command command;
+    if (command_decode(bytes, &command) != OK)
+        return COMMAND_SPACE_DATA;
+    enum command_space space = command_space_class(&command);
+    command_deinit(&command);
+    return space;
+}
+
+/* --- whole commands --- */
+
+/* A type without a descriptor is an entry of a later release. */
 static void walk_fields(struct codec *codec, struct command *command)
 {
-    switch (command->type) {
-    case COMMAND_OPEN_SESSION:
-        codec_u64(codec, &command->session.holder);
-        codec_u64(codec, &command->session.boot);
-        return;
-    case COMMAND_TICK:
-        codec_number(codec, &command->tick.tick_ms, UINT64_MAX);
-        return;
-    case COMMAND_BUCKET_TAKE:
-    case COMMAND_BUCKET_SETTLE:
-    case COMMAND_BUCKET_MARK:
-    case COMMAND_BUCKET_FORGET:
-    case COMMAND_BUCKET_OPEN:
-    case COMMAND_BUCKET_CLOSE:
-    case COMMAND_DELETION_BEGIN:
-    case COMMAND_DELETION_COMMIT:
-        walk_bucket(codec, &command->bucket);
-        return;
-    case COMMAND_IDENTITY_PUT:
-        walk_identity(codec, &command->identity);
-        return;
-    case COMMAND_ACCESS_PUT:
-        walk_access(codec, &command->access);
-        return;
-    case COMMAND_HOST_STOP:
-    case COMMAND_HOST_REMOVE:
-        codec_u64(codec, &command->host.host);
-        codec_number(codec, &command->host.term, UINT64_MAX);
-        return;
-    case COMMAND_CATALOG_MERGE:
-    case COMMAND_ACCESS_MERGE:
-    case COMMAND_KEY_COPY:
-        codec_number(codec, &command->catalog.position.term, UINT64_MAX);
-        codec_number(codec, &command->catalog.position.index, UINT64_MAX);
-        codec_slice(codec, &command->catalog.rows, CATALOG_MERGE_BYTES_MAX);
-        return;
-    case COMMAND_RECOVERED:
-        walk_recovered(codec, &command->recovered);
-        return;
-    case COMMAND_ACCESS_REPLACE:
-        walk_access(codec, &command->access);
-        codec_slice(codec, &command->access.expected, META_ACCESS_VALUE_BYTES_MAX);
-        return;
-    case COMMAND_SETTING_PUT:
-        walk_setting(codec, &command->setting);
-        return;
-    case COMMAND_DRIVE_REGISTER:
-        walk_drive(codec, &command->drive);
-        return;
-    case COMMAND_DRIVE_STANDING:
-    case COMMAND_DRIVE_FORGET:
-        codec_raw(codec, command->drive.id.bytes, sizeof command->drive.id.bytes);
-        CODEC_NUMBER(codec, command->drive.standing, DRIVE_LOST);
-        return;
-    case COMMAND_REPAIR_START:
-    case COMMAND_REPAIR_DONE:
-    case COMMAND_REPAIR_DONE_CLOSING:
-    case COMMAND_REPAIR_CANCEL:
-        walk_repair(codec, &command->repair);
-        return;
-    case COMMAND_REENCODE_START:
-        walk_reencode_start(codec, &command->reencode_start);
-        return;
-    case COMMAND_REENCODE_DONE:
-        walk_reencode_done(codec, command);
-        return;
-    case COMMAND_REENCODE_CANCEL:
-        codec_number(codec, &command->reencode_end.job, UINT64_MAX);
-        return;
-    case COMMAND_BLOCKS_REPAIRED:
-        walk_repaired(codec, command);
-        return;
-    case COMMAND_VOLUME_CREATE:
-        walk_volume(codec, &command->volume);
-        return;
-    case COMMAND_VOLUME_CREATE_IN_CLASS:
-        walk_volume(codec, &command->volume);
-        CODEC_NUMBER(codec, command->volume.storage_class, STORAGE_CLASS_COUNT - 1);
-        return;
-    case COMMAND_VOLUME_SEAL:
-    case COMMAND_VOLUME_RETIRE:
-    case COMMAND_VOLUME_REMOVE:
-    case COMMAND_VOLUME_FORGET:
-        codec_number(codec, &command->volume_id, UINT64_MAX);
-        return;
-    case COMMAND_VOLUME_RETIRE_SWEPT:
-    case COMMAND_VOLUME_REMOVE_SWEPT:
-        codec_number(codec, &command->swept_volume.id, UINT64_MAX);
-        codec_number(codec, &command->swept_volume.epoch, UINT64_MAX);
-        return;
-    case COMMAND_LEASES_REFUSE:
-    case COMMAND_LEASES_CLOSED:
-        walk_leases(codec, command);
-        return;
-    case COMMAND_VOLUME_COUNT:
-        codec_number(codec, &command->range.origin, UINT64_MAX);
-        codec_number(codec, &command->range.from, UINT64_MAX);
-        codec_number(codec, &command->range.to, UINT64_MAX);
-        return;
-    case COMMAND_LEASE_OPEN:
-    case COMMAND_LEASE_CLOSING:
-    case COMMAND_LEASE_CLOSED:
-    case COMMAND_LEASE_REFUSE:
-        walk_lease(codec, &command->lease);
-        return;
-    case COMMAND_OBJECT_PUT:
-    case COMMAND_PART_PUT:
-        walk_put(codec, command);
-        return;
-    case COMMAND_OBJECT_PUT_PROTECTED:
-    case COMMAND_OBJECT_PUT_CLASS:
-        walk_put(codec, command);
-        walk_protection(codec, &command->put.protection);
-        if (command->type == COMMAND_OBJECT_PUT_CLASS)
-            codec_storage_class(codec, &command->put.storage_class);
-        return;
-    case COMMAND_PART_PUT_ENCRYPTED:
-        command->put.encrypted = true;
-        walk_put(codec, command);
-        return;
-    case COMMAND_OBJECT_PUT_ENCRYPTED:
-        command->put.encrypted = true;
-        walk_put(codec, command);
-        walk_protection(codec, &command->put.protection);
-        CODEC_NUMBER(codec, command->put.storage_class, STORAGE_CLASS_COUNT - 1);
-        codec_encryption(codec, &command->put.encryption);
-        return;
-    case COMMAND_UPLOAD_CREATE_ENCRYPTED:
-        walk_upload(codec, &command->upload);
-        walk_protection(codec, &command->upload.protection);
-        CODEC_NUMBER(codec, command->upload.storage_class, STORAGE_CLASS_COUNT - 1);
-        codec_encryption(codec, &command->upload.encryption);
-        return;
-    case COMMAND_OBJECT_COPY:
-        walk_copy(codec, &command->copy);
-        return;
-    case COMMAND_OBJECT_COPY_ETAG:
-        walk_copy(codec, &command->copy);
-        command->copy.replace_etag = true;
-        codec_etag(codec, &command->copy.etag);
-        return;
-    case COMMAND_OBJECT_COPY_PROTECTED:
-    case COMMAND_OBJECT_COPY_CLASS:
-        walk_copy(codec, &command->copy);
-        CODEC_NUMBER(codec, command->copy.replace_etag, 1);
-        if (command->copy.replace_etag)
-            codec_etag(codec, &command->copy.etag);
-        walk_protection(codec, &command->copy.protection);
-        if (command->type == COMMAND_OBJECT_COPY_CLASS)
-            codec_storage_class(codec, &command->copy.storage_class);
-        return;
-    case COMMAND_OBJECT_DELETE:
-        walk_delete(codec, &command->delete);
-        return;
-    case COMMAND_EXPIRE:
-        walk_expire(codec, &command->expire);
-        return;
-    case COMMAND_RELOCATE:
-        walk_relocate(codec, command);
-        return;
-    case COMMAND_REWRAP:
-        walk_rewrap(codec, command);
-        return;
-    case COMMAND_VERSION_LOCK:
-        walk_lock(codec, &command->lock);
-        return;
-    case COMMAND_VERSION_DELETE:
-        walk_delete(codec, &command->delete);
-        walk_version_ref(codec, &command->delete.ref);
-        CODEC_NUMBER(codec, command->delete.conditions.bypass, 1);
-        return;
-    case COMMAND_VERSION_TAG:
-        walk_tag(codec, &command->tag);
-        walk_version_ref(codec, &command->tag.ref);
-        return;
-    case COMMAND_UPLOAD_CREATE:
-    case COMMAND_UPLOAD_ABORT:
-        walk_upload(codec, &command->upload);
-        return;
-    case COMMAND_UPLOAD_CREATE_LOCK:
-        walk_upload(codec, &command->upload);
-        codec_lock(codec, &command->upload.protection.lock);
-        return;
-    case COMMAND_UPLOAD_CREATE_PROTECTED:
-    case COMMAND_UPLOAD_CREATE_CLASS:
-        walk_upload(codec, &command->upload);
-        walk_protection(codec, &command->upload.protection);
-        if (command->type == COMMAND_UPLOAD_CREATE_CLASS)
-            codec_storage_class(codec, &command->upload.storage_class);
-        return;
-    case COMMAND_VERSION_ACL:
-        walk_acl(codec, &command->acl);
-        return;
-    case COMMAND_UPLOAD_COMPLETE:
-        walk_complete(codec, command);
-        return;
-    case COMMAND_OBJECT_TAG:
-        walk_tag(codec, &command->tag);
-        return;
-    case COMMAND_BUCKET_CONFIG:
-        walk_config(codec, &command->config);
-        return;
-    case COMMAND_BLOCK_STAGE:
-    case COMMAND_BLOCK_STAGE_KEYED:
-        codec_number(codec, &command->stage.bucket_id, UINT64_MAX);
-        codec_number(codec, &command->stage.intent, UINT64_MAX);
-        walk_use(codec, &command->stage.use);
-        if (command->type == COMMAND_BLOCK_STAGE_KEYED)
-            walk_key(codec, &command->stage.key);
-        return;
-    case COMMAND_INTENT_DROP_KEYED:
-    case COMMAND_INTENT_RENEW_KEYED:
-        codec_number(codec, &command->keyed_intent.bucket_id, UINT64_MAX);
-        walk_key(codec, &command->keyed_intent.key);
-        codec_number(codec, &command->keyed_intent.intent, UINT64_MAX);
-        return;
-    case COMMAND_SPLIT_BEGIN:
-    case COMMAND_SPLIT_COMMIT:
-    case COMMAND_SPLIT:
-    case COMMAND_SPLIT_END:
-    case COMMAND_RANGE_ADOPT:
-    case COMMAND_RANGE_OFFER:
-    case COMMAND_RANGE_RETIRE:
-    case COMMAND_RANGE_REPLACE:
-    case COMMAND_RANGE_RELINK:
-        codec_command_split(codec, &command->split);
-        return;
-    case COMMAND_RANGE_HINT:
-        codec_command_hint(codec, &command->hint);
-        return;
-    case COMMAND_INTENT_DROP:
-    case COMMAND_INTENT_RENEW:
-        codec_number(codec, &command->intent, UINT64_MAX);
-        return;
-    case COMMAND_FREE_DONE:
-        walk_free_done(codec, command);
-        return;
-    case COMMAND_HOLDS:
-        CODEC_NUMBER(codec, command->holds.action, HOLDS_RELEASE_REPLACED);
-        codec_number(codec, &command->holds.through, UINT64_MAX);
-        return;
-    case COMMAND_QUOTA_PUT:
-        walk_quota(codec, &command->quota);
-        return;
-    case COMMAND_TARGET_PUT:
-        codec_event_target(codec, &command->target.target);
-        codec_slice(codec, &command->target.sealed, EVENT_SEALED_BYTES_MAX);
-        return;
-    case COMMAND_TARGET_REMOVE:
-        codec_text(codec, command->target.target.name, sizeof command->target.target.name);
-        return;
-    case COMMAND_TARGET_REMOVE_SWEPT:
-        codec_text(codec, command->target.target.name, sizeof command->target.target.name);
-        codec_number(codec, &command->target.version, UINT64_MAX);
-        return;
-    case COMMAND_INSTALL_DONE:
-    case COMMAND_DELETION_ABORT:
-        codec_scope_version(codec, &command->scope);
-        return;
-    case COMMAND_INSTALL_ALL:
-    case COMMAND_QUOTA_ROUND:
-    case COMMAND_USAGE_RECOUNT:
-        codec_number(codec, &command->scope.scope, UINT64_MAX);
-        return;
-    case COMMAND_INSTALL_BUCKET:
-        codec_bucket_install(codec, &command->bucket_install);
-        return;
-    case COMMAND_INSTALL_CLUSTER:
-        codec_cluster_install(codec, &command->cluster_install, &command->memory);
-        return;
-    case COMMAND_QUOTA_GRANT:
-        codec_quota_grant(codec, &command->grant);
-        return;
-    case COMMAND_EVENT_ACK:
-        walk_ack(codec, command);
-        return;
-    case COMMAND_EVENT_DISCARD:
-        codec_number(codec, &command->discard.target_id, UINT64_MAX);
-        codec_number(codec, &command->discard.through, UINT64_MAX);
-        return;
-    case COMMAND_EVENT_ACCESS:
-        codec_event(codec, &command->event);
-        return;
-    case COMMAND_PACK_COMMIT:
-        walk_pack(codec, command);
-        return;
-    case COMMAND_PACK_QUEUE_BUILD:
-    case COMMAND_CLEANUP:
-    case COMMAND_EXPAND:
-    case COMMAND_USAGE_COUNT:
-        return;
+    if (command->type <= UINT8_MAX && descriptors[command->type].walk != NULL) {
+        descriptors[command->type].walk(codec, command);
+    } else {
+        codec->other_version = true;
+        codec_fail(codec);
     }
-    codec->other_version = true;
-    codec_fail(codec);
 }
 
 static void walk_type(struct codec *codec, struct command *command)

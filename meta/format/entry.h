@@ -48,128 +48,151 @@ void entry_header_encode(struct bytes *out, const struct entry_header *header);
 enum err entry_decode(struct slice entry, struct entry_header *out_header,
                       struct slice *out_command);
 
-/* Numbers are stored: append only. Below 64: cluster role, 64 and up: object role; no entry
- * touches both. */
-enum command_type {
-    COMMAND_OPEN_SESSION = 1,
-    COMMAND_TICK = 2,
-    COMMAND_BUCKET_TAKE = 16,   /* take the name: creating */
-    COMMAND_BUCKET_SETTLE = 17, /* creating or deleting -> live */
-    COMMAND_BUCKET_MARK = 18,   /* live -> deleting */
-    COMMAND_BUCKET_FORGET = 19, /* the name is free */
-    COMMAND_IDENTITY_PUT = 20,
-    COMMAND_DRIVE_REGISTER = 21,
-    COMMAND_VOLUME_CREATE = 22,
-    COMMAND_LEASE_OPEN = 23,
-    COMMAND_LEASE_CLOSING = 24,
-    COMMAND_LEASE_CLOSED = 25,
-    COMMAND_DRIVE_STANDING = 26,
-    COMMAND_DRIVE_FORGET = 27,
-    COMMAND_REPAIR_START = 28,
-    COMMAND_REPAIR_DONE = 29,
-    COMMAND_REPAIR_DONE_CLOSING = 48, /* despite closing leases; feature level 11 */
-    COMMAND_REPAIR_CANCEL = 30,
-    COMMAND_ACCESS_PUT = 31,     /* a user, group, policy or key; without a value it ends */
-    COMMAND_SETTING_PUT = 32,    /* feature level 5 */
-    COMMAND_ACCESS_REPLACE = 33, /* 31, if the record is unchanged; feature level 5 */
-    COMMAND_RECOVERED = 34,      /* of no session; raises the feature level to 5 */
-    COMMAND_REENCODE_START = 39, /* 39 to 41: feature level 7 */
-    COMMAND_REENCODE_DONE = 40,
-    COMMAND_REENCODE_CANCEL = 41,
-    /* feature level 7; 36 and 37 read rows of the object role */
-    COMMAND_VOLUME_SEAL = 35,
-    COMMAND_VOLUME_RETIRE = 36,
-    COMMAND_VOLUME_REMOVE = 37,
-    COMMAND_VOLUME_CREATE_IN_CLASS = 38,
-    COMMAND_HOST_STOP = 43,   /* feature level 7 */
-    COMMAND_HOST_REMOVE = 44, /* feature level 7 */
-    COMMAND_SPLIT_BEGIN = 45, /* 45 to 47 change the directory; feature level 10 */
-    COMMAND_SPLIT_COMMIT = 46,
-    COMMAND_RANGE_HINT = 47,
-    COMMAND_CATALOG_MERGE = 49, /* feature level 11; also opens buckets */
-    COMMAND_ACCESS_MERGE = 156, /* feature level 11, as is the next */
-    COMMAND_KEY_COPY = 157,
-    COMMAND_RANGE_ADOPT = 50, /* 50 to 53: state_range_recovery.h; feature level 10 */
-    COMMAND_RANGE_RETIRE = 51,
-    COMMAND_RANGE_REPLACE = 52,
-    COMMAND_RANGE_RELINK = 53,
-    COMMAND_RANGE_OFFER = 55,  /* likewise; feature level 11 */
-    COMMAND_BUCKET_OPEN = 64,  /* objects may be put */
-    COMMAND_BUCKET_CLOSE = 65, /* it is empty, and no object may be put any more */
-    COMMAND_OBJECT_PUT = 66,
-    COMMAND_OBJECT_COPY = 67,
-    COMMAND_OBJECT_DELETE = 68,
-    COMMAND_UPLOAD_CREATE = 69,
-    COMMAND_PART_PUT = 70,
-    COMMAND_UPLOAD_COMPLETE = 71,
-    COMMAND_UPLOAD_ABORT = 72,
-    COMMAND_BLOCK_STAGE = 73,
-    COMMAND_INTENT_DROP = 74,
-    COMMAND_LEASE_REFUSE = 75, /* no block of the lease is accepted any more */
-    COMMAND_FREE_DONE = 76,
-    COMMAND_EXPAND = 77, /* a bounded step of the first job */
-    COMMAND_INTENT_RENEW = 78,
-    COMMAND_BLOCKS_REPAIRED = 79,
-    COMMAND_OBJECT_TAG = 80,       /* replace the tags of the current version */
-    COMMAND_BUCKET_CONFIG = 81,    /* set, or take away, what a bucket has of one kind */
-    COMMAND_OBJECT_COPY_ETAG = 82, /* a copy with an ETag of its own */
-    COMMAND_VERSION_DELETE = 83,   /* one that is named, for good */
-    COMMAND_VERSION_TAG = 84,
-    COMMAND_VERSION_LOCK = 85,       /* its retention, or its legal hold */
-    COMMAND_UPLOAD_CREATE_LOCK = 86, /* read only: 89 with nothing but a lock */
-    /* 66, 67 or 82, and 69, with what protects the version */
-    COMMAND_OBJECT_PUT_PROTECTED = 87,
-    COMMAND_OBJECT_COPY_PROTECTED = 88,
-    COMMAND_UPLOAD_CREATE_PROTECTED = 89,
-    COMMAND_VERSION_ACL = 90, /* replace the ACL of a version */
-    COMMAND_EXPIRE = 91,      /* feature level 5 */
-    COMMAND_USAGE_COUNT = 92, /* a bounded step of the initial count; feature level 6 */
-    COMMAND_QUOTA_PUT = 93,   /* feature level 6 */
-    /* 87, 88 and 89 with a storage class; feature level 7 */
-    COMMAND_OBJECT_PUT_CLASS = 94,
-    COMMAND_OBJECT_COPY_CLASS = 95,
-    COMMAND_HOLDS = 96, /* feature level 7 */
-    COMMAND_UPLOAD_CREATE_CLASS = 100,
-    COMMAND_RELOCATE = 101,     /* feature level 7 */
-    COMMAND_VOLUME_COUNT = 102, /* a bounded step; feature level 7 */
-    /* 94, 100 and 70 for encrypted data; feature level 8 */
-    COMMAND_OBJECT_PUT_ENCRYPTED = 103,
-    COMMAND_UPLOAD_CREATE_ENCRYPTED = 104,
-    COMMAND_PART_PUT_ENCRYPTED = 105,
-    COMMAND_REWRAP = 109, /* feature level 8 */
-    /* 112 to 116: feature level 8 */
-    COMMAND_TARGET_PUT = 112,
-    COMMAND_TARGET_REMOVE = 113,
-    COMMAND_EVENT_ACK = 114,
-    COMMAND_EVENT_DISCARD = 115,
-    COMMAND_EVENT_ACCESS = 116,
-    COMMAND_PACK_QUEUE_BUILD = 117, /* a bounded step; feature level 9 */
-    COMMAND_PACK_COMMIT = 118,      /* feature level 9 */
-    /* 73, 74 and 78 with the key that the intent belongs to; 119 to 124: feature level 10 */
-    COMMAND_BLOCK_STAGE_KEYED = 119,
-    COMMAND_INTENT_DROP_KEYED = 120,
-    COMMAND_INTENT_RENEW_KEYED = 121,
-    COMMAND_SPLIT = 122,
-    COMMAND_SPLIT_END = 123,
-    COMMAND_CLEANUP = 124, /* a bounded step */
-    /* Feature level 10: 25, 36 and 37 on a split root, after a sweep; 75 for many leases */
-    COMMAND_LEASES_CLOSED = 61,
-    COMMAND_VOLUME_RETIRE_SWEPT = 62,
-    COMMAND_VOLUME_REMOVE_SWEPT = 63,
-    COMMAND_LEASES_REFUSE = 140,
-    COMMAND_VOLUME_FORGET = 141, /* the counters of an origin without live blocks */
-    /* buckets of a split cluster (state_install.h); feature level 10 */
-    COMMAND_INSTALL_DONE = 57,
-    COMMAND_INSTALL_ALL = 58, /* a bounded step */
-    COMMAND_DELETION_BEGIN = 59,
-    COMMAND_DELETION_COMMIT = 60,
-    COMMAND_DELETION_ABORT = 128,
-    COMMAND_QUOTA_ROUND = 129,
-    COMMAND_TARGET_REMOVE_SWEPT = 130,
-    COMMAND_INSTALL_BUCKET = 131,
-    COMMAND_INSTALL_CLUSTER = 132,
-    COMMAND_QUOTA_GRANT = 133,
-    COMMAND_USAGE_RECOUNT = 158, /* a bounded step; feature level 11 */
+/* Every command, as X(name, number, codec, scope, level, space):
+ * number  is stored, so it never changes. Below 64: the cluster role; others mostly the object role
+ * codec   walk_CODEC in entry.c
+ * scope   enum command_scope; KEY(x) has the position that position_of_x in entry.c returns
+ * level   the feature level from which the client proposes it (I30)
+ * space   enum command_space
+ * Its effect is the DEFINE_APPLY of that name in meta/state. */
+/* clang-format off */
+#define COMMANDS(X)                                                                                \
+    X(OPEN_SESSION, 1, session, GROUP, 4, RECLAIM)                                                 \
+    X(TICK, 2, tick, GROUP, 4, RECLAIM)                                                            \
+    X(BUCKET_TAKE, 16, bucket, ROOT, 4, METADATA) /* the name: creating */                         \
+    X(BUCKET_SETTLE, 17, bucket, ROOT, 4, DELETE) /* creating or deleting -> live */               \
+    X(BUCKET_MARK, 18, bucket, WHOLE, 4, DELETE) /* live -> deleting */                            \
+    X(BUCKET_FORGET, 19, bucket, ROOT, 4, DELETE) /* the name is free */                           \
+    X(IDENTITY_PUT, 20, identity, ROOT, 4, DELETE)                                                 \
+    X(DRIVE_REGISTER, 21, drive, ROOT, 4, RECLAIM)                                                 \
+    X(VOLUME_CREATE, 22, volume, ROOT, 4, METADATA)                                                \
+    X(LEASE_OPEN, 23, lease, ROOT, 4, RECLAIM)                                                     \
+    X(LEASE_CLOSING, 24, lease, ROOT, 4, RECLAIM)                                                  \
+    X(LEASE_CLOSED, 25, lease, WHOLE, 4, RECLAIM)                                                  \
+    X(DRIVE_STANDING, 26, standing, ROOT, 4, METADATA)                                             \
+    X(DRIVE_FORGET, 27, standing, ROOT, 4, DELETE)                                                 \
+    X(REPAIR_START, 28, repair, ROOT, 4, METADATA)                                                 \
+    X(REPAIR_DONE, 29, repair, ROOT, 4, RECLAIM)                                                   \
+    X(REPAIR_CANCEL, 30, repair, ROOT, 4, RECLAIM)                                                 \
+    X(ACCESS_PUT, 31, access, ROOT, 4, DELETE)                                                     \
+    X(SETTING_PUT, 32, setting, ROOT, 5, DELETE)                                                   \
+    X(ACCESS_REPLACE, 33, access_replace, ROOT, 5, METADATA) /* if it is unchanged */              \
+    X(RECOVERED, 34, recovered, GROUP, 5, RECLAIM) /* of no session; raises the level */           \
+    X(VOLUME_SEAL, 35, volume_id, ROOT, 7, METADATA)                                               \
+    X(VOLUME_RETIRE, 36, volume_id, WHOLE, 7, RECLAIM)                                             \
+    X(VOLUME_REMOVE, 37, volume_id, WHOLE, 7, RECLAIM)                                             \
+    X(VOLUME_CREATE_IN_CLASS, 38, volume_class, ROOT, 7, METADATA)                                 \
+    X(REENCODE_START, 39, reencode_start, ROOT, 7, METADATA)                                       \
+    X(REENCODE_DONE, 40, reencode_done, ROOT, 7, RECLAIM)                                          \
+    X(REENCODE_CANCEL, 41, job, ROOT, 7, RECLAIM)                                                  \
+    X(HOST_STOP, 43, host, ROOT, 7, DELETE)                                                        \
+    X(HOST_REMOVE, 44, host, ROOT, 7, DELETE)                                                      \
+    X(SPLIT_BEGIN, 45, split, ROOT, 10, METADATA)                                                  \
+    X(SPLIT_COMMIT, 46, split, ROOT, 10, RECLAIM)                                                  \
+    X(RANGE_HINT, 47, hint, ROOT, 10, METADATA)                                                    \
+    X(REPAIR_DONE_CLOSING, 48, repair, ROOT, 11, RECLAIM)                                          \
+    X(CATALOG_MERGE, 49, catalog, ROOT, 11, METADATA) /* also opens buckets */                     \
+    X(RANGE_ADOPT, 50, split, ROOT, 10, METADATA)                                                  \
+    X(RANGE_RETIRE, 51, split, ROOT, 10, METADATA)                                                 \
+    X(RANGE_REPLACE, 52, split, ROOT, 10, METADATA)                                                \
+    X(RANGE_RELINK, 53, split, GROUP, 10, METADATA)                                                \
+    X(RANGE_OFFER, 55, split, ROOT, 11, RECLAIM)                                                   \
+    X(INSTALL_DONE, 57, scope_version, ROOT, 10, DELETE)                                           \
+    X(INSTALL_ALL, 58, scope, ROOT, 10, METADATA)                                                  \
+    X(DELETION_BEGIN, 59, bucket, ROOT, 10, DELETE)                                                \
+    X(DELETION_COMMIT, 60, bucket, ROOT, 10, DELETE)                                               \
+    X(LEASES_CLOSED, 61, leases, ROOT, 10, RECLAIM)                                                \
+    X(VOLUME_RETIRE_SWEPT, 62, swept_volume, ROOT, 10, RECLAIM)                                    \
+    X(VOLUME_REMOVE_SWEPT, 63, swept_volume, ROOT, 10, RECLAIM)                                    \
+    X(BUCKET_OPEN, 64, bucket, ROOT, 4, METADATA) /* objects may be put */                         \
+    X(BUCKET_CLOSE, 65, bucket, WHOLE, 4, DELETE) /* it is empty, and takes no more */             \
+    X(OBJECT_PUT, 66, put, KEY(put), 4, DATA)                                                      \
+    X(OBJECT_COPY, 67, copy, KEY(copy), 4, DATA)                                                   \
+    X(OBJECT_DELETE, 68, delete, KEY(delete), 4, DELETE)                                           \
+    X(UPLOAD_CREATE, 69, upload, KEY(upload), 4, DATA)                                             \
+    X(PART_PUT, 70, put, KEY(put), 4, DATA)                                                        \
+    X(UPLOAD_COMPLETE, 71, complete, KEY(complete), 4, DATA)                                       \
+    X(UPLOAD_ABORT, 72, upload, KEY(upload), 4, DELETE)                                            \
+    X(BLOCK_STAGE, 73, stage, WHOLE, 4, DATA)                                                      \
+    X(INTENT_DROP, 74, intent, WHOLE, 4, RECLAIM)                                                  \
+    X(LEASE_REFUSE, 75, lease, GROUP, 4, RECLAIM) /* accept none of its blocks */                  \
+    X(FREE_DONE, 76, free_done, GROUP, 4, RECLAIM)                                                 \
+    X(EXPAND, 77, nothing, GROUP, 4, RECLAIM) /* a step of the first job */                        \
+    X(INTENT_RENEW, 78, intent, WHOLE, 4, METADATA)                                                \
+    X(BLOCKS_REPAIRED, 79, repaired, GROUP, 4, METADATA)                                           \
+    X(OBJECT_TAG, 80, tag, KEY(tag), 4, METADATA) /* of the current version */                     \
+    X(BUCKET_CONFIG, 81, config, ROOT, 4, METADATA)                                                \
+    X(OBJECT_COPY_ETAG, 82, copy_etag, KEY(copy), 4, DATA)                                         \
+    X(VERSION_DELETE, 83, version_delete, KEY(delete), 4, DELETE)                                  \
+    X(VERSION_TAG, 84, version_tag, KEY(tag), 4, METADATA)                                         \
+    X(VERSION_LOCK, 85, lock, KEY(lock), 4, METADATA) /* retention or legal hold */                \
+    X(UPLOAD_CREATE_LOCK, 86, upload_lock, KEY(upload), 4, DATA) /* no longer written */           \
+    X(OBJECT_PUT_PROTECTED, 87, put_protected, KEY(put), 4, DATA)                                  \
+    X(OBJECT_COPY_PROTECTED, 88, copy_protected, KEY(copy), 4, DATA)                               \
+    X(UPLOAD_CREATE_PROTECTED, 89, upload_protected, KEY(upload), 4, DATA)                         \
+    X(VERSION_ACL, 90, acl, KEY(acl), 4, DELETE)                                                   \
+    X(EXPIRE, 91, expire, KEY(expire), 5, DELETE)                                                  \
+    X(USAGE_COUNT, 92, nothing, WHOLE, 6, METADATA)                                                \
+    X(QUOTA_PUT, 93, quota, ROOT, 6, METADATA)                                                     \
+    X(OBJECT_PUT_CLASS, 94, put_protected, KEY(put), 7, DATA)                                      \
+    X(OBJECT_COPY_CLASS, 95, copy_protected, KEY(copy), 7, DATA)                                   \
+    X(HOLDS, 96, holds, GROUP, 7, RECLAIM)                                                         \
+    X(UPLOAD_CREATE_CLASS, 100, upload_protected, KEY(upload), 7, DATA)                            \
+    X(RELOCATE, 101, relocate, KEY(relocate), 7, DATA)                                             \
+    X(VOLUME_COUNT, 102, volume_range, GROUP, 7, METADATA)                                         \
+    X(OBJECT_PUT_ENCRYPTED, 103, put_encrypted, KEY(put), 8, DATA)                                 \
+    X(UPLOAD_CREATE_ENCRYPTED, 104, upload_encrypted, KEY(upload), 8, DATA)                        \
+    X(PART_PUT_ENCRYPTED, 105, part_encrypted, KEY(put), 8, DATA)                                  \
+    X(REWRAP, 109, rewrap, GROUP, 8, METADATA)                                                     \
+    X(TARGET_PUT, 112, target, ROOT, 8, DELETE)                                                    \
+    X(TARGET_REMOVE, 113, target_name, WHOLE, 8, DELETE)                                           \
+    X(EVENT_ACK, 114, ack, GROUP, 8, DELETE)                                                       \
+    X(EVENT_DISCARD, 115, discard, GROUP, 8, DELETE)                                               \
+    X(EVENT_ACCESS, 116, event, KEY(event), 8, DATA)                                               \
+    X(PACK_QUEUE_BUILD, 117, nothing, GROUP, 9, METADATA)                                          \
+    X(PACK_COMMIT, 118, pack, KEY(pack), 9, METADATA)                                              \
+    X(BLOCK_STAGE_KEYED, 119, stage, KEY(stage), 10, DATA)                                         \
+    X(INTENT_DROP_KEYED, 120, keyed_intent, KEY(intent), 10, RECLAIM)                              \
+    X(INTENT_RENEW_KEYED, 121, keyed_intent, KEY(intent), 10, METADATA)                            \
+    X(SPLIT, 122, split, GROUP, 10, METADATA)                                                      \
+    X(SPLIT_END, 123, split, GROUP, 10, RECLAIM)                                                   \
+    X(CLEANUP, 124, nothing, GROUP, 10, RECLAIM)                                                   \
+    X(DELETION_ABORT, 128, scope_version, ROOT, 10, DELETE)                                        \
+    X(QUOTA_ROUND, 129, scope, ROOT, 10, METADATA)                                                 \
+    X(TARGET_REMOVE_SWEPT, 130, swept_target, ROOT, 10, DELETE)                                    \
+    X(INSTALL_BUCKET, 131, bucket_install, GROUP, 10, DELETE)                                      \
+    X(INSTALL_CLUSTER, 132, cluster_install, GROUP, 10, DELETE)                                    \
+    X(QUOTA_GRANT, 133, grant, GROUP, 10, DELETE)                                                  \
+    X(LEASES_REFUSE, 140, leases, GROUP, 10, RECLAIM)                                              \
+    X(VOLUME_FORGET, 141, volume_id, GROUP, 10, RECLAIM) /* its counters */                        \
+    X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
+    X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
+    X(USAGE_RECOUNT, 158, scope, GROUP, 11, METADATA)
+/* clang-format on */
+
+#define COMMAND_NUMBER(name, number, codec, scope, level, space) COMMAND_##name = (number),
+enum command_type { COMMANDS(COMMAND_NUMBER) };
+#undef COMMAND_NUMBER
+
+/* Which groups accept a command, once the metadata is split into key ranges (meta/key_range.h). */
+enum command_scope {
+    SCOPE_KEY,   /* the owner of its position; any other group responds ERR_MOVED */
+    SCOPE_GROUP, /* every group, for its own rows */
+    SCOPE_ROOT,  /* the root; any other group responds ERR_INVALID */
+    SCOPE_WHOLE, /* the same, but it needs all object rows: ERR_MOVED once the root has split */
+};
+
+/* The priority of a command on a drive that is filling up, highest first. A command that another
+ * one depends on has at least the priority of that one. */
+enum command_space {
+    /* Returns space. Also what a start needs, and the end of a split, which keeps its voters from
+     * leaving a full drive. */
+    COMMAND_SPACE_RECLAIM,
+    /* Deletes something or may revoke access. Also what that needs: settings, installs in key
+     * ranges, and whatever makes room in an event queue. */
+    COMMAND_SPACE_DELETE,
+    COMMAND_SPACE_METADATA,
+    COMMAND_SPACE_DATA,
 };
 
 /* Feature level 8: any command with the origin of its event. It is decoded as that command:
@@ -443,6 +466,17 @@ enum err command_decode(struct slice bytes, struct command *out_command);
 void command_deinit(struct command *command);
 /* The type of an encoded command, without decoding or validating it; 0 if it is too short. */
 unsigned command_peek_type(struct slice bytes);
+
+enum command_scope command_scope(enum command_type type);
+/* False unless the scope is SCOPE_KEY. The key is borrowed from the command. */
+bool command_position(const struct command *command, struct key_position *out_position);
+/* The feature level that the cluster must have reached before the command is proposed. */
+uint32_t command_level(const struct command *command);
+/* That of its row, unless its fields make a COMMAND_SPACE_METADATA a COMMAND_SPACE_DELETE. */
+enum command_space command_space_class(const struct command *command);
+/* The same for an encoded command, which is decoded only if its fields can matter. Bytes that are
+ * no command have the lowest priority. */
+enum command_space command_peek_space_class(struct slice bytes);
 
 enum result_outcome {
     RESULT_APPLIED = 1,        /* `err` is the verdict of the state machine, OK included */

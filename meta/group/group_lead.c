@@ -425,49 +425,7 @@ static bool window_is_full(const struct meta_group *group)
 /* Commands that free space, or that a start needs to get so far, go on while the disk is full. */
 static bool frees_space(struct slice command)
 {
-    switch (command_peek_type(command)) {
-    case COMMAND_OBJECT_DELETE:
-    case COMMAND_VERSION_DELETE:
-    case COMMAND_EXPIRE:
-    case COMMAND_SETTING_PUT: /* expiration needs the feature level */
-    case COMMAND_UPLOAD_ABORT:
-    case COMMAND_INTENT_DROP:
-    case COMMAND_INTENT_DROP_KEYED:
-    case COMMAND_FREE_DONE:
-    case COMMAND_HOLDS:
-    case COMMAND_SPLIT_END: /* until then no voter can leave a full drive */
-    case COMMAND_SPLIT_COMMIT:
-    case COMMAND_CLEANUP:
-    case COMMAND_RANGE_OFFER:
-    case COMMAND_ACCESS_MERGE: /* a full drive must not revive revoked access */
-    case COMMAND_EVENT_ACK:    /* this and the next two: a full queue would refuse deletions */
-    case COMMAND_EVENT_DISCARD:
-    case COMMAND_TARGET_PUT:
-    case COMMAND_TARGET_REMOVE:
-    case COMMAND_EXPAND:
-    case COMMAND_BUCKET_MARK:
-    case COMMAND_BUCKET_CLOSE:
-    case COMMAND_BUCKET_SETTLE: /* or a bucket that was not empty would stay half deleted */
-    case COMMAND_BUCKET_FORGET:
-    case COMMAND_DELETION_BEGIN: /* up to COMMAND_TARGET_REMOVE_SWEPT: the same after a split */
-    case COMMAND_DELETION_COMMIT:
-    case COMMAND_DELETION_ABORT:
-    case COMMAND_INSTALL_BUCKET:
-    case COMMAND_INSTALL_CLUSTER:
-    case COMMAND_INSTALL_DONE:
-    case COMMAND_TARGET_REMOVE_SWEPT:
-    case COMMAND_QUOTA_GRANT: /* or one full range would stop the round for all */
-    case COMMAND_OPEN_SESSION:
-    case COMMAND_DRIVE_REGISTER:
-    case COMMAND_LEASE_OPEN:
-    case COMMAND_LEASE_CLOSING:
-    case COMMAND_LEASE_REFUSE:
-    case COMMAND_LEASE_CLOSED:
-    case COMMAND_LEASES_REFUSE:
-    case COMMAND_LEASES_CLOSED:
-        return true;
-    }
-    return false;
+    return command_peek_space_class(command) <= COMMAND_SPACE_DELETE;
 }
 
 /* In its log, and to flush its state. */

@@ -2,7 +2,6 @@
 #include "group_load.h"
 
 #include "base/mem.h"
-#include "command_scope.h"
 #include "split_rows.h"
 
 #include <assert.h>

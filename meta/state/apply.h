@@ -8,16 +8,24 @@
 #include "entry.h"
 #include "state.h"
 
-/* --- state_bucket.c (TAKE, SETTLE, MARK, FORGET: cluster role; OPEN, CLOSE, CONFIG: object
- * role) --- */
-enum err apply_bucket_take(struct change *change, const struct command_bucket *command,
-                           struct result *result);
+/* Every row of COMMANDS needs one DEFINE_APPLY, or the program does not link. It stands at the end
+ * of the file that implements the command, and `call` may use the parameters of apply_fn. */
+typedef enum err apply_fn(struct change *change, const struct command *command,
+                          struct result *result);
+#define DECLARE_APPLY(name, number, codec, scope, level, space) apply_fn apply_##name;
+COMMANDS(DECLARE_APPLY)
+#define DEFINE_APPLY(name, call)                                                                   \
+    enum err apply_##name(struct change *change, const struct command *command,                    \
+                          struct result *result)                                                   \
+    {                                                                                              \
+        (void)change, (void)command, (void)result;                                                 \
+        return (call);                                                                             \
+    }
+
+/* --- state_bucket.c --- */
 enum err apply_bucket_settle(struct change *change, const struct command_bucket *command);
-enum err apply_bucket_mark(struct change *change, const struct command_bucket *command,
-                           struct result *result);
 enum err apply_bucket_forget(struct change *change, const struct command_bucket *command);
 enum err apply_bucket_open(struct change *change, const struct command_bucket *command);
-enum err apply_bucket_close(struct change *change, const struct command_bucket *command);
 enum err apply_bucket_config(struct change *change, const struct command_config *command);
 /* ERR_NOT_FOUND: the bucket takes no objects. */
 enum err bucket_check_open(struct change *change, uint64_t bucket_id);
@@ -28,27 +36,10 @@ enum err bucket_lock_default(struct change *change, uint64_t bucket_id, struct l
 /* --- state_cluster.c --- */
 /* ERR_NOT_FOUND: nothing to end. */
 enum err apply_access_put(struct change *change, const struct command_access *command);
-enum err apply_access_replace(struct change *change, const struct command_access *command);
-enum err apply_identity_put(struct change *change, const struct identity *command);
-enum err apply_drive_register(struct change *change, const struct drive_record *command);
-enum err apply_drive_standing(struct change *change, const struct drive_record *command);
 /* Whether a volume that is not retired has a slot on the drive, or is moving one there. */
 bool drive_has_slot(struct change *change, const struct drive_id *drive);
-enum err apply_drive_forget(struct change *change, const struct drive_record *command);
-enum err apply_volume_create(struct change *change, const struct command_volume *command,
-                             struct result *result);
-enum err apply_repair_start(struct change *change, const struct command_repair *command,
-                            struct result *result);
 /* ERR_NOT_EMPTY: the volume has an open lease, or a closing one that is not allowed. */
 enum err leases_check(struct change *change, uint64_t volume, bool allows_closing);
-enum err apply_repair_done(struct change *change, const struct command_repair *command,
-                           bool allows_closing, struct result *result);
-enum err apply_repair_cancel(struct change *change, const struct command_repair *command,
-                             struct result *result);
-enum err apply_lease_open(struct change *change, const struct command_lease *command,
-                          struct result *result);
-enum err apply_lease_closing(struct change *change, const struct command_lease *command,
-                             struct result *result);
 enum err apply_lease_closed(struct change *change, const struct command_lease *command);
 
 /* --- state_setting.c --- */
@@ -59,14 +50,8 @@ enum err apply_setting_put(struct change *change, const struct command_setting *
 bool change_has_level(struct change *change, uint8_t level);
 
 /* --- state_object.c --- */
-enum err apply_object_put(struct change *change, const struct command_put *command,
-                          struct result *result);
-enum err apply_object_copy(struct change *change, const struct command_copy *command,
-                           struct result *result);
 enum err apply_object_delete(struct change *change, const struct command_delete *command,
                              struct result *result);
-enum err apply_object_tag(struct change *change, const struct command_tag *command);
-enum err apply_version_acl(struct change *change, const struct command_acl *command);
 /* Give up what a version refers to. */
 enum err version_release(struct change *change, uint64_t bucket_id, struct slice key,
                          const struct version_row *row);
@@ -100,7 +85,6 @@ enum err import_admit(struct change *change, uint64_t bucket_id, struct slice ke
 /* --- state_version.c --- */
 enum err apply_version_delete(struct change *change, const struct command_delete *command,
                               struct result *result);
-enum err apply_version_lock(struct change *change, const struct command_lock *command);
 /* What was asked for before this version was written counts instead of the bucket's default, unless
  * that is stricter. */
 enum err version_lock_new(struct change *change, uint64_t bucket_id, struct slice key,
@@ -124,33 +108,18 @@ enum err version_find_object(struct change *change, uint64_t bucket_id, struct s
                              struct row_key *out_key);
 
 /* --- state_expire.c --- */
-enum err apply_expire(struct change *change, const struct expire_request *request);
 /* Check the facts of a request about a version, and return the version and the key of its row.
  * Errors as for meta_expire. */
 enum err expire_check_version(struct change *change, const struct expire_request *request,
                               struct version *out_version, struct row_key *out_key);
 
-/* --- state_relocate.c --- */
-/* See meta_relocate. */
-enum err apply_relocate(struct change *change, const struct relocation *command);
-
 /* --- state_upload.c --- */
-enum err apply_upload_create(struct change *change, const struct command_upload *command,
-                             struct result *result);
-enum err apply_part_put(struct change *change, const struct command_put *command,
-                        struct result *result);
-enum err apply_upload_complete(struct change *change, const struct command_complete *command,
-                               struct result *result);
 enum err apply_upload_abort(struct change *change, const struct command_upload *command);
 
 /* --- state_block.c --- */
-enum err apply_block_stage(struct change *change, const struct command_stage *command,
-                           struct result *result);
 enum err apply_intent_drop(struct change *change, uint64_t intent);
 enum err apply_intent_renew(struct change *change, uint64_t intent);
 enum err apply_lease_refuse(struct change *change, const struct command_lease *command);
-enum err apply_blocks_repaired(struct change *change, const struct command_repaired *command);
-enum err apply_free_done(struct change *change, const struct command_free_done *command);
 bool intent_is_owned(const struct change *change, const struct intent_row *row);
 /* ERR_STALE_EPOCH: the intent is gone, or is foreign. */
 enum err intent_read(struct change *change, uint64_t intent, struct intent_row *out_row);
@@ -181,7 +150,6 @@ enum err manifest_unlink(struct change *change, uint64_t manifest, uint64_t stam
 void blocks_encode(struct bytes *out, const struct command_put *command);
 
 /* --- state_job.c --- */
-enum err apply_expand(struct change *change);
 enum err job_add(struct change *change, const struct job_row *job);
 /* One step of the first job. ERR_NOT_FOUND: there is none at a position up to `through`. */
 enum err job_run_first(struct change *change, uint64_t through);

@@ -250,224 +250,26 @@ static enum err change_commit(struct state *state, struct change *change)
     return OK;
 }
 
+/* These belong to no session, and apply_command handles them. */
+static enum err not_of_a_session(void)
+{
+    assert(false);
+    return ERR_UNSUPPORTED;
+}
+DEFINE_APPLY(OPEN_SESSION, not_of_a_session())
+DEFINE_APPLY(TICK, not_of_a_session())
+DEFINE_APPLY(RECOVERED, not_of_a_session())
+
+#define APPLY_FUNCTION(name, number, codec, scope, level, space) [number] = apply_##name,
+static apply_fn *const apply_functions[] = {COMMANDS(APPLY_FUNCTION)};
+
 static enum err apply_verdict(struct change *change, const struct command *command,
                               struct result *result)
 {
     TRY(bounds_check_command(change, command));
     TRY(removal_check_command(change, command));
     TRY(key_copies_check_command(change, command, result));
-    switch (command->type) {
-    case COMMAND_OPEN_SESSION:
-    case COMMAND_TICK:
-    case COMMAND_RECOVERED:
-        break; /* not of a session */
-    case COMMAND_BUCKET_TAKE:
-        return apply_bucket_take(change, &command->bucket, result);
-    case COMMAND_BUCKET_SETTLE:
-        return apply_bucket_settle(change, &command->bucket);
-    case COMMAND_BUCKET_MARK:
-        return apply_bucket_mark(change, &command->bucket, result);
-    case COMMAND_BUCKET_FORGET:
-        return apply_bucket_forget(change, &command->bucket);
-    case COMMAND_IDENTITY_PUT:
-        return apply_identity_put(change, &command->identity);
-    case COMMAND_ACCESS_PUT:
-        return apply_access_put(change, &command->access);
-    case COMMAND_ACCESS_REPLACE:
-        return apply_access_replace(change, &command->access);
-    case COMMAND_SETTING_PUT:
-        return apply_setting_put(change, &command->setting);
-    case COMMAND_CATALOG_MERGE:
-        return apply_catalog_merge(change, &command->catalog);
-    case COMMAND_ACCESS_MERGE:
-        return apply_access_merge(change, &command->catalog);
-    case COMMAND_KEY_COPY:
-        return apply_key_copy(change, command->catalog.rows);
-    case COMMAND_HOST_STOP:
-        return apply_host_stop(change, &command->host);
-    case COMMAND_HOST_REMOVE:
-        return apply_host_remove(change, &command->host);
-    case COMMAND_DRIVE_REGISTER:
-        return apply_drive_register(change, &command->drive);
-    case COMMAND_DRIVE_STANDING:
-        return apply_drive_standing(change, &command->drive);
-    case COMMAND_DRIVE_FORGET:
-        return apply_drive_forget(change, &command->drive);
-    case COMMAND_REPAIR_START:
-        return apply_repair_start(change, &command->repair, result);
-    case COMMAND_REPAIR_DONE:
-    case COMMAND_REPAIR_DONE_CLOSING:
-        return apply_repair_done(change, &command->repair,
-                                 command->type == COMMAND_REPAIR_DONE_CLOSING, result);
-    case COMMAND_REPAIR_CANCEL:
-        return apply_repair_cancel(change, &command->repair, result);
-    case COMMAND_VOLUME_CREATE:
-    case COMMAND_VOLUME_CREATE_IN_CLASS:
-        return apply_volume_create(change, &command->volume, result);
-    case COMMAND_REENCODE_START:
-        return apply_reencode_start(change, &command->reencode_start, result);
-    case COMMAND_REENCODE_DONE:
-        return apply_reencode_done(change, &command->reencode_end, result);
-    case COMMAND_REENCODE_CANCEL:
-        return apply_reencode_cancel(change, &command->reencode_end, result);
-    case COMMAND_VOLUME_SEAL:
-        return apply_volume_seal(change, command->volume_id, result);
-    case COMMAND_VOLUME_RETIRE:
-        return apply_volume_retire(change, command->volume_id, result);
-    case COMMAND_VOLUME_REMOVE:
-        return apply_volume_remove(change, command->volume_id);
-    case COMMAND_VOLUME_RETIRE_SWEPT:
-        TRY(volume_check_swept(change, &command->swept_volume));
-        return apply_volume_retire(change, command->swept_volume.id, result);
-    case COMMAND_VOLUME_REMOVE_SWEPT:
-        TRY(volume_check_swept(change, &command->swept_volume));
-        return apply_volume_remove(change, command->swept_volume.id);
-    case COMMAND_VOLUME_FORGET:
-        return apply_volume_forget(change, command->volume_id);
-    case COMMAND_LEASES_REFUSE:
-        return apply_leases_refuse(change, &command->leases);
-    case COMMAND_LEASES_CLOSED:
-        return apply_leases_closed(change, &command->leases);
-    case COMMAND_VOLUME_COUNT:
-        return apply_volume_count(change, command->range);
-    case COMMAND_LEASE_OPEN:
-        return apply_lease_open(change, &command->lease, result);
-    case COMMAND_LEASE_CLOSING:
-        return apply_lease_closing(change, &command->lease, result);
-    case COMMAND_LEASE_CLOSED:
-        return apply_lease_closed(change, &command->lease);
-    case COMMAND_BUCKET_OPEN:
-        return apply_bucket_open(change, &command->bucket);
-    case COMMAND_BUCKET_CLOSE:
-        return apply_bucket_close(change, &command->bucket);
-    case COMMAND_OBJECT_PUT:
-    case COMMAND_OBJECT_PUT_PROTECTED:
-    case COMMAND_OBJECT_PUT_CLASS:
-    case COMMAND_OBJECT_PUT_ENCRYPTED:
-        return apply_object_put(change, &command->put, result);
-    case COMMAND_OBJECT_COPY:
-    case COMMAND_OBJECT_COPY_ETAG:
-    case COMMAND_OBJECT_COPY_PROTECTED:
-    case COMMAND_OBJECT_COPY_CLASS:
-        return apply_object_copy(change, &command->copy, result);
-    case COMMAND_OBJECT_DELETE:
-        return apply_object_delete(change, &command->delete, result);
-    case COMMAND_UPLOAD_CREATE:
-    case COMMAND_UPLOAD_CREATE_LOCK:
-    case COMMAND_UPLOAD_CREATE_PROTECTED:
-    case COMMAND_UPLOAD_CREATE_CLASS:
-    case COMMAND_UPLOAD_CREATE_ENCRYPTED:
-        return apply_upload_create(change, &command->upload, result);
-    case COMMAND_PART_PUT:
-    case COMMAND_PART_PUT_ENCRYPTED:
-        return apply_part_put(change, &command->put, result);
-    case COMMAND_UPLOAD_COMPLETE:
-        return apply_upload_complete(change, &command->complete, result);
-    case COMMAND_UPLOAD_ABORT:
-        return apply_upload_abort(change, &command->upload);
-    case COMMAND_BLOCK_STAGE:
-    case COMMAND_BLOCK_STAGE_KEYED:
-        return apply_block_stage(change, &command->stage, result);
-    case COMMAND_INTENT_DROP:
-        return apply_intent_drop(change, command->intent);
-    case COMMAND_INTENT_RENEW:
-        return apply_intent_renew(change, command->intent);
-    case COMMAND_INTENT_DROP_KEYED:
-        return apply_intent_drop(change, command->keyed_intent.intent);
-    case COMMAND_INTENT_RENEW_KEYED:
-        return apply_intent_renew(change, command->keyed_intent.intent);
-    case COMMAND_SPLIT_BEGIN:
-        return apply_split_begin(change, &command->split, result);
-    case COMMAND_SPLIT_COMMIT:
-        return apply_split_commit(change, &command->split);
-    case COMMAND_RANGE_ADOPT:
-        return apply_range_adopt(change, &command->split);
-    case COMMAND_RANGE_OFFER:
-        return apply_range_offer(change, &command->split);
-    case COMMAND_RANGE_RETIRE:
-        return apply_range_retire(change, &command->split, result);
-    case COMMAND_RANGE_REPLACE:
-        return apply_range_replace(change, &command->split);
-    case COMMAND_RANGE_RELINK:
-        return apply_range_relink(change, &command->split);
-    case COMMAND_RANGE_HINT:
-        return apply_range_hint(change, &command->hint);
-    case COMMAND_SPLIT:
-        return apply_split(change, &command->split);
-    case COMMAND_SPLIT_END:
-        return apply_split_end(change, &command->split);
-    case COMMAND_CLEANUP:
-        return apply_cleanup(change);
-    case COMMAND_LEASE_REFUSE:
-        return apply_lease_refuse(change, &command->lease);
-    case COMMAND_FREE_DONE:
-        return apply_free_done(change, &command->free_done);
-    case COMMAND_VERSION_DELETE:
-        return apply_version_delete(change, &command->delete, result);
-    case COMMAND_EXPIRE:
-        return apply_expire(change, &command->expire);
-    case COMMAND_REWRAP:
-        return apply_rewrap(change, &command->rewrap);
-    case COMMAND_RELOCATE:
-        return apply_relocate(change, &command->relocate);
-    case COMMAND_PACK_QUEUE_BUILD:
-        return apply_pack_queue_build(change);
-    case COMMAND_PACK_COMMIT:
-        return apply_pack_commit(change, &command->pack);
-    case COMMAND_VERSION_LOCK:
-        return apply_version_lock(change, &command->lock);
-    case COMMAND_OBJECT_TAG:
-    case COMMAND_VERSION_TAG:
-        return apply_object_tag(change, &command->tag);
-    case COMMAND_VERSION_ACL:
-        return apply_version_acl(change, &command->acl);
-    case COMMAND_BUCKET_CONFIG:
-        return apply_bucket_config(change, &command->config);
-    case COMMAND_BLOCKS_REPAIRED:
-        return apply_blocks_repaired(change, &command->repaired);
-    case COMMAND_EXPAND:
-        return apply_expand(change);
-    case COMMAND_USAGE_RECOUNT:
-        return apply_usage_recount(change, command->scope.scope);
-    case COMMAND_USAGE_COUNT:
-        return apply_usage_count(change);
-    case COMMAND_HOLDS:
-        return apply_holds(change, &command->holds, result);
-    case COMMAND_TARGET_PUT:
-        return apply_target_put(change, &command->target);
-    case COMMAND_TARGET_REMOVE:
-        return apply_target_remove(change, &command->target);
-    case COMMAND_EVENT_ACK:
-        return apply_event_ack(change, &command->ack);
-    case COMMAND_EVENT_DISCARD:
-        return apply_event_discard(change, &command->discard, result);
-    case COMMAND_EVENT_ACCESS:
-        return apply_event_access(change, &command->event);
-    case COMMAND_TARGET_REMOVE_SWEPT:
-        return apply_target_remove_swept(change, &command->target);
-    case COMMAND_INSTALL_BUCKET:
-        return apply_install_bucket(change, &command->bucket_install, result);
-    case COMMAND_INSTALL_CLUSTER:
-        return apply_install_cluster(change, &command->cluster_install, result);
-    case COMMAND_INSTALL_DONE:
-        return apply_install_done(change, &command->scope);
-    case COMMAND_INSTALL_ALL:
-        return apply_install_all(change, command->scope.scope, result);
-    case COMMAND_DELETION_BEGIN:
-        return apply_deletion_begin(change, &command->bucket, result);
-    case COMMAND_DELETION_COMMIT:
-        return apply_deletion_commit(change, &command->bucket);
-    case COMMAND_DELETION_ABORT:
-        return apply_deletion_abort(change, &command->scope);
-    case COMMAND_QUOTA_ROUND:
-        return apply_quota_round(change, command->scope.scope);
-    case COMMAND_QUOTA_GRANT:
-        return apply_quota_grant(change, &command->grant);
-    case COMMAND_QUOTA_PUT:
-        return apply_quota_put(change, &command->quota);
-    }
-    assert(false);
-    return ERR_UNSUPPORTED;
+    return apply_functions[command->type](change, command, result);
 }
 
 /* The verdict on the command; writes of a refused one are dropped and the counters are as

@@ -283,3 +283,5 @@ enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t kno
     }
     return catalog_set_hashes(catalog);
 }
+
+DEFINE_APPLY(HOLDS, apply_holds(change, &command->holds, result))

@@ -286,8 +286,8 @@ enum err intent_read(struct change *change, uint64_t intent, struct intent_row *
     return err;
 }
 
-enum err apply_block_stage(struct change *change, const struct command_stage *command,
-                           struct result *result)
+static enum err apply_block_stage(struct change *change, const struct command_stage *command,
+                                  struct result *result)
 {
     uint64_t intent = command->intent;
     struct intent_row row = {.bucket_id = command->bucket_id};
@@ -458,7 +458,7 @@ enum err blocks_claim(struct change *change, const struct command_put *command,
     return command->intent == 0 ? OK : intent_end(change, command->intent);
 }
 
-enum err apply_blocks_repaired(struct change *change, const struct command_repaired *command)
+static enum err apply_blocks_repaired(struct change *change, const struct command_repaired *command)
 {
     for (uint32_t i = 0; i < command->count; i++) {
         const struct block_ref *ref = &command->blocks[i];
@@ -478,7 +478,7 @@ enum err apply_blocks_repaired(struct change *change, const struct command_repai
     return OK;
 }
 
-enum err apply_free_done(struct change *change, const struct command_free_done *command)
+static enum err apply_free_done(struct change *change, const struct command_free_done *command)
 {
     for (uint32_t i = 0; i < command->count; i++) {
         struct row_key key = row_key_1(TABLE_FREE, command->positions[i]);
@@ -486,3 +486,13 @@ enum err apply_free_done(struct change *change, const struct command_free_done *
     }
     return OK;
 }
+
+DEFINE_APPLY(BLOCK_STAGE, apply_block_stage(change, &command->stage, result))
+DEFINE_APPLY(BLOCK_STAGE_KEYED, apply_block_stage(change, &command->stage, result))
+DEFINE_APPLY(INTENT_DROP, apply_intent_drop(change, command->intent))
+DEFINE_APPLY(INTENT_RENEW, apply_intent_renew(change, command->intent))
+DEFINE_APPLY(INTENT_DROP_KEYED, apply_intent_drop(change, command->keyed_intent.intent))
+DEFINE_APPLY(INTENT_RENEW_KEYED, apply_intent_renew(change, command->keyed_intent.intent))
+DEFINE_APPLY(LEASE_REFUSE, apply_lease_refuse(change, &command->lease))
+DEFINE_APPLY(FREE_DONE, apply_free_done(change, &command->free_done))
+DEFINE_APPLY(BLOCKS_REPAIRED, apply_blocks_repaired(change, &command->repaired))

@@ -37,8 +37,8 @@ static void text_set(char *text, struct slice value)
     text[value.bytes] = '\0';
 }
 
-enum err apply_bucket_take(struct change *change, const struct command_bucket *command,
-                           struct result *result)
+static enum err apply_bucket_take(struct change *change, const struct command_bucket *command,
+                                  struct result *result)
 {
     if (command->name.bytes == 0)
         return FAIL(ERR_INVALID, "bucket without a name");
@@ -79,8 +79,8 @@ enum err apply_bucket_settle(struct change *change, const struct command_bucket 
     return OK;
 }
 
-enum err apply_bucket_mark(struct change *change, const struct command_bucket *command,
-                           struct result *result)
+static enum err apply_bucket_mark(struct change *change, const struct command_bucket *command,
+                                  struct result *result)
 {
     struct bucket_row row;
     TRY(bucket_name_read(change, command->name, &row));
@@ -282,7 +282,7 @@ enum err bucket_close(struct change *change, uint64_t bucket_id)
     return change->broken;
 }
 
-enum err apply_bucket_close(struct change *change, const struct command_bucket *command)
+static enum err apply_bucket_close(struct change *change, const struct command_bucket *command)
 {
     struct bucket_open_row row;
     TRY(open_read(change, command->id, &row));
@@ -335,3 +335,11 @@ enum err apply_bucket_config(struct change *change, const struct command_config 
         TRY(events_replace_rules(change, command->bucket_id, command->value));
     return bucket_config_write(change, command->bucket_id, command->kind, command->value);
 }
+
+DEFINE_APPLY(BUCKET_TAKE, apply_bucket_take(change, &command->bucket, result))
+DEFINE_APPLY(BUCKET_SETTLE, apply_bucket_settle(change, &command->bucket))
+DEFINE_APPLY(BUCKET_MARK, apply_bucket_mark(change, &command->bucket, result))
+DEFINE_APPLY(BUCKET_FORGET, apply_bucket_forget(change, &command->bucket))
+DEFINE_APPLY(BUCKET_OPEN, apply_bucket_open(change, &command->bucket))
+DEFINE_APPLY(BUCKET_CLOSE, apply_bucket_close(change, &command->bucket))
+DEFINE_APPLY(BUCKET_CONFIG, apply_bucket_config(change, &command->config))

@@ -161,7 +161,9 @@ enum err catalog_require_hold(struct change *change)
     return holds ? OK : FAIL(ERR_PRECONDITION, "the recovery has been accepted");
 }
 
-enum err apply_catalog_merge(struct change *change, const struct command_catalog *command)
+/* COMMAND_CATALOG_MERGE. ERR_PRECONDITION: the hold is off. ERR_INVALID: a row is malformed.
+ * ERR_MISMATCH: a volume conflicts with the root's, and only the other rows were merged. */
+static enum err apply_catalog_merge(struct change *change, const struct command_catalog *command)
 {
     TRY(catalog_require_hold(change)); /* or the collector may have acted on the map as it is */
     enum err verdict = OK;
@@ -179,3 +181,5 @@ enum err apply_catalog_merge(struct change *change, const struct command_catalog
     change->keep = true;
     return verdict;
 }
+
+DEFINE_APPLY(CATALOG_MERGE, apply_catalog_merge(change, &command->catalog))

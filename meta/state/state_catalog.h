@@ -16,9 +16,6 @@
 
 /* --- state_catalog.c --- */
 
-/* COMMAND_CATALOG_MERGE. ERR_PRECONDITION: the hold is off. ERR_INVALID: a row is malformed.
- * ERR_MISMATCH: a volume conflicts with the root's, and only the other rows were merged. */
-enum err apply_catalog_merge(struct change *change, const struct command_catalog *command);
 /* ERR_PRECONDITION: the hold is off. */
 enum err catalog_require_hold(struct change *change);
 
@@ -30,9 +27,6 @@ enum err catalog_require_hold(struct change *change);
 
 /* After a command has succeeded: mark the access rows that it has changed. */
 enum err catalog_note_access(struct change *change, const struct command *command);
-/* COMMAND_ACCESS_MERGE; an empty value deletes a row. ERR_PRECONDITION: the hold is off.
- * ERR_STALE: all rows are from a later position. ERR_INVALID: a row is malformed. */
-enum err apply_access_merge(struct change *change, const struct command_catalog *command);
 
 /* --- state_catalog_volume.c; the first two have no effect below FEATURE_LEVEL_11 --- */
 

@@ -83,7 +83,9 @@ static enum err merge_config(struct change *change, struct slice key, struct sli
     return scopes_note_bucket(change, put.bucket_id);
 }
 
-enum err apply_access_merge(struct change *change, const struct command_catalog *command)
+/* COMMAND_ACCESS_MERGE; an empty value deletes a row. ERR_PRECONDITION: the hold is off.
+ * ERR_STALE: all rows are from a later position. ERR_INVALID: a row is malformed. */
+static enum err apply_access_merge(struct change *change, const struct command_catalog *command)
 {
     struct meta_position mark;
     TRY(catalog_require_hold(change));
@@ -105,3 +107,5 @@ enum err apply_access_merge(struct change *change, const struct command_catalog 
     }
     return OK;
 }
+
+DEFINE_APPLY(ACCESS_MERGE, apply_access_merge(change, &command->catalog))

@@ -245,3 +245,5 @@ bool cleanup_drop_bucket(struct change *change, uint64_t bucket_id)
     change->drop_mode = DROP_OWN;
     return !is_full(&step);
 }
+
+DEFINE_APPLY(CLEANUP, apply_cleanup(change))

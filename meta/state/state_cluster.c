@@ -6,7 +6,7 @@
 
 /* The root identity is the one that the root row names. When it moves, the former one ends: its
  * keys were replaced. */
-enum err apply_identity_put(struct change *change, const struct identity *command)
+static enum err apply_identity_put(struct change *change, const struct identity *command)
 {
     struct slice access_key = slice_of_text(command->access_key);
     if (access_key.bytes == 0 || command->secret_key[0] == '\0')
@@ -46,7 +46,7 @@ enum err apply_access_put(struct change *change, const struct command_access *co
     return err;
 }
 
-enum err apply_access_replace(struct change *change, const struct command_access *command)
+static enum err apply_access_replace(struct change *change, const struct command_access *command)
 {
     struct row_key key = row_key_access(command->kind, command->name);
     TRY(change_expect(change, &key, command->expected));
@@ -68,7 +68,7 @@ static enum err drive_read(struct change *change, const struct drive_id *drive,
 
 /* Each open of a drive raises its counter, so a counter that does not grow is that of a copy which
  * missed what happened since. */
-enum err apply_drive_register(struct change *change, const struct drive_record *command)
+static enum err apply_drive_register(struct change *change, const struct drive_record *command)
 {
     struct row_key key = drive_key(&command->id);
     struct drive_row former = {.standing = DRIVE_IN_SERVICE};
@@ -89,7 +89,7 @@ enum err apply_drive_register(struct change *change, const struct drive_record *
     return OK;
 }
 
-enum err apply_drive_standing(struct change *change, const struct drive_record *command)
+static enum err apply_drive_standing(struct change *change, const struct drive_record *command)
 {
     struct row_key key = drive_key(&command->id);
     struct drive_row row;
@@ -134,7 +134,7 @@ bool drive_has_slot(struct change *change, const struct drive_id *drive)
     return named;
 }
 
-enum err apply_drive_forget(struct change *change, const struct drive_record *command)
+static enum err apply_drive_forget(struct change *change, const struct drive_record *command)
 {
     struct row_key key = drive_key(&command->id);
     struct drive_row row;
@@ -180,8 +180,8 @@ static void volume_write(struct change *change, const struct volume_row *row, st
     result->volume = row->volume;
 }
 
-enum err apply_volume_create(struct change *change, const struct command_volume *command,
-                             struct result *result)
+static enum err apply_volume_create(struct change *change, const struct command_volume *command,
+                                    struct result *result)
 {
     TRY(slots_check(change, command));
     struct volume_row row = {
@@ -233,8 +233,8 @@ static enum err targets_check(struct change *change, const struct volume *volume
     return OK;
 }
 
-enum err apply_repair_start(struct change *change, const struct command_repair *command,
-                            struct result *result)
+static enum err apply_repair_start(struct change *change, const struct command_repair *command,
+                                   struct result *result)
 {
     struct volume_row row;
     TRY(volume_read(change, command->volume, &row));
@@ -288,8 +288,8 @@ enum err leases_check(struct change *change, uint64_t volume, bool allows_closin
 
 /* While a lease is not closed a block may become live that the repair has not seen (I20), unless
  * the worker has listed the drives after the lease began to close (I111). */
-enum err apply_repair_done(struct change *change, const struct command_repair *command,
-                           bool allows_closing, struct result *result)
+static enum err apply_repair_done(struct change *change, const struct command_repair *command,
+                                  bool allows_closing, struct result *result)
 {
     struct volume_row row;
     TRY(repair_read(change, command, &row));
@@ -305,8 +305,8 @@ enum err apply_repair_done(struct change *change, const struct command_repair *c
     return OK;
 }
 
-enum err apply_repair_cancel(struct change *change, const struct command_repair *command,
-                             struct result *result)
+static enum err apply_repair_cancel(struct change *change, const struct command_repair *command,
+                                    struct result *result)
 {
     struct volume_row row;
     TRY(repair_read(change, command, &row));
@@ -319,8 +319,8 @@ enum err apply_repair_cancel(struct change *change, const struct command_repair 
 /* Leases of a volume are ranges of its sequences, never given twice (I18): not even those that a
  * recovery with loss has forgotten, for it goes on in a far higher term (group_survey.h), and no
  * lease begins below the first sequence of its term. */
-enum err apply_lease_open(struct change *change, const struct command_lease *command,
-                          struct result *result)
+static enum err apply_lease_open(struct change *change, const struct command_lease *command,
+                                 struct result *result)
 {
     struct row_key key = row_key_1(TABLE_VOLUME, command->volume);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -356,8 +356,8 @@ enum err apply_lease_open(struct change *change, const struct command_lease *com
 }
 
 /* A lease without a row is closed: result kind RESULT_NOTHING, nothing is left to do. */
-enum err apply_lease_closing(struct change *change, const struct command_lease *command,
-                             struct result *result)
+static enum err apply_lease_closing(struct change *change, const struct command_lease *command,
+                                    struct result *result)
 {
     struct row_key key = row_key_2(TABLE_LEASE, command->volume, command->from);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -388,3 +388,19 @@ enum err apply_lease_closed(struct change *change, const struct command_lease *c
     change_delete(change, &key);
     return OK;
 }
+
+DEFINE_APPLY(IDENTITY_PUT, apply_identity_put(change, &command->identity))
+DEFINE_APPLY(ACCESS_PUT, apply_access_put(change, &command->access))
+DEFINE_APPLY(ACCESS_REPLACE, apply_access_replace(change, &command->access))
+DEFINE_APPLY(DRIVE_REGISTER, apply_drive_register(change, &command->drive))
+DEFINE_APPLY(DRIVE_STANDING, apply_drive_standing(change, &command->drive))
+DEFINE_APPLY(DRIVE_FORGET, apply_drive_forget(change, &command->drive))
+DEFINE_APPLY(REPAIR_START, apply_repair_start(change, &command->repair, result))
+DEFINE_APPLY(REPAIR_DONE, apply_repair_done(change, &command->repair, false, result))
+DEFINE_APPLY(REPAIR_DONE_CLOSING, apply_repair_done(change, &command->repair, true, result))
+DEFINE_APPLY(REPAIR_CANCEL, apply_repair_cancel(change, &command->repair, result))
+DEFINE_APPLY(VOLUME_CREATE, apply_volume_create(change, &command->volume, result))
+DEFINE_APPLY(VOLUME_CREATE_IN_CLASS, apply_volume_create(change, &command->volume, result))
+DEFINE_APPLY(LEASE_OPEN, apply_lease_open(change, &command->lease, result))
+DEFINE_APPLY(LEASE_CLOSING, apply_lease_closing(change, &command->lease, result))
+DEFINE_APPLY(LEASE_CLOSED, apply_lease_closed(change, &command->lease))

@@ -58,8 +58,9 @@ void directory_entry_write(struct change *change, const struct range_entry *entr
 
 /* --- commands --- */
 
-enum err apply_split_begin(struct change *change, const struct command_split *command,
-                           struct result *result)
+/* See meta_range_split_begin. The result is the id of the child. */
+static enum err apply_split_begin(struct change *change, const struct command_split *command,
+                                  struct result *result)
 {
     struct directory_row head;
     struct range_entry parent = {.range = bounds_whole.range};
@@ -83,7 +84,8 @@ enum err apply_split_begin(struct change *change, const struct command_split *co
     return OK;
 }
 
-enum err apply_split_commit(struct change *change, const struct command_split *command)
+/* The parent has applied the Split. No effect unless that split is the recorded one. */
+static enum err apply_split_commit(struct change *change, const struct command_split *command)
 {
     struct directory_row head;
     struct range_entry parent;
@@ -103,7 +105,7 @@ enum err apply_split_commit(struct change *change, const struct command_split *c
     return OK;
 }
 
-enum err apply_range_hint(struct change *change, const struct command_hint *command)
+static enum err apply_range_hint(struct change *change, const struct command_hint *command)
 {
     struct directory_row head;
     struct range_entry entry;
@@ -193,3 +195,7 @@ enum err state_directory_read(struct lane *lane, struct state *state, uint64_t k
     *out_directory = TAKE(directory);
     return OK;
 }
+
+DEFINE_APPLY(SPLIT_BEGIN, apply_split_begin(change, &command->split, result))
+DEFINE_APPLY(SPLIT_COMMIT, apply_split_commit(change, &command->split))
+DEFINE_APPLY(RANGE_HINT, apply_range_hint(change, &command->hint))

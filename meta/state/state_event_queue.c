@@ -34,7 +34,7 @@ void event_note_expired(struct change *change)
         change->event.type = EVENT_EXPIRED_MARKER;
 }
 
-enum err apply_event_access(struct change *change, const struct event *event)
+static enum err apply_event_access(struct change *change, const struct event *event)
 {
     if (event->type != EVENT_ACCESSED_GET && event->type != EVENT_ACCESSED_HEAD)
         return FAIL(ERR_INVALID, "not the event of a read type=%d", event->type);
@@ -187,7 +187,7 @@ static void note_failures(struct event_backlog *backlog, const struct event_ack 
     backlog->error[bytes] = '\0';
 }
 
-enum err apply_event_ack(struct change *change, const struct event_ack *ack)
+static enum err apply_event_ack(struct change *change, const struct event_ack *ack)
 {
     struct target_row row;
     TRY(event_target_read(change, ack->target_id, &row));
@@ -205,8 +205,9 @@ enum err apply_event_ack(struct change *change, const struct event_ack *ack)
     return finish_removal(change, &row);
 }
 
-enum err apply_event_discard(struct change *change, const struct command_discard *command,
-                             struct result *result)
+/* The result's stamp is the number of discarded events. */
+static enum err apply_event_discard(struct change *change, const struct command_discard *command,
+                                    struct result *result)
 {
     struct target_row row;
     TRY(event_target_read(change, command->target_id, &row));
@@ -252,3 +253,7 @@ enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t
     *out_page = TAKE(page);
     return OK;
 }
+
+DEFINE_APPLY(EVENT_ACK, apply_event_ack(change, &command->ack))
+DEFINE_APPLY(EVENT_DISCARD, apply_event_discard(change, &command->discard, result))
+DEFINE_APPLY(EVENT_ACCESS, apply_event_access(change, &command->event))

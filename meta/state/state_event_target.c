@@ -132,7 +132,7 @@ static enum err begin_put(struct change *change, const struct event_target *targ
     return OK;
 }
 
-enum err apply_target_put(struct change *change, const struct command_target *command)
+static enum err apply_target_put(struct change *change, const struct command_target *command)
 {
     const struct event_target *target = &command->target;
     if (target->name[0] == '\0' || target->backlog_max == 0)
@@ -261,3 +261,6 @@ enum err state_bucket_reports_reads(struct lane *lane, struct state *state, uint
         *out_reports |= (rules.rules[i].types & reads) != 0;
     return OK;
 }
+
+DEFINE_APPLY(TARGET_PUT, apply_target_put(change, &command->target))
+DEFINE_APPLY(TARGET_REMOVE, apply_target_remove(change, &command->target))

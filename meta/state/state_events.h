@@ -25,12 +25,6 @@ void event_note_expired(struct change *change);
  * `result` names, and the command's writes must be dropped. */
 enum err events_commit(struct change *change, const struct command *command, struct result *result);
 
-/* The commands; their contracts are in meta/events.h. */
-enum err apply_event_access(struct change *change, const struct event *event);
-enum err apply_event_ack(struct change *change, const struct event_ack *ack);
-/* The result's stamp is the number of discarded events. */
-enum err apply_event_discard(struct change *change, const struct command_discard *command,
-                             struct result *result);
 /* See meta_event_queue_read. Needs a lane. */
 enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t target_id,
                                 uint32_t max, struct event_page **out_page);
@@ -60,8 +54,6 @@ enum err event_rules_read(struct change *change, uint64_t bucket_id, struct byte
  * bucket for the targets that it names. ERR_INVALID: malformed rules. ERR_STALE: unknown target. */
 enum err events_replace_rules(struct change *change, uint64_t bucket_id, struct slice value);
 
-/* The commands; their contracts are in meta/events.h. */
-enum err apply_target_put(struct change *change, const struct command_target *command);
 enum err apply_target_remove(struct change *change, const struct command_target *command);
 
 /* Replaces the contents of *out_sealed. ERR_NOT_FOUND. Needs a lane, as do the scans below. */

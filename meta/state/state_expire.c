@@ -134,7 +134,7 @@ static enum err expire_version(struct change *change, const struct expire_reques
     return OK;
 }
 
-enum err apply_expire(struct change *change, const struct expire_request *request)
+static enum err apply_expire(struct change *change, const struct expire_request *request)
 {
     if (request->kind != EXPIRE_UPLOAD)
         return expire_version(change, request);
@@ -144,3 +144,5 @@ enum err apply_expire(struct change *change, const struct expire_request *reques
         .bucket_id = request->bucket_id, .key = request->key, .upload_id = request->stamp};
     return apply_upload_abort(change, &abort);
 }
+
+DEFINE_APPLY(EXPIRE, apply_expire(change, &command->expire))

@@ -70,8 +70,10 @@ static enum err freeze(struct change *change, uint64_t bucket_id)
     return FAIL(ERR_NOT_EMPTY, "bucket has objects");
 }
 
-enum err apply_install_bucket(struct change *change, const struct bucket_install *install,
-                              struct result *result)
+/* Here and for the cluster, the result is the version that the group has afterwards, as a stamp.
+ * With `freezes`, ERR_NOT_EMPTY, or ERR_STALE if the group has a later version. */
+static enum err apply_install_bucket(struct change *change, const struct bucket_install *install,
+                                     struct result *result)
 {
     uint64_t id = install->bucket_id;
     if (id == CLUSTER_SCOPE || key_range_is_whole(&change->bounds->range) ||
@@ -129,8 +131,9 @@ static enum err check_recovery(struct slice value)
     return codec_finish(&codec, "recovery record") == OK ? OK : ERR_INVALID;
 }
 
-enum err apply_install_cluster(struct change *change, const struct cluster_install *install,
-                               struct result *result)
+/* ERR_WOULD_BLOCK: a bounded step was made; propose it again. */
+static enum err apply_install_cluster(struct change *change, const struct cluster_install *install,
+                                      struct result *result)
 {
     struct scope_row row;
     TRY(scope_read(change, CLUSTER_SCOPE, &row));
@@ -149,3 +152,6 @@ enum err apply_install_cluster(struct change *change, const struct cluster_insta
     result_stamp(result, install->version, change->wall_ms);
     return OK;
 }
+
+DEFINE_APPLY(INSTALL_BUCKET, apply_install_bucket(change, &command->bucket_install, result))
+DEFINE_APPLY(INSTALL_CLUSTER, apply_install_cluster(change, &command->cluster_install, result))

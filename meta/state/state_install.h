@@ -41,34 +41,6 @@ enum err scopes_note_recovered(struct change *change);
 /* The same for a bucket that COMMAND_CATALOG_MERGE has changed. */
 enum err scopes_note_bucket(struct change *change, uint64_t bucket_id);
 
-/* Clear the mark, if the scope still has this version and no undecided deletion. If the version is
- * higher than the scope's, a range has it from another root: mark the scope with one above it. */
-enum err apply_install_done(struct change *change, const struct scope_version *command);
-/* Mark the scopes from `first` on. The result's stamp is the next `first`, or 0 at the end. */
-enum err apply_install_all(struct change *change, uint64_t first, struct result *result);
-/* ERR_NOT_FOUND. ERR_BUSY: another round is in progress. */
-enum err apply_quota_round(struct change *change, uint64_t bucket_id);
-/* Join the undecided attempt, or begin one. The result has its number. ERR_NOT_FOUND. */
-enum err apply_deletion_begin(struct change *change, const struct command_bucket *command,
-                              struct result *result);
-/* The proposer has frozen every range. ERR_STALE: the attempt has been decided. */
-enum err apply_deletion_commit(struct change *change, const struct command_bucket *command);
-/* `version` is the attempt. ERR_STALE: it has been decided. */
-enum err apply_deletion_abort(struct change *change, const struct scope_version *command);
-/* The proposer found no backlog in any range after it read this version of the cluster's scope.
- * ERR_STALE: a rule or a target has changed since. Otherwise as apply_target_remove. */
-enum err apply_target_remove_swept(struct change *change, const struct command_target *command);
-
-/* --- every group: state_install.c --- */
-
-/* The result of both is the version that the group has afterwards, as a stamp.
- * With `freezes`, ERR_NOT_EMPTY, or ERR_STALE if the group has a later version. */
-enum err apply_install_bucket(struct change *change, const struct bucket_install *install,
-                              struct result *result);
-/* ERR_WOULD_BLOCK: a bounded step was made; propose it again. */
-enum err apply_install_cluster(struct change *change, const struct cluster_install *install,
-                               struct result *result);
-
 /* --- reads: state_scope_read.c --- */
 
 struct scope_status {

@@ -189,8 +189,10 @@ enum err job_run_first(struct change *change, uint64_t through)
     return OK;
 }
 
-enum err apply_expand(struct change *change)
+static enum err apply_expand(struct change *change)
 {
     enum err err = job_run_first(change, UINT64_MAX);
     return err == ERR_NOT_FOUND ? OK : err;
 }
+
+DEFINE_APPLY(EXPAND, apply_expand(change))

@@ -55,7 +55,8 @@ enum err key_copies_check_command(struct change *change, const struct command *c
     return OK;
 }
 
-enum err apply_key_copy(struct change *change, struct slice rows)
+/* COMMAND_KEY_COPY. ERR_INVALID: a row is malformed or no such setting, or this is the root. */
+static enum err apply_key_copy(struct change *change, struct slice rows)
 {
     if (change->bounds->range.group == META_ROOT_GROUP)
         return FAIL(ERR_INVALID, "the root takes no copies of keys");
@@ -73,3 +74,5 @@ enum err apply_key_copy(struct change *change, struct slice rows)
     }
     return change->broken;
 }
+
+DEFINE_APPLY(KEY_COPY, apply_key_copy(change, command->catalog.rows))

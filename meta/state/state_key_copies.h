@@ -11,5 +11,3 @@ uint64_t envelope_key_id(struct slice envelope);
 /* ERR_BUSY with RESULT_NO_KEY: the command stores an envelope whose key version is not here. */
 enum err key_copies_check_command(struct change *change, const struct command *command,
                                   struct result *result);
-/* COMMAND_KEY_COPY. ERR_INVALID: a row is malformed or no such setting, or this is the root. */
-enum err apply_key_copy(struct change *change, struct slice rows);

@@ -178,8 +178,8 @@ static enum err put_version(struct change *change, const struct command_put *com
                             &command->protection.lock);
 }
 
-enum err apply_object_put(struct change *change, const struct command_put *command,
-                          struct result *result)
+static enum err apply_object_put(struct change *change, const struct command_put *command,
+                                 struct result *result)
 {
     TRY(put_check(command));
     TRY(bucket_check_open(change, command->bucket_id));
@@ -250,8 +250,8 @@ static enum err copy_version(struct change *change, const struct command_copy *c
                             &command->protection.lock);
 }
 
-enum err apply_object_copy(struct change *change, const struct command_copy *command,
-                           struct result *result)
+static enum err apply_object_copy(struct change *change, const struct command_copy *command,
+                                  struct result *result)
 {
     if (!change_owns(change, command->source_bucket_id, command->source_key))
         return ERR_MOVED; /* only a group that owns both keys can share their blocks (I92) */
@@ -268,7 +268,7 @@ enum err apply_object_copy(struct change *change, const struct command_copy *com
 /* --- tag --- */
 
 /* The version stays the one it is: same stamp, time and contents. */
-enum err apply_object_tag(struct change *change, const struct command_tag *command)
+static enum err apply_object_tag(struct change *change, const struct command_tag *command)
 {
     TRY(bucket_check_open(change, command->bucket_id));
     AUTO_VALUE(version) version = {.exists = false};
@@ -282,7 +282,7 @@ enum err apply_object_tag(struct change *change, const struct command_tag *comma
     return OK;
 }
 
-enum err apply_version_acl(struct change *change, const struct command_acl *command)
+static enum err apply_version_acl(struct change *change, const struct command_acl *command)
 {
     TRY(bucket_check_open(change, command->bucket_id));
     AUTO_VALUE(version) version = {.exists = false};
@@ -337,3 +337,16 @@ enum err apply_object_delete(struct change *change, const struct command_delete 
     TRY(version_read(change, command->bucket_id, command->key, &old));
     return delete_version(change, command, &old, result);
 }
+
+DEFINE_APPLY(OBJECT_PUT, apply_object_put(change, &command->put, result))
+DEFINE_APPLY(OBJECT_PUT_PROTECTED, apply_object_put(change, &command->put, result))
+DEFINE_APPLY(OBJECT_PUT_CLASS, apply_object_put(change, &command->put, result))
+DEFINE_APPLY(OBJECT_PUT_ENCRYPTED, apply_object_put(change, &command->put, result))
+DEFINE_APPLY(OBJECT_COPY, apply_object_copy(change, &command->copy, result))
+DEFINE_APPLY(OBJECT_COPY_ETAG, apply_object_copy(change, &command->copy, result))
+DEFINE_APPLY(OBJECT_COPY_PROTECTED, apply_object_copy(change, &command->copy, result))
+DEFINE_APPLY(OBJECT_COPY_CLASS, apply_object_copy(change, &command->copy, result))
+DEFINE_APPLY(OBJECT_DELETE, apply_object_delete(change, &command->delete, result))
+DEFINE_APPLY(OBJECT_TAG, apply_object_tag(change, &command->tag))
+DEFINE_APPLY(VERSION_TAG, apply_object_tag(change, &command->tag))
+DEFINE_APPLY(VERSION_ACL, apply_version_acl(change, &command->acl))

@@ -129,7 +129,8 @@ static enum err build_step(struct change *change, struct row_key *cursor)
     return change->broken;
 }
 
-enum err apply_pack_queue_build(struct change *change)
+/* See meta_pack_queue_build. */
+static enum err apply_pack_queue_build(struct change *change)
 {
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct row_key key = row_key_table(TABLE_PACK_BUILD);
@@ -307,7 +308,8 @@ static enum err move_member(struct change *change, uint64_t bucket_id, struct sl
     return pack_add_member(change, bucket_id, member->key, &row);
 }
 
-enum err apply_pack_commit(struct change *change, const struct pack_commit *command)
+/* See meta_pack_commit. */
+static enum err apply_pack_commit(struct change *change, const struct pack_commit *command)
 {
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct row_key staged = row_key_3(TABLE_INTENT_BLOCK, command->intent, command->block.volume,
@@ -373,3 +375,6 @@ enum err state_pack_queue_list(struct lane *lane, struct state *state,
     *out_page = TAKE(page);
     return OK;
 }
+
+DEFINE_APPLY(PACK_QUEUE_BUILD, apply_pack_queue_build(change))
+DEFINE_APPLY(PACK_COMMIT, apply_pack_commit(change, &command->pack))

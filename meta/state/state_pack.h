@@ -5,11 +5,6 @@
 #pragma once
 #include "apply.h"
 
-/* See meta_pack_queue_build. */
-enum err apply_pack_queue_build(struct change *change);
-/* See meta_pack_commit. */
-enum err apply_pack_commit(struct change *change, const struct pack_commit *command);
-
 /* Queue a version if it is inline and large enough. Repeating the call is harmless. */
 enum err pack_enqueue_inline(struct change *change, uint64_t bucket_id, struct slice key,
                              const struct version_row *row);

@@ -158,7 +158,9 @@ static enum err adopt_child(struct change *change, const struct command_split *c
     return OK;
 }
 
-enum err apply_range_adopt(struct change *change, const struct command_split *command)
+/* Group `parent` has reported that it ends at `at` and links to `child`. Adds what the directory
+ * has lost; no effect if the report is not newer. ERR_NOT_FOUND, ERR_LIMIT. */
+static enum err apply_range_adopt(struct change *change, const struct command_split *command)
 {
     struct directory_row head;
     struct range_entry parent;
@@ -232,7 +234,9 @@ static bool was_missed(struct change *change, uint64_t group)
            change_has(change, &entry) != OK && change_has(change, &retired) != OK;
 }
 
-enum err apply_range_offer(struct change *change, const struct command_split *command)
+/* A host knows that the group `child` starts at `at`. It takes these keys over, also from the root
+ * itself (I122). ERR_STALE: the root has not missed it, or takes no offers. ERR_LIMIT. */
+static enum err apply_range_offer(struct change *change, const struct command_split *command)
 {
     struct directory_row head;
     struct range_entry previous = {.range = bounds_whole.range};
@@ -300,8 +304,11 @@ static bool lacks_recorded_split(const struct range_entry *entry, struct key_pos
     return entry->pending_child != 0 && compare_to_bound(end, &entry->pending_at) > 0;
 }
 
-enum err apply_range_retire(struct change *change, const struct command_split *command,
-                            struct result *result)
+/* Group `parent` must never serve again, and the recovery hold is on. The result is the id of its
+ * successor, which replaces that of an earlier attempt. The survivor ends at `at`; if it lacks the
+ * recorded split, the child of that split is retired too. ERR_NOT_FOUND. */
+static enum err apply_range_retire(struct change *change, const struct command_split *command,
+                                   struct result *result)
 {
     struct directory_row head;
     struct range_entry entry;
@@ -341,7 +348,9 @@ static enum err end_backup_protection(struct change *change)
     return apply_holds(change, &release, &unused);
 }
 
-enum err apply_range_replace(struct change *change, const struct command_split *command)
+/* The successor `child`, which ends at `at`, takes the place of `parent`. ERR_STALE: there has been
+ * another attempt, or the successor lacks a split whose child is not retired. */
+static enum err apply_range_replace(struct change *change, const struct command_split *command)
 {
     struct directory_row head;
     struct range_entry entry;
@@ -378,7 +387,8 @@ enum err apply_range_replace(struct change *change, const struct command_split *
     return end_backup_protection(change);
 }
 
-enum err apply_range_relink(struct change *change, const struct command_split *command)
+/* If the group `parent` ends at `at` and links to a predecessor of `child`, link to `child`. */
+static enum err apply_range_relink(struct change *change, const struct command_split *command)
 {
     struct bounds bounds = *change->bounds;
     if (command->parent != bounds.range.group || command->child == bounds.range.group ||
@@ -411,3 +421,9 @@ enum err state_refused_list(struct lane *lane, struct state *state, struct lease
     *out_count = count;
     return kv_iterator_error(iterator);
 }
+
+DEFINE_APPLY(RANGE_ADOPT, apply_range_adopt(change, &command->split))
+DEFINE_APPLY(RANGE_OFFER, apply_range_offer(change, &command->split))
+DEFINE_APPLY(RANGE_RETIRE, apply_range_retire(change, &command->split, result))
+DEFINE_APPLY(RANGE_REPLACE, apply_range_replace(change, &command->split))
+DEFINE_APPLY(RANGE_RELINK, apply_range_relink(change, &command->split))

@@ -23,22 +23,8 @@ enum {
  * have lost a Split of its own whose child exists, so a recorded one that it has not applied gets
  * another child (I106). */
 enum err range_recovery_begin(struct change *change, bool may_have_lost);
-/* A host knows that the group `child` starts at `at`. It takes these keys over, also from the root
- * itself (I122). ERR_STALE: the root has not missed it, or takes no offers. ERR_LIMIT. */
-enum err apply_range_offer(struct change *change, const struct command_split *command);
 /* Whether the cleanup has to wait, because an adopted range may need the rows as its source. */
 bool range_recovery_keeps_rows(struct change *change);
-/* Group `parent` has reported that it ends at `at` and links to `child`. Adds what the directory
- * has lost; no effect if the report is not newer. ERR_NOT_FOUND, ERR_LIMIT. */
-enum err apply_range_adopt(struct change *change, const struct command_split *command);
-/* Group `parent` must never serve again, and the recovery hold is on. The result is the id of its
- * successor, which replaces that of an earlier attempt. The survivor ends at `at`; if it lacks the
- * recorded split, the child of that split is retired too. ERR_NOT_FOUND. */
-enum err apply_range_retire(struct change *change, const struct command_split *command,
-                            struct result *result);
-/* The successor `child`, which ends at `at`, takes the place of `parent`. ERR_STALE: there has been
- * another attempt, or the successor lacks a split whose child is not retired. */
-enum err apply_range_replace(struct change *change, const struct command_split *command);
 
 /* --- in any group --- */
 
@@ -49,8 +35,6 @@ enum err state_kept_term(struct lane *lane, struct state *state, uint64_t *out_t
 /* A new group skips some stamps, depending on its id. Groups that begin with the same counter would
  * otherwise issue the same upload and version ids. */
 void range_separate_stamps(struct change *change, uint64_t group);
-/* If the group `parent` ends at `at` and links to a predecessor of `child`, link to `child`. */
-enum err apply_range_relink(struct change *change, const struct command_split *command);
 /* Up to `max` spans of refused block ids that begin after (after.volume, after.from), ascending. */
 enum err state_refused_list(struct lane *lane, struct state *state, struct lease_found after,
                             uint32_t max, struct lease_found *out_spans, uint32_t *out_count);

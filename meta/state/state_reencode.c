@@ -114,8 +114,9 @@ static enum err destination_check(struct change *change, const struct reencode_r
     return OK;
 }
 
-enum err apply_reencode_start(struct change *change, const struct reencode_request *command,
-                              struct result *result)
+/* COMMAND_REENCODE_START. The result is the new volume. */
+static enum err apply_reencode_start(struct change *change, const struct reencode_request *command,
+                                     struct result *result)
 {
     struct volume_row source;
     TRY(volume_read(change, command->source, &source));
@@ -275,8 +276,9 @@ static enum err retry_done(struct change *change, const struct reencode_outcome 
     return result_volume(result, &job->volume);
 }
 
-enum err apply_reencode_done(struct change *change, const struct reencode_outcome *command,
-                             struct result *result)
+/* COMMAND_REENCODE_DONE. The result is the job's volume. */
+static enum err apply_reencode_done(struct change *change, const struct reencode_outcome *command,
+                                    struct result *result)
 {
     struct volume_row job;
     struct volume_row source;
@@ -313,3 +315,7 @@ enum err apply_reencode_cancel(struct change *change, const struct reencode_outc
     volume_update(change, &job);
     return result_volume(result, &job.volume);
 }
+
+DEFINE_APPLY(REENCODE_START, apply_reencode_start(change, &command->reencode_start, result))
+DEFINE_APPLY(REENCODE_DONE, apply_reencode_done(change, &command->reencode_end, result))
+DEFINE_APPLY(REENCODE_CANCEL, apply_reencode_cancel(change, &command->reencode_end, result))

@@ -3,12 +3,6 @@
 #include "change.h"
 #include "entry.h"
 
-/* COMMAND_REENCODE_START. The result is the new volume. */
-enum err apply_reencode_start(struct change *change, const struct reencode_request *command,
-                              struct result *result);
-/* COMMAND_REENCODE_DONE. The result is the job's volume. */
-enum err apply_reencode_done(struct change *change, const struct reencode_outcome *command,
-                             struct result *result);
 /* Take the blocks of a range that has been re-encoded off the repair list. */
 enum err reencode_clear_repairs(struct change *change, struct volume_range range);
 /* COMMAND_REENCODE_CANCEL. The result is the job's volume. */

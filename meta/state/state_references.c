@@ -102,7 +102,7 @@ static struct command_lease single(struct lease_found lease)
 
 /* From the last to the first: a refusal merges with a right neighbour that this entry has written,
  * but would not see such a left one. */
-enum err apply_leases_refuse(struct change *change, const struct command_leases *command)
+static enum err apply_leases_refuse(struct change *change, const struct command_leases *command)
 {
     for (uint32_t i = command->count; i-- > 0;) {
         struct command_lease lease = single(command->of[i]);
@@ -115,7 +115,7 @@ enum err apply_leases_refuse(struct change *change, const struct command_leases 
     return OK;
 }
 
-enum err apply_leases_closed(struct change *change, const struct command_leases *command)
+static enum err apply_leases_closed(struct change *change, const struct command_leases *command)
 {
     for (uint32_t i = 0; i < command->count; i++) {
         struct command_lease lease = single(command->of[i]);
@@ -146,3 +146,6 @@ enum err state_leases_in_state(struct lane *lane, struct state *state, struct le
     *out_count = count;
     return OK;
 }
+
+DEFINE_APPLY(LEASES_REFUSE, apply_leases_refuse(change, &command->leases))
+DEFINE_APPLY(LEASES_CLOSED, apply_leases_closed(change, &command->leases))

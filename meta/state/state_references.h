@@ -66,9 +66,6 @@ enum err state_stored_spans(struct lane *lane, struct state *state, const uint64
 
 /* --- leases --- */
 
-enum err apply_leases_refuse(struct change *change, const struct command_leases *command);
-enum err apply_leases_closed(struct change *change, const struct command_leases *command);
-
 /* All zeros: every lease. */
 struct lease_filter {
     uint64_t volume;

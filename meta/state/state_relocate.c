@@ -132,7 +132,8 @@ static enum err relocate_version(struct change *change, const struct relocation 
     return OK;
 }
 
-enum err apply_relocate(struct change *change, const struct relocation *command)
+/* See meta_relocate. */
+static enum err apply_relocate(struct change *change, const struct relocation *command)
 {
     AUTO_VALUE(version) version = {.exists = false};
     struct row_key key;
@@ -142,3 +143,5 @@ enum err apply_relocate(struct change *change, const struct relocation *command)
     return command->part_number != 0 ? relocate_part(change, command, &version.row)
                                      : relocate_version(change, command, &version.row, &key);
 }
+
+DEFINE_APPLY(RELOCATE, apply_relocate(change, &command->relocate))

@@ -214,7 +214,8 @@ static enum err check_step(struct change *change, const struct command_host *com
     return check_no_slot(change, out_drives);
 }
 
-enum err apply_host_stop(struct change *change, const struct command_host *command)
+/* See meta_host_stop. */
+static enum err apply_host_stop(struct change *change, const struct command_host *command)
 {
     struct host_removals removals;
     AUTO_VALUE(drive_set) drives = {0};
@@ -238,7 +239,8 @@ enum err apply_host_stop(struct change *change, const struct command_host *comma
     return OK;
 }
 
-enum err apply_host_remove(struct change *change, const struct command_host *command)
+/* See meta_host_remove. */
+static enum err apply_host_remove(struct change *change, const struct command_host *command)
 {
     struct host_removals removals;
     AUTO_VALUE(drive_set) drives = {0};
@@ -374,3 +376,6 @@ enum err state_removals_next_volume(struct lane *lane, struct state *state, uint
     TRY(kv_iterator_error(iterator));
     return ERR_NOT_FOUND;
 }
+
+DEFINE_APPLY(HOST_STOP, apply_host_stop(change, &command->host))
+DEFINE_APPLY(HOST_REMOVE, apply_host_remove(change, &command->host))

@@ -12,10 +12,6 @@ void host_removals_encode(const struct host_removals *removals, struct bytes *ou
 /* The value of a SETTING_HOST_TOMBSTONE. ERR_CORRUPT, ERR_UNSUPPORTED. */
 enum err host_tombstone_decode(struct slice value, struct host_tombstone *out_tombstone);
 
-/* See meta_host_stop. */
-enum err apply_host_stop(struct change *change, const struct command_host *command);
-/* See meta_host_remove. */
-enum err apply_host_remove(struct change *change, const struct command_host *command);
 /* ERR_FENCED: the command would give a drive or a lease to a removed host, give a slot to a
  * stopping one, or undrain a leaving one. Runs before the command's own checks. */
 enum err removal_check_command(struct change *change, const struct command *command);

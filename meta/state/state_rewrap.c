@@ -36,7 +36,8 @@ static enum err rewrap_upload(struct change *change, const struct stored_envelop
     return OK;
 }
 
-enum err apply_rewrap(struct change *change, const struct command_rewrap *command)
+/* See meta_envelopes_replace. */
+static enum err apply_rewrap(struct change *change, const struct command_rewrap *command)
 {
     for (uint32_t i = 0; i < command->count; i++) {
         const struct stored_envelope *stored = &command->envelopes[i];
@@ -149,3 +150,5 @@ enum err state_envelopes_scan(struct lane *lane, struct state *state, struct sli
     *out_page = TAKE(page);
     return OK;
 }
+
+DEFINE_APPLY(REWRAP, apply_rewrap(change, &command->rewrap))

@@ -5,8 +5,6 @@
 #include "meta/key_range.h"
 #include "state.h"
 
-/* See meta_envelopes_replace. */
-enum err apply_rewrap(struct change *change, const struct command_rewrap *command);
 /* See meta_envelopes_scan. */
 enum err state_envelopes_scan(struct lane *lane, struct state *state, struct slice cursor,
                               struct envelope_page **out_page);

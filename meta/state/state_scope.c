@@ -138,7 +138,9 @@ static enum err overtake(struct change *change, const struct scope_version *foun
     return mark(change, found->scope);
 }
 
-enum err apply_install_done(struct change *change, const struct scope_version *command)
+/* Clear the mark, if the scope still has this version and no undecided deletion. If the version is
+ * higher than the scope's, a range has it from another root: mark the scope with one above it. */
+static enum err apply_install_done(struct change *change, const struct scope_version *command)
 {
     struct scope_row row;
     TRY(require_split(change));
@@ -152,8 +154,9 @@ enum err apply_install_done(struct change *change, const struct scope_version *c
 }
 
 /* Closed buckets are included, since a range may have lost the close. A range may also have gone
- * back to an allowance that was spent, hence the new rounds. */
-enum err apply_install_all(struct change *change, uint64_t first, struct result *result)
+ * back to an allowance that was spent, hence the new rounds.
+ * Mark the scopes from `first` on. The result's stamp is the next `first`, or 0 at the end. */
+static enum err apply_install_all(struct change *change, uint64_t first, struct result *result)
 {
     uint64_t next = 0;
     result_stamp(result, 0, change->wall_ms);
@@ -183,8 +186,9 @@ enum err apply_install_all(struct change *change, uint64_t first, struct result 
 }
 
 /* A round cancels the grants of the one before, so concurrent writers could starve each other. The
- * clock affects only that, never the quota. */
-enum err apply_quota_round(struct change *change, uint64_t bucket_id)
+ * clock affects only that, never the quota.
+ * ERR_NOT_FOUND. ERR_BUSY: another round is in progress. */
+static enum err apply_quota_round(struct change *change, uint64_t bucket_id)
 {
     TRY(require_split(change));
     TRY(bucket_check_open(change, bucket_id));
@@ -214,9 +218,10 @@ static enum err end_unsplit_deletion(struct change *change, const struct command
     return err;
 }
 
-/* The name stays live until the decision, so lookups do not depend on the ranges. */
-enum err apply_deletion_begin(struct change *change, const struct command_bucket *command,
-                              struct result *result)
+/* The name stays live until the decision, so lookups do not depend on the ranges.
+ * Join the undecided attempt, or begin one. The result has its number. ERR_NOT_FOUND. */
+static enum err apply_deletion_begin(struct change *change, const struct command_bucket *command,
+                                     struct result *result)
 {
     struct bucket_row row;
     TRY(require_split(change));
@@ -250,7 +255,8 @@ static enum err decide(struct change *change, uint64_t bucket_id, uint64_t attem
     return OK;
 }
 
-enum err apply_deletion_commit(struct change *change, const struct command_bucket *command)
+/* The proposer has frozen every range. ERR_STALE: the attempt has been decided. */
+static enum err apply_deletion_commit(struct change *change, const struct command_bucket *command)
 {
     TRY(decide(change, command->id, command->attempt));
     TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
@@ -258,7 +264,8 @@ enum err apply_deletion_commit(struct change *change, const struct command_bucke
     return apply_bucket_forget(change, command);
 }
 
-enum err apply_deletion_abort(struct change *change, const struct scope_version *command)
+/* `version` is the attempt. ERR_STALE: it has been decided. */
+static enum err apply_deletion_abort(struct change *change, const struct scope_version *command)
 {
     TRY(decide(change, command->scope, command->version));
     return usage_set_frozen(change, command->scope, false);
@@ -266,7 +273,10 @@ enum err apply_deletion_abort(struct change *change, const struct scope_version 
 
 /* --- removing a target --- */
 
-enum err apply_target_remove_swept(struct change *change, const struct command_target *command)
+/* The proposer found no backlog in any range after it read this version of the cluster's scope.
+ * ERR_STALE: a rule or a target has changed since. Otherwise as apply_target_remove. */
+static enum err apply_target_remove_swept(struct change *change,
+                                          const struct command_target *command)
 {
     struct scope_row row;
     TRY(require_split(change));
@@ -275,3 +285,11 @@ enum err apply_target_remove_swept(struct change *change, const struct command_t
         return FAIL(ERR_STALE, "targets or notification rules have changed");
     return apply_target_remove(change, command);
 }
+
+DEFINE_APPLY(TARGET_REMOVE_SWEPT, apply_target_remove_swept(change, &command->target))
+DEFINE_APPLY(INSTALL_DONE, apply_install_done(change, &command->scope))
+DEFINE_APPLY(INSTALL_ALL, apply_install_all(change, command->scope.scope, result))
+DEFINE_APPLY(DELETION_BEGIN, apply_deletion_begin(change, &command->bucket, result))
+DEFINE_APPLY(DELETION_COMMIT, apply_deletion_commit(change, &command->bucket))
+DEFINE_APPLY(DELETION_ABORT, apply_deletion_abort(change, &command->scope))
+DEFINE_APPLY(QUOTA_ROUND, apply_quota_round(change, command->scope.scope))

@@ -79,3 +79,5 @@ enum err state_setting_list(struct lane *lane, struct state *state, enum setting
     *out_page = TAKE(page);
     return OK;
 }
+
+DEFINE_APPLY(SETTING_PUT, apply_setting_put(change, &command->setting))

@@ -2,7 +2,6 @@
 #include "state_split.h"
 
 #include "apply.h"
-#include "command_scope.h"
 #include "raft/raft.h"
 #include "state_backup.h"
 #include "state_events.h"
@@ -128,7 +127,9 @@ enum err split_child_rows(struct change *change, const struct command_split *com
     return split_become_child(change, &range);
 }
 
-enum err apply_split(struct change *change, const struct command_split *command)
+/* OK also if this was the last split. ERR_BUSY: it has to wait. ERR_STALE: the position is not
+ * inside the range any more. */
+static enum err apply_split(struct change *change, const struct command_split *command)
 {
     const struct key_range *range = &change->bounds->range;
     if (command->parent != range->group || command->child <= META_ROOT_GROUP ||
@@ -144,7 +145,7 @@ enum err apply_split(struct change *change, const struct command_split *command)
     return split_parent_rows(change, command);
 }
 
-enum err apply_split_end(struct change *change, const struct command_split *command)
+static enum err apply_split_end(struct change *change, const struct command_split *command)
 {
     if (change->bounds->splitting == 0 || change->bounds->splitting != command->child)
         return OK;
@@ -153,3 +154,6 @@ enum err apply_split_end(struct change *change, const struct command_split *comm
     bounds_write(change, &bounds);
     return OK;
 }
+
+DEFINE_APPLY(SPLIT, apply_split(change, &command->split))
+DEFINE_APPLY(SPLIT_END, apply_split_end(change, &command->split))

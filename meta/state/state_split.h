@@ -31,7 +31,7 @@ static inline bool change_owns(const struct change *change, uint64_t bucket_id, 
 
 /* They take effect with the next entry. */
 void bounds_write(struct change *change, const struct bounds *bounds);
-/* ERR_MOVED or ERR_INVALID: the command is not for this group (command_scope.h). */
+/* ERR_MOVED or ERR_INVALID: the command is not for this group (enum command_scope). */
 enum err bounds_check_command(const struct change *change, const struct command *command);
 
 /* --- splitting --- */
@@ -49,14 +49,10 @@ enum err state_split_child(struct lane *lane, struct kv *checkpoint, uint64_t in
 enum err state_amend(struct lane *lane, struct state *state,
                      enum err (*amend)(struct change *change, void *context), void *context);
 
-/* OK also if this was the last split. ERR_BUSY: it has to wait. ERR_STALE: the position is not
- * inside the range any more. */
-enum err apply_split(struct change *change, const struct command_split *command);
 /* The child's side of a Split that apply_split accepts. */
 enum err split_child_rows(struct change *change, const struct command_split *command);
 /* The same for a child with this range, which starts later than that of the store. */
 enum err split_become_child(struct change *change, const struct key_range *range);
-enum err apply_split_end(struct change *change, const struct command_split *command);
 /* state_cleanup.c. A bounded step. ERR_EXISTS: the store was clean already. ERR_BUSY: the root
  * keeps the rows for now. */
 enum err apply_cleanup(struct change *change);
@@ -74,12 +70,6 @@ enum err state_size_middle(struct lane *lane, struct state *state, struct key_bo
 
 /* --- the directory, in the root: state_directory.c --- */
 
-/* See meta_range_split_begin. The result is the id of the child. */
-enum err apply_split_begin(struct change *change, const struct command_split *command,
-                           struct result *result);
-/* The parent has applied the Split. No effect unless that split is the recorded one. */
-enum err apply_split_commit(struct change *change, const struct command_split *command);
-enum err apply_range_hint(struct change *change, const struct command_hint *command);
 /* Whether the root has split, or has recorded a split. */
 enum err directory_exists(struct change *change, bool *out_exists);
 /* See meta_ranges_list. ERR_EXISTS: it still has `known_version`, which is not 0. With lane NULL,

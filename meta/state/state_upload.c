@@ -17,8 +17,8 @@ static enum err upload_read(struct change *change, uint64_t bucket_id, struct sl
     return CHANGE_READ(change, &row_key, upload_row, value, out_row);
 }
 
-enum err apply_upload_create(struct change *change, const struct command_upload *command,
-                             struct result *result)
+static enum err apply_upload_create(struct change *change, const struct command_upload *command,
+                                    struct result *result)
 {
     TRY(bucket_check_open(change, command->bucket_id));
     uint64_t id = change_stamp(change);
@@ -65,8 +65,8 @@ static enum err part_write(struct change *change, const struct command_put *comm
     return OK;
 }
 
-enum err apply_part_put(struct change *change, const struct command_put *command,
-                        struct result *result)
+static enum err apply_part_put(struct change *change, const struct command_put *command,
+                               struct result *result)
 {
     TRY(put_check(command));
     if (command->part_number == 0 || command->inline_bytes.bytes > 0)
@@ -235,8 +235,8 @@ static enum err complete_repeated(const struct command_complete *command, const 
     return OK;
 }
 
-enum err apply_upload_complete(struct change *change, const struct command_complete *command,
-                               struct result *result)
+static enum err apply_upload_complete(struct change *change, const struct command_complete *command,
+                                      struct result *result)
 {
     TRY(names_check(command));
     TRY(bucket_check_open(change, command->bucket_id));
@@ -252,3 +252,13 @@ enum err apply_upload_complete(struct change *change, const struct command_compl
     TRY(version_judge(&old, &command->conditions));
     return complete_version(change, command, &upload, &old, result);
 }
+
+DEFINE_APPLY(UPLOAD_CREATE, apply_upload_create(change, &command->upload, result))
+DEFINE_APPLY(UPLOAD_CREATE_LOCK, apply_upload_create(change, &command->upload, result))
+DEFINE_APPLY(UPLOAD_CREATE_PROTECTED, apply_upload_create(change, &command->upload, result))
+DEFINE_APPLY(UPLOAD_CREATE_CLASS, apply_upload_create(change, &command->upload, result))
+DEFINE_APPLY(UPLOAD_CREATE_ENCRYPTED, apply_upload_create(change, &command->upload, result))
+DEFINE_APPLY(PART_PUT, apply_part_put(change, &command->put, result))
+DEFINE_APPLY(PART_PUT_ENCRYPTED, apply_part_put(change, &command->put, result))
+DEFINE_APPLY(UPLOAD_COMPLETE, apply_upload_complete(change, &command->complete, result))
+DEFINE_APPLY(UPLOAD_ABORT, apply_upload_abort(change, &command->upload))

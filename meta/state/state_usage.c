@@ -177,7 +177,7 @@ enum err usage_bucket_closed(struct change *change, uint64_t bucket_id)
     return change->broken;
 }
 
-enum err apply_quota_put(struct change *change, const struct quota_change *command)
+static enum err apply_quota_put(struct change *change, const struct quota_change *command)
 {
     TRY(bucket_check_open(change, command->bucket_id));
     struct usage_row row;
@@ -193,3 +193,5 @@ enum err apply_quota_put(struct change *change, const struct quota_change *comma
     usage_write(change, command->bucket_id, &row);
     return OK;
 }
+
+DEFINE_APPLY(QUOTA_PUT, apply_quota_put(change, &command->quota))

@@ -46,8 +46,6 @@ void usage_write(struct change *change, uint64_t bucket_id, const struct usage_r
 enum err usage_bucket_opened(struct change *change, uint64_t bucket_id);
 enum err usage_bucket_closed(struct change *change, uint64_t bucket_id);
 
-enum err apply_quota_put(struct change *change, const struct quota_change *command);
-
 /* The effect on the counters of a group with these bounds. */
 enum usage_effect usage_effect_in(const struct key_range *range, uint64_t bucket_id,
                                   enum usage_effect effect);
@@ -76,8 +74,6 @@ enum err usage_begin_round(struct change *change, uint64_t bucket_id, uint64_t r
 enum err usage_install(struct change *change, const struct bucket_install *install);
 /* ERR_NOT_FOUND: the bucket is closed. */
 enum err usage_set_frozen(struct change *change, uint64_t bucket_id, bool is_frozen);
-/* ERR_STALE: the range is in another round, or has had its grant. ERR_NOT_FOUND. */
-enum err apply_quota_grant(struct change *change, const struct quota_grant *grant);
 
 /* ERR_BUSY: the initial count is incomplete, and it needs all rows in one group. */
 enum err usage_check_counted(struct change *change);
@@ -89,9 +85,6 @@ enum err usage_split_child(struct change *change, struct key_position at);
 enum { USAGE_COUNT_ROWS_MAX = 1024 }; /* of one step; the parts of one upload may come on top */
 
 enum err apply_usage_count(struct change *change);
-/* Set the range's share of a bucket to what it owns. ERR_WOULD_BLOCK: a bounded step was made;
- * propose it again. */
-enum err apply_usage_recount(struct change *change, uint64_t bucket_id);
 /* ERR_BUSY: that has begun, so the counters miss some writes. */
 enum err usage_check_not_recounting(struct change *change, uint64_t bucket_id);
 

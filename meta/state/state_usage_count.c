@@ -117,7 +117,9 @@ enum err apply_usage_count(struct change *change)
 
 /* --- counting a share again after a recovery --- */
 
-enum err apply_usage_recount(struct change *change, uint64_t bucket_id)
+/* Set the range's share of a bucket to what it owns. ERR_WOULD_BLOCK: a bounded step was made;
+ * propose it again. */
+static enum err apply_usage_recount(struct change *change, uint64_t bucket_id)
 {
     struct usage_row row;
     if (usage_read(change, bucket_id, &row) != OK)
@@ -140,3 +142,6 @@ enum err usage_check_not_recounting(struct change *change, uint64_t bucket_id)
         return FAIL(ERR_BUSY, "a bucket is being counted");
     return change->broken;
 }
+
+DEFINE_APPLY(USAGE_RECOUNT, apply_usage_recount(change, command->scope.scope))
+DEFINE_APPLY(USAGE_COUNT, apply_usage_count(change))

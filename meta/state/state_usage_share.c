@@ -95,7 +95,8 @@ enum err usage_set_frozen(struct change *change, uint64_t bucket_id, bool is_fro
     return OK;
 }
 
-enum err apply_quota_grant(struct change *change, const struct quota_grant *grant)
+/* ERR_STALE: the range is in another round, or has had its grant. ERR_NOT_FOUND. */
+static enum err apply_quota_grant(struct change *change, const struct quota_grant *grant)
 {
     struct usage_row row;
     TRY(usage_read(change, grant->bucket_id, &row));
@@ -131,3 +132,5 @@ enum err usage_split_child(struct change *change, struct key_position at)
     usage_write(change, at.bucket_id, &row);
     return OK;
 }
+
+DEFINE_APPLY(QUOTA_GRANT, apply_quota_grant(change, &command->grant))

@@ -165,7 +165,7 @@ static enum err change_retention(const struct change *change, const struct comma
     return OK;
 }
 
-enum err apply_version_lock(struct change *change, const struct command_lock *command)
+static enum err apply_version_lock(struct change *change, const struct command_lock *command)
 {
     struct row_key config = row_key_bucket_config(command->bucket_id, BUCKET_CONFIG_OBJECT_LOCK);
     AUTO_VALUE(version) version = {.exists = false};
@@ -268,3 +268,6 @@ enum err apply_version_delete(struct change *change, const struct command_delete
     };
     return found.exists ? delete_found(change, command, &at, &found) : OK;
 }
+
+DEFINE_APPLY(VERSION_DELETE, apply_version_delete(change, &command->delete, result))
+DEFINE_APPLY(VERSION_LOCK, apply_version_lock(change, &command->lock))

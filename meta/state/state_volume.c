@@ -26,7 +26,7 @@ static void write_next_epoch(struct change *change, struct volume_row *row)
     CHANGE_WRITE(change, &key, volume_row, row);
 }
 
-enum err apply_volume_seal(struct change *change, uint64_t id, struct result *result)
+static enum err apply_volume_seal(struct change *change, uint64_t id, struct result *result)
 {
     struct volume_row row;
     TRY(read_volume(change, id, &row));
@@ -89,7 +89,7 @@ static enum err check_unneeded(struct change *change, struct volume_range range)
     return is_needed ? FAIL(ERR_NOT_EMPTY, "deleted blocks are not collected yet") : OK;
 }
 
-enum err apply_volume_retire(struct change *change, uint64_t id, struct result *result)
+static enum err apply_volume_retire(struct change *change, uint64_t id, struct result *result)
 {
     struct volume_row row;
     TRY(read_volume(change, id, &row));
@@ -145,7 +145,7 @@ static enum err write_tombstone(struct change *change, uint64_t id)
     return OK;
 }
 
-enum err apply_volume_forget(struct change *change, uint64_t origin)
+static enum err apply_volume_forget(struct change *change, uint64_t origin)
 {
     if (!has_live_block(change, (struct volume_range){origin, 0, UINT64_MAX}))
         volume_size_forget(change, origin);
@@ -153,7 +153,7 @@ enum err apply_volume_forget(struct change *change, uint64_t origin)
 }
 
 /* The closed ranges of the origin stay: they refuse a commit that arrives arbitrarily late. */
-enum err apply_volume_remove(struct change *change, uint64_t id)
+static enum err apply_volume_remove(struct change *change, uint64_t id)
 {
     struct volume_row row;
     enum err err = read_volume(change, id, &row);
@@ -169,7 +169,10 @@ enum err apply_volume_remove(struct change *change, uint64_t id)
     return write_tombstone(change, id);
 }
 
-enum err volume_check_swept(struct change *change, const struct command_swept_volume *command)
+/* What the commands for a split root check besides: the volume is as it was before the sweep
+ * (I104). ERR_PRECONDITION. */
+static enum err volume_check_swept(struct change *change,
+                                   const struct command_swept_volume *command)
 {
     struct volume_row row;
     TRY(read_volume(change, command->id, &row));
@@ -289,3 +292,23 @@ enum err state_volume_changes(struct lane *lane, struct state *state, uint64_t c
     *out_changes = TAKE(changes);
     return OK;
 }
+
+static enum err retire_swept(struct change *change, const struct command_swept_volume *command,
+                             struct result *result)
+{
+    TRY(volume_check_swept(change, command));
+    return apply_volume_retire(change, command->id, result);
+}
+
+static enum err remove_swept(struct change *change, const struct command_swept_volume *command)
+{
+    TRY(volume_check_swept(change, command));
+    return apply_volume_remove(change, command->id);
+}
+
+DEFINE_APPLY(VOLUME_SEAL, apply_volume_seal(change, command->volume_id, result))
+DEFINE_APPLY(VOLUME_RETIRE, apply_volume_retire(change, command->volume_id, result))
+DEFINE_APPLY(VOLUME_REMOVE, apply_volume_remove(change, command->volume_id))
+DEFINE_APPLY(VOLUME_RETIRE_SWEPT, retire_swept(change, &command->swept_volume, result))
+DEFINE_APPLY(VOLUME_REMOVE_SWEPT, remove_swept(change, &command->swept_volume))
+DEFINE_APPLY(VOLUME_FORGET, apply_volume_forget(change, command->volume_id))

@@ -7,17 +7,6 @@
 
 /* --- state_volume.c --- */
 
-/* COMMAND_VOLUME_SEAL. */
-enum err apply_volume_seal(struct change *change, uint64_t id, struct result *result);
-/* COMMAND_VOLUME_RETIRE. */
-enum err apply_volume_retire(struct change *change, uint64_t id, struct result *result);
-/* COMMAND_VOLUME_REMOVE. */
-enum err apply_volume_remove(struct change *change, uint64_t id);
-/* What the commands for a split root check besides: the volume is as it was before the sweep
- * (I104). ERR_PRECONDITION. */
-enum err volume_check_swept(struct change *change, const struct command_swept_volume *command);
-/* COMMAND_VOLUME_FORGET. */
-enum err apply_volume_forget(struct change *change, uint64_t origin);
 /* Needs a lane. */
 enum err state_volume_is_removed(struct lane *lane, struct state *state, uint64_t id,
                                  bool *out_removed);
@@ -44,8 +33,6 @@ void volume_size_add(struct change *change, const struct block_ref *ref);
 void volume_size_remove(struct change *change, const struct block_ref *ref);
 /* Delete the counters of an origin. Missing counters are always valid: reads then scan. */
 void volume_size_forget(struct change *change, uint64_t origin);
-/* COMMAND_VOLUME_COUNT. */
-enum err apply_volume_count(struct change *change, struct volume_range range);
 /* Needs a lane. */
 enum err state_volume_sizes(struct lane *lane, struct state *state,
                             const struct volume_range *ranges, uint32_t count,

@@ -184,7 +184,7 @@ static enum err count_part(struct change *change, struct volume_range part, stru
     return change->broken;
 }
 
-enum err apply_volume_count(struct change *change, struct volume_range range)
+static enum err apply_volume_count(struct change *change, struct volume_range range)
 {
     for (uint64_t at = range.from; at < range.to;) {
         struct size_row row;
@@ -268,3 +268,5 @@ enum err state_volume_sizes(struct lane *lane, struct state *state,
         TRY(read_size(&read, rows, ranges[i], &out_sizes[i]));
     return OK;
 }
+
+DEFINE_APPLY(VOLUME_COUNT, apply_volume_count(change, command->range))

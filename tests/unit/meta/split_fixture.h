@@ -1,6 +1,5 @@
 /* Groups without Raft or a client: each is a store, to which commands are applied at once. */
 #pragma once
-#include "command_scope.h"
 #include "fixture.h"
 #include "read.h"
 #include "state_backup.h"

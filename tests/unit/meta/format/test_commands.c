@@ -5,7 +5,6 @@
  * so a line of COMMANDS_FILE never changes. A new command is appended to the history, and its line
  * to the file. */
 #include "base/hash.h"
-#include "command_scope.h"
 #include "fixture.h"
 #include "meta/chunks.h"
 #include "meta/features.h"

@@ -242,6 +242,58 @@ static void commands_of_later_releases_are_unsupported(void **unused)
     assert_int_equal(command_decode(slice_of("\x01\x7f", 2), &command), ERR_UNSUPPORTED);
 }
 
+#define SPACE_OF(space, name, ...)                                                                 \
+    {                                                                                              \
+        COMMAND_SPACE_##space,                                                                     \
+        {                                                                                          \
+            .type = COMMAND_##name, __VA_ARGS__                                                    \
+        }                                                                                          \
+    }
+#define CONFIG(config_kind) .config = {.kind = BUCKET_CONFIG_##config_kind, .value = KEY}
+
+static void deletions_and_revocations_outrank_other_writes(void **unused)
+{
+    (void)unused;
+    const struct {
+        enum command_space space;
+        struct command command;
+    } spaces[] = {
+        SPACE_OF(RECLAIM, FREE_DONE),
+        SPACE_OF(RECLAIM, OPEN_SESSION),
+        SPACE_OF(DELETE, OBJECT_DELETE, .delete = {.key = KEY}, .has_origin = true),
+        SPACE_OF(DELETE, ACCESS_MERGE),
+        SPACE_OF(DELETE, IDENTITY_PUT),
+        SPACE_OF(DELETE, VERSION_ACL, .acl = {.key = KEY}),
+        SPACE_OF(DELETE, ACCESS_PUT, .access = {.kind = ACCESS_KEY, .name = KEY}),
+        SPACE_OF(DELETE, ACCESS_REPLACE, .access = {ACCESS_USER, KEY, KEY, KEY}),
+        SPACE_OF(DELETE, ACCESS_REPLACE,
+                 .access = {.kind = ACCESS_REVOCATIONS, .name = KEY, .value = KEY}),
+        SPACE_OF(METADATA, ACCESS_REPLACE,
+                 .access = {.kind = ACCESS_KEY, .name = KEY, .value = KEY}),
+        SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(POLICY)),
+        SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(PUBLIC_ACCESS), .has_origin = true),
+        SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(ACL)),
+        SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(LIFECYCLE)),
+        SPACE_OF(DELETE, BUCKET_CONFIG, .config = {.kind = BUCKET_CONFIG_WEBSITE}),
+        SPACE_OF(METADATA, BUCKET_CONFIG, CONFIG(WEBSITE)),
+        SPACE_OF(DELETE, OBJECT_TAG, .tag = {.key = KEY}),
+        SPACE_OF(METADATA, OBJECT_TAG, .tag = {.key = KEY, .tags = KEY}),
+        SPACE_OF(DELETE, VERSION_LOCK, .lock = {.key = KEY, .sets_hold = true}),
+        SPACE_OF(METADATA, VERSION_LOCK,
+                 .lock = {.key = KEY, .lock.hold = true, .sets_hold = true}),
+        SPACE_OF(METADATA, BUCKET_TAKE),
+        SPACE_OF(DATA, OBJECT_PUT, .put = {.key = KEY}),
+    };
+    for (size_t i = 0; i < sizeof spaces / sizeof spaces[0]; i++) {
+        AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
+        assert_int_equal(command_encode(&encoded, &spaces[i].command), OK);
+        assert_int_equal(command_space_class(&spaces[i].command), spaces[i].space);
+        assert_int_equal(command_peek_space_class(bytes_slice(&encoded)), spaces[i].space);
+    }
+    assert_int_equal(command_peek_space_class(slice_of(NULL, 0)), COMMAND_SPACE_DATA);
+    assert_int_equal(command_peek_space_class(slice_of("\x01\x7f", 2)), COMMAND_SPACE_DATA);
+}
+
 static void counts_are_not_believed(void **unused)
 {
     (void)unused;
@@ -308,6 +360,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commands_are_read_as_written),
         cmocka_unit_test(commands_of_later_releases_are_unsupported),
+        cmocka_unit_test(deletions_and_revocations_outrank_other_writes),
         cmocka_unit_test(counts_are_not_believed),
         cmocka_unit_test(an_entry_that_is_not_understood_stops_the_replica),
         cmocka_unit_test(results_are_read_as_written),

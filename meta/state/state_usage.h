@@ -90,8 +90,6 @@ enum err usage_check_not_recounting(struct change *change, uint64_t bucket_id);
 
 /* --- state_usage_read.c: with `lane` NULL, from memory or ERR_WOULD_BLOCK --- */
 
-/* When the state is opened: whether any bucket has a quota. Needs a lane. */
-enum err state_usage_find_any_quota(struct lane *lane, struct state *state, bool *out_any);
 /* Whether the bucket has a quota. Reads nothing while no bucket has one. */
 enum err state_bucket_has_quota(struct lane *lane, struct state *state, uint64_t bucket_id,
                                 bool *out_has_quota);

@@ -19,23 +19,6 @@ static bool has_quota(const struct usage_row *row)
     return row->quota.bytes != 0 || row->quota.objects != 0;
 }
 
-enum err state_usage_find_any_quota(struct lane *lane, struct state *state, bool *out_any)
-{
-    struct row_key table = row_key_table(TABLE_BUCKET_USAGE);
-    struct row_key first = row_key_1(TABLE_BUCKET_USAGE, 0);
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &table);
-    bool any = false;
-    kv_iterator_seek(iterator, row_key_slice(&first));
-    for (; !any && kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
-        struct usage_row row;
-        TRY(usage_row_decode(kv_iterator_value(iterator), &row));
-        any = has_quota(&row);
-    }
-    TRY(kv_iterator_error(iterator));
-    *out_any = any;
-    return OK;
-}
-
 enum err state_bucket_has_quota(struct lane *lane, struct state *state, uint64_t bucket_id,
                                 bool *out_has_quota)
 {

@@ -58,7 +58,7 @@ MUTANTS = (
            "limit = EVENT_BACKLOG_MAX", EVENTS),
     Mutant("full-queue-drops-unasked", "meta/state/state_event_queue.c",
            "row->target.when_full == EVENT_FULL_REJECT && !is_read", "false && !is_read", EVENTS),
-    Mutant("cached-configuration-outlives-a-change", "meta/state/state.c",
+    Mutant("cached-configuration-outlives-a-change", "meta/state/state_apply.c",
            "change_has_table(change, TABLE_BUCKET_CONFIG)", "false", ("test_state_bucket",)),
     Mutant("write-ignores-the-bounds", "meta/state/state_split.c", "? OK : ERR_MOVED; /* I90 */", "? OK : OK;",
            SPLIT_MODEL),

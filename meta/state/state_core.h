@@ -1,0 +1,34 @@
+/* The state itself, for the two files that open it and apply entries to it. */
+#pragma once
+#include "bucket_cache.h"
+#include "change.h"
+#include "event_feed.h"
+#include "session.h"
+#include "split_rows.h"
+#include "state.h"
+#include "volume_feed.h"
+
+/* Readers take no lock, so former bounds stay allocated. There are three for each split. */
+struct bounds_version {
+    struct bounds bounds;
+    struct bounds_version *former;
+};
+
+struct state {
+    struct kv *kv;
+    struct kv_batch *batch;
+    struct applied_row applied;
+    struct sessions sessions;
+    struct bucket_cache buckets;
+    struct open_buckets open_buckets;
+    struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
+    struct volume_feed volume_feed;
+    struct event_feed event_feed;
+    struct bytes membership;
+    _Atomic uint64_t catalog_index;
+    _Atomic(struct bounds_version *) bounds; /* NULL: bounds_whole */
+    enum err stopped; /* after a trouble of the store: its contents are not known any more */
+};
+
+/* Publish the stored bounds to readers. */
+enum err state_load_bounds(struct lane *lane, struct state *state);

@@ -67,8 +67,9 @@ static enum err change_replicas(struct io *io, struct meta_run *run)
         io, (const char *const *)run->drives.directories, run->options.count);
     run->options.directories = (const char *const *)run->paths;
     /* Such drives refuse earlier releases, even if the replica has missed the upgrade. */
-    run->options.upgrades = version >= FEATURE_LEVEL_11;
-    run->options.lacks_adoption = version == FEATURE_LEVEL_10;
+    run->options.upgrades = level_has(version, FEATURE_CATALOG_MERGE);
+    run->options.lacks_adoption =
+        level_has(version, FEATURE_RANGES) && !level_has(version, FEATURE_ADOPTION);
     enum err err = (recovers ? meta_recover : meta_set_aside)(io, &run->options);
     if (err != OK)
         fprintf(stderr, "shale: cannot %s the metadata: %s\n", recovers ? "recover" : "set aside",

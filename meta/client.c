@@ -187,7 +187,7 @@ enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64
                                uint8_t storage_class)
 {
     assert(storage_class < STORAGE_CLASS_COUNT);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    TRY(client_require_level(io, client, FEATURE_STORAGE_CLASSES));
     struct slice value = slice_of(&storage_class, storage_class == STORAGE_CLASS_STANDARD ? 0 : 1);
     return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_CLASS, value);
 }

@@ -25,7 +25,6 @@ static enum err propose(struct io *io, struct meta_client *client, uint64_t grou
     struct command command = {.type = COMMAND_HOLDS,
                               .holds = {.action = action, .through = through}};
     struct result result;
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     TRY(client_propose_to(io, client, group, &command, &result));
     *out_index = result.written.stamp;
     return OK;
@@ -90,7 +89,8 @@ enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t k
     uint32_t level = 0;
     if (always)
         TRY(meta_feature_level(io, client, &level));
-    struct catalog_query query = {.known_index = known_index, .always = level >= FEATURE_LEVEL_7};
+    struct catalog_query query = {.known_index = known_index,
+                                  .always = level_has(level, FEATURE_BACKUPS)};
     TRY(client_query(io, client, &catalog_query, &query));
     memcpy(query.catalog.cluster_id, catalog->cluster_id, sizeof catalog->cluster_id);
     meta_catalog_deinit(catalog);

@@ -82,12 +82,22 @@ static enum err note_response(struct meta_client *client, enum err err, bool che
 static enum err encode_command(struct bytes *out, struct meta_client *client,
                                const struct command *command)
 {
-    if (!client->has_origin || atomic_load(client_known_level(client)) < FEATURE_LEVEL_8)
+    if (!client->has_origin || !level_has(atomic_load(client_known_level(client)), FEATURE_EVENTS))
         return command_encode(out, command);
     struct command wrapped = *command;
     wrapped.has_origin = true;
     wrapped.origin = client->origin;
     return command_encode(out, &wrapped);
+}
+
+/* I30. A split proves its own level, so a key range stays writable while the root is down. */
+static enum err check_level(struct io *io, struct meta_client *client, uint64_t group,
+                            const struct command *command)
+{
+    bool is_split = group != META_ROOT_GROUP || client_is_split(client);
+    uint32_t proven = is_split ? (uint32_t)FEATURE_RANGES : (uint32_t)FEATURE_LEVEL_4;
+    uint32_t required = command_level(command);
+    return required <= proven ? OK : client_require_level(io, client, required);
 }
 
 enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
@@ -96,6 +106,7 @@ enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t g
     AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
     AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
     struct meta_group *handle = NULL;
+    TRY(check_level(io, client, group, command));
     TRY(encode_command(&encoded, client, command));
     TRY(client_reach(io, client, group, &handle));
     TRY(client_note_call(io, client, group,

@@ -11,7 +11,7 @@ enum err meta_ranges_list(struct io *io, struct meta_client *client,
     uint32_t level = 0;
     TRY(meta_feature_level(io, client, &level));
     struct directory_query query = {.known_version = 0};
-    if (level >= FEATURE_LEVEL_10)
+    if (level_has(level, FEATURE_RANGES))
         TRY(client_query(io, client, &directory_query, &query));
     else
         query.directory = range_directory_whole();
@@ -24,7 +24,6 @@ enum err meta_ranges_list(struct io *io, struct meta_client *client,
 enum err meta_range_hint(struct io *io, struct meta_client *client, uint64_t group,
                          const struct range_hints *hints)
 {
-    TRY(client_require_level(io, client, FEATURE_LEVEL_10));
     struct command command = {.type = COMMAND_RANGE_HINT,
                               .hint = {.group = group, .hints = *hints}};
     return client_command(io, client, &command);

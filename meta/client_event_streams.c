@@ -2,7 +2,6 @@
 #include "meta/event_streams.h"
 
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_event.h"
 
 #include <assert.h>
@@ -152,7 +151,6 @@ enum err meta_event_ack(struct io *io, struct meta_client *client, uint64_t grou
     assert(ack->error.bytes <= EVENT_ERROR_BYTES_MAX);
     struct command command = {.type = COMMAND_EVENT_ACK, .ack = *ack};
     struct result result;
-    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
     return client_propose_to(io, client, group, &command, &result);
 }
 

@@ -12,13 +12,6 @@
 
 enum { REMOVE_ATTEMPTS = 16 }; /* rules and targets may change meanwhile */
 
-static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
-                        struct result *out_result)
-{
-    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
-    return client_propose(io, client, command, out_result);
-}
-
 /* --- backlogs of the other ranges --- */
 
 static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
@@ -93,7 +86,6 @@ enum err meta_event_target_put(struct io *io, struct meta_client *client,
     seal_value(client_seal_key(client), nonce, name, config, &sealed);
     struct command command = {.type = COMMAND_TARGET_PUT,
                               .target = {.target = *target, .sealed = bytes_slice(&sealed)}};
-    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
     if (target->revision == 0) /* a range gets it together with the first rule that names it */
         return client_command(io, client, &command);
     return client_command_installed(io, client, &command, CLUSTER_SCOPE);
@@ -244,7 +236,7 @@ enum err meta_event_target_remove(struct io *io, struct meta_client *client, str
     struct command command = {.type = COMMAND_TARGET_REMOVE, .target = {.sealed = {0}}};
     memcpy(command.target.target.name, name.data, name.bytes);
     struct result result;
-    enum err err = propose(io, client, &command, &result);
+    enum err err = client_propose(io, client, &command, &result);
     if (err != ERR_MOVED)
         return err;
     for (unsigned i = 0; i < REMOVE_ATTEMPTS; i++) {
@@ -262,7 +254,7 @@ enum err meta_event_report_access(struct io *io, struct meta_client *client,
 {
     struct command command = {.type = COMMAND_EVENT_ACCESS, .event = *event};
     struct result result;
-    return propose(io, client, &command, &result);
+    return client_propose(io, client, &command, &result);
 }
 
 /* --- rules --- */
@@ -271,7 +263,7 @@ enum err meta_event_rules_put(struct io *io, struct meta_client *client, uint64_
                               const struct event_rules *rules)
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
+    TRY(client_require_level(io, client, FEATURE_EVENTS));
     if (rules->count > 0)
         TRY(event_rules_encode(&value, rules));
     return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_NOTIFICATION,

@@ -2,7 +2,6 @@
 #include "meta/expire.h"
 
 #include "calls.h"
-#include "meta/features.h"
 
 #include <assert.h>
 
@@ -11,7 +10,6 @@ enum err meta_expire(struct io *io, struct meta_client *client,
 {
     assert(request->key.bytes > 0); /* it comes from a listing */
     assert(request->newer_min <= EXPIRE_NEWER_MAX);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_5));
     struct command command = {.type = COMMAND_EXPIRE, .expire = *request};
     return client_command(io, client, &command);
 }
@@ -22,7 +20,6 @@ enum err meta_relocate(struct io *io, struct meta_client *client,
     assert(relocation->reason.key.bytes > 0);
     assert(relocation->reason.kind <= EXPIRE_NONCURRENT);
     assert(relocation->block_count <= META_OBJECT_BLOCKS_MAX);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     struct command command = {.type = COMMAND_RELOCATE, .relocate = *relocation};
     return client_command(io, client, &command);
 }

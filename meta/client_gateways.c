@@ -82,7 +82,7 @@ static enum err swap(struct io *io, struct meta_client *client, uint32_t slot,
 {
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
-    TRY(client_require_level(io, client, FEATURE_LEVEL_9));
+    TRY(client_require_level(io, client, FEATURE_GATEWAYS));
     encode(from, &before);
     encode(to, &after);
     struct slice expected = bytes_slice(&before);

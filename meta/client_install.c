@@ -223,7 +223,7 @@ static enum err may_have_split(struct io *io, struct meta_client *client, bool *
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, client, &level));
-    *out_may = level >= FEATURE_LEVEL_10;
+    *out_may = level_has(level, FEATURE_RANGES);
     return OK;
 }
 

@@ -9,7 +9,8 @@ static enum err propose_either(struct io *io, struct meta_client *client,
                                struct result *out_result)
 {
     enum err err = ERR_MOVED;
-    if (atomic_load(client_known_level(client)) < FEATURE_LEVEL_10 && !client_is_split(client))
+    if (!level_has(atomic_load(client_known_level(client)), FEATURE_RANGES) &&
+        !client_is_split(client))
         err = client_propose(io, client, keyless, out_result);
     return err == ERR_MOVED ? client_propose(io, client, keyed, out_result) : err;
 }

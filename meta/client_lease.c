@@ -144,7 +144,8 @@ enum err meta_lease_close_available(struct io *io, struct meta_client *client, u
         err = advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_CLOSING);
     if (out_is_closed == NULL)
         return err;
-    if (err != OK && (!is_closing || client_require_level(io, client, FEATURE_LEVEL_11) != OK))
+    if (err != OK &&
+        (!is_closing || client_require_level(io, client, FEATURE_REPAIR_WITHOUT_RANGE) != OK))
         return err;
     *out_is_closed = err == OK;
     return OK;

@@ -44,7 +44,7 @@ static enum err check_conditions(struct io *io, struct meta_client *client,
                                  const struct write_conditions *conditions)
 {
     if (conditions->kind == CONDITION_IMPORT)
-        return client_require_level(io, client, FEATURE_LEVEL_8);
+        return client_require_level(io, client, FEATURE_IMPORTS);
     if (conditions->kind == CONDITION_ETAG && conditions->etag.part_count > META_PARTS_MAX)
         return FAIL(ERR_PRECONDITION, "ETag has too many parts to match");
     return OK;
@@ -69,28 +69,24 @@ static enum err check_put(const struct object_put *put)
 }
 
 /* A class other than STANDARD needs the command `type`, whose field is *out_class. */
-static enum err set_class(struct io *io, struct meta_client *client, uint8_t storage_class,
-                          enum command_type type, struct command *command, uint8_t *out_class)
+static void set_class(uint8_t storage_class, enum command_type type, struct command *command,
+                      uint8_t *out_class)
 {
     if (storage_class == STORAGE_CLASS_STANDARD)
-        return OK;
+        return;
     assert(storage_class < STORAGE_CLASS_COUNT);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     command->type = type;
     *out_class = storage_class;
-    return OK;
 }
 
 /* Likewise for an envelope. Call it after set_class: `type` has a storage class, too. */
-static enum err set_encryption(struct io *io, struct meta_client *client, struct slice encryption,
-                               enum command_type type, struct command *command,
-                               struct slice *out_encryption)
+static enum err set_encryption(struct slice encryption, enum command_type type,
+                               struct command *command, struct slice *out_encryption)
 {
     if (encryption.bytes == 0)
         return OK;
     if (encryption.bytes > META_ENCRYPTION_BYTES_MAX)
         return FAIL(ERR_LIMIT, "envelope too large bytes=%zu", encryption.bytes);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
     command->type = type;
     *out_encryption = encryption;
     return OK;
@@ -150,9 +146,8 @@ enum err meta_object_put(struct io *io, struct meta_client *client, const struct
     command.put.conditions = put->conditions;
     command.put.attributes = put->attributes;
     command.put.tags = put->tags;
-    TRY(set_class(io, client, put->storage_class, COMMAND_OBJECT_PUT_CLASS, &command,
-                  &command.put.storage_class));
-    TRY(set_encryption(io, client, put->encryption, COMMAND_OBJECT_PUT_ENCRYPTED, &command,
+    set_class(put->storage_class, COMMAND_OBJECT_PUT_CLASS, &command, &command.put.storage_class);
+    TRY(set_encryption(put->encryption, COMMAND_OBJECT_PUT_ENCRYPTED, &command,
                        &command.put.encryption));
     return propose_put(io, client, &command, put, out_written);
 }
@@ -187,8 +182,8 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
                  .etag = copy->etag,
                  .protection = copy->protection},
     };
-    TRY(set_class(io, client, copy->storage_class, COMMAND_OBJECT_COPY_CLASS, &command,
-                  &command.copy.storage_class));
+    set_class(copy->storage_class, COMMAND_OBJECT_COPY_CLASS, &command,
+              &command.copy.storage_class);
     return propose_written(io, client, &command, out_written);
 }
 
@@ -349,9 +344,9 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
                    .checksum_type = create->checksum_type,
                    .protection = create->protection},
     };
-    TRY(set_class(io, client, create->storage_class, COMMAND_UPLOAD_CREATE_CLASS, &command,
-                  &command.upload.storage_class));
-    TRY(set_encryption(io, client, create->encryption, COMMAND_UPLOAD_CREATE_ENCRYPTED, &command,
+    set_class(create->storage_class, COMMAND_UPLOAD_CREATE_CLASS, &command,
+              &command.upload.storage_class);
+    TRY(set_encryption(create->encryption, COMMAND_UPLOAD_CREATE_ENCRYPTED, &command,
                        &command.upload.encryption));
     struct object_written written;
     TRY(propose_written(io, client, &command, &written));
@@ -378,7 +373,7 @@ enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t uploa
     struct command command = put_command(COMMAND_PART_PUT, put);
     command.put.upload_id = upload_id;
     command.put.part_number = part_number;
-    TRY(set_encryption(io, client, put->encryption, COMMAND_PART_PUT_ENCRYPTED, &command,
+    TRY(set_encryption(put->encryption, COMMAND_PART_PUT_ENCRYPTED, &command,
                        &command.put.encryption));
     return propose_put(io, client, &command, put, out_written);
 }

@@ -20,7 +20,7 @@ static enum err build_in_range(struct io *io, struct meta_client *client,
 
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client)
 {
-    TRY(client_require_level(io, client, FEATURE_LEVEL_9));
+    TRY(client_require_level(io, client, FEATURE_PACKS));
     bool has_stepped = false;
     bool is_complete = false;
     TRY(ranges_visit_available(io, client, build_in_range, &has_stepped, &is_complete));
@@ -43,7 +43,6 @@ enum err meta_pack_commit(struct io *io, struct meta_client *client,
                           const struct pack_commit *commit)
 {
     assert(commit->count <= PACK_COMMIT_MEMBERS_MAX);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_9));
     return client_command(io, client,
                           &(struct command){.type = COMMAND_PACK_COMMIT, .pack = *commit});
 }

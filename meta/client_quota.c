@@ -172,7 +172,7 @@ enum err meta_bucket_usage_list(struct io *io, struct meta_client *client, struc
 enum err meta_bucket_usage_count(struct io *io, struct meta_client *client, bool *out_done)
 {
     struct usage_counted_query query = {0};
-    TRY(client_require_level(io, client, FEATURE_LEVEL_6));
+    TRY(client_require_level(io, client, FEATURE_USAGE));
     TRY(client_query(io, client, &usage_counted_query, &query));
     if (!query.done) {
         TRY(client_command(io, client, &(struct command){.type = COMMAND_USAGE_COUNT}));
@@ -212,7 +212,6 @@ enum err meta_quota_put(struct io *io, struct meta_client *client,
 {
     assert(change->quota.bytes <= META_QUOTA_MAX);
     assert(change->quota.objects <= META_QUOTA_MAX);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_6));
     struct command command = {.type = COMMAND_QUOTA_PUT, .quota = *change};
     return client_command_installed(io, client, &command, change->bucket_id);
 }

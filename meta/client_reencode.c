@@ -2,14 +2,12 @@
 #include "meta/reencode.h"
 
 #include "calls.h"
-#include "meta/features.h"
 #include "query_block.h"
 
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct volume *out_volume)
 {
     struct result result;
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     TRY(client_propose(io, client, command, &result));
     *out_volume = result.volume;
     return OK;

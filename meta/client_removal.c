@@ -20,7 +20,7 @@ enum err meta_removals_replace(struct io *io, struct meta_client *client,
                                const struct host_removals *expected,
                                const struct host_removals *wanted)
 {
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
+    TRY(client_require_level(io, client, FEATURE_HOST_REMOVAL));
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
     struct host_removals next = *wanted;
@@ -43,7 +43,6 @@ enum err meta_removals_next_volume(struct io *io, struct meta_client *client, ui
 static enum err propose_step(struct io *io, struct meta_client *client, enum command_type type,
                              uint64_t host, uint64_t term)
 {
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     struct command command = {.type = type, .host = {.host = host, .term = term}};
     return client_command(io, client, &command);
 }

@@ -1,7 +1,6 @@
 /* Typed calls for the storage daemon: drives, volumes and their repair. */
 #include "all_ranges.h"
 #include "meta/collection.h"
-#include "meta/features.h"
 #include "meta/usage.h"
 #include "query_block.h"
 #include "query_usage.h"
@@ -106,7 +105,6 @@ enum err meta_repair_done_closing(struct io *io, struct meta_client *client, uin
         .type = COMMAND_REPAIR_DONE_CLOSING,
         .repair = {.volume = volume, .repair = repair},
     };
-    TRY(client_require_level(io, client, FEATURE_LEVEL_11));
     return propose_volume(io, client, &command, out_volume);
 }
 

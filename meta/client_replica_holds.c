@@ -147,7 +147,7 @@ enum err meta_replica_holds_step(struct io *io, struct meta_client *client,
 enum err meta_replica_holds_give_up(struct io *io, struct meta_client *client)
 {
     AUTO(range_directory) ranges = NULL;
-    TRY(client_require_level(io, client, FEATURE_LEVEL_11));
+    TRY(client_require_level(io, client, FEATURE_REPLICA_HOLDS));
     TRY(client_ranges(io, client, &ranges));
     enum err failure = OK;
     for (uint32_t i = 0; i < ranges->count; i++) {

@@ -66,7 +66,7 @@ enum err meta_envelopes_replace(struct io *io, struct meta_client *client,
 {
     assert(count >= 1);
     assert(count <= META_REWRAP_MAX);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_8));
+    TRY(client_require_level(io, client, FEATURE_ENCRYPTION));
     for (uint32_t i = 0; i < count;) {
         struct replacement replacement = {.rest = {.envelopes = envelopes + i, .count = count - i}};
         struct key_range range;

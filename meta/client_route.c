@@ -167,7 +167,7 @@ static enum err confirm(struct io *io, struct meta_client *client, struct key_ra
 {
     *out_changed = false;
     if (key_range_is_whole(range)) { /* an older host would not understand the question */
-        enum err err = client_require_level(io, client, FEATURE_LEVEL_10);
+        enum err err = client_require_level(io, client, FEATURE_RANGES);
         if (err != OK)
             return err == ERR_UNSUPPORTED ? OK : err;
     }

@@ -29,7 +29,6 @@ enum err meta_setting_put(struct io *io, struct meta_client *client, enum settin
                           uint64_t id, const struct slice *expected, struct slice value)
 {
     assert(kind != SETTING_FEATURE_LEVEL);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_5));
     return propose(io, client, kind, id, expected, value);
 }
 

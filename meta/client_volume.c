@@ -2,7 +2,6 @@
 #include "meta/volumes.h"
 
 #include "all_ranges.h"
-#include "meta/features.h"
 #include "meta/storage_class.h"
 #include "query_volume.h"
 #include "references.h"
@@ -10,7 +9,6 @@
 static enum err propose(struct io *io, struct meta_client *client, const struct command *command,
                         struct volume *out_volume)
 {
-    TRY(client_require_level(io, client, FEATURE_LEVEL_7));
     struct result result;
     TRY(client_propose(io, client, command, &result));
     if (out_volume != NULL)

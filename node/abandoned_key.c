@@ -16,7 +16,7 @@ enum err abandoned_key_record(struct io *io, struct meta_client *meta)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_11)
+    if (!level_has(level, FEATURE_ABANDONED_KEY))
         return OK;
     return meta_setting_put(io, meta, SETTING_ABANDONED_KEY, 0, NULL, SLICE_LITERAL("\1"));
 }

@@ -136,7 +136,7 @@ static enum err look(struct io *io, struct node *node, struct situation *out_now
     TRY(kms_report_read(io, node_kms(node), storage_identity_of(storage)->node_id, &own));
     *out_now = (struct situation){
         .checker = node_checker(node),
-        .is_shared = level >= FEATURE_LEVEL_11,
+        .is_shared = level_has(level, FEATURE_VERSION_CHECK),
         .basis = {.recovery = recovery.id,
                   .reasons = (own.report.problem[0] != '\0' ? CHECK_FOR_KEYS : 0u) |
                              (audit_may_miss_losses(storage) ? CHECK_FOR_LOSSES : 0u)}};
@@ -365,7 +365,7 @@ static enum err tick(struct io *io, struct checker *checker)
     uint32_t level = 0;
     TRY(meta_feature_level(io, node_meta_client(checker->node), &level));
     now.checker = checker;
-    now.is_shared = level >= FEATURE_LEVEL_11;
+    now.is_shared = level_has(level, FEATURE_VERSION_CHECK);
     if (!runs_here(&now))
         return OK;
     TRY(look(io, checker->node, &now));

@@ -61,7 +61,7 @@ static enum err read_recovery(struct io *io, struct node *node, struct progress 
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
     TRY(meta_recovery_find(io, meta, &record));
-    progress->holds = record.holds && level >= FEATURE_LEVEL_11;
+    progress->holds = record.holds && level_has(level, FEATURE_LOST_FOUND);
     if (!progress->holds)
         return OK;
     TRY(catalog_merge_find(io, node, &merge));

@@ -84,7 +84,8 @@ static uint32_t required_format_version(const struct node_fence *fence)
 {
     uint32_t version = fence->storage != NULL ? storage_format_version(fence->storage)
                                               : fence->stored_format_version;
-    return fence->newest.number > 0 && version < FEATURE_LEVEL_5 ? FEATURE_LEVEL_5 : version;
+    return fence->newest.number > 0 && !level_has(version, FEATURE_RECOVERY) ? FEATURE_RECOVERY
+                                                                             : version;
 }
 
 static enum err refuse_conflict(struct io *io, struct node_fence *fence, const char *address,

@@ -40,7 +40,7 @@ static enum err report_catalog(struct io *io, const struct node_recovery *recove
     struct meta_restored restored;
     uint32_t level = 0;
     TRY(meta_feature_level(io, recovery->meta, &level));
-    if (level >= FEATURE_LEVEL_11)
+    if (level_has(level, FEATURE_CATALOG_MERGE))
         return OK;
     for (uint32_t i = 0; i < count; i++)
         directories[i] = drives[i].directory;

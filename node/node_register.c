@@ -41,7 +41,7 @@ enum err node_register_reset(struct io *io, const char *const *directories, uint
     uint64_t host = 0;
     TRY(load_file(io, directories, count, &file, &host));
     if (file.serial == 0 &&
-        storage_stored_format_version(io, directories, count) < FEATURE_LEVEL_10)
+        !level_has(storage_stored_format_version(io, directories, count), FEATURE_REGISTER))
         return FAIL(ERR_NOT_FOUND, "no register below format version 10");
     file.is_reset = true;
     return dry_run ? OK : register_drives_store(io, directories, count, &file);

@@ -27,7 +27,7 @@ static void read_version_at_home(struct io *io, void *argument)
     uint32_t version = cluster->storage != NULL ? storage_format_version(cluster->storage) : 0;
     /* A host that has the seal key has read the metadata. Versions only rise, so a member that
      * waits for a quorum can admit the replacement of a lost host too. */
-    if (cluster->seal_key != NULL || (cluster->had_metadata && version >= FEATURE_LEVEL_9))
+    if (cluster->seal_key != NULL || (cluster->had_metadata && level_has(version, FEATURE_ROLES)))
         call->version = version;
 }
 
@@ -68,11 +68,11 @@ static enum err ask_hosts(struct io *io, const struct node_cluster *cluster, uin
     const struct host_list *list = cluster->options->cluster->hosts;
     for (uint32_t refusals = 0;;) {
         uint32_t newest = 0;
-        for (uint32_t i = 0; i < list->count && newest < FEATURE_LEVEL_9; i++) {
+        for (uint32_t i = 0; i < list->count && !level_has(newest, FEATURE_ROLES); i++) {
             uint32_t version = i == list->own ? 0 : ask_version(io, cluster, list->hosts[i]);
             newest = version > newest ? version : newest;
         }
-        if (newest >= FEATURE_LEVEL_9 || (newest > 0 && ++refusals == REFUSALS_MAX)) {
+        if (level_has(newest, FEATURE_ROLES) || (newest > 0 && ++refusals == REFUSALS_MAX)) {
             *out_version = newest;
             return OK;
         }
@@ -88,9 +88,9 @@ enum err node_roles_check_level(struct io *io, const struct node_cluster *cluste
     uint32_t version =
         storage_stored_format_version(io, options->directories, options->directory_count);
     /* A member does not wait for the others, whose start may in turn wait for its vote. */
-    if (version < FEATURE_LEVEL_9 && !cluster->had_metadata)
+    if (!level_has(version, FEATURE_ROLES) && !cluster->had_metadata)
         TRY(ask_hosts(io, cluster, &version));
-    if (version >= FEATURE_LEVEL_9)
+    if (level_has(version, FEATURE_ROLES))
         return OK;
     log_error("node: cannot start as `shale %s`: separate roles need format version 9; first run "
               "this release with `shale server` on every host, until shale_feature_level is 9",
@@ -102,5 +102,5 @@ enum err node_roles_check_growth(struct io *io, void *cluster)
 {
     uint32_t version = 0;
     TRY(ask_hosts(io, cluster, &version));
-    return version >= FEATURE_LEVEL_9 ? OK : ERR_LIMIT;
+    return level_has(version, FEATURE_LARGE_CLUSTERS) ? OK : ERR_LIMIT;
 }

@@ -116,7 +116,7 @@ enum err pack_agreement_refresh(struct io *io, struct pack_agreement *agreement)
     }
     uint32_t level = 0;
     TRY(meta_feature_level(io, node_meta_client(node), &level));
-    if (level < FEATURE_LEVEL_9)
+    if (!level_has(level, FEATURE_PACKS))
         return ERR_UNSUPPORTED;
     struct roster roster;
     TRY(read_roster(io, node, &roster));

@@ -306,12 +306,12 @@ enum err node_remove_hosts(struct io *io, struct node *node, const struct remova
     if (node_cluster(node) == NULL)
         return refuse(ERR_INVALID, out_outcome->refusal, "this server is not part of a cluster");
     TRY(meta_feature_level(io, node_meta_client(node), &level));
-    if (level < FEATURE_LEVEL_7)
+    if (!level_has(level, FEATURE_HOST_REMOVAL))
         return refuse(ERR_INVALID, out_outcome->refusal,
                       "not all hosts are known to run this release; finish the upgrade first. If "
                       "a host is gone for good, restart the others without it in --cluster");
     struct attempt *attempt = mem_new(struct attempt);
-    attempt->roll.all_have_replicas = level < FEATURE_LEVEL_9;
+    attempt->roll.all_have_replicas = !level_has(level, FEATURE_REPLICA_CAP);
     enum err err = ERR_PRECONDITION;
     for (unsigned i = 0; i < TRIES_MAX && err == ERR_PRECONDITION; i++)
         err = try_removal(io, node, request, attempt, out_outcome);

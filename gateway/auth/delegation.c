@@ -177,7 +177,7 @@ static enum s3_error check_creation(struct io *io, const struct delegation *dele
                       "another; " REMEDY,
                       KEY_LINEAGE_LINKS_MAX);
     TRY(s3_error_from(meta_feature_level(io, meta_of(delegation), &level), "feature level"));
-    if (level < FEATURE_LEVEL_11) /* older hosts would let it outlive its maker */
+    if (!level_has(level, FEATURE_DELEGATION)) /* older hosts would let it outlive its maker */
         return REFUSE(failure,
                       "cannot create the key: a key that ends with these credentials needs "
                       "format version 11; finish the upgrade, or " REMEDY);
@@ -236,7 +236,8 @@ enum s3_error delegation_change_key(struct io *io, struct meta_client *meta,
     uint32_t level = 0;
     TRY(delegation_check_key(io, delegation, change, failure));
     TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (level < FEATURE_LEVEL_11 && json_is_true(json_object_get(changes, "service_account")))
+    if (!level_has(level, FEATURE_DELEGATION) &&
+        json_is_true(json_object_get(changes, "service_account")))
         return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
                            "service_account needs format version 11; finish the upgrade first");
     if (json_object_get(changes, "maker") != NULL)

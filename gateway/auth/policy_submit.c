@@ -12,7 +12,7 @@ enum s3_error policy_submit(struct io *io, struct meta_client *meta, struct slic
     uint32_t level = 0;
     TRY(s3_policy_new(text, bucket, failure, &policy));
     TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    TRY(s3_policy_check_storable(policy, level >= FEATURE_LEVEL_5, failure));
+    TRY(s3_policy_check_storable(policy, level_has(level, FEATURE_POLICY_SYNTAX), failure));
     *out_policy = TAKE(policy);
     return S3_OK;
 }

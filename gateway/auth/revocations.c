@@ -29,7 +29,7 @@ enum err revocation_record_load(struct io *io, struct meta_client *meta, unsigne
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_11) /* older hosts cannot decode the query */
+    if (!level_has(level, FEATURE_REVOCATIONS)) /* older hosts cannot decode the query */
         return OK;
     out_record->max = META_ACCESS_VALUE_BYTES_MAX;
     enum err err = meta_access_find(io, meta, ACCESS_REVOCATIONS, name_of(number), out_record);
@@ -93,7 +93,7 @@ enum err revocation_add(struct io *io, struct meta_client *meta,
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_11)
+    if (!level_has(level, FEATURE_REVOCATIONS))
         return FAIL(ERR_UNSUPPORTED, "revoking a session needs feature level 11");
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         enum err err = try_add(io, meta, revocation);

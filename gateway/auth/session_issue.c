@@ -14,7 +14,7 @@ static enum s3_error choose_token_version(struct io *io, struct context *context
         return S3_OK;
     TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
                       "feature level"));
-    if (level < FEATURE_LEVEL_5)
+    if (!level_has(level, FEATURE_ACCESS_IDS))
         session->kind = SESSION_UNSPECIFIED;
     return S3_OK;
 }

@@ -24,7 +24,7 @@ enum err agreement_publish(struct io *io, struct kms *kms)
     uint32_t level = 0;
     if (report.token_expiry_ms != 0)
         TRY(meta_feature_level(io, kms->meta, &level));
-    if (level < FEATURE_LEVEL_11) /* I30 */
+    if (!level_has(level, FEATURE_TOKEN_EXPIRY)) /* I30 */
         report.token_expiry_ms = 0;
     kms_report_encode(&value, &report);
     enum err err = meta_setting_find(io, kms->meta, SETTING_KMS_HOST, kms->host_id, &stored);

@@ -76,7 +76,7 @@ enum err kms_require_level(struct io *io, struct kms *kms, struct kms_failure *f
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, kms->meta, &level));
-    if (level >= FEATURE_LEVEL_8)
+    if (level_has(level, FEATURE_ENCRYPTION))
         return OK;
     return kms_fail(failure, ERR_UNSUPPORTED,
                     "cannot use encryption: some hosts run an earlier release; finish the upgrade "

@@ -29,7 +29,7 @@ static enum err set_retiring(struct io *io, struct kms *kms, const struct kms_ma
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     uint32_t level = 0;
     TRY(meta_feature_level(io, kms->meta, &level));
-    if (level < FEATURE_LEVEL_11)
+    if (!level_has(level, FEATURE_KEY_COPIES))
         return OK;
     if (is_retiring)
         kms_master_encode(&value, master);

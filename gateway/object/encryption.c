@@ -94,7 +94,7 @@ static enum s3_error check_level(struct io *io, struct context *context)
     uint32_t level = 0;
     TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
                       "feature level"));
-    if (level < FEATURE_LEVEL_8)
+    if (!level_has(level, FEATURE_ENCRYPTION))
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
                            "cannot encrypt objects: some hosts run an earlier release; finish the "
                            "upgrade first");

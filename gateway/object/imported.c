@@ -30,7 +30,7 @@ static enum s3_error admit(struct io *io, struct context *context)
     uint32_t level = 0;
     TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
                       "feature level"));
-    if (level < FEATURE_LEVEL_8)
+    if (!level_has(level, FEATURE_IMPORTS))
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "Imports need format version 8; finish the upgrade first.");
     return S3_OK;

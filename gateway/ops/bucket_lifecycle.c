@@ -114,7 +114,7 @@ static const char *minimum_name(bool varies)
 static enum s3_error check_targets(struct io *io, struct context *context,
                                    const struct lifecycle_transitions *list, uint32_t level)
 {
-    if (list->count > 0 && level < FEATURE_LEVEL_7)
+    if (list->count > 0 && !level_has(level, FEATURE_STORAGE_CLASSES))
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
                            "Transition and NoncurrentVersionTransition need format version 7; "
                            "finish upgrading all hosts first.");
@@ -138,7 +138,8 @@ static enum s3_error check_targets(struct io *io, struct context *context,
 static enum s3_error check_version_limit(struct context *context, const struct lifecycle_rule *rule,
                                          uint32_t level)
 {
-    if (rule->newer_noncurrent != 0 && rule->noncurrent_days == 0 && level < FEATURE_LEVEL_8)
+    if (rule->newer_noncurrent != 0 && rule->noncurrent_days == 0 &&
+        !level_has(level, FEATURE_VERSION_LIMITS))
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
                            "NewerNoncurrentVersions without NoncurrentDays needs format version 8; "
                            "finish the upgrade first.");
@@ -164,7 +165,7 @@ static enum s3_error prepare_rules(struct io *io, struct context *context,
         TRY(check_targets(io, context, &lifecycle->rules[i].noncurrent_transitions, level));
     }
     /* Older hosts cannot read it, and there is no transition that it could affect. */
-    lifecycle->minimum_varies = varies && level >= FEATURE_LEVEL_7;
+    lifecycle->minimum_varies = varies && level_has(level, FEATURE_STORAGE_CLASSES);
     return S3_OK;
 }
 

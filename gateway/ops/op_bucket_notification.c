@@ -68,7 +68,7 @@ enum s3_error op_put_bucket_notification(struct io *io, struct context *context)
     TRY(xml_body_read(io, context, BODY_NOTIFICATION, &parser, &body));
     uint32_t level = 0;
     TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (level < FEATURE_LEVEL_8)
+    if (!level_has(level, FEATURE_EVENTS))
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
                            "Event notifications need format version 8; finish the upgrade first.");
 

@@ -18,7 +18,7 @@ enum s3_error op_put_bucket_website(struct io *io, struct context *context)
     TRY(xml_body_read(io, context, BODY_WEBSITE, &parser, &body));
     uint32_t level = 0;
     TRY(find_feature_level(io, context, &level));
-    if (level < FEATURE_LEVEL_8)
+    if (!level_has(level, FEATURE_WEBSITES))
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
                            "Websites need format version 8; finish the upgrade first.");
     AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
@@ -50,7 +50,8 @@ enum s3_error op_delete_bucket_website(struct io *io, struct context *context)
     TRY(context_bucket(io, context));
     uint32_t level = 0;
     TRY(find_feature_level(io, context, &level));
-    if (level >= FEATURE_LEVEL_8) /* below it none exists, and older hosts reject the command */
+    if (level_has(level,
+                  FEATURE_WEBSITES)) /* below it none exists, and older hosts reject the command */
         TRY(bucket_config_put(io, context, BUCKET_CONFIG_WEBSITE, slice_of(NULL, 0)));
     return context_respond_empty(io, context, 204);
 }

@@ -30,7 +30,7 @@ enum s3_error context_class_requested(struct io *io, struct context *context, ui
         return S3_OK;
     uint32_t level = 0;
     TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (level < FEATURE_LEVEL_7)
+    if (!level_has(level, FEATURE_STORAGE_CLASSES))
         return S3_FAIL_SAY(&context->failure, S3_INVALID_STORAGE_CLASS,
                            "Storage classes other than STANDARD need format version 7; finish "
                            "upgrading all hosts first.");

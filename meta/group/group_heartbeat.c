@@ -97,7 +97,7 @@ static bool serves_as_leader(const struct meta_group *group)
 static bool reports_space(const struct meta_group *group)
 {
     const struct meta_group *root = group->range != NULL ? group->range->ranges->root : group;
-    return root->feature_level >= FEATURE_LEVEL_11;
+    return level_has(root->feature_level, FEATURE_FULL_VOTERS);
 }
 
 static void describe_replicas(const struct meta_group *group, struct host_word *word)

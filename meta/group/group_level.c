@@ -17,10 +17,7 @@ struct level_job {
 static void read_on_lane(struct lane *lane, void *argument)
 {
     struct level_job *job = argument;
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    enum err err = state_setting_find(lane, job->state, SETTING_FEATURE_LEVEL, 0, &value);
-    job->is_capped = err == OK && value.bytes == 1 && value.data[0] >= FEATURE_LEVEL_9;
-    job->err = err == ERR_NOT_FOUND ? OK : err;
+    job->err = state_has_feature(lane, job->state, FEATURE_REPLICA_CAP, &job->is_capped);
 }
 
 /* The level never falls, so any replica can show that it is high. Only a leader that has applied

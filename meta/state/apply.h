@@ -46,8 +46,10 @@ enum err apply_lease_closed(struct change *change, const struct command_lease *c
 /* ERR_PRECONDITION unless the bytes row has this value; empty: there must be no row. */
 enum err change_expect(struct change *change, const struct row_key *key, struct slice expected);
 enum err apply_setting_put(struct change *change, const struct command_setting *command);
-/* Whether the group has applied this feature level. False if the change broke. */
-bool change_has_level(struct change *change, uint8_t level);
+
+/* --- state_feature.c --- */
+/* Whether the group has applied the level of this feature. False if the change broke. */
+bool change_has_feature(struct change *change, enum feature feature);
 
 /* --- state_object.c --- */
 enum err apply_object_delete(struct change *change, const struct command_delete *command,

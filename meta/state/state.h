@@ -12,6 +12,7 @@
 #include "entry.h"
 #include "kv/kv.h"
 #include "meta/client.h"
+#include "meta/features.h"
 #include "meta/settings.h"
 
 struct bucket_cache;
@@ -106,6 +107,9 @@ enum err state_part_list(struct lane *lane, struct state *state, uint64_t bucket
                          struct part_page **out_page);
 enum err state_setting_list(struct lane *lane, struct state *state, enum setting_kind kind,
                             uint64_t from, struct setting_page **out_page);
+/* Whether the group has applied the level of this feature. */
+enum err state_has_feature(struct lane *lane, struct state *state, enum feature feature,
+                           bool *out_has);
 enum err state_volume_list(struct lane *lane, struct state *state, struct volume_page **out_page);
 /* Leases of `holder` from other boots than `boot`, at most `max`. */
 enum err state_lease_stale(struct lane *lane, struct state *state, uint64_t holder, uint64_t boot,

@@ -145,7 +145,7 @@ enum err backup_note_key_change(struct change *change)
 {
     struct meta_holds holds;
     TRY(holds_read(change, &holds));
-    if (holds.enabled && change_has_level(change, FEATURE_LEVEL_11)) {
+    if (holds.enabled && change_has_feature(change, FEATURE_KEY_BACKUPS)) {
         struct row_key key = row_key_2(TABLE_SETTING, SETTING_KEYS_CHANGED, 0);
         AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
         encode_varint(&value, change->index);
@@ -242,14 +242,6 @@ static enum err read_position(struct lane *lane, struct state *state, struct kv_
     return kv_iterator_error(iterator);
 }
 
-static enum err has_complete_catalog(struct lane *lane, struct state *state, bool *out_complete)
-{
-    AUTO_VALUE(bytes) level = {.max = META_SETTING_BYTES_MAX};
-    enum err err = state_setting_find(lane, state, SETTING_FEATURE_LEVEL, 0, &level);
-    *out_complete = level.bytes == 1 && level.data[0] >= FEATURE_LEVEL_11;
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
 static bool includes_part(struct state *state, enum catalog_part part, bool is_complete)
 {
     if (state_bounds(state)->range.group != META_ROOT_GROUP)
@@ -262,7 +254,7 @@ enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t kno
 {
     struct meta_holds holds = {0};
     bool is_complete = false;
-    TRY(has_complete_catalog(lane, state, &is_complete));
+    TRY(state_has_feature(lane, state, FEATURE_CATALOG_MERGE, &is_complete));
     enum err err = read_holds(lane, state, &holds);
     if (err != ERR_NOT_FOUND || !(always || is_complete))
         TRY(err);
@@ -272,7 +264,7 @@ enum err state_catalog_read(struct lane *lane, struct state *state, uint64_t kno
         return ERR_WOULD_BLOCK;
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
     /* A merge would take a catalog that has the level but lacks the rows for their deletion. */
-    TRY(has_complete_catalog(lane, state, &is_complete));
+    TRY(state_has_feature(lane, state, FEATURE_CATALOG_MERGE, &is_complete));
     catalog->released_through = holds.released_through;
     catalog->rows.max = META_CATALOG_BYTES_MAX;
     bytes_clear(&catalog->rows);

@@ -47,7 +47,7 @@ enum err catalog_note_access(struct change *change, const struct command *comman
     for (uint32_t i = 0; i < change->count; i++) {
         struct slice key = change->rows[i]->key;
         bool holds = false;
-        if (!is_merged(key) || !change_has_level(change, FEATURE_LEVEL_11))
+        if (!is_merged(key) || !change_has_feature(change, FEATURE_CATALOG_MERGE))
             continue;
         TRY(recovery_holds_any(change, &holds));
         mark_write(change, holds ? mark_id_of(key) : ACCESS_MARK_ALL, now);

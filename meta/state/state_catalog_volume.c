@@ -53,7 +53,7 @@ static unsigned slot_count(const struct volume *volume)
 
 enum err catalog_seal_volumes(struct change *change)
 {
-    if (!change_has_level(change, FEATURE_LEVEL_11))
+    if (!change_has_feature(change, FEATURE_CATALOG_MERGE))
         return change->broken;
     struct row_key prefix = row_key_table(TABLE_VOLUME);
     AUTO_VALUE(change_scan) scan;
@@ -74,7 +74,7 @@ enum err catalog_seal_volumes(struct change *change)
 enum err catalog_raise_epoch(struct change *change, struct volume *volume)
 {
     uint64_t first = change->applied.volume_id >> EPOCH_ID_BITS << EPOCH_ID_BITS;
-    if (volume->epoch < first && change_has_level(change, FEATURE_LEVEL_11))
+    if (volume->epoch < first && change_has_feature(change, FEATURE_CATALOG_MERGE))
         volume->epoch = first;
     return change->broken;
 }

@@ -63,7 +63,7 @@ static enum err append(struct change *change, struct target_row *row, const stru
     uint64_t limit = row->target.backlog_max;
     /* Anybody may be able to read, so reads must leave room for writes. Replicas of an earlier
      * release would still queue the event (I30). */
-    if (is_read && change_has_level(change, FEATURE_LEVEL_11))
+    if (is_read && change_has_feature(change, FEATURE_READ_EVENT_LIMIT))
         limit /= 2;
     if (backlog->events >= limit) { /* I71 */
         if (row->target.when_full == EVENT_FULL_REJECT && !is_read)

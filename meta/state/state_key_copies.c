@@ -34,7 +34,7 @@ static enum err check_envelope(struct change *change, struct slice envelope, str
     uint64_t id = envelope_key_id(envelope);
     struct row_key key = row_key_2(TABLE_SETTING, SETTING_KMS_KEY_VERSION, id);
     if (id == 0 || change_has(change, &key) != ERR_NOT_FOUND ||
-        !change_has_level(change, FEATURE_LEVEL_11))
+        !change_has_feature(change, FEATURE_KEY_COPIES))
         return change->broken;
     result->kind = RESULT_NO_KEY;
     result->key_id = id;

@@ -63,7 +63,7 @@ static enum err retire(struct change *change, uint64_t group, uint64_t successor
 
 static enum err mark_unsettled(struct change *change)
 {
-    if (!change_has_level(change, FEATURE_LEVEL_11))
+    if (!change_has_feature(change, FEATURE_ADOPTION))
         return change->broken;
     return write_number(change, SETTING_ADOPTION, ADOPTION_UNSETTLED, change_session_id(change));
 }
@@ -117,7 +117,7 @@ enum err range_recovery_begin(struct change *change, bool may_have_lost)
         return OK;
     if (change_has(change, &forbidden) == OK)
         change_delete(change, &forbidden);
-    else if (may_have_lost && change_has_level(change, FEATURE_LEVEL_11) &&
+    else if (may_have_lost && change_has_feature(change, FEATURE_ADOPTION) &&
              change_has(change, &floor) != OK)
         TRY(write_floor(change));
     TRY(change->broken);

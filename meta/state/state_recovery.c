@@ -103,17 +103,18 @@ static void raise_to(uint64_t *counter, uint64_t floor)
 }
 
 /* From here on hosts of earlier releases are refused, so nothing stands against the level. */
-static enum err raise_feature_level(struct change *change, uint8_t level)
+static enum err raise_feature_level(struct change *change, enum feature feature)
 {
+    uint8_t level = (uint8_t)feature;
     struct command_setting setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)};
-    return change_has_level(change, level) ? OK : apply_setting_put(change, &setting);
+    return change_has_feature(change, feature) ? OK : apply_setting_put(change, &setting);
 }
 
 /* Leases need no counter raised: they never begin below the first sequence of their term. */
 enum err apply_recovered(struct change *change, const struct command_recovered *command)
 {
     uint64_t epoch = change->applied.term >> META_EPOCH_TERM_BITS;
-    TRY(raise_feature_level(change, command->upgrades ? FEATURE_LEVEL_11 : FEATURE_LEVEL_5));
+    TRY(raise_feature_level(change, command->upgrades ? FEATURE_CATALOG_MERGE : FEATURE_RECOVERY));
     TRY(witness_note_recovery(change));
     raise_to(&change->applied.stamp, epoch << EPOCH_STAMP_BITS);
     if (change->bounds->range.group != META_ROOT_GROUP) /* a restore gives all groups one epoch */

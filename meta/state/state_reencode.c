@@ -73,7 +73,8 @@ static bool is_valid_end(struct change *change, const struct volume *source, uin
     if (range.from < range.to)
         return range.from < end && end <= range.to;
     struct row_key last = range_key(RANGE_ROW_STRANDED, range.origin, end - 1);
-    return change_has_level(change, FEATURE_LEVEL_11) && has_number(change, &last, source->id);
+    return change_has_feature(change, FEATURE_STRANDED_RETRIES) &&
+           has_number(change, &last, source->id);
 }
 
 /* Once the source is sealed and has no lease, its set of live blocks can only shrink, so a worker
@@ -92,7 +93,8 @@ static enum err source_check(struct change *change, const struct volume *source,
     if (job != 0)
         return FAIL(ERR_BUSY, "volume=%" PRIu64 " is being re-encoded", source->id);
     return leases_check(change, source->id,
-                        !sees_all_referrers(change) && change_has_level(change, FEATURE_LEVEL_11));
+                        !sees_all_referrers(change) &&
+                            change_has_feature(change, FEATURE_REPAIR_WITHOUT_RANGE));
 }
 
 static enum err destination_check(struct change *change, const struct reencode_request *command)

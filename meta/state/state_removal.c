@@ -184,8 +184,8 @@ static enum err check_no_slot(struct change *change, const struct drive_set *dri
 /* A split root finishes closing a lease without its holder, once all key ranges respond. */
 static enum err check_no_lease(struct change *change, uint64_t host)
 {
-    bool allows_closing =
-        !key_range_is_whole(&change->bounds->range) && change_has_level(change, FEATURE_LEVEL_11);
+    bool allows_closing = !key_range_is_whole(&change->bounds->range) &&
+                          change_has_feature(change, FEATURE_REPAIR_WITHOUT_RANGE);
     struct row_key prefix = row_key_table(TABLE_LEASE);
     AUTO_VALUE(change_scan) scan;
     change_scan_init(&scan, change, &prefix);

@@ -78,7 +78,7 @@ static void forget_earlier_hold(struct change *change, struct replica_holds_row 
 enum err replaced_hold_version(struct change *change, uint64_t bucket_id, struct slice key,
                                const struct version_row *old)
 {
-    if (old->layout == LAYOUT_INLINE || !change_has_level(change, FEATURE_LEVEL_11))
+    if (old->layout == LAYOUT_INLINE || !change_has_feature(change, FEATURE_REPLICA_HOLDS))
         return version_release(change, bucket_id, key, old);
     struct replica_holds_row holds;
     if (holds_read(change, &holds) != OK)
@@ -188,7 +188,7 @@ enum err replaced_note_membership(struct change *change, struct slice membership
     struct row_key key = row_key_table(TABLE_MEMBERSHIP);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct slice stored = {0};
-    if (!change_has_level(change, FEATURE_LEVEL_11) ||
+    if (!change_has_feature(change, FEATURE_REPLICA_HOLDS) ||
         CHANGE_READ(change, &key, bytes_row, &value, &stored) != OK)
         return change->broken;
     struct raft_membership before;

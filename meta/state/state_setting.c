@@ -13,15 +13,6 @@ enum err change_expect(struct change *change, const struct row_key *key, struct 
     return slice_equal(current, expected) ? OK : FAIL(ERR_PRECONDITION, "the row has changed");
 }
 
-bool change_has_level(struct change *change, uint8_t level)
-{
-    struct row_key key = row_key_2(TABLE_SETTING, SETTING_FEATURE_LEVEL, 0);
-    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
-    struct slice value = {0};
-    return CHANGE_READ(change, &key, bytes_row, &row, &value) == OK && value.bytes == 1 &&
-           value.data[0] >= level;
-}
-
 enum err apply_setting_put(struct change *change, const struct command_setting *command)
 {
     struct row_key key = row_key_2(TABLE_SETTING, command->kind, command->id);

@@ -56,10 +56,8 @@ static enum err find_uncounted_state(struct lane *lane, struct state *state, uin
     TRY(bucket_open_row_decode(bytes_slice(&value), &bucket));
     if (!bucket.open)
         return FAIL(ERR_NOT_FOUND, "bucket is closed");
-    enum err err = state_setting_find(lane, state, SETTING_FEATURE_LEVEL, 0, &value);
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    bool is_upgraded = err == OK && value.bytes == 1 && value.data[0] >= FEATURE_LEVEL_6;
+    bool is_upgraded = false;
+    TRY(state_has_feature(lane, state, FEATURE_USAGE, &is_upgraded));
     *out_state = is_upgraded ? BUCKET_USAGE_COUNTING : BUCKET_USAGE_UPGRADE_PENDING;
     return OK;
 }

@@ -21,7 +21,7 @@ static struct row_key release_key(struct block_id id)
 
 static enum err note(struct change *change, struct row_key key, uint64_t number)
 {
-    if (change_has_level(change, FEATURE_LEVEL_11)) /* I30 */
+    if (change_has_feature(change, FEATURE_VERSION_CHECK)) /* I30 */
         CHANGE_WRITE(change, &key, number_row, number);
     return change->broken;
 }

@@ -261,7 +261,8 @@ static uint64_t new_id(struct wish *wish)
 {
     uint32_t level = 0;
     uint64_t random = 0;
-    if (!worked(wish, meta_feature_level(wish->io, wish->meta, &level)) || level < FEATURE_LEVEL_5)
+    if (!worked(wish, meta_feature_level(wish->io, wish->meta, &level)) ||
+        !level_has(level, FEATURE_ACCESS_IDS))
         return 0;
     io_random(wish->io, &random, sizeof random);
     return random >> 1 | 1; /* positive as a JSON integer */
@@ -358,7 +359,8 @@ void admin_set_user(struct io *io, const struct admin *admin, struct exchange *e
 static void disable_group(struct wish *wish, json_t *record)
 {
     uint32_t level = 0;
-    if (worked(wish, meta_feature_level(wish->io, wish->meta, &level)) && level < FEATURE_LEVEL_8)
+    if (worked(wish, meta_feature_level(wish->io, wish->meta, &level)) &&
+        !level_has(level, FEATURE_DISABLED_GROUPS))
         refuse(wish, 409,
                "cannot disable the group: this needs format version 8; finish the upgrade first");
     (void)json_object_set_new(record, "disabled", json_true());

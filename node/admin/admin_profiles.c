@@ -128,7 +128,7 @@ static enum err carry_out(struct io *io, struct node *node, struct request *requ
                       "invalid profile; use K+M with K from 1 to 16 and M from 0 to 8, or auto");
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_7)
+    if (!level_has(level, FEATURE_PROFILES))
         return reject(request, 409,
                       "some hosts run an older release or have not been seen since the upgrade; "
                       "finish the upgrade first");

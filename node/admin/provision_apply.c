@@ -178,7 +178,7 @@ static enum err check_level(struct io *io, const struct admin *admin,
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + STEP_TIMEOUT_NS);
     enum err err = meta_feature_level(io, node_meta_client(admin->node), &level);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    if (err == OK && level >= FEATURE_LEVEL_8)
+    if (err == OK && level_has(level, FEATURE_PROVISIONING))
         return OK;
     report->error = mem_format(
         "%s", err != OK ? "the metadata is unavailable"

@@ -98,7 +98,7 @@ static enum err record(struct io *io, struct meta_client *meta, uint64_t id)
     uint32_t level = 0;
     bool found = false;
     TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_11)
+    if (!level_has(level, FEATURE_PROVISIONED_SECRETS))
         return ERR_UNSUPPORTED;
     TRY(is_recorded(io, meta, id, &found));
     return found ? OK

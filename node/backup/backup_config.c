@@ -114,7 +114,7 @@ enum err backup_config_publish(struct io *io, struct meta_client *meta, const ch
     enum err err = meta_setting_find(io, meta, SETTING_BACKUP_PLACE, 0, &stored);
     if (err != ERR_NOT_FOUND)
         TRY(err);
-    if (level < FEATURE_LEVEL_11 || slice_equal_text(bytes_slice(&stored), location))
+    if (!level_has(level, FEATURE_BACKUP_PLACE) || slice_equal_text(bytes_slice(&stored), location))
         return OK;
     TRY(meta_setting_put(io, meta, SETTING_BACKUP_PLACE, 0, NULL, slice_of_text(location)));
     (void)meta_catalog_flush(io, meta); /* or the hosts catch up by themselves */

@@ -111,8 +111,8 @@ static enum err apply_level(struct io *io, struct meta_client *meta,
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
-    destination->is_direct = level < FEATURE_LEVEL_11;
-    if (level < FEATURE_LEVEL_7 ||
+    destination->is_direct = !level_has(level, FEATURE_BACKUP_TOKENS);
+    if (!level_has(level, FEATURE_BACKUPS) ||
         (destination->is_direct && destination->session_token[0] != '\0'))
         return FAIL(ERR_UNSUPPORTED, "feature level=%u", level);
     return OK;

@@ -453,7 +453,7 @@ static void publish_once(struct io *io, struct backup_runner *runner,
     struct meta_client *meta = runner->options.meta;
     uint32_t level = 0;
     if (runner->has_published || meta_feature_level(io, meta, &level) != OK ||
-        level < FEATURE_LEVEL_11)
+        !level_has(level, FEATURE_BACKUP_PLACE))
         return;
     runner->has_published = view->status.last.name[0] == '\0' ||
                             backup_config_publish(io, meta, view->config.location) == OK;

@@ -107,7 +107,7 @@ static void mark_service_account(struct mc_call *call, json_t *body)
     uint32_t level = 0;
     if (json_object_size(body) > 0 &&
         mc_found(call, meta_feature_level(call->io, node_meta_client(call->admin->node), &level)) &&
-        level >= FEATURE_LEVEL_11)
+        level_has(level, FEATURE_DELEGATION))
         (void)json_object_set_new(body, "service_account", json_true());
 }
 

@@ -237,7 +237,7 @@ static enum err create(struct io *io, struct acceptor_maintenance *m,
         !storage_is_bootstrapped(m->with.storage))
         return OK;
     TRY(meta_feature_level(io, lease->meta, &level));
-    if (level < FEATURE_LEVEL_10)
+    if (!level_has(level, FEATURE_REGISTER))
         return OK;
     TRY(root_lease_drop(io, lease, 0));
     struct register_record record = {

@@ -121,7 +121,7 @@ enum err catalog_flush(struct io *io, void *storage, uint64_t host)
     uint32_t level = 0;
     struct flush flush = {.storage = storage, .only = host};
     TRY(meta_feature_level(io, flush.storage->meta, &level));
-    if (level >= FEATURE_LEVEL_11)
+    if (level_has(level, FEATURE_CATALOG_MERGE))
         io_call(io, flush.storage->home, flush_at_home, &flush);
     return flush.err;
 }

@@ -85,7 +85,7 @@ static enum err store(struct io *io, struct storage *storage, uint8_t storage_cl
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
-    if (level < FEATURE_LEVEL_7)
+    if (!level_has(level, FEATURE_PROFILES))
         return FAIL(ERR_UNSUPPORTED, "profiles need feature level 7");
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&value);

@@ -397,12 +397,13 @@ enum err provision_volumes(struct io *io, struct storage *storage)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
-    bool seals = level >= FEATURE_LEVEL_7 && storage_is_steward(storage);
+    bool seals = level_has(level, FEATURE_SEALED_VOLUMES) && storage_is_steward(storage);
     uint64_t classes = open_classes(storage) | 1;
     struct pass *pass = mem_new(struct pass);
     pass->storage = storage;
     enum err err = OK;
-    for (unsigned id = 0; id < (level >= FEATURE_LEVEL_7 ? STORAGE_CLASS_COUNT : 1); id++) {
+    for (unsigned id = 0;
+         id < (level_has(level, FEATURE_STORAGE_CLASSES) ? STORAGE_CLASS_COUNT : 1); id++) {
         if ((classes >> id & 1) == 0 && !atomic_load(&storage->classes[id].is_wanted))
             continue;
         pass->storage_class = (uint8_t)id;

@@ -84,9 +84,9 @@ enum err topology_publish(struct io *io, struct storage *storage)
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
     /* The start has checked that every member supports the level, so it is about to rise. */
-    if (level < FEATURE_LEVEL_9 && !host_roles_are_all(storage->options.roles))
+    if (!level_has(level, FEATURE_ROLES) && !host_roles_are_all(storage->options.roles))
         return FAIL(ERR_BUSY, "separate roles need feature level 9 level=%u", level);
-    if (level < FEATURE_LEVEL_5)
+    if (!level_has(level, FEATURE_HOST_LABELS))
         return OK;
     if (!is_member(storage)) {
         topology->published = true;

@@ -87,7 +87,7 @@ enum err handover_run(struct io *io, struct storage *storage, struct drive *driv
     uint32_t level = 0;
     if (count > 0)
         TRY(meta_feature_level(io, storage->meta, &level));
-    if (level < FEATURE_LEVEL_11) {
+    if (!level_has(level, FEATURE_DEFERRED_SHARDS)) {
         *out_redundant = count;
         return OK;
     }

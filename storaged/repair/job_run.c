@@ -48,7 +48,8 @@ bool job_run_may_defer(struct io *io, const struct job_run *run)
 {
     uint32_t level = 0;
     return run->failures >= DEFER_AFTER_FAILURES &&
-           meta_feature_level(io, run->storage->meta, &level) == OK && level >= FEATURE_LEVEL_11;
+           meta_feature_level(io, run->storage->meta, &level) == OK &&
+           level_has(level, FEATURE_DEFERRED_SHARDS);
 }
 
 void job_run_count(struct job_run *run, uint64_t bytes)

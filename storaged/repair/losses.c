@@ -188,7 +188,7 @@ static enum err update_overflow(struct io *io, struct storage *storage, struct l
     uint32_t level = 0;
     bool truncated = false;
     TRY(meta_feature_level(io, storage->meta, &level));
-    if (level < FEATURE_LEVEL_11)
+    if (!level_has(level, FEATURE_LOSS_OVERFLOW))
         return OK;
     while (repair->overflow_count > 0) {
         TRY(set_overflow(io, storage, repair->overflow[0], true));

@@ -142,7 +142,7 @@ static enum err must_presume(struct io *io, struct storage *storage, bool is_fin
         TRY(meta_recovery_find(io, storage->meta, &recovery));
     if (!is_final || recovery.holds)
         TRY(meta_feature_level(io, storage->meta, &level));
-    *out_must = level >= FEATURE_LEVEL_11;
+    *out_must = level_has(level, FEATURE_REPAIR_WITHOUT_RANGE);
     return OK;
 }
 

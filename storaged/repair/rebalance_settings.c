@@ -47,7 +47,7 @@ static enum err store(struct io *io, struct storage *storage, uint64_t row, uint
     assert(io == storage->home);
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
-    if (level < FEATURE_LEVEL_7)
+    if (!level_has(level, FEATURE_REBALANCING))
         return FAIL(ERR_UNSUPPORTED, "rebalance settings need feature level 7");
     AUTO_VALUE(bytes) encoded = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&encoded);

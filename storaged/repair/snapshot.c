@@ -245,13 +245,13 @@ enum err snapshot_take(struct io *io, struct storage *storage, struct drive_page
     TRY(meta_feature_level(io, storage->meta, &level));
     /* Before level 5 the labels are unknown, and older hosts do not follow a move of many slots. */
     bool knows_labels = storage->peers.find == NULL || atomic_load(&storage->topology->is_shared);
-    snapshot->cluster.scope = !knows_labels             ? PLAN_REPLACEMENTS
-                              : level < FEATURE_LEVEL_7 ? PLAN_MOVES
-                                                        : PLAN_EVERYTHING;
-    snapshot->cluster.presumes_blocks = level >= FEATURE_LEVEL_11;
+    snapshot->cluster.scope = !knows_labels                            ? PLAN_REPLACEMENTS
+                              : !level_has(level, FEATURE_REBALANCING) ? PLAN_MOVES
+                                                                       : PLAN_EVERYTHING;
+    snapshot->cluster.presumes_blocks = level_has(level, FEATURE_REPAIR_WITHOUT_RANGE);
     snapshot->cluster.slot_bytes_min =
         storage->options.seal_bytes_min > 0 ? storage->options.seal_bytes_min : SEAL_SLOT_BYTES_MIN;
-    if (level >= FEATURE_LEVEL_7)
+    if (level_has(level, FEATURE_SEALED_VOLUMES))
         TRY(find_hold(io, storage, &snapshot->cluster.is_held));
     snapshot->layout = storage->topology->layout;
     if (storage->peers.find == NULL) {

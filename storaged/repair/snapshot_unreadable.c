@@ -128,7 +128,7 @@ enum err snapshot_note_unreadable(struct io *io, struct storage *storage, struct
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
-    if (level < FEATURE_LEVEL_11)
+    if (!level_has(level, FEATURE_STRANDED_RETRIES))
         return OK;
     note_listed(storage->repair, snapshot);
     return note_restorable(io, storage, snapshot);

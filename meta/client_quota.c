@@ -269,6 +269,7 @@ static uint64_t portion(uint64_t room, uint64_t need, uint32_t ranges, bool has_
 {
     uint64_t rest = room >= need ? room - need : room;
     uint64_t equal = rest / 2 / ranges;
+    assert(equal * ranges <= room); /* I100 */
     return has_asked ? room - equal * (ranges - 1) : equal;
 }
 

@@ -232,7 +232,7 @@ static void refuse(struct raft *raft, uint64_t index, uint64_t term)
 
 static void truncate_log(struct raft *raft, uint64_t first)
 {
-    assert(first > raft->commit);
+    assert(first > raft->commit); /* I6 */
     struct raft_pending_output *output = &raft->output;
     raft_log_truncate(&raft->log, first);
     if (raft->durable_index >= first)
@@ -491,7 +491,7 @@ void raft_persisted(struct raft *raft, const struct raft_token *token)
     if (token->generation == raft->generation && token->last_index > raft->durable_index)
         raft->durable_index = token->last_index;
     if (!MUTANT(STALE_TOKEN_ACCEPTED))
-        assert(raft->durable_index < raft->output.append_first);
+        assert(raft->durable_index < raft->output.append_first); /* I4 */
     if (raft->role == RAFT_CANDIDATE)
         raft_count_own_vote(raft);
     else if (raft->role == RAFT_LEADER)
@@ -501,7 +501,7 @@ void raft_persisted(struct raft *raft, const struct raft_token *token)
 
 void raft_applied(struct raft *raft, uint64_t index)
 {
-    assert(index <= raft->output.committed_sent);
+    assert(index <= raft->output.committed_sent); /* I9 */
     if (index <= raft->applied)
         return;
     raft->applied = index;

@@ -355,6 +355,7 @@ void raft_lead(struct raft *raft)
 {
     assert(raft->role == RAFT_CANDIDATE);
     assert(raft->peers == NULL);
+    assert(raft->vote == raft->id); /* I1 */
     raft_set_role(raft, RAFT_LEADER, raft->id);
     raft->election_elapsed = raft->heartbeat_elapsed = 0;
     raft->transfer_target = 0;
@@ -557,6 +558,7 @@ void raft_advance_reads(struct raft *raft)
     }
     if (!raft_membership_quorum(membership_of(raft), reads->confirmed, reads->confirmed_count))
         return;
+    assert(reads->round_index >= raft->term_first_index || MUTANT(READ_BEFORE_NOOP)); /* I7 */
     reads->running = false;
     reads->ticket_done = reads->ticket_joined;
     raft->output.grant =

@@ -24,7 +24,7 @@
 static struct change change_begin(struct lane *lane, struct state *state, uint64_t index,
                                   uint64_t term)
 {
-    assert(index == state->applied.index + 1);
+    assert(index == state->applied.index + 1); /* I9 */
     assert(term >= state->applied.term);
     struct change change = {.lane = lane,
                             .kv = state->kv,
@@ -42,6 +42,7 @@ static struct change change_begin(struct lane *lane, struct state *state, uint64
  * counters and every row (I10). */
 static enum err change_commit(struct state *state, struct change *change)
 {
+    assert(change->applied.stamp >= state->applied.stamp); /* I14, I35 */
     AUTO(hasher) hasher = hasher_new();
     AUTO_VALUE(bytes) counters = {.max = ROW_VALUE_BYTES_MAX};
     applied_row_encode(&counters, &change->applied);
@@ -151,6 +152,8 @@ static enum err apply_proposal(struct state *state, struct change *change,
     if (verdict != SESSION_REPEATED)
         result_encode(&encoded, &result);
     assert(!encoded.overflow);
+    assert(verdict == SESSION_NEW || change->count == 0);         /* I11 */
+    assert(change->event.type == EVENT_NONE || result.err == OK); /* I68 */
     if (verdict == SESSION_NEW)
         session_keep(change, &state->sessions, header, &encoded);
     TRY(change_commit(state, change));

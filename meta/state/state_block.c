@@ -16,6 +16,7 @@
 #include "state_split.h"
 #include "state_volume.h"
 #include "state_witness.h"
+#include <assert.h>
 #include <inttypes.h>
 
 enum { INTENTS_DROPPED_PER_TICK = 8 };
@@ -171,6 +172,7 @@ static void repair_add(struct change *change, const struct block_ref *ref)
 
 static enum err block_free(struct change *change, struct block_id id)
 {
+    assert(change->drop_mode == DROP_OWN); /* I91, I92 */
     bool held = false; /* then the search for orphans finds it once the hold is lifted */
     TRY(recovery_holds_block(change, id, &held));
     if (held)

@@ -2,6 +2,7 @@
 #include "apply.h"
 #include "state_backup.h"
 #include "state_catalog.h"
+#include <assert.h>
 #include <inttypes.h>
 
 /* The root identity is the one that the root row names. When it moves, the former one ends: its
@@ -174,6 +175,7 @@ static enum err slots_check(struct change *change, const struct command_volume *
 
 static void volume_write(struct change *change, const struct volume_row *row, struct result *result)
 {
+    assert(!row->volume.sealed || row->volume.state != VOLUME_OPEN); /* I50 */
     struct row_key key = row_key_1(TABLE_VOLUME, row->volume.id);
     CHANGE_WRITE(change, &key, volume_row, row);
     result->kind = RESULT_VOLUME;
@@ -341,6 +343,7 @@ static enum err apply_lease_open(struct change *change, const struct command_lea
                           .data_shards = volume.volume.data_shards,
                           .parity_shards = volume.volume.parity_shards};
     volume.next_sequence = lease.to;
+    assert(volume.next_sequence > lease.from); /* I18 */
     change->opens_lease = true;
     CHANGE_WRITE(change, &key, volume_row, &volume);
     struct lease_row row = {.state = LEASE_OPEN,

@@ -79,6 +79,7 @@ static enum err append(struct change *change, struct target_row *row, const stru
     if (backlog->events == 0)
         backlog->oldest_ms = event->time_ms;
     backlog->events++;
+    assert(backlog->events <= row->target.backlog_max); /* I71 */
     backlog->bytes += value.bytes;
     return OK;
 }

@@ -6,6 +6,8 @@
 #include "state_split.h"
 #include "state_usage.h"
 
+#include <assert.h>
+
 #define DAY_MS UINT64_C(86400000)
 
 void version_deinit(struct version *version)
@@ -105,6 +107,7 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
                          const struct version *old, const struct write_conditions *conditions,
                          struct version_row *row, struct result *result)
 {
+    assert(change_owns(change, bucket_id, key)); /* I90 */
     bool is_import = conditions->kind == CONDITION_IMPORT;
     row->modified_ms = time_of_successor(change, old, conditions);
     row->origin_session = change->session;

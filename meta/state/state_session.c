@@ -184,6 +184,7 @@ void sessions_note(struct sessions *sessions, const struct entry_header *header,
         session->done_below = header->done_below;
     }
     window_set(session, header->sequence, true);
+    assert(sessions_judge(sessions, header) == SESSION_REPEATED); /* I11 */
     session->clock_ms = clock_ms;
 }
 

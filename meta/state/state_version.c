@@ -7,7 +7,10 @@
 #include "apply.h"
 #include "state_events.h"
 #include "state_pack.h"
+#include "state_split.h"
 #include "state_usage.h"
+
+#include <assert.h>
 
 /* --- the history --- */
 
@@ -233,6 +236,8 @@ static enum err delete_found(struct change *change, const struct command_delete 
                              const struct row_key *at, const struct version *found)
 {
     const struct version_row *row = &found->row;
+    assert(!is_locked(change, &row->lock, true));                  /* I29 */
+    assert(change_owns(change, command->bucket_id, command->key)); /* I90 */
     struct row_key current = row_key_current(command->bucket_id, command->key);
     bool was_current = slice_equal(row_key_slice(at), row_key_slice(&current));
     if (was_current) {

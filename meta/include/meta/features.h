@@ -18,7 +18,7 @@ enum {
     FEATURE_LEVEL_LATEST = FEATURE_LEVEL_11,
 };
 
-/* The level of each feature; docs/formats.md says what they store. The client checks the level of a
+/* The level of each feature; see docs/internals/formats.md. The client checks the level of a
  * command by itself. Ask for a feature before using a field or a value that is newer than its
  * command, and to choose a fallback. */
 enum feature {

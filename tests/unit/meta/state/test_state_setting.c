@@ -47,7 +47,7 @@ static void nothing_new_enters_the_log_below_level_5(void **state)
     world_deinit(&world);
 }
 
-/* The levels are those of docs/formats.md. */
+/* The levels are those of docs/internals/formats.md. */
 static void a_command_enters_the_log_only_from_its_level(void **state)
 {
     (void)state;

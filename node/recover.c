@@ -2,6 +2,7 @@
 #include "node/recover.h"
 
 #include "base/mem.h"
+#include "meta/replacement.h"
 #include "recover_drives.h"
 #include "recover_session.h"
 #include "storaged/server.h"
@@ -140,6 +141,7 @@ enum err recover_run_on_drives(struct io *io, const struct recover_options *opti
     local->session.is_offline = true;
     local->drives = drives;
     (void)recover_add_host(&local->session, "this host"); /* it is the first */
+    meta_replacement_finish_drives(io, drives->directories, drives->count);
     enum err err = check_single_host(io, local);
     if (err == OK)
         err = recover_session_run(io, &local->session);

@@ -5,6 +5,7 @@
 #include "base/text_list.h"
 #include "group_copy.h"
 #include "group_core.h"
+#include "group_replace.h"
 #include "group_sources.h"
 #include "group_survey.h"
 #include "incarnation_file.h"
@@ -58,6 +59,7 @@ static enum err lock_replicas(struct io *io, struct recovery *recovery)
     const struct meta_recover_options *options = recovery->options;
     for (uint32_t i = 0; i < options->count; i++) {
         AUTO_STRING path = mem_format("%s/identity", options->directories[i]);
+        TRY(meta_replacement_finish(io, options->directories[i]));
         enum err err = io_open(io, path, FILE_WRITE, &recovery->locks[i]);
         if (err == ERR_NOT_FOUND)
             continue;
@@ -248,7 +250,7 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
                                    const struct survey_replica *replica, struct store *store)
 {
     const struct meta_recover_options *options = recovery->options;
-    AUTO_STRING directory = mem_format("%s.recovering", replica->directory);
+    AUTO_STRING directory = group_replacement_path(replica->directory);
     uint64_t id = 0;
     io_random(io, &id, sizeof id);
     id |= 1; /* never 0 */
@@ -260,17 +262,8 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
                                     : (struct meta_position){stored.term, stored.index};
     TRY(group_recovery_begin(io, &recovery->survey, last.term, last.index));
     TRY(append_to_copy(io, &recovery->survey, directory));
-    for (uint32_t i = 0; i < recovery->survey.count; i++)
-        if (recovery->survey.replicas[i].found)
-            TRY(group_put_aside(io, &recovery->survey.replicas[i]));
-    TRY(io_rename(io, directory, replica->directory));
-    TRY(io_sync_parent(io, replica->directory));
-    TRY(group_recovery_end(io, &recovery->survey));
-    if (options->kv->copy == NULL) /* otherwise the store has not moved with its directory */
-        return OK;
-    AUTO_STRING from = state_path(directory, id);
-    AUTO_STRING to = state_path(replica->directory, id);
-    return options->kv->copy(options->kv, from, to);
+    TRY(group_replace(io, options->kv, replica, id));
+    return group_recovery_supersede(io, &recovery->survey);
 }
 
 /* Entries below the damage stay, or the store's if they go further. */

@@ -1,14 +1,15 @@
 /* Replicas from a backup (meta_restore in meta/backup.h).
  *
  * The root's replica is built beside its final place and gets the entries of a forced recovery
- * (group_survey.h). One rename then makes it exist, so a crash leaves either no replica or all of
- * it. The other groups are built before it, under ids that only the new root knows. */
+ * (group_survey.h). It then takes that place atomically (meta/replacement.h). The other groups are
+ * built before it, under ids that only the new root knows. */
 #include "meta/backup.h"
 
 #include "backup_rows.h"
 #include "base/mem.h"
 #include "group_clone.h"
 #include "group_reconcile.h"
+#include "group_replace.h"
 #include "group_survey.h"
 #include "meta/settings.h"
 #include "split_rows.h"
@@ -338,23 +339,10 @@ static enum err build_all(struct io *io, const struct meta_restore_options *opti
     return err;
 }
 
-static enum err install(struct io *io, const struct meta_restore_options *options,
-                        const struct survey_replica *place, const char *built, uint64_t id)
-{
-    struct file_info info;
-    if (io_stat(io, place->directory, &info) == OK) /* the remains of a replica */
-        TRY(group_put_aside(io, place));
-    AUTO_STRING from = mem_format("%s/state/%016" PRIx64, built, id);
-    AUTO_STRING to = mem_format("%s/state/%016" PRIx64, place->directory, id);
-    if (options->kv->copy != NULL) /* such a store does not move with its directory */
-        TRY(options->kv->copy(options->kv, from, to));
-    return io_rename(io, built, place->directory);
-}
-
 static enum err remove_remains(struct io *io, const struct group_survey *survey)
 {
     for (uint32_t i = 0; i < survey->count; i++) {
-        AUTO_STRING built = mem_format("%s.restoring", survey->replicas[i].directory);
+        AUTO_STRING built = group_replacement_path(survey->replicas[i].directory);
         TRY(io_remove_tree(io, built));
     }
     return OK;
@@ -388,11 +376,11 @@ static enum err restore_replica(struct io *io, const struct meta_restore_options
     memcpy(place->log.found.cluster_id, snapshot->cluster_id, sizeof snapshot->cluster_id);
     place->log.found.last_term = highest_term(options);
     TRY(group_recovery_begin(io, survey, last_kept(options).term, last_kept(options).index));
-    AUTO_STRING built = mem_format("%s.restoring", place->directory);
+    AUTO_STRING built = group_replacement_path(place->directory);
     uint64_t id = group_new_replica_id(io);
     enum err err = build_all(io, options, survey, built, id);
     if (err == OK)
-        return install(io, options, place, built, id);
+        return group_replace(io, options->kv, place, id);
     (void)io_remove_tree(io, built); /* or the next attempt removes it */
     return err;
 }
@@ -415,6 +403,8 @@ enum err meta_restore(struct io *io, const struct meta_restore_options *options,
     assert(options->catalog == NULL ||
            meta_position_before(snapshot->position, options->catalog->position));
     AUTO_VALUE(group_survey) survey = {0};
+    for (uint32_t i = 0; i < options->count; i++)
+        TRY(meta_replacement_finish(io, options->directories[i]));
     TRY(group_survey_load(io, options->directories, options->count, &survey));
     survey.incarnation = snapshot->incarnation;
     TRY(group_survey_load_incarnation(io, &survey, snapshot->cluster_id));

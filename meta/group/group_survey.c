@@ -326,6 +326,14 @@ enum err group_put_aside(struct io *io, const struct survey_replica *replica)
     return io_sync_parent(io, replica->directory);
 }
 
+enum err group_recovery_supersede(struct io *io, const struct group_survey *survey)
+{
+    for (uint32_t i = 0; i < survey->count; i++)
+        if (i != survey->best && survey->replicas[i].found)
+            TRY(group_put_aside(io, &survey->replicas[i]));
+    return group_recovery_end(io, survey);
+}
+
 /* The one that goes on first: a crash in between leaves a quorum that is whole by itself, and the
  * others are no part of it any more. */
 enum err group_survey_recover(struct io *io, struct group_survey *survey, uint64_t segment_bytes)
@@ -338,8 +346,5 @@ enum err group_survey_recover(struct io *io, struct group_survey *survey, uint64
              " directory=%s last index=%" PRIu64 " term=%" PRIu64 " incarnation=%" PRIu64,
              best->log.found.replica_id, best->directory, best->log.found.last_index,
              best->log.found.last_term, survey->incarnation.number);
-    for (uint32_t i = 0; i < survey->count; i++)
-        if (i != survey->best && survey->replicas[i].found)
-            TRY(group_put_aside(io, &survey->replicas[i]));
-    return group_recovery_end(io, survey);
+    return group_recovery_supersede(io, survey);
 }

@@ -67,6 +67,8 @@ enum err group_recovery_append(struct io *io, const struct group_survey *survey,
 struct raft_membership group_recovery_membership(uint64_t replica_id, const struct log_tail *tail);
 /* Last: record the incarnation on all drives. */
 enum err group_recovery_end(struct io *io, const struct group_survey *survey);
+/* Put all replicas but the best aside, and then do the same. */
+enum err group_recovery_supersede(struct io *io, const struct group_survey *survey);
 /* The name of a directory beside a replica's: "<directory>.<word>-<id>". */
 char *group_aside_path(const char *directory, const char *word, uint64_t id);
 /* Rename a replica's directory, durably: to ASIDE_SUPERSEDED if it diverged, else ASIDE_OLD. */

@@ -142,7 +142,7 @@ static void report_fencing(const struct recover_session *session)
         SAY(session, "fencing: yes; all hosts respond");
 }
 
-/* Such a replica cannot become the root by itself. An interrupted installation can leave one. */
+/* Such a replica cannot become the root by itself. */
 static void report_former_roots(const struct recover_session *session)
 {
     const struct recover_step *root = &session->plan.steps[0];

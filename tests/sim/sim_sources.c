@@ -413,6 +413,64 @@ static void rows_that_a_root_has_kept_stay_older_than_the_backup(struct world *w
     CHECK(world, has(first, "/bucket/x", 3, SMALL) && has(first, "/bucket/small", 1, SMALL));
 }
 
+/* Moving a directory onto itself shows whether it exists, and syncs its parent. */
+static bool lacks_root(void *context)
+{
+    struct sim_machine *machine = ((struct host *)context)->machine;
+    return sim_move_directory(machine, replicas[0], replicas[0]) != OK &&
+           sim_move_directory(machine, "/d1/meta.restoring", "/d1/meta.restoring") == OK;
+}
+
+static enum err find_old_root(struct io *io, struct host *host, void *argument)
+{
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    (void)host, (void)argument;
+    TRY(io_list_directory(io, drives[0], &names));
+    TEXT_LIST_EACH (name, &names) {
+        if (strstr(name, "meta.old-") != NULL)
+            return OK;
+    }
+    return ERR_NOT_FOUND;
+}
+
+/* The store is ahead of the log, so the recovery builds a new replica. The power fails when the
+ * old one has just lost its name. */
+static void interrupt_replacement(struct host *host)
+{
+    struct task task = {.host = host, .run = recover};
+    put_late(host, 'c');
+    host->stopping = true;
+    wait_until(host->world, has_ended, host);
+    damage_late(host, replicas[0], 'c', 0);
+    task_begin(&task);
+    wait_until(host->world, lacks_root, host);
+    stop(host);
+}
+
+static void expect_replacement(struct host *host)
+{
+    start(host);
+    expect_late(host, 'c', LATE);
+    CHECK(host->world, put(host, "/bucket/new", 3, LARGE) && on(host, find_old_root, NULL) == OK);
+    CHECK(host->world, gauge_of(host, "shale_meta_incarnation") == 1);
+}
+
+static void an_interrupted_replacement_is_completed_by_the_start(struct world *world)
+{
+    interrupt_replacement(&world->hosts[0]);
+    expect_replacement(&world->hosts[0]);
+}
+
+static void an_interrupted_replacement_is_completed_by_the_command(struct world *world)
+{
+    interrupt_replacement(&world->hosts[0]);
+    if (world->seed % 2 == 0)
+        CHECK(world, on(&world->hosts[0], recover, NULL) == ERR_EXISTS);
+    else
+        recover_all(world, NULL, "unchanged: 1 range");
+    expect_replacement(&world->hosts[0]);
+}
+
 struct going_back {
     const char *former;
     bool accept_loss, dry_run;
@@ -594,6 +652,8 @@ static const struct story stories[] = {
     STORY(the_log_of_the_parent_takes_a_lost_range_up_to_its_split, 3, 1),
     STORY(the_logs_of_a_stopped_host_are_combined, 1, 2),
     STORY(a_damaged_replica_is_preferred_to_an_older_intact_one, 1, 2),
+    STORY(an_interrupted_replacement_is_completed_by_the_start, 1, 1),
+    STORY(an_interrupted_replacement_is_completed_by_the_command, 1, 1),
     STORY(rows_that_a_root_has_kept_stay_older_than_the_backup, 3, 1),
     STORY(a_superseded_root_can_be_recovered_from_its_directory, 3, 1),
     STORY(a_superseded_root_returns_with_its_ranges, 3, 1),

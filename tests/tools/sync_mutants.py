@@ -117,7 +117,7 @@ EXEMPT = {
     "meta/replica/incarnation_file.c incarnation_forget": "an operator runs the command again",
     "meta/group/group_recover.c reinstate": "the announcement of the recovery syncs the same directory",
     "meta/group/group_recover.c reinstate_ranges": "the range stays set aside, and the root reports it as down",
-    "meta/group/group_recover.c recover_from_store": "an operator runs the recovery again",
+    "meta/group/group_replace.c move_in": "storing the incarnation then syncs the same directory",
     "meta/log/log.c delete_segment": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_index.c drive_index_condemn": "an index that is forgotten to be damaged is found so again",
     "storaged/drive/drive.c remove_notes": "changes of one directory keep their order in the simulator; others may not",

@@ -1,0 +1,14 @@
+/* Replacing a drive's replica of the root by one that a recovery or restore has built beside it.
+ *
+ * That takes several renames. The first one commits the replacement, and whoever uses the drive
+ * after a crash performs the others, so a drive always has either the old replica or the new one.
+ * RENAME_EXCHANGE would not do: some file systems lack it, and the old replica would still have to
+ * be given its final name. */
+#pragma once
+#include "runtime/io.h"
+
+/* Complete a replacement that a crash has interrupted; OK if there is none. Call this before
+ * looking for a replica in `directory`, which is DIR/meta. Errors are those of the drive. */
+enum err meta_replacement_finish(struct io *io, const char *directory);
+/* The same for the drives DIR of a host. A drive that fails is logged and skipped. */
+void meta_replacement_finish_drives(struct io *io, const char *const *drives, uint32_t count);

@@ -77,6 +77,8 @@ const uint8_t *client_seal_key(const struct meta_client *client);
 /* The secret of `identity` as it is stored. */
 void client_seal(struct io *io, struct meta_client *client, const struct identity *identity,
                  char out_secret[META_SECRET_TEXT_BYTES]);
+/* The name, which is borrowed, and the id of the user in a record of ACCESS_KEY. ERR_CORRUPT. */
+enum err client_key_owner(struct slice record, struct slice *out_user, uint64_t *out_user_id);
 /* A user's key, its secret as it is stored. ERR_NOT_FOUND. */
 enum err client_access_key(struct io *io, struct meta_client *client, struct slice access_key,
                            struct identity *out_identity);

@@ -125,6 +125,15 @@ static enum err decode_key(struct slice record, struct key_record *out_key)
     return OK;
 }
 
+enum err client_key_owner(struct slice record, struct slice *out_user, uint64_t *out_user_id)
+{
+    struct key_record key;
+    TRY(decode_key(record, &key));
+    *out_user = key.user;
+    *out_user_id = key.user_id;
+    return OK;
+}
+
 enum err client_access_key(struct io *io, struct meta_client *client, struct slice access_key,
                            struct identity *out_identity)
 {

@@ -216,31 +216,62 @@ static enum err close_deleted_buckets(struct io *io, struct merge *merge)
     return OK;
 }
 
-enum err meta_catalog_merge_access(struct io *io, struct meta_client *client,
-                                   const struct meta_catalog *catalog)
+/* ERR_NOT_FOUND: the user of this row of an access key is gone. */
+static enum err check_owner(struct io *io, struct merge *merge, struct slice row,
+                            meta_user_check_fn *check_user)
 {
-    static const enum row_table tables[] = {TABLE_ACCESS, TABLE_BUCKET_CONFIG};
+    struct slice record;
+    struct slice user;
+    uint64_t user_id = 0;
+    TRY(bytes_row_decode(row, &record));
+    TRY(client_key_owner(record, &user, &user_id));
+    return check_user(io, merge->batch.client, user, user_id, &(bool){false});
+}
+
+/* Removing a user marks only the keys that the root knows, so the others are judged here. */
+static enum err add_access_keys(struct io *io, struct merge *merge, meta_user_check_fn *check_user)
+{
+    TRY(row_batch_finish(io, &merge->batch)); /* their users */
+    struct catalog_diff diff = compare(merge, row_key_access(ACCESS_KEY, slice_of(NULL, 0)));
+    while (catalog_diff_next(&diff)) {
+        struct slice row = diff.their_value;
+        enum err err = row.bytes > 0 ? check_owner(io, merge, row, check_user) : OK;
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
+        TRY(row_batch_add(io, &merge->batch, diff.key, err == OK ? row : slice_of(NULL, 0)));
+    }
+    return OK;
+}
+
+static enum err merge_access(struct io *io, struct merge *merge, meta_user_check_fn *check_user)
+{
+    /* From here on, no older catalog changes a row that the comparison finds equal. */
+    TRY(row_batch_propose(io, &merge->batch));
+    TRY(read_current(io, merge));
+    TRY(list_buckets(merge, merge->lost));
+    struct catalog_diff diff = compare(merge, row_key_table(TABLE_ACCESS));
+    while (catalog_diff_next(&diff)) {
+        if (diff.key.bytes < 2 || diff.key.data[1] != ACCESS_KEY)
+            TRY(row_batch_add(io, &merge->batch, diff.key, diff.their_value));
+    }
+    TRY(add_access_keys(io, merge, check_user));
+    for (diff = compare(merge, row_key_table(TABLE_BUCKET_CONFIG)); catalog_diff_next(&diff);) {
+        if (is_listed(merge, bucket_id_of(diff.key)))
+            TRY(row_batch_add(io, &merge->batch, diff.key, diff.their_value));
+    }
+    TRY(close_deleted_buckets(io, merge));
+    return row_batch_finish(io, &merge->batch);
+}
+
+enum err meta_catalog_merge_access(struct io *io, struct meta_client *client,
+                                   const struct meta_catalog *catalog,
+                                   meta_user_check_fn *check_user)
+{
     if (meta_catalog_level(catalog) < FEATURE_LEVEL_11)
         return OK;
     AUTO_VALUE(merge) merge = merge_of(client, catalog, COMMAND_ACCESS_MERGE);
-    /* From here on, no older catalog changes a row that the comparison finds equal. */
     TRY(client_require_level(io, client, FEATURE_LEVEL_11));
-    enum err err = row_batch_propose(io, &merge.batch);
-    if (err != OK)
-        return err == ERR_STALE ? OK : err;
-    TRY(read_current(io, &merge));
-    TRY(list_buckets(&merge, catalog));
-    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
-        struct catalog_diff diff = compare(&merge, row_key_table(tables[i]));
-        while (err == OK && catalog_diff_next(&diff)) {
-            if (tables[i] == TABLE_ACCESS || is_listed(&merge, bucket_id_of(diff.key)))
-                err = row_batch_add(io, &merge.batch, diff.key, diff.their_value);
-        }
-    }
-    if (err == OK)
-        err = close_deleted_buckets(io, &merge);
-    if (err == OK)
-        err = row_batch_finish(io, &merge.batch);
+    enum err err = merge_access(io, &merge, check_user);
     return err == ERR_STALE ? OK : err;
 }
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "digest_add.h"
+#include "gateway/permissions.h"
 #include "kms/merge.h"
 #include "meta/features.h"
 #include "meta/ranges.h"
@@ -101,7 +102,7 @@ static enum err merge_catalog(struct io *io, struct pass *pass, const struct met
     if (meta_catalog_level(catalog) >= FEATURE_LEVEL_11) /* the root may have missed the upgrade */
         TRY(meta_feature_level_raise(io, meta, FEATURE_LEVEL_11));
     TRY(meta_catalog_merge_layout(io, meta, catalog, &conflict));
-    TRY(meta_catalog_merge_access(io, meta, catalog));
+    TRY(meta_catalog_merge_access(io, meta, catalog, permissions_check_user));
     if (pass->needs_only_root)
         return OK;
     TRY(kms_merge_catalog(io, node_kms(pass->node), catalog, &conflict));
@@ -111,7 +112,8 @@ static enum err merge_catalog(struct io *io, struct pass *pass, const struct met
         pass->conflict = catalog->position;
     pass->digest = digest_add(pass->digest, catalog->content_hash);
     enum err err = meta_catalog_merge_buckets(io, meta, catalog);
-    TRY(meta_catalog_merge_access(io, meta, catalog)); /* for the buckets that have returned */
+    /* Again, for the buckets that have returned. */
+    TRY(meta_catalog_merge_access(io, meta, catalog, permissions_check_user));
     return err;
 }
 

@@ -38,10 +38,15 @@ enum err meta_catalog_merge_layout(struct io *io, struct meta_client *client,
  * after handling the others, if the range of such a bucket is unavailable. */
 enum err meta_catalog_merge_buckets(struct io *io, struct meta_client *client,
                                     const struct meta_catalog *catalog);
+/* Only the gateway can read a user's record. ERR_NOT_FOUND: no user has this name and id. */
+typedef enum err meta_user_check_fn(struct io *io, struct meta_client *client, struct slice user,
+                                    uint64_t user_id, bool *out_is_enabled);
 /* Take the users, policies, access keys and bucket configurations of the catalog, unless the root
- * has later ones (I149). Needs only the root. */
+ * has later ones (I149). The keys of a user that the root has removed or replaced since are left
+ * out. Needs only the root. */
 enum err meta_catalog_merge_access(struct io *io, struct meta_client *client,
-                                   const struct meta_catalog *catalog);
+                                   const struct meta_catalog *catalog,
+                                   meta_user_check_fn *check_user);
 
 /* --- what the other key ranges know, in case every surviving drive's catalog missed it --- */
 

@@ -322,6 +322,16 @@ static uint8_t get_row(struct world *world, unsigned row)
     return value.bytes > 0 ? value.data[0] : 0;
 }
 
+/* A user's record is its id. */
+static enum err check_user(struct io *io, struct meta_client *client, struct slice user,
+                           uint64_t user_id, bool *out_is_enabled)
+{
+    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    TRY(meta_access_find(io, client, ACCESS_USER, user, &value));
+    *out_is_enabled = true;
+    return value.data[0] == user_id ? OK : ERR_NOT_FOUND;
+}
+
 static void change_rows(struct world *world, uint64_t *random, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
@@ -354,7 +364,8 @@ static void each_access_row_ends_with_its_latest_value(void **unused)
             if (row < NAMES)
                 set_row(&world, row, own[row] = (uint8_t)(10 + i));
             MUST(meta_catalog_merge_access, &world,
-                 &catalogs[i == newest_at ? CATALOGS - 1 : draw(&random, CATALOGS - 1)]);
+                 &catalogs[i == newest_at ? CATALOGS - 1 : draw(&random, CATALOGS - 1)],
+                 check_user);
         }
         for (unsigned row = 0; row < NAMES; row++)
             assert_int_equal(get_row(&world, row), own[row] != 0 ? own[row] : get_row(&lost, row));
@@ -381,11 +392,47 @@ static void a_later_hold_revives_no_user_that_was_deleted_in_between(void **unus
     recover(&world);
     MUST(meta_recovery_find, &world, &record);
     MUST(meta_recovery_accept, &world, &record);
-    assert_int_equal(meta_catalog_merge_access(NULL, world.client, &catalog), ERR_PRECONDITION);
+    assert_int_equal(meta_catalog_merge_access(NULL, world.client, &catalog, check_user),
+                     ERR_PRECONDITION);
     set_row(&world, 1, 0);
     recover(&world);
-    MUST(meta_catalog_merge_access, &world, &catalog);
+    MUST(meta_catalog_merge_access, &world, &catalog, check_user);
     assert_int_equal(get_row(&world, 1), 0);
+    world_deinit(&world);
+    world_deinit(&lost);
+}
+
+/* Only the lost history has the keys. Each is named like its user. */
+static void a_key_returns_only_to_the_user_that_had_it(void **unused)
+{
+    enum { UNKNOWN = 1, REMOVED, REPLACED, ID = 7 };
+    (void)unused;
+    struct world world;
+    struct world lost;
+    AUTO_VALUE(meta_catalog) catalog = {0};
+    begin(&world);
+    begin(&lost);
+    set_row(&world, REMOVED, ID);
+    set_row(&world, REPLACED, ID);
+    for (unsigned row = UNKNOWN; row <= REPLACED; row++) {
+        struct identity key = {.access_key = {names[row][0]},
+                               .secret_key = "secret",
+                               .user = {names[row][0]},
+                               .user_id = ID};
+        set_row(&lost, row, ID);
+        MUST(meta_access_key_put, &lost, &key);
+    }
+    MUST(meta_catalog_read, &lost, 0, true, &catalog);
+    recover(&world);
+    set_row(&world, REMOVED, 0);
+    set_row(&world, REPLACED, ID + 1);
+    MUST(meta_catalog_merge_access, &world, &catalog, check_user);
+    for (unsigned row = UNKNOWN; row <= REPLACED; row++) {
+        AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+        assert_int_equal(
+            meta_access_find(NULL, world.client, ACCESS_KEY, slice_of_text(names[row]), &value),
+            row == UNKNOWN ? OK : ERR_NOT_FOUND);
+    }
     world_deinit(&world);
     world_deinit(&lost);
 }
@@ -408,13 +455,13 @@ static void a_bucket_that_the_lost_history_deleted_admits_only_root(void **unuse
     struct bucket later;
     MUST(meta_bucket_create, &world, SLICE_LITERAL("later"), SLICE_LITERAL("root"),
          SLICE_LITERAL(""), &later);
-    MUST(meta_catalog_merge_access, &world, &catalog);
+    MUST(meta_catalog_merge_access, &world, &catalog, check_user);
     AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     MUST(meta_bucket_config_find, &world, bucket.id, BUCKET_CONFIG_POLICY, &policy);
     assert_non_null(memmem(policy.data, policy.bytes, "NotPrincipal", strlen("NotPrincipal")));
 
     set_row(&world, 0, 2); /* by the operator */
-    MUST(meta_catalog_merge_access, &world, &catalog);
+    MUST(meta_catalog_merge_access, &world, &catalog, check_user);
     assert_int_equal(get_row(&world, 0), 2);
     world.bucket_id = later.id;
     assert_int_equal(get_row(&world, 0), 0);
@@ -429,6 +476,7 @@ int main(void)
         cmocka_unit_test(the_later_move_of_each_slot_wins),
         cmocka_unit_test(each_access_row_ends_with_its_latest_value),
         cmocka_unit_test(a_later_hold_revives_no_user_that_was_deleted_in_between),
+        cmocka_unit_test(a_key_returns_only_to_the_user_that_had_it),
         cmocka_unit_test(a_bucket_that_the_lost_history_deleted_admits_only_root),
         cmocka_unit_test(a_block_that_was_stranded_for_lack_of_the_catalog_is_found),
         cmocka_unit_test(an_older_catalog_does_not_undo_a_retry),

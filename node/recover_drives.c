@@ -252,7 +252,6 @@ static enum err install_backup(struct io *io, const struct recover_drives *drive
     AUTO_VALUE(restore_options) options = recover_drives_restore_options(drives, request, response);
     options.accept_loss = true;
     options.upgrades = true;
-    options.merges_access = true;
     options.replaces_replicas = true;
     options.is_root_only = request->root == ROOT_FROM_BACKUP;
     options.tail = recover_tails_find(&request->tails, META_ROOT_GROUP);

@@ -4,6 +4,8 @@
 #include "backup_transfer.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/catalog.h"
+#include "meta/features.h"
 #include "s3/date.h"
 #include "seal_key.h"
 #include "storaged/catalog.h"
@@ -322,7 +324,6 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
                                         .kv = options->kv,
                                         .log_segment_bytes = options->log_segment_bytes,
                                         .dry_run = true,
-                                        .merges_access = options->merges_access,
                                         .replaces_replicas = options->replaces_replicas,
                                         .is_root_only = options->is_root_only,
                                         .upgrades = options->upgrades,
@@ -340,10 +341,16 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
     TRY(explain(restore, meta_restore(io, &with, &incarnation)));
     s3_date_format_extended(with.backup_ms, time);
     (void)REPORT(restore->options, OK,
-                 "lost: every change to objects, buckets and users after index %" PRIu64
+                 "lost: every change to objects, quotas and settings, including the backup "
+                 "passphrase, after index %" PRIu64
                  " (%s). Objects that were deleted since return. Newer objects above 16 KiB can be "
                  "saved with `shale extract --no-metadata` until you accept the recovery",
                  restore->header.snapshot.position.index, time);
+    (void)REPORT(restore->options, OK, "users, access keys, policies and bucket configurations: %s",
+                 with.catalog != NULL && meta_catalog_level(with.catalog) >= FEATURE_LEVEL_11
+                     ? "as in the newest catalog, so revoked ones stay revoked"
+                     : "as in the backup, unless another host has a newer catalog of format "
+                       "version 11; repeat later revocations");
     if (options->dry_run)
         return REPORT(restore->options, OK, "dry run, nothing was changed");
     if (!options->accept_loss)

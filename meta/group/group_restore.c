@@ -195,16 +195,6 @@ static void forbid_adoption(struct bytes *rows)
     rows_append(rows, row_key_slice(&key), bytes_slice(&value));
 }
 
-/* Users and policies stay those of the backup (I149). */
-static void forbid_access_merge(const struct restore *restore, struct bytes *rows)
-{
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key key = row_key_2(TABLE_SETTING, SETTING_ACCESS_MARK, ACCESS_MARK_ALL);
-    uint64_t epoch = restore->base_group >> EPOCH_ID_BITS;
-    access_mark_encode(&value, &(struct meta_position){.term = epoch << META_EPOCH_TERM_BITS});
-    rows_append(rows, row_key_slice(&key), bytes_slice(&value));
-}
-
 static enum err fill_section(struct io *io, struct group_clone *clone)
 {
     struct restore *restore = restore_of(clone);
@@ -234,8 +224,6 @@ static enum err fill_root(struct io *io, struct group_clone *clone)
         TRY(write_directory(io, restore, &rows));
     if (!restore->options->is_root_only)
         forbid_adoption(&rows);
-    if (!restore->options->merges_access)
-        forbid_access_merge(restore, &rows);
     append_record(restore, &rows);
     return group_clone_write(io, clone, bytes_slice(&rows), NULL);
 }

@@ -383,6 +383,44 @@ static void an_old_replica_is_fenced_after_a_restore(struct world *world)
     CHECK(world, count_reclaimed(world) == 0);
 }
 
+static enum err add_user_with_key(struct io *io, struct host *host, void *name)
+{
+    struct meta_client *meta = node_meta_client(host->node);
+    struct identity key = {.secret_key = "secret"};
+    snprintf(key.access_key, sizeof key.access_key, "%s", (const char *)name);
+    snprintf(key.user, sizeof key.user, "%s", (const char *)name);
+    TRY(meta_access_put(io, meta, ACCESS_USER, slice_of_text(name), SLICE_LITERAL("{}")));
+    return meta_access_key_put(io, meta, &key);
+}
+
+static enum err revoke_key(struct io *io, struct host *host, void *name)
+{
+    return meta_access_put(io, node_meta_client(host->node), ACCESS_KEY, slice_of_text(name),
+                           slice_of(NULL, 0));
+}
+
+static enum err find_key(struct io *io, struct host *host, void *name)
+{
+    return meta_identity_find(io, node_meta_client(host->node), slice_of_text(name),
+                              &(struct identity){0});
+}
+
+static void a_restore_returns_deleted_objects_but_no_revoked_key(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    char revoked[] = "revoked";
+    char later[] = "later";
+    CHECK(world, on(host, add_user_with_key, revoked) == OK);
+    enable_backups(world, 0);
+    CHECK(world, on(host, revoke_key, revoked) == OK && on(host, add_user_with_key, later) == OK);
+    CHECK(world, call_s3(host, "DELETE", "/bucket/large", 0, 0) == 204);
+    pass_time(world, 10 * SECOND_NS);
+    destroy_all_replicas(world);
+    restore_cluster(world);
+    CHECK(world, on(host, find_key, revoked) == ERR_NOT_FOUND && on(host, find_key, later) == OK);
+    CHECK(world, has(host, "/bucket/large", 2, LARGE));
+}
+
 /* The power fails ever later, until a restore completes; one more cut must not undo it. */
 static void restore_with_power_cuts(struct host *host, uint64_t step_events_max)
 {
@@ -838,6 +876,7 @@ static const struct story stories[] = {
     STORY(a_restore_with_an_outdated_map_learns_from_the_other_hosts, 1, 1),
     STORY(scheduled_backups_survive_power_cuts, 3, 1),
     STORY(an_old_replica_is_fenced_after_a_restore, 3, 1),
+    STORY(a_restore_returns_deleted_objects_but_no_revoked_key, 1, 1),
     STORY(an_interrupted_restore_can_be_repeated, 1, 2),
     STORY(the_backups_of_a_repeated_restore_are_the_newest, 1, 1),
     STORY(backups_of_an_abandoned_recovery_displace_no_others, 1, 1),

@@ -166,8 +166,7 @@ struct meta_restore_options {
     bool dry_run;                       /* only make the checks */
     struct meta_snapshot_info snapshot; /* with the position and the hash of the root's section */
     const struct meta_census *census;   /* finished */
-    bool merges_access;     /* newer catalogs replace the users and policies of the backup (I149) */
-    bool replaces_replicas; /* that the drives have, which are then set aside */
+    bool replaces_replicas;             /* that the drives have, which are then set aside */
     /* Restore the root with the snapshot's directory, as if it were an outdated replica. The other
      * groups stay as they are. */
     bool is_root_only;

@@ -17,9 +17,8 @@ struct restore_options {
     struct kv_provider *kv;
     uint64_t log_segment_bytes; /* 0: the default */
     bool accept_loss, dry_run;
-    bool merges_access, replaces_replicas, is_root_only,
-        upgrades;                /* as in struct meta_restore_options */
-    const struct log_tail *tail; /* likewise */
+    bool replaces_replicas, is_root_only, upgrades; /* as in struct meta_restore_options */
+    const struct log_tail *tail;                    /* likewise */
 };
 /* Wipes the keys of the source. */
 void restore_options_deinit(struct restore_options *options);

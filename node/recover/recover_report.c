@@ -94,6 +94,10 @@ static void report_source(const struct recover_session *session, const struct re
             step->group == META_ROOT_GROUP ? "buckets, users, settings and these keys"
                                            : "these keys",
             time);
+    if (!step->is_lossless && step->group == META_ROOT_GROUP)
+        SAY(session, "  undoes: any later change of quotas, settings, the root password, or the "
+                     "backup schedule and its passphrase; check them afterwards. Revocations and "
+                     "policies are kept only if a surviving host was running when they were made");
 }
 
 static void report_step(const struct recover_session *session, const struct recover_step *step)

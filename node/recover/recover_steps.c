@@ -393,18 +393,20 @@ static enum err recover_ranges(struct io *io, struct recover_session *session)
     return OK;
 }
 
+/* A dry run knows only of the ranges that the plan leaves down. */
 static enum err report_down_ranges(const struct recover_session *session)
 {
+    const struct recover_options *options = session->options;
     enum err result = OK;
     for (uint32_t i = 1; i < session->plan.step_count; i++) {
         const struct recover_step *step = &session->plan.steps[i];
-        uint64_t only = session->options->only_range;
-        if (step->action == ACTION_KEEP || (only != 0 && only != step->group))
+        bool is_taken = recover_takes_step(options, step);
+        if (step->action == ACTION_KEEP || (is_taken && options->dry_run) ||
+            (options->only_range != 0 && options->only_range != step->group))
             continue;
-        result = REPORT(session->options, ERR_NOT_LEADER, "cannot recover range %" PRIu64 ": %s",
-                        step->group,
-                        recover_takes_step(session->options, step)
-                            ? "all attempts failed, for the reasons given above"
+        result =
+            REPORT(options, ERR_NOT_LEADER, "cannot recover range %" PRIu64 ": %s", step->group,
+                   is_taken ? "all attempts failed, for the reasons given above"
                             : "no replica or backup of it was found; start a host that has "
                               "one, name a backup with --from, or give it up with --abandon");
     }
@@ -473,8 +475,10 @@ static enum err run(struct io *io, struct recover_session *session)
 {
     TRY(survey_and_plan(io, session));
     if (session->options->dry_run)
-        return REPORT(session->options, OK, "dry run, nothing was changed");
+        (void)REPORT(session->options, OK, "dry run, nothing was changed");
     TRY(check_consent(session));
+    if (session->options->dry_run)
+        return session->is_offline ? OK : report_down_ranges(session);
     TRY(recover_root(io, session));
     if (session->is_offline)
         return REPORT(session->options, OK,

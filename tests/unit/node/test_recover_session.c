@@ -19,6 +19,7 @@ struct script {
     uint64_t unreadable;
     enum err range_err;         /* OK: no range is down */
     uint64_t former_root_index; /* not 0: the root is down, and the first host has set one aside */
+    bool is_dry, lacks_consent, lacks_range_replicas;
     struct bytes said;
     enum err err;
     bool has_ended;
@@ -68,7 +69,8 @@ static enum err respond(struct io *io, struct recover_session *session, uint32_t
         *response = (struct recover_response){
             .phase = HOST_SERVING, .has_root_leader = true, .has_seal_key = true};
         list_drives(response, host, 1);
-        (void)add_range(response, RANGE);
+        if (!script->lacks_range_replicas)
+            (void)add_range(response, RANGE);
         if (script->former_root_index != 0)
             add_roots(script, host, response);
     } else if (request->operation == RECOVER_FIND_DOWN) {
@@ -112,9 +114,11 @@ static bool has_ended(void *script)
 static enum err run(struct script *script)
 {
     struct sim *sim = sim_new(&(struct sim_options){.seed = 1});
-    script->options = (struct recover_options){
-        .accepts_loss = true, .ignores_backups = true, .report = note_line, .context = script};
-    script->options.dry_run = script->former_root_index != 0;
+    script->options = (struct recover_options){.accepts_loss = !script->lacks_consent,
+                                               .dry_run = script->is_dry,
+                                               .ignores_backups = true,
+                                               .report = note_line,
+                                               .context = script};
     script->said.max = 1 << 16;
     script->session.options = &script->options;
     script->session.call = respond;
@@ -188,9 +192,38 @@ static void a_newer_root_that_was_set_aside_is_named(void **state)
     for (uint64_t index = ROOT_INDEX; index <= ROOT_INDEX + 1; index++) {
         AUTO(script) script = mem_new(struct script);
         script->former_root_index = index;
+        script->is_dry = true;
         assert_int_equal(run(script), OK);
         assert_int_equal(has_said(script, "--from DIR/meta.*-00000000000000a0"),
                          index > ROOT_INDEX);
+    }
+}
+
+static void a_dry_run_fails_like_the_command(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 4; variant++) {
+        AUTO(script) script = mem_new(struct script);
+        script->range_err = ERR_IO;
+        script->is_dry = variant % 2 == 1;
+        script->lacks_consent = variant < 2;
+        script->lacks_range_replicas = variant >= 2;
+        assert_int_equal(run(script), variant < 2 ? ERR_PRECONDITION : ERR_NOT_LEADER);
+        assert_true(has_said(script, variant < 2 ? "without --accept-loss" : "with --abandon"));
+    }
+}
+
+static void the_plan_says_what_a_recovered_root_undoes(void **state)
+{
+    (void)state;
+    for (unsigned is_root = 0; is_root < 2; is_root++) {
+        AUTO(script) script = mem_new(struct script);
+        script->is_dry = true;
+        script->former_root_index = is_root;
+        script->range_err = ERR_IO;
+        assert_int_equal(run(script), OK);
+        assert_int_equal(has_said(script, "quotas"), is_root);
+        assert_int_equal(has_said(script, "backup schedule and its passphrase"), is_root);
     }
 }
 
@@ -201,6 +234,8 @@ int main(void)
         cmocka_unit_test(the_result_waits_for_the_drives_of_the_survivors),
         cmocka_unit_test(a_drive_that_stays_offline_is_named),
         cmocka_unit_test(a_failed_range_is_reported_with_cause_and_remedy),
+        cmocka_unit_test(a_dry_run_fails_like_the_command),
+        cmocka_unit_test(the_plan_says_what_a_recovered_root_undoes),
         cmocka_unit_test(a_newer_root_that_was_set_aside_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -22,6 +22,7 @@ enum {
 };
 #define ASK_NS (2 * IO_NS_PER_S)
 #define NO_FOUNDER_NS (2 * IO_NS_PER_S) /* lets the other hosts notice it too */
+#define WITNESS_NS (5 * IO_NS_PER_S)    /* for another member to say who has a seat */
 #define COMPARE_NS IO_NS_PER_S
 #define POOL_BYTES (64 << 20) /* for shards that come */
 
@@ -34,7 +35,8 @@ struct secrets {
 
 struct seed {
     struct cluster *cluster;
-    uint32_t place; /* in the list */
+    uint32_t place;   /* in the list */
+    uint64_t node_id; /* of the member that responded there last; 0: none did */
     struct rpc_peer *peer;
 };
 
@@ -74,8 +76,9 @@ struct cluster {
     bool table_changed;
     bool allows_growth;
     bool stopping;
-    uint64_t said_ns;       /* in the log, for whom it waits */
-    uint32_t same, foreign; /* hosts of this and of another cluster, when it met them */
+    uint64_t witness_due_ns; /* until when a doubtful entry needs a third host's word */
+    uint64_t said_ns;        /* in the log, for whom it waits */
+    uint32_t same, foreign;  /* hosts of this and of another cluster, when it met them */
 };
 
 static struct slice secret_of(const struct cluster *cluster)
@@ -153,7 +156,7 @@ static void judge_incarnation(struct io *io, struct judgement *judgement, const 
 static void judge_at_home(struct io *io, void *argument)
 {
     struct judgement *judgement = argument;
-    const struct cluster *cluster = judgement->cluster;
+    struct cluster *cluster = judgement->cluster;
     struct rpc_identity *peer = judgement->peer;
     struct hello own = cluster->hello;
     struct hello hello = {0};
@@ -178,6 +181,10 @@ static void judge_at_home(struct io *io, void *argument)
     else if (judgement->result == OK)
         judge_incarnation(io, judgement, &hello, &member);
     peer->id = member ? hello.node_id : 0;
+    for (uint32_t i = 0; i < cluster->seed_count; i++) {
+        if (cluster->seeds[i].peer == peer->called)
+            cluster->seeds[i].node_id = peer->id;
+    }
 }
 
 static enum err judge(struct io *io, void *context, struct rpc_identity *peer,
@@ -281,10 +288,19 @@ bool cluster_is_displaced(const struct cluster *cluster)
     return cluster->is_displaced;
 }
 
-/* Each host alone knows what is true of itself. `sender` is 0 if the table comes from a host that
- * this one does not know yet; then none of its entries counts as the word of a third host. */
+/* A joining host knows of no holder whom a doubtful entry could evict. It therefore gives the other
+ * members time to name one, before it takes the word of the entry's owner. */
+static bool awaits_witness(struct cluster *cluster, const struct member *member, uint64_t sender)
+{
+    return member->node_id == sender && member_is_doubtful(member) &&
+           members_find_seat(&cluster->members, member->seat) == NULL &&
+           io_now_ns(cluster->home) < cluster->witness_due_ns;
+}
+
+/* Each host alone knows what is true of itself. ERR_BUSY: the sender's own entry has to wait. */
 static enum err take_members(struct cluster *cluster, struct slice text, uint64_t sender)
 {
+    bool is_deferred = false;
     struct members *members = mem_new(struct members);
     struct codec codec = codec_reader(text);
     members_walk(&codec, members);
@@ -293,19 +309,19 @@ static enum err take_members(struct cluster *cluster, struct slice text, uint64_
         cluster_allow_growth(cluster);
     for (uint32_t i = 0; err == OK && i < members->count; i++) {
         bool changed = false;
-        bool is_claim = sender == 0 || members->of[i].node_id == sender;
-        if (members->of[i].node_id != cluster->hello.node_id &&
-            (!is_claim || members_trust_claim(&cluster->members, &members->of[i])) &&
-            !tombstones_cover(&cluster->tombstones, &members->of[i]) &&
-            make_room_for(cluster, &members->of[i]))
-            err = members_put_within(&cluster->members, &members->of[i], members_max(cluster),
-                                     &changed);
+        const struct member *member = &members->of[i];
+        if (awaits_witness(cluster, member, sender))
+            is_deferred = true;
+        else if (member->node_id != cluster->hello.node_id &&
+                 members_trust_claim(&cluster->members, member, sender) &&
+                 !tombstones_cover(&cluster->tombstones, member) && make_room_for(cluster, member))
+            err = members_put_within(&cluster->members, member, members_max(cluster), &changed);
         cluster->table_changed |= changed;
     }
     mem_free(members);
     if (cluster->table_changed)
         signal_wake_all(cluster->home, &cluster->changed);
-    return err;
+    return err == OK && is_deferred ? ERR_BUSY : err;
 }
 
 static void say_members(struct io *io, void *argument)
@@ -561,6 +577,16 @@ static bool has_seat(struct slice text, uint64_t seat)
     return has;
 }
 
+static uint64_t id_of_peer(struct io *io, const struct cluster *cluster,
+                           const struct rpc_peer *peer)
+{
+    for (uint32_t i = 0; i < cluster->seed_count; i++) {
+        if (cluster->seeds[i].peer == peer)
+            return cluster->seeds[i].node_id;
+    }
+    return connections_whom(io, cluster->connections, peer);
+}
+
 static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc_peer *peer)
 {
     AUTO_VALUE(bytes) text = {.max = RPC_HEAD_BYTES_MAX};
@@ -572,8 +598,7 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
     enum err err = rpc_call(io, peer, &request, &answer);
     (void)io_set_deadline(io, former_ns);
     TRY(err);
-    TRY(take_members(cluster, bytes_slice(&answer.head),
-                     connections_whom(io, cluster->connections, peer)));
+    TRY(take_members(cluster, bytes_slice(&answer.head), id_of_peer(io, cluster, peer)));
     if (seat == 0 || has_seat(bytes_slice(&answer.head), seat))
         return OK;
     /* A tombstone covers the seat: that of this host, or of its replacement. */
@@ -667,6 +692,8 @@ enum err cluster_refresh(struct io *io, struct cluster *cluster, uint64_t until_
 static enum err learn_members(struct io *io, struct cluster *cluster)
 {
     bool joins = cluster->founding.own.state == FOUNDING_DECIDED && !cluster->founding.founds;
+    if (joins)
+        cluster->witness_due_ns = io_now_ns(io) + WITNESS_NS;
     while (joins && cluster->members.count == 0) {
         for (uint32_t i = 0; i < cluster->seed_count; i++) {
             enum err err = exchange_with(io, cluster, cluster->seeds[i].peer);

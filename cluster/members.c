@@ -39,12 +39,20 @@ bool member_precedes(const struct member *a, const struct member *b)
 
 /* In earlier releases, a replaced host drops itself from its own table, and at its next start takes
  * a seat as an empty host would. That is never its first start, and it counts no change. */
-bool members_trust_claim(struct members *members, const struct member *claim)
+bool member_is_doubtful(const struct member *member)
+{
+    bool is_first_start = (uint32_t)member->starts == 1; /* the upper half counts recoveries */
+    return member->seat != member->node_id && !is_first_start && member->changes == 0;
+}
+
+/* A host that joined later may have had the entry from nobody but its owner. */
+bool members_trust_claim(struct members *members, const struct member *claim, uint64_t sender)
 {
     const struct member *holder = members_find_seat(members, claim->seat);
-    bool is_first_start = (uint32_t)claim->starts == 1; /* the upper half counts recoveries */
-    return holder == NULL || holder->node_id == claim->node_id || is_first_start ||
-           claim->changes > 0;
+    const struct member *witness = members_find(members, sender);
+    if (holder == NULL || holder->node_id == claim->node_id || !member_is_doubtful(claim))
+        return true;
+    return witness != NULL && sender != claim->node_id && witness->number < claim->number;
 }
 
 void member_leave_seat(struct member *host)

@@ -53,9 +53,11 @@ struct member *members_find_seat(struct members *members, uint64_t seat);
 /* Whether `a` had their common seat before `b`. The first holder precedes all others, whatever
  * its number. */
 bool member_precedes(const struct member *a, const struct member *b);
-/* False if what a host says of itself would evict another host, and only the word of a third one
- * can show that it is the replacement (I138). */
-bool members_trust_claim(struct members *members, const struct member *claim);
+/* True if the entry could be that of a replaced host that has taken its seat back. */
+bool member_is_doubtful(const struct member *member);
+/* False if a doubtful entry would evict another host, unless `sender` is a third host that was a
+ * member before the entry's seat was taken (I138). */
+bool members_trust_claim(struct members *members, const struct member *claim, uint64_t sender);
 /* Give a replaced host an unused seat, so that it can be a member beside its replacement. */
 void member_leave_seat(struct member *host);
 /* Seat and number of a host that joins; its node id and address are filled in. */

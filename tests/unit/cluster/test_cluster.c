@@ -551,6 +551,43 @@ static void an_earlier_release_does_not_evict_its_replacement(void **state)
     }
 }
 
+static void crash(struct host *host)
+{
+    sim_kill(host->machine);
+    sim_power_on(host->machine);
+}
+
+/* The replaced host is the first of the list. In the second case, no other member runs while the
+ * new host joins, so that one cannot know better. */
+static void a_joining_host_does_not_spread_the_claim_of_a_replaced_one(void **state)
+{
+    (void)state;
+    for (unsigned is_alone = 0; is_alone < 2; is_alone++) {
+        struct world *world = world_new(seeds_first(), 3);
+        struct host *host = &world->hosts[0];
+        for (uint32_t i = 0; i < 3; i++)
+            start(&world->hosts[i]);
+        run_until(world, is_whole, 60);
+        restart_with(host, &(struct drives){0});
+        struct drives original = host->drives;
+        restart_with(host, &(struct drives){0});
+        uint64_t replacement = host->drives.node_id;
+        return_with_format_10(&original, &host->drives, true);
+        for (uint32_t i = 1; is_alone && i < 3; i++)
+            crash(&world->hosts[i]);
+        restart_with(host, &original);
+        world_add(world);
+        restart_with(&world->hosts[3], &(struct drives){0});
+        run_for(world, 20 * IO_NS_PER_S);
+        assert_true(lists(&world->hosts[3], is_alone ? original.node_id : replacement));
+        for (uint32_t i = 1; is_alone && i < 3; i++)
+            start(&world->hosts[i]);
+        run_for(world, 20 * IO_NS_PER_S);
+        assert_true(lists(&world->hosts[1], replacement) && lists(&world->hosts[2], replacement));
+        world_free(world);
+    }
+}
+
 static void keys_go_under_the_secret(void **state)
 {
     (void)state;
@@ -585,6 +622,7 @@ int main(void)
         cmocka_unit_test(a_new_member_becomes_known_to_hosts_that_it_cannot_reach),
         cmocka_unit_test(strangers_are_refused),
         cmocka_unit_test(a_replaced_host_rejoins_only_at_a_new_address),
+        cmocka_unit_test(a_joining_host_does_not_spread_the_claim_of_a_replaced_one),
         cmocka_unit_test(an_earlier_release_does_not_evict_its_replacement),
         cmocka_unit_test(keys_go_under_the_secret),
     };

@@ -99,16 +99,32 @@ static void only_a_new_host_takes_a_seat_on_its_own_word(void **state)
     struct member holder = {.node_id = 3, .seat = 1, .number = 20, .starts = 1, .address = "a:1"};
     put(&members, &holder);
     holder.starts = 5;
-    assert_true(members_trust_claim(&members, &holder));
+    assert_true(members_trust_claim(&members, &holder, 3));
     struct member of_format_10 = {.node_id = 2, .seat = 1, .number = 30, .starts = 1};
-    assert_true(members_trust_claim(&members, &of_format_10));
+    assert_true(members_trust_claim(&members, &of_format_10, 2));
     of_format_10.starts += UINT64_C(1) << 32; /* it joins after a recovery */
-    assert_true(members_trust_claim(&members, &of_format_10));
+    assert_true(members_trust_claim(&members, &of_format_10, 2));
     of_format_10.starts += 2;
-    assert_false(members_trust_claim(&members, &of_format_10));
+    assert_false(members_trust_claim(&members, &of_format_10, 2));
     struct member restarted = {.node_id = 4, .starts = 2, .address = "a:1"};
     members_seat(&members, &restarted, 40);
-    assert_true(members_trust_claim(&members, &restarted));
+    assert_true(members_trust_claim(&members, &restarted, 4));
+}
+
+static void only_an_earlier_member_vouches_for_a_doubtful_entry(void **state)
+{
+    (void)state;
+    struct members members = {0};
+    struct member holder = {.node_id = 3, .seat = 1, .number = 20, .starts = 1, .address = "a:1"};
+    struct member claim = {.node_id = 2, .seat = 1, .number = 30, .starts = 3};
+    struct member earlier = member_of(10, "b:1");
+    struct member later = member_of(40, "c:1");
+    put(&members, &holder);
+    put(&members, &earlier);
+    put(&members, &later);
+    assert_true(members_trust_claim(&members, &claim, earlier.node_id));
+    assert_false(members_trust_claim(&members, &claim, later.node_id));
+    assert_false(members_trust_claim(&members, &claim, 99)); /* such as a gateway */
 }
 
 static void a_full_table_takes_no_other_host(void **state)
@@ -285,6 +301,7 @@ int main(void)
         cmocka_unit_test(hosts_may_change_their_addresses_among_them),
         cmocka_unit_test(a_host_that_comes_back_empty_takes_its_seat),
         cmocka_unit_test(only_a_new_host_takes_a_seat_on_its_own_word),
+        cmocka_unit_test(only_an_earlier_member_vouches_for_a_doubtful_entry),
         cmocka_unit_test(a_full_table_takes_no_other_host),
         cmocka_unit_test(the_largest_table_fits_a_request_and_the_host_file),
         cmocka_unit_test(tables_are_equal_in_whatever_order_they_hear),

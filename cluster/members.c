@@ -55,13 +55,31 @@ bool members_trust_claim(struct members *members, const struct member *claim, ui
     return witness != NULL && sender != claim->node_id && witness->number < claim->number;
 }
 
-void member_leave_seat(struct member *host)
+static uint64_t seat_after(uint64_t node_id, uint64_t seat)
 {
     uint8_t former[2 * sizeof(uint64_t)];
-    store_u64(former, host->node_id);
-    store_u64(former + sizeof(uint64_t), host->seat);
-    host->seat = hash64_of(slice_of(former, sizeof former));
+    store_u64(former, node_id);
+    store_u64(former + sizeof(uint64_t), seat);
+    return hash64_of(slice_of(former, sizeof former));
+}
+
+void member_leave_seat(struct member *host)
+{
+    host->seat = seat_after(host->node_id, host->seat);
     host->changes++;
+}
+
+static bool has_left(const struct member *host, uint64_t seat)
+{
+    return host->seat == seat_after(host->node_id, seat);
+}
+
+bool members_is_replacement(const struct members *members, const struct member *host)
+{
+    bool is_rejoined = has_left(host, host->node_id);
+    for (uint32_t i = 0; i < members->count; i++)
+        is_rejoined |= has_left(host, members->of[i].seat);
+    return host->seat != host->node_id && !is_rejoined;
 }
 
 /* The clock keeps numbers apart that two hosts give without knowing of each other. */

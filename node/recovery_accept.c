@@ -87,6 +87,7 @@ static enum err attempt(struct io *io, struct node *node, bool force,
         TRY(force ? checker_keep_due(io, node) : find_objection(io, node, out_objection));
     if (record.holds) /* otherwise an earlier attempt may have lifted it */
         TRY(lost_found_absent_hosts(io, node, HOST_ROLE_META, out_absent));
+    out_absent->was_held |= record.holds;
     TRY(meta_recovery_accept(io, meta, &record));
     for (uint32_t i = 0; i < newer->count; i++)
         TRY(meta_setting_put(io, meta, SETTING_NEWER_CATALOG, newer->settings[i].id, NULL,
@@ -101,7 +102,7 @@ enum err recovery_accept(struct io *io, struct node *node, bool force,
 {
     uint64_t begun_ns = io_now_ns(io);
     uint64_t waited_ns = begun_ns;
-    out_absent->count = 0;
+    *out_absent = (struct absent_hosts){0};
     for (;;) {
         AUTO_STRING objection = NULL;
         uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_S * IO_NS_PER_S);

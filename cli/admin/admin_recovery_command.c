@@ -124,6 +124,22 @@ static void print_absent(FILE *out, const json_t *hosts)
               out);
 }
 
+static void print_replaced(FILE *out, const json_t *hosts)
+{
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        fputs(i == 0 ? "warning: replaced hosts may have a newer replica: " : ", ", out);
+        print_field(out, json_array_get(hosts, i), "address");
+        fputs(" (replaced ", out);
+        print_field(out, json_array_get(hosts, i), "replaced");
+        fputc(')', out);
+    }
+    if (json_array_size(hosts) > 0)
+        fputs("\n  accepting reclaims the encrypted objects that only such a replica lists. If "
+              "one was lost in this disaster and its drives still exist, start it at a new address "
+              "before you accept\n",
+              out);
+}
+
 static int show(const json_t *answer, FILE *out)
 {
     json_int_t incarnation = json_integer_value(json_object_get(answer, "incarnation"));
@@ -163,6 +179,7 @@ static int show(const json_t *answer, FILE *out)
     print_check(out, json_object_get(answer, "check"));
     print_lost_found(out, json_object_get(answer, "lost_found"));
     print_absent(out, json_object_get(answer, "absent_hosts"));
+    print_replaced(out, json_object_get(answer, "replaced_hosts"));
     print_fencing(out, json_object_get(answer, "fencing"));
     if (conflict)
         fputs("conflict: another host was recovered independently and serves different data; stop "

@@ -7,6 +7,7 @@
 #include "backup_runner.h"
 #include "base/host_role.h"
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
@@ -15,6 +16,7 @@
 #include "node/fencing.h"
 #include "node/lost_found.h"
 #include "node/recovery_check.h"
+#include "storaged/topology.h"
 
 enum { REPLICA_NAMES_MAX = 1024 }; /* of one response */
 
@@ -133,6 +135,24 @@ static json_t *describe_absent(struct node *node, const struct absent_hosts *abs
     return hosts;
 }
 
+/* A replaced host is no member, so it never counts as absent. Only the operator knows whether its
+ * drives still exist, and whether it was replaced because of this disaster. */
+static json_t *describe_replaced(struct node *node)
+{
+    json_t *hosts = json_array();
+    if (node_cluster(node) == NULL)
+        return hosts;
+    const struct members *members = cluster_members(node_cluster(node));
+    for (const struct member *host = members->of; host < members->of + members->count; host++) {
+        if (members_is_replacement(members, host) &&
+            (storage_host_roles(node_storage(node), host->node_id) & HOST_ROLE_META) != 0)
+            (void)json_array_append_new(hosts, json_pack("{s:o, s:o}", "address",
+                                                         admin_json_text(host->address), "replaced",
+                                                         admin_json_time(host->number)));
+    }
+    return hosts;
+}
+
 /* `absent` has the hosts that an acceptance did not wait for; a hold replaces them. */
 static enum err read_report(struct io *io, struct node *node, struct absent_hosts *absent,
                             json_t **out_report)
@@ -148,6 +168,9 @@ static enum err read_report(struct io *io, struct node *node, struct absent_host
         TRY(lost_found_absent_hosts(io, node, HOST_ROLE_META, absent));
     json_t *report = describe(io, node, &record, retired);
     (void)json_object_set_new(report, "absent_hosts", describe_absent(node, absent));
+    (void)json_object_set_new(report, "replaced_hosts",
+                              record.holds || absent->was_held ? describe_replaced(node)
+                                                               : json_array());
     (void)json_object_set_new(report, "catalog_pending", json_boolean(merge.pending_host != 0));
     (void)json_object_set_new(report, "set_aside_ranges", describe_superseded(io, node));
     (void)json_object_set_new(report, "lost_found", describe_lost_found(io, node));

@@ -60,6 +60,8 @@ bool member_is_doubtful(const struct member *member);
 bool members_trust_claim(struct members *members, const struct member *claim, uint64_t sender);
 /* Give a replaced host an unused seat, so that it can be a member beside its replacement. */
 void member_leave_seat(struct member *host);
+/* True if `host` has replaced another one, which it did at host->number, in milliseconds. */
+bool members_is_replacement(const struct members *members, const struct member *host);
 /* Seat and number of a host that joins; its node id and address are filled in. */
 void members_seat(struct members *members, struct member *host, uint64_t now_ms);
 /* Put a host back into its own table, from which an earlier release has dropped it in favour of

@@ -22,6 +22,7 @@ struct lost_found_status {
 enum err lost_found_find(struct io *io, struct node *node, struct lost_found_status *out_status);
 
 struct absent_hosts {
+    bool was_held; /* recovery_accept has found a hold */
     uint32_t count;
     uint64_t ids[META_HOSTS_MAX];
 };

@@ -127,6 +127,27 @@ static void only_an_earlier_member_vouches_for_a_doubtful_entry(void **state)
     assert_false(members_trust_claim(&members, &claim, 99)); /* such as a gateway */
 }
 
+static void a_replacement_is_told_from_a_host_that_has_rejoined(void **state)
+{
+    (void)state;
+    struct members members = {0};
+    struct member first = member_of(1, "a:1");
+    struct member second = member_of(2, "a:1");
+    struct member third = member_of(3, "a:1");
+    put(&members, &first);
+    assert_false(members_is_replacement(&members, &first));
+    members_seat(&members, &second, 10);
+    put(&members, &second);
+    assert_true(members_is_replacement(&members, &second));
+    members_seat(&members, &third, 20);
+    put(&members, &third);
+    assert_true(members_is_replacement(&members, &third));
+    member_leave_seat(&second);
+    put(&members, &second);
+    assert_true(members_is_replacement(&members, &third));
+    assert_false(members_is_replacement(&members, &second));
+}
+
 static void a_full_table_takes_no_other_host(void **state)
 {
     (void)state;
@@ -302,6 +323,7 @@ int main(void)
         cmocka_unit_test(a_host_that_comes_back_empty_takes_its_seat),
         cmocka_unit_test(only_a_new_host_takes_a_seat_on_its_own_word),
         cmocka_unit_test(only_an_earlier_member_vouches_for_a_doubtful_entry),
+        cmocka_unit_test(a_replacement_is_told_from_a_host_that_has_rejoined),
         cmocka_unit_test(a_full_table_takes_no_other_host),
         cmocka_unit_test(the_largest_table_fits_a_request_and_the_host_file),
         cmocka_unit_test(tables_are_equal_in_whatever_order_they_hear),

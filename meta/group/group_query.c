@@ -51,11 +51,10 @@ void group_query_note_index(struct meta_group *group, uint64_t index)
         group->forward.replica_is_new = is_catching_up(group, reader);
 }
 
-/* The root's probe decides readiness, so it must find out about this host's replica. */
 static bool may_bypass(const struct meta_group *group, struct call *call)
 {
     const struct remote_query *remote = read_of(call)->remote;
-    return remote != NULL && (group->range != NULL || remote->type != &probe_query);
+    return remote != NULL && (group->range != NULL || !remote->type->tests_root_replica);
 }
 
 void group_query_watch_replica(struct meta_server *server, uint64_t now_ns)

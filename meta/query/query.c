@@ -25,7 +25,8 @@ static enum err run_probe(struct lane *lane, struct state *state, void *query)
     return OK;
 }
 
-const struct query_type probe_query = {.is_group_local = true, .run = run_probe};
+const struct query_type probe_query = {
+    .is_group_local = true, .tests_root_replica = true, .run = run_probe};
 
 /* The numbers travel between hosts: never reuse one. */
 static const struct query_type *const types[] = {

@@ -3,6 +3,7 @@
  *
  * sim_availability [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"
+#include "meta/availability.h"
 #include "meta/settings.h"
 #include "meta/voters.h"
 #include "node/health.h"
@@ -267,7 +268,41 @@ static void an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced(str
     check_access_key(world, OK);
 }
 
+/* --- a stuck replica --- */
+
+static enum err find_bucket_soon(struct io *io, struct host *host, void *name)
+{
+    (void)io_set_deadline(io, io_now_ns(io) + 2 * SECOND_NS);
+    return meta_bucket_find(io, node_meta_client(host->node), slice_of_text(name),
+                            &(struct bucket){0});
+}
+
+static enum err probe_soon(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    (void)io_set_deadline(io, io_now_ns(io) + 2 * SECOND_NS);
+    return meta_group_probe(io, node_meta(host->node));
+}
+
+static void reads_bypass_a_stuck_root_replica_but_the_probe_does_not(struct world *world)
+{
+    struct host *leader = by_role(world, 0);
+    struct host *stuck = by_role(world, 1);
+    CHECK(world, on(stuck, probe_soon, NULL) == OK);
+    sim_set_fault(stuck->machine,
+                  &(struct sim_fault){.prefix = "/d1/meta/", .latency_ns = 30 * SECOND_NS});
+    for (unsigned i = 0; i < 16; i++) /* more than the log keeps in flight */
+        CHECK(world, put(leader, "/bucket/padding", 4, SMALL));
+    CHECK(world, put(leader, "/later", 0, 0));
+    CHECK(world, on(stuck, find_bucket_soon, (char[]){"later"}) == OK);
+    CHECK(world, on(stuck, probe_soon, NULL) == ERR_TIMEOUT);
+    sim_clear_faults(stuck->machine);
+    pass_time(world, 60 * SECOND_NS);
+    CHECK(world, on(stuck, probe_soon, NULL) == OK);
+}
+
 static const struct story stories[] = {
+    STORY(reads_bypass_a_stuck_root_replica_but_the_probe_does_not, 3, 1),
     STORY(reads_continue_while_both_followers_are_full, 3, 1),
     STORY(reads_continue_while_the_only_learner_is_full, 2, 1),
     STORY(every_host_lists_a_failed_drive_until_it_is_replaced, 4, 2),

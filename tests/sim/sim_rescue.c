@@ -3,10 +3,11 @@
  * sim_rescue [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"
 #include "lost_found_task.h"
+#include "meta/range_recovery.h"
 #include "meta/settings.h"
 #include "node/recovery_check.h"
 #include "rescue.h"
-#include "sim_story.h"
+#include "sim_story_ranges.h"
 
 #include <stdio.h>
 
@@ -297,6 +298,64 @@ static void an_offline_host_that_lacked_space_is_only_named(struct world *world)
     CHECK(world, absent.count == 1 && absent.ids[0] == change.host);
 }
 
+static enum err recover_range(struct io *io, struct host *host, void *order)
+{
+    return meta_ranges_recover(io, node_meta_client(host->node), node_meta(host->node), order, 1,
+                               NULL);
+}
+
+static enum err find_status(struct io *io, struct host *host, void *status)
+{
+    return lost_found_find(io, host->node, status);
+}
+
+/* Copying stops at twice the reserve, and other work only at the reserve. */
+static enum err leave_little_room(struct io *io, struct host *host, void *argument)
+{
+    struct drive_status drive;
+    struct space_info space;
+    (void)argument;
+    CHECK(host->world, storage_drives(io, node_storage(host->node), &drive, 1) == 1);
+    TRY(io_space(io, drives[0], &space));
+    struct sim_fault fault = {.prefix = drives[0],
+                              .taken_bytes = space.free_bytes - drive.reserve_bytes * 3 / 2};
+    for (uint32_t i = 0; i < host->world->host_count; i++)
+        sim_set_fault(host->world->hosts[i].machine, &fault);
+    return OK;
+}
+
+/* A replica of a key range turns no hold on. */
+static void a_late_replica_is_searched_again_once_there_is_room(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    struct lost_found_status status;
+    struct absent_hosts absent;
+    split_at(first, "m");
+    settle_ranges(first);
+    stop(last);
+    CHECK(world, put(first, "/bucket/x", 3, SMALL));
+    stop(first);
+    stop(&world->hosts[1]);
+    CHECK(world, on(&world->hosts[1], remove_ranges, NULL) == OK);
+    for (unsigned i = 1; i < 3; i++)
+        start(&world->hosts[i]);
+    wait_until(world, is_ready, last);
+    struct range_order order = {.group = group_of_key(last, "x")};
+    CHECK(world, on(last, recover_range, &order) == OK && lacks(last, "/bucket/x"));
+    CHECK(world, on(last, accept_plainly, &absent) == OK);
+
+    CHECK(world, on(last, leave_little_room, NULL) == OK);
+    start(first);
+    pass_time(world, 90 * SECOND_NS);
+    CHECK(world, on(last, find_status, &status) == OK);
+    CHECK(world, status.not_rescued == 1 && status.rescued == 0);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        sim_clear_faults(world->hosts[i].machine);
+    pass_time(world, 60 * SECOND_NS);
+    CHECK(world, shows(last, "/lost-and-found", "prefix=complete/", "<Key>complete/bucket/x@"));
+}
+
 struct copies {
     unsigned client_requests; /* in flight meanwhile */
     uint64_t count;           /* that the simulated time allowed */
@@ -343,6 +402,7 @@ int main(int argc, char **argv)
         STORY(so_does_one_that_returns_after_accept, 3, 1),
         STORY(a_passing_objection_after_a_wait_is_no_refusal, 3, 1),
         STORY(an_offline_host_that_lacked_space_is_only_named, 3, 1),
+        STORY(a_late_replica_is_searched_again_once_there_is_room, 3, 1),
         STORY(copying_yields_to_clients, 1, 1),
     };
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);

@@ -467,8 +467,10 @@ enum err catalog_await(struct io *io, struct storage *storage, const struct driv
     if (!is_stored(&awaited))
         io_call(io, storage->home, await_at_home, &awaited);
     /* A shortage of descriptors or memory says nothing about the drive. */
-    bool is_passed_on = awaited.err == OK || awaited.err == ERR_NO_SPACE || awaited.err == ERR_BUSY;
-    return is_passed_on ? awaited.err : ERR_FENCED;
+    if (awaited.err == OK || awaited.err == ERR_NO_SPACE || awaited.err == ERR_BUSY)
+        return awaited.err;
+    return FAIL(ERR_FENCED, "cannot store the catalog: %s drive=%s", err_text(awaited.err),
+                drive->directory);
 }
 
 void catalog_fiber(struct io *io, void *argument)

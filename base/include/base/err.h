@@ -21,7 +21,7 @@
     X(ERR_CANCELED, 8, "canceled")                                                                 \
     X(ERR_INVALID, 9, "malformed input")                                                           \
     X(ERR_UNSUPPORTED, 10, "format or version not supported by this release")                      \
-    X(ERR_FENCED, 11, "drive is fenced after an error")                                            \
+    X(ERR_FENCED, 11, "drive is offline, fenced or not responding")                                \
     X(ERR_NOT_LEADER, 12, "replica is not the leader")                                             \
     X(ERR_MOVED, 13, "key range is served by another group or generation")                         \
     X(ERR_STALE_EPOCH, 14, "placement group epoch or incarnation is out of date")                  \

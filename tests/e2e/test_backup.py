@@ -83,6 +83,7 @@ def test_a_host_is_restored_from_a_directory(new_server, tmp_path):
     server, backups = with_bucket(new_server()), folder(tmp_path)
     objects = write(server, "large", 2) | write(server, "small", 2, size=200)
     admin(server, "user", "set", "ann", "readonly")
+    admin(server, "user", "set", "departed", "readonly")
     admin(server, "backup", "schedule", backups, "manual", "2")
     first = backup_status(server)["last"]["name"]
     admin(server, "backup", "now")
@@ -98,7 +99,9 @@ def test_a_host_is_restored_from_a_directory(new_server, tmp_path):
     assert eventually((server.directories[0] / "catalog").exists)
     delete(server, ["large/0", "small/0"])
     later = write(server, "later", 1)
-    admin(server, "user", "remove", "ann")
+    assert eventually(lambda: b"departed" in (server.directories[0] / "catalog").read_bytes())
+    admin(server, "user", "remove", "departed")
+    assert eventually(lambda: b"departed" not in (server.directories[0] / "catalog").read_bytes())
     assert backup_status(server)["held_bytes"] == len(objects["large/0"])
     assert "in use" in restore(server, backups, "--accept-loss", status=1)
     server.stop()
@@ -122,7 +125,7 @@ def test_a_host_is_restored_from_a_directory(new_server, tmp_path):
     server.start()
     assert keys_of(server) == set(objects)
     assert_readable(server, objects | write(server, "new", 1))
-    assert "ann" in admin(server, "user")
+    assert "ann" in admin(server, "user") and "departed" not in admin(server, "user")
     assert eventually(lambda: backup_status(server)["last"])  # the schedule was restored too
     assert len(list(backups.glob("*.backup"))) == 3
     assert punched(server) == 0

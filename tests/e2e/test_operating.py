@@ -77,7 +77,9 @@ def test_every_example_of_backup(tmp_path):
 
 @pytest.mark.full
 def test_the_runbook_needs_no_other_page(tmp_path):
-    assert run_isolated(tmp_path, examples("docs/operate/recovery.md")).count("\ndone: check your data") == 3
+    said = run_isolated(tmp_path, examples("docs/operate/recovery.md"))
+    assert said.count("\ndone: check your data") == 3
+    assert said.count("warning: replaced hosts may have a newer replica: 127.0.0.") == 3
 
 
 def test_the_runbook_forces_nothing():

@@ -70,9 +70,9 @@ add_dependencies(seeded sim_register sim_gateways sim_scale)
 add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
 # `./dev test` runs the tests labelled `quick` in the release build, and also under the sanitizers
-# unless they are labelled `full`. `./dev full` runs the others in the release build, and `./dev soak`
-# under the sanitizers. They run at the lowest priority on a virtual clock, so their limit is
-# processor time.
+# unless they are labelled `full`. `./dev full` runs the others in the release build, and
+# `./dev soak` under the sanitizers. They run at the lowest priority on a virtual clock, so their
+# limit is processor time.
 add_custom_target(quick)
 add_dependencies(quick sim_register sim_holds sim_availability)
 add_dependencies(quick sim_range_repair sim_range_recovery)

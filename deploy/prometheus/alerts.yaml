@@ -150,7 +150,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The last metadata backup is no longer fully restorable
-          description: "Backups failed while the drives were full, or after a key range was recovered. Repair the destination, then run `shale admin backup now`."
+          description: "Its file is missing or damaged, or backups failed while the drives were full or after a key range was recovered. Repair the destination, then run `shale admin backup now`."
       - alert: ShaleRecoveryNotAccepted
         expr: max(shale_recovery_hold) > 0
         for: 1h

@@ -53,7 +53,7 @@ struct backup_status {
         uint64_t host, started_ms, renewed_ms, bytes;
     } run;
     struct backup_success {
-        char name[BACKUP_NAME_BYTES]; /* empty: there has been none */
+        char name[BACKUP_NAME_BYTES]; /* empty: there has been none, or its file is lost */
         uint64_t host, created_ms, finished_ms, index, bytes;
     } last;
     struct backup_failure {

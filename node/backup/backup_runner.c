@@ -77,10 +77,11 @@ static enum err read_view(struct io *io, struct backup_runner *runner,
     bool has_backup = view.status.last.name[0] != '\0';
     runner->problem = backup_problem(&view);
     gauge_set(runner->configured, view.config.id != 0);
-    gauge_set(runner->last_success, (int64_t)(view.status.last.created_ms / 1000));
+    gauge_set(runner->last_success, has_backup ? (int64_t)(view.status.last.created_ms / 1000) : 0);
     gauge_set(runner->overdue, backup_is_overdue(&view));
     gauge_set(runner->failures, view.status.failure.count);
-    gauge_set(runner->unprotected, has_backup && !backup_is_protected(&view));
+    gauge_set(runner->unprotected,
+              has_backup ? !backup_is_protected(&view) : backup_is_lost(&view));
     gauge_set(runner->held_bytes, (int64_t)view.holds.bytes);
     *out_view = view;
     return OK;
@@ -481,6 +482,7 @@ static uint64_t look(struct io *io, struct backup_runner *runner)
         if (fiber_group_spawn(io, &runner->fibers, work, run) != OK)
             mem_free(run);
     }
+    backup_check_step(io, runner, &view, space);
     if (maintain_holds(io, runner, &view, space) == OK)
         return RELEASE_REST_MS * IO_NS_PER_MS;
     return view.config.id != 0 ? POLL_NS : IDLE_POLL_NS;
@@ -542,8 +544,9 @@ static void register_metrics(struct backup_runner *runner, struct metrics *metri
                                     "1 if no backup has completed for two intervals.");
     runner->failures = metrics_gauge(metrics, "shale_backup_consecutive_failures", NULL,
                                      "Backups that have failed since the last success.");
-    runner->unprotected = metrics_gauge(metrics, "shale_backup_unprotected", NULL,
-                                        "1 if data of the last backup was released early.");
+    runner->unprotected =
+        metrics_gauge(metrics, "shale_backup_unprotected", NULL,
+                      "1 if the last backup is lost, or its data was released early.");
     runner->held_bytes = metrics_gauge(metrics, "shale_backup_held_bytes", NULL,
                                        "Deleted data that is kept until the next backup.");
     runner->replica_held_bytes =

@@ -38,6 +38,11 @@ bool backup_is_protected(const struct backup_view *view)
            view->status.last.index >= view->holds.released_through;
 }
 
+bool backup_is_lost(const struct backup_view *view)
+{
+    return !has_backup(view) && view->status.last.finished_ms != 0;
+}
+
 static bool may_retry(const struct backup_view *view)
 {
     const struct backup_failure *failure = &view->status.failure;
@@ -93,6 +98,8 @@ const char *backup_problem(const struct backup_view *view)
 {
     if (view->newer_catalog_host != 0)
         return "a host has a newer catalog than the restore used: see `shale admin backup`";
+    if (backup_is_lost(view))
+        return "the last metadata backup is missing or damaged: see `shale admin backup`";
     if (has_backup(view) && !backup_is_protected(view) && !backup_is_running(view))
         return "deleted objects of the last metadata backup are no longer kept: see `shale admin "
                "backup`";

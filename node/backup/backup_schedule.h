@@ -36,6 +36,8 @@ bool backup_is_due(const struct backup_view *view, enum backup_space space);
 bool backup_must_give_up_holds(const struct backup_view *view, enum backup_space space);
 /* Whether every block of the last backup is still stored. */
 bool backup_is_protected(const struct backup_view *view);
+/* Whether the file of the last backup was found missing or damaged, and none has replaced it. */
+bool backup_is_lost(const struct backup_view *view);
 /* Whether no backup has completed for two intervals. */
 bool backup_is_overdue(const struct backup_view *view);
 /* NULL, or a static sentence that says what needs the operator's attention. */

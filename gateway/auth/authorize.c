@@ -7,6 +7,7 @@
 #include "grants.h"
 #include "lock_headers.h"
 #include "s3/policy_operation.h"
+#include "s3/policy_service.h"
 #include "version_id.h"
 
 static const struct s3_operation_policy *row_of(const struct context *context)
@@ -285,7 +286,7 @@ enum s3_error authorize_assume_role(struct io *io, struct context *context,
     AUTO_VALUE(policy_values)
     values = decision_values(io, context, &none, S3_KEYS_ASSUME_ROLE, &details);
     AUTO_VALUE(bytes) own = {.max = META_ACCESS_NAME_BYTES_MAX + 64};
-    struct s3_policy_question question = decision_question(&values, "sts:AssumeRole");
+    struct s3_policy_question question = decision_question(&values, STS_ASSUME_ROLE);
     /* Whichever role is asked for, the session gets the caller's own. */
     bytes_append_format(&own, "arn:aws:iam::" S3_ACCOUNT_ID ":role/%.*s",
                         SLICE_PRINT(caller_role_of_user(slice_of_text(context->user))));

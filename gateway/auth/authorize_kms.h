@@ -2,9 +2,7 @@
  * Allow, but a Deny of the kms: action in a policy of the caller refuses it (I146). */
 #pragma once
 #include "context.h"
-
-#define KMS_DECRYPT "kms:Decrypt"
-#define KMS_GENERATE_DATA_KEY "kms:GenerateDataKey"
+#include "s3/policy_service.h"
 
 /* Authorize `action` with the key that `key_id` names, for the object `key` of `bucket`.
  * S3_ACCESS_DENIED. A malformed id passes, because it names no key that could be used. */

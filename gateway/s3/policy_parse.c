@@ -1,8 +1,7 @@
 /* Validation of policy documents; see s3/policy.h. Messages begin with Amazon's wording. */
 #include "base/mem.h"
 #include "policy_private.h"
-
-#include <ctype.h>
+#include "s3/policy_service.h"
 
 enum { ITEM_BYTES_MAX = 100, SID_BYTES_MAX = 48 }; /* shown in a message */
 #define NO_ITEM slice_of(NULL, 0)
@@ -112,35 +111,6 @@ static enum s3_error reject_action(struct policy_parser *parser, struct slice ac
     return refuse(parser->failure, "Policy has invalid action", hinted);
 }
 
-/* Whether one character is missing, added, wrong or swapped with its neighbour. */
-static bool is_misspelling(struct slice word, struct slice right)
-{
-    while (word.bytes > 0 && right.bytes > 0 && tolower(word.data[0]) == tolower(right.data[0])) {
-        word = slice_skip(word, 1);
-        right = slice_skip(right, 1);
-    }
-    bool is_swap = word.bytes >= 2 && right.bytes >= 2 &&
-                   tolower(word.data[0]) == tolower(right.data[1]) &&
-                   tolower(word.data[1]) == tolower(right.data[0]);
-    size_t differing = is_swap ? 2 : 1;
-    return word.bytes + right.bytes > 0 &&
-           (slice_equal_nocase(slice_skip(word, differing), slice_skip(right, differing)) ||
-            slice_equal_nocase(slice_skip(word, 1), right) ||
-            slice_equal_nocase(word, slice_skip(right, 1)));
-}
-
-/* KMS has many actions without effect here, so only a near miss of the others is a mistake. */
-static bool misspells_kms_action(struct slice action)
-{
-    static const char *const evaluated[] = {"kms:Decrypt", "kms:GenerateDataKey"};
-    for (size_t i = 0; i < sizeof evaluated / sizeof evaluated[0]; i++) {
-        struct slice right = slice_of_text(evaluated[i]);
-        if (!policy_matches(action, right, false) && is_misspelling(action, right))
-            return true;
-    }
-    return false;
-}
-
 static enum s3_error check_actions(struct policy_parser *parser,
                                    const struct policy_statement *statement,
                                    struct action_kinds *out_kinds)
@@ -158,14 +128,10 @@ static enum s3_error check_actions(struct policy_parser *parser,
             return reject_action(parser, action);
         if (is_of_s3 && policy_action_scope_v4(action) == 0)
             policy_note_needs_upgrade(parser, action);
-        if (scope == 0 &&
-            slice_equal_nocase(slice_trim(slice_first(action, slice_find(action, ':'))),
-                               SLICE_LITERAL("s3")))
-            policy_note_ineffective(parser, "Policy has invalid action", action);
-        if (misspells_kms_action(action))
+        if (policy_action_is_unknown(action))
             policy_note_ineffective(parser, "Policy has invalid action", action);
         kinds.is_evaluated = kinds.is_evaluated || scope != 0 ||
-                             policy_matches(action, SLICE_LITERAL("sts:AssumeRole"), false);
+                             policy_matches(action, SLICE_LITERAL(STS_ASSUME_ROLE), false);
         kinds.names_s3_action = kinds.names_s3_action || (has_prefix && !statement->not_actions);
     }
     *out_kinds = kinds;

@@ -93,6 +93,12 @@ bool policy_action_has_keys(struct slice name, enum s3_key_group group);
 /* Whether one of `patterns` starts with `prefix` and matches `action`. */
 bool policy_actions_name(json_t *patterns, const char *prefix, const char *action);
 
+/* --- actions of other services (policy_service.c) --- */
+
+/* Whether an action or a pattern is meant for s3:, admin:, kms: or sts:, but matches no action of
+ * Shale, MinIO or Amazon. Actions of further services are not checked. */
+bool policy_action_is_unknown(struct slice pattern);
+
 /* --- kms: actions (policy_kms.c) --- */
 
 /* Whether the statement denies the question's action on its key; `path` is that of the object. */

@@ -1,6 +1,7 @@
 /* See plan_reader.h. */
 #include "plan_reader.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "gateway/permissions.h"
 
@@ -235,5 +236,17 @@ enum err reader_require(struct plan_reader *reader, enum step_kind kind, const c
         return add_named_step(reader, kind, node, name, &step);
     AUTO_STRING item = mem_format("%s %s", plan_section_noun(section), name);
     reader_use(reader, item);
+    return OK;
+}
+
+enum err reader_refuse(struct plan_reader *reader, const struct tree_node *node, const char *cause)
+{
+    if (!reader->source->tolerant)
+        return reader_fail(reader, node, "%s", cause);
+    struct provision_step *step = NULL;
+    AUTO_STRING message = reader_message(reader, node, cause);
+    log_warn("provision: %s", message);
+    TRY(reader_add_step(reader, STEP_REFUSED, node, &step));
+    bytes_append_text(&step->value, cause);
     return OK;
 }

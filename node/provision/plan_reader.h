@@ -30,6 +30,9 @@ enum err reader_fail(struct plan_reader *reader, const struct tree_node *node, c
 /* Fail with the message of an S3 error, unless `error` is S3_OK. */
 enum err reader_check(struct plan_reader *reader, const struct tree_node *node, enum s3_error error,
                       const struct s3_failure *failure);
+/* Fail for a value that earlier releases may have accepted. If the source is tolerant, only warn,
+ * and keep the current item from being applied. */
+enum err reader_refuse(struct plan_reader *reader, const struct tree_node *node, const char *cause);
 /* `node` must be null, or a mapping with none but the `keys`, which ", " separates. */
 enum err reader_mapping(struct plan_reader *reader, const struct tree_node *node, const char *keys);
 /* The same where an unknown key could be part of a secret, and must not be quoted. */

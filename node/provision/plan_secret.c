@@ -36,14 +36,7 @@ static enum err check_literal(struct plan_reader *reader, const struct tree_node
     for (size_t at = 0; node->text[at] != '\0'; at++) {
         if (node->text[at] != '$' || !is_variable(node->text, at))
             continue;
-        if (!reader->source->tolerant)
-            return reader_fail(reader, node, "%s", cause);
-        struct provision_step *step = NULL;
-        AUTO_STRING message = reader_message(reader, node, cause);
-        log_warn("provision: %s", message);
-        TRY(reader_add_step(reader, STEP_REFUSED, node, &step));
-        bytes_append_text(&step->value, cause);
-        break;
+        return reader_refuse(reader, node, cause);
     }
     return OK;
 }

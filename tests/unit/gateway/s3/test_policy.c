@@ -708,6 +708,41 @@ static void new_syntax_waits_for_all_hosts(void **state)
     }
 }
 
+static enum s3_error submit_deny(const char *action, struct s3_failure *failure)
+{
+    char text[256];
+    AUTO(s3_policy) policy = NULL;
+    (void)snprintf(text, sizeof text, "{\"Statement\":" STATEMENT("Deny", "%s", "*") "}", action);
+    /* One that is stored must still load. */
+    assert_int_equal(s3_policy_new(slice_of_text(text), slice_of(NULL, 0), NULL, &policy), S3_OK);
+    return s3_policy_check_storable(policy, true, failure);
+}
+
+static void a_new_policy_names_only_actions_that_exist(void **state)
+{
+    (void)state;
+    static const char *const unknown[] = {
+        "admin:DeleteUsr", "admin:Delete",  "admin:Usr*",    "admin:",      "ADMIN:Hael",
+        "admn:DeleteUser", "amdin:*",       "s4:GetObject",  "kms:Dcrpt",   "kms:Encrpyt",
+        "km:Decrypt",      "sts:AsumeRole", "st:AssumeRole", "admin:Heal ", " kms:Decrypt"};
+    static const char *const known[] = {
+        "admin:TopLocksInfo", "admin:OBDInfo",  "admin:*User",
+        "ADMIN:heal",         "kms:ReEncrypt*", "kms:ReEncryptFrom",
+        "kms:Status",         "sts:TagSession", "sts:AssumeRoleWithWebIdentity",
+        "dms:TagResource",    "sqs:*",          "s3express:CreateSession",
+        "ec2:Anything"};
+    for (size_t i = 0; i < COUNT(unknown); i++) {
+        AUTO_VALUE(s3_failure) failure = {0};
+        if (submit_deny(unknown[i], &failure) != S3_MALFORMED_POLICY)
+            fail_msg("accepted: %s", unknown[i]);
+        struct slice message = s3_failure_message(&failure, S3_MALFORMED_POLICY);
+        assert_non_null(memmem(message.data, message.bytes, unknown[i], strlen(unknown[i])));
+    }
+    for (size_t i = 0; i < COUNT(known); i++)
+        if (submit_deny(known[i], NULL) != S3_OK)
+            fail_msg("refused: %s", known[i]);
+}
+
 /* Tokens that were issued below feature level 5 have no session name. */
 static void a_session_without_a_name_is_denied_but_not_allowed(void **state)
 {
@@ -807,6 +842,7 @@ int main(void)
         cmocka_unit_test(malformed_policies_say_why),
         cmocka_unit_test(policies_of_users_have_no_principal),
         cmocka_unit_test(new_syntax_waits_for_all_hosts),
+        cmocka_unit_test(a_new_policy_names_only_actions_that_exist),
         cmocka_unit_test(a_session_without_a_name_is_denied_but_not_allowed),
         cmocka_unit_test(aliases_only_restrict),
         cmocka_unit_test(public_is_what_lets_anybody_in),

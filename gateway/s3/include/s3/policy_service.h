@@ -1,0 +1,6 @@
+/* The actions of STS and KMS that Shale evaluates. */
+#pragma once
+
+#define STS_ASSUME_ROLE "sts:AssumeRole"
+#define KMS_DECRYPT "kms:Decrypt"
+#define KMS_GENERATE_DATA_KEY "kms:GenerateDataKey"

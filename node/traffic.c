@@ -9,11 +9,13 @@
 #include "rpc/gateway_id.h"
 #include "runtime/sync.h"
 
-enum { KIND_TRAFFIC = 0x0d0, TRAFFIC_VERSION = 1 }; /* no request fields -> code_traffic */
+/* Request: empty, or any byte to ask for the last field of code_traffic too. Hosts before format
+ * version 11 ignore the request, and refuse a response with that field. */
+enum { KIND_TRAFFIC = 0x0d0, TRAFFIC_VERSION = 1 };
 #define CALL_NS_MAX IO_NS_PER_S
 static_assert(HISTOGRAM_BOUNDS == 19, "other buckets need another TRAFFIC_VERSION");
 
-static void code_traffic(struct codec *codec, struct host_traffic *host)
+static void code_traffic(struct codec *codec, struct host_traffic *host, bool is_extended)
 {
     struct traffic *traffic = &host->traffic;
     codec_version(codec, TRAFFIC_VERSION);
@@ -26,11 +28,21 @@ static void code_traffic(struct codec *codec, struct host_traffic *host)
     codec_u64(codec, &traffic->latency.sum_ns);
     for (unsigned i = 0; i <= HISTOGRAM_BOUNDS; i++)
         codec_u64(codec, &traffic->latency.counts[i]);
+    if (is_extended && (!codec_reading(codec) || codec->in.rest.bytes > 0))
+        codec_u64(codec, &host->provision_skipped);
+}
+
+struct gauge *node_provision_gauge(struct metrics *metrics)
+{
+    return metrics_gauge(metrics, "shale_provision_skipped_items", NULL,
+                         "Items of the provisioning file that this process skipped at its start.");
 }
 
 static struct host_traffic own_traffic(const struct gateway *gateway)
 {
-    return (struct host_traffic){.active = gateway_active(gateway),
+    int64_t skipped = gauge_value(node_provision_gauge(gateway_metrics(gateway)));
+    return (struct host_traffic){.provision_skipped = (uint64_t)skipped,
+                                 .active = gateway_active(gateway),
                                  .traffic = gateway_traffic(gateway)};
 }
 
@@ -38,10 +50,9 @@ static enum err handle_traffic(struct io *io, void *gateway, const struct rpc_ar
                                struct rpc_answer *answer)
 {
     (void)io;
-    (void)arrival; /* every member may read the totals */
     struct host_traffic host = own_traffic(gateway);
     struct codec codec = codec_writer(&answer->head);
-    code_traffic(&codec, &host);
+    code_traffic(&codec, &host, arrival->head.bytes > 0);
     return codec_finish(&codec, "traffic report");
 }
 
@@ -65,7 +76,8 @@ struct round {
 
 static enum err ask(struct io *io, struct node *node, uint64_t id, struct rpc_answer *out_answer)
 {
-    struct rpc_request request = {.kind = KIND_TRAFFIC, .class = RPC_CONSENSUS};
+    struct rpc_request request = {
+        .kind = KIND_TRAFFIC, .class = RPC_CONSENSUS, .head = SLICE_LITERAL("\1")};
     if (node_id_is_gateway(id))
         return rpc_relay_call(io, node_relay(node), id, &request, out_answer);
     struct rpc_peer *peer = connections_find(io, cluster_connections(node_cluster(node)), id);
@@ -80,7 +92,7 @@ static void call_host(struct io *io, void *argument)
     if (ask(io, call->node, call->host.node_id, &answer) != OK)
         return;
     struct codec codec = codec_reader(bytes_slice(&answer.head));
-    code_traffic(&codec, &call->host);
+    code_traffic(&codec, &call->host, true);
     call->succeeded = codec_finish(&codec, "traffic report") == OK;
 }
 

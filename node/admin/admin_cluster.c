@@ -9,6 +9,7 @@
 #include "cluster/cluster.h"
 #include "meta/gateways.h"
 #include "meta/voters.h"
+#include "node/traffic.h"
 #include "rpc/gateway_id.h"
 #include "storaged/topology.h"
 #include "target_status.h"
@@ -125,6 +126,25 @@ static void note_mixed_transports(struct node *node, json_t *actions)
                                   plain_count, members->count, plain, secure));
 }
 
+/* admin_describe_actions reports those of this host, which is the first. */
+static void note_skipped_provisioning(struct io *io, struct node *node, json_t *actions)
+{
+    struct host_traffic *hosts = mem_alloc_array(NODE_TRAFFIC_HOSTS_MAX, sizeof *hosts);
+    uint32_t count = node_traffic_collect(io, node, hosts);
+    for (uint32_t i = 1; i < count; i++) {
+        if (hosts[i].provision_skipped == 0)
+            continue;
+        bool is_gateway = node_id_is_gateway(hosts[i].node_id);
+        json_auto_t *name = is_gateway ? admin_describe_id(hosts[i].node_id)
+                                       : admin_describe_address(node, hosts[i].node_id);
+        (void)json_array_append_new(
+            actions, json_sprintf("%s %s skipped items of its provisioning file: see its log",
+                                  is_gateway ? "gateway" : "host",
+                                  json_is_string(name) ? json_string_value(name) : "unknown"));
+    }
+    mem_free(hosts);
+}
+
 static json_t *describe_gateway(struct io *io, const struct gateway_record *gateway, uint64_t own)
 {
     uint64_t now_ms = io_wall_ms(io);
@@ -197,6 +217,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
     note_mixed_transports(admin->node, json_object_get(response, "actions"));
+    note_skipped_provisioning(io, admin->node, json_object_get(response, "actions"));
     admin_describe_holds(admin->node, response);
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);

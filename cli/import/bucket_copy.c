@@ -124,6 +124,24 @@ static enum err abort_uploads(struct io *io, struct worker *main)
     return OK;
 }
 
+/* A Deny in the bucket policy can limit a public ACL, so the ACL follows the policy. The policy in
+ * turn follows the objects, because its Deny also applies to the import. */
+static void copy_deferred_acls(struct io *io, struct scan *scan)
+{
+    struct bucket_job *job = &scan->job;
+    if (job->lacks_deny) {
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "public ACLs are deferred until a run with --final has copied the bucket policy, "
+                 "because its Deny can limit them");
+    } else if (!job->import->dry_run) {
+        job->adds_acls = true;
+        copy_objects(io, scan);
+        bucket_copy_acl(io, job);
+        if (must_stop(job->import))
+            JOB_NOTE(job, FINDING_FAILED, NULL, "cannot copy all public ACLs: a service is down");
+    }
+}
+
 void bucket_copy(struct io *io, struct import *import, const char *name)
 {
     struct scan scan = {.job = {.import = import, .name = name}};
@@ -144,5 +162,7 @@ void bucket_copy(struct io *io, struct import *import, const char *name)
         JOB_NOTE(job, FINDING_FAILED, NULL, "cannot abort unfinished uploads: %s",
                  import->main.cause);
     bucket_finish(io, job, import->report.findings[FINDING_FAILED] == failures);
+    if (job->deferred_acls > 0)
+        copy_deferred_acls(io, &scan);
     import->report.buckets_done++;
 }

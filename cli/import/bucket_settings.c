@@ -491,11 +491,18 @@ static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete
         TRY(put_document(io, job, &policy, &wanted));
         import->report.settings++;
     }
+    job->lacks_deny = false;
     if (import->source.is_minio && statement_any_denies(wanted.json))
         JOB_NOTE(job, FINDING_DIFFERS, NULL,
                  "a Deny in the bucket policy now also applies to signed users, including root and "
                  "later imports; MinIO applied it only to anonymous requests");
     return OK;
+}
+
+void bucket_copy_acl(struct io *io, struct bucket_job *job)
+{
+    if (job->has_acls)
+        note_error(job, acl.title, copy_acl(io, job));
 }
 
 void bucket_finish(struct io *io, struct bucket_job *job, bool complete)
@@ -511,8 +518,7 @@ void bucket_finish(struct io *io, struct bucket_job *job, bool complete)
         if (is_set(&document))
             JOB_NOTE(job, FINDING_DIFFERS, NULL, "%s is not supported", unsupported[i].title);
     }
-    if (job->has_acls)
-        note_error(job, acl.title, copy_acl(io, job));
+    bucket_copy_acl(io, job);
     if (job->import->source.is_minio)
         note_error(job, "quota", copy_minio_quota(io, job, complete));
     /* Last, because a Deny in it also applies to this run and to any repetition. */

@@ -38,13 +38,15 @@ struct import {
 struct bucket_job {
     struct import *import;
     const char *name;
-    bool exists;           /* at the destination; false only in a dry run */
-    bool versioned;        /* at the source: enabled or suspended */
-    bool hides_versioning; /* the source did not report its state, so it may have more versions */
-    bool has_acls;         /* the source's ACLs are in effect */
-    bool takes_acls;       /* the destination accepts public ACLs */
-    bool lacks_block;      /* the source's public access block may not be in effect here */
-    bool lacks_deny;       /* nor a Deny of its policy, which would limit public ACLs */
+    bool exists;            /* at the destination; false only in a dry run */
+    bool versioned;         /* at the source: enabled or suspended */
+    bool hides_versioning;  /* the source did not report its state, so it may have more versions */
+    bool has_acls;          /* the source's ACLs are in effect */
+    bool takes_acls;        /* the destination accepts public ACLs */
+    bool lacks_block;       /* the source's public access block may not be in effect here */
+    bool lacks_deny;        /* nor a Deny of its policy, which would limit public ACLs */
+    uint64_t deferred_acls; /* public ones that wait for that Deny */
+    bool adds_acls;         /* the second pass, which copies only those and repeats no finding */
     /* What is public must be listed: the source's account may have a public access block, which
      * cannot be read, and the bucket's own does not keep it private. */
     bool lists_public_acls, lists_public_policy;
@@ -75,8 +77,10 @@ void bucket_copy(struct io *io, struct import *import, const char *name);
 /* Create the bucket and copy what its versions depend on. Fills the flags of `job`. */
 enum err bucket_prepare(struct io *io, struct bucket_job *job);
 /* Copy the other settings. Those that act on objects, and a policy with a Deny, are copied only in
- * a final run in which the bucket is `complete`. */
+ * a final run in which the bucket is `complete`. Clears job->lacks_deny once the policy is here. */
 void bucket_finish(struct io *io, struct bucket_job *job, bool complete);
+/* Copy the bucket's ACL. */
+void bucket_copy_acl(struct io *io, struct bucket_job *job);
 
 /* --- key_sync.c --- */
 

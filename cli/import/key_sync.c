@@ -278,6 +278,18 @@ static enum err run_round(struct round *round, size_t *copied)
     return OK;
 }
 
+/* Only a copy of the same version gets its ACL, never an object that somebody else has written. */
+static enum err add_acls(struct round *round)
+{
+    TRY(history_match(round->source, round->destination, confirm, round, &round->first_new));
+    for (size_t i = 0; i < round->first_new; i++) {
+        const struct listed *version = &round->source->versions[i];
+        if (version->match != NULL && !version->is_marker)
+            TRY(properties_add_acl(round->io, round->worker, version, version->match));
+    }
+    return OK;
+}
+
 static enum err list_key(struct io *io, struct worker *worker, struct remote *remote,
                          const char *key, struct history *history)
 {
@@ -317,7 +329,7 @@ void key_sync(struct io *io, struct worker *worker, const char *key, struct hist
         if (i > 0 && err == OK)
             err = list_key(io, worker, &worker->source, key, source);
         if (err == OK)
-            err = run_round(&round, &copied);
+            err = worker->job->adds_acls ? add_acls(&round) : run_round(&round, &copied);
         /* A write whose response was lost fails its condition when it is repeated, so a long
          * history can take many rounds. The minimum only falls, which bounds their number. */
         if (round.pending_count < least_pending) {

@@ -244,7 +244,8 @@ void properties_grants(struct worker *worker, const struct remote *remote, const
     const xmlNode *list = s3_reply_child(remote->reply.root, "AccessControlList");
     const char *owner = s3_reply_text(s3_reply_child(remote->reply.root, "Owner"), "ID");
     unsigned granted[PERMISSION_COUNT] = {0};
-    bool is_public = false;
+    bool is_public = false, is_source = remote == &worker->source;
+    bool reports = is_source && !job->adds_acls;
     for (const xmlNode *node = list != NULL ? list->children : NULL; node != NULL;
          node = node->next) {
         const xmlNode *grantee = s3_reply_child(node, "Grantee");
@@ -254,23 +255,20 @@ void properties_grants(struct worker *worker, const struct remote *remote, const
             continue;
         if (add_group_grant(node, granted))
             is_public = true;
-        else if (remote == &worker->source)
+        else if (reports)
             JOB_NOTE(job, FINDING_DIFFERS, key,
                      "the ACL grants %s to %s%s, an identity of the source; use a policy instead",
                      s3_reply_text(node, "Permission"), id, uri);
     }
     if (!is_public)
         return;
-    bool is_source = remote == &worker->source;
-    if (is_source && job->takes_acls && job->lists_public_acls)
+    if (reports && job->takes_acls && job->lists_public_acls)
         JOB_NOTE(job, FINDING_PUBLIC, key, "the ACL grants access to everyone, or to every user");
     if (is_source && !job->takes_acls)
         JOB_NOTE(job, FINDING_DIFFERS, key,
                  "the ACL is public, but the destination bucket disables or blocks such ACLs");
     else if (is_source && job->lacks_deny)
-        JOB_NOTE(job, FINDING_DIFFERS, key,
-                 "the public ACL is deferred, because a Deny in the bucket policy can limit it; "
-                 "once the policy has been copied, run with --final again");
+        job->deferred_acls++;
     else if (job->takes_acls)
         append_grants(granted, job->import->owner, out);
 }
@@ -471,6 +469,27 @@ static bool same_tags(const struct properties *a, const struct properties *b)
     return equivalent_xml(left.root, right.root);
 }
 
+static enum err put_acl(struct io *io, struct worker *worker, const struct listed *copy,
+                        struct slice grants)
+{
+    return put_subresource(io, worker, copy, "acl",
+                           grants.bytes > 0 ? grants : SLICE_LITERAL("x-amz-acl: private\r\n"),
+                           slice_of(NULL, 0));
+}
+
+enum err properties_add_acl(struct io *io, struct worker *worker, const struct listed *version,
+                            const struct listed *copy)
+{
+    AUTO_VALUE(bytes) grants = {.max = REMOTE_HEADERS_BYTES_MAX};
+    TRY(read_acl(io, worker, &worker->source, version, &grants));
+    if (grants.bytes == 0)
+        return OK;
+    /* A version without an id may have been replaced since the listing, on either side. */
+    TRY(read_head(io, worker, &worker->source, version, NULL));
+    TRY(read_head(io, worker, &worker->destination, copy, NULL));
+    return put_acl(io, worker, copy, bytes_slice(&grants));
+}
+
 enum err properties_update(struct io *io, struct worker *worker, const struct listed *version,
                            const struct listed *copy)
 {
@@ -485,10 +504,7 @@ enum err properties_update(struct io *io, struct worker *worker, const struct li
         TRY(put_subresource(io, worker, copy, "tagging", slice_of(NULL, 0),
                             bytes_slice(&wanted.tagging)));
     if (grants_differ)
-        TRY(put_subresource(io, worker, copy, "acl",
-                            wanted.grants.bytes > 0 ? bytes_slice(&wanted.grants)
-                                                    : SLICE_LITERAL("x-amz-acl: private\r\n"),
-                            slice_of(NULL, 0)));
+        TRY(put_acl(io, worker, copy, bytes_slice(&wanted.grants)));
     TRY(update_lock(io, worker, copy, &wanted, &found, &changed));
     if (wanted.storage_class[0] != '\0' && strcmp(wanted.storage_class, found.storage_class) != 0)
         JOB_NOTE(worker->job, FINDING_DIFFERS, copy->key,

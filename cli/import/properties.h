@@ -33,6 +33,9 @@ enum err properties_read(struct io *io, struct worker *worker, struct remote *re
                          const struct listed *version, struct bytes *data,
                          struct properties *properties);
 
+/* Give `copy` the ACL of `version` if that is public. */
+enum err properties_add_acl(struct io *io, struct worker *worker, const struct listed *version,
+                            const struct listed *copy);
 /* For a dry run: report the version if its ACL must be listed as public. */
 enum err properties_preview(struct io *io, struct worker *worker, const struct listed *version);
 

@@ -121,14 +121,15 @@ def test_what_becomes_public_is_listed_also_by_a_dry_run(server, s3, bucket, tar
 
 def test_a_public_acl_waits_for_the_deny_that_limits_it(server, s3, bucket, target):
     s3.delete_bucket_ownership_controls(Bucket=bucket)
+    s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     for key in ("open", "closed"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"x", ACL="public-read")
     with amazon(server, with_policy(bucket, {"Effect": "Deny", "Resource": f"arn:aws:s3:::{bucket}/closed"})) as url:
-        assert "the public ACL is deferred" in run_import(url, target, bucket, status=3)
+        assert "public ACLs are deferred" in run_import(url, target, bucket, status=3)
         assert [is_public(target, bucket, key) for key in ("open", "closed")] == [False, False]
-        assert "run with --final again" in run_import(url, target, bucket, "--final", status=3)
-        assert [is_public(target, bucket, key) for key in ("open", "closed")] == [False, False]
-        run_import(url, target, bucket, "--final", status=3)
+        output = run_import(url, target, bucket, "--final", status=3)
+    assert "deferred" not in output and listed_as_public(output) == [bucket, f"{bucket}/closed", f"{bucket}/open"]
+    assert "READ" in [grant["Permission"] for grant in target.client().get_bucket_acl(Bucket=bucket)["Grants"]]
     assert [is_public(target, bucket, key) for key in ("open", "closed")] == [True, False]
 
 

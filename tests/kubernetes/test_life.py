@@ -115,7 +115,7 @@ def volumes(tmp_path):
         call(KUBECTL, "delete", "secret,job", "-l", f"app.kubernetes.io/instance={release}")
 
 
-def test_every_shell_block_of_the_page(volumes):
+def test_every_shell_block_of_the_page(volumes, tmp_path):
     volumes("store", "")
     blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/operate/kubernetes.md").read_text(), re.M | re.S)
     assert len(blocks) == 8
@@ -124,7 +124,8 @@ def test_every_shell_block_of_the_page(volumes):
     script = "set -euxo pipefail\n" + "\n".join(programs + blocks).replace("sh -c", "bash -c")
     # With the default requests, a node with two cores leaves the fifth pod pending.
     script = script.replace("helm install ", "helm install --set resources.requests.cpu=10m ")
-    output = call("bash", "-c", f"cd {ROOT}\n{script}", seconds=1200)
+    (tmp_path / "deploy").symlink_to(ROOT / "deploy")  # the blocks write into their directory
+    output = call("bash", "-c", f"cd {tmp_path}\n{script}", seconds=1200)
     assert re.search(r"^STANDARD +2\+1 ", output, re.M), "three pods that were four use more parity than before"
 
 

@@ -44,6 +44,7 @@ struct kms *kms_new(struct io *io, const struct kms_options *options)
     uint64_t cache_s = kms->config.cache_s != 0 ? kms->config.cache_s : DEFAULT_CACHE_S;
     kms->cache = key_cache_new(cache_s * 1000);
     kms->masters = master_keys_new(&kms->config, options->generated_key);
+    master_keys_share_logins(kms->masters, kms->meta);
     for (uint32_t i = 0; i < options->former_key_count; i++)
         master_keys_add_former(kms->masters, &options->former_keys[i]);
     master_keys_report(kms->masters, &kms->report);

@@ -24,6 +24,7 @@ struct local_key {
 struct master_keys {
     const struct kms_config *config;
     struct lane *lane;
+    struct meta_client *meta;   /* NULL in offline tools */
     struct local_key generated; /* of KMS_PROVIDER_NONE if there is none */
     struct local_key former[KMS_FORMER_KEYS_MAX];
     uint32_t former_count;
@@ -62,6 +63,11 @@ void master_keys_add_former(struct master_keys *masters, const struct kms_secret
     if (masters->former_count < KMS_FORMER_KEYS_MAX)
         local_key_init(&masters->former[masters->former_count++], KMS_PROVIDER_GENERATED, "",
                        generated_key);
+}
+
+void master_keys_share_logins(struct master_keys *masters, struct meta_client *meta)
+{
+    masters->meta = meta;
 }
 
 void master_keys_free(struct master_keys *masters)
@@ -142,7 +148,7 @@ void master_keys_refresh(struct io *io, struct master_keys *masters)
     if (config->key_file != NULL || config->key_text != NULL)
         refresh_file(io, masters);
     if (config->vault.address != NULL && masters->vault == NULL)
-        masters->vault = vault_new(&config->vault, masters->lane);
+        masters->vault = vault_new(&config->vault, masters->lane, masters->meta);
     if (masters->vault != NULL && io_now_ns(io) >= masters->next_probe_ns)
         probe_vault(io, masters);
 }

@@ -9,6 +9,7 @@
 #include "kms/key_file.h"
 #include "runtime/sync.h"
 #include "secret_load.h"
+#include "vault_logins.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -23,9 +24,7 @@ enum {
     /* Each login creates a token, so a role that lacks a permission must not log in often. */
     LOGIN_AFTER_DENIAL_S = 60,
     LOGIN_WHILE_LOCKED_S = 10,
-    /* By default Vault locks a role after five wrong secret IDs, whichever hosts sent them, and
-     * forgets them only after 15 minutes without another. */
-    WRONG_SECRET_PAUSE_S_MIN = 16 * 60,
+    WRONG_SECRET_PAUSE_S_MIN = VAULT_FAILURE_MEMORY_S,
     WRONG_SECRET_PAUSE_S_MAX = 8 * WRONG_SECRET_PAUSE_S_MIN,
     EXPIRY_WARNING_S = 7 * 24 * 3600,
     EXPIRY_TOLERANCE_MS = 1000 * (FETCH_SECONDS_MAX + 1),
@@ -42,6 +41,7 @@ struct refused_login {
 struct vault {
     const struct vault_config *config;
     struct lane *lane;
+    struct meta_client *meta;
     char *root;   /* "https://HOST/v1/" */
     char *prefix; /* the root and the namespace, which Vault accepts as part of the path */
     char *transit;
@@ -67,12 +67,14 @@ static struct slice strip_slashes(const char *text, const char *fallback)
     return path;
 }
 
-struct vault *vault_new(const struct vault_config *config, struct lane *lane)
+struct vault *vault_new(const struct vault_config *config, struct lane *lane,
+                        struct meta_client *meta)
 {
     struct vault *vault = mem_new(struct vault);
     struct slice namespace = strip_slashes(config->namespace, "");
     vault->config = config;
     vault->lane = lane;
+    vault->meta = meta;
     vault->root = mem_format("%.*s/v1/", SLICE_PRINT(strip_slashes(config->address, "")));
     vault->prefix =
         mem_format("%s%.*s%s", vault->root, SLICE_PRINT(namespace), namespace.bytes > 0 ? "/" : "");
@@ -221,6 +223,16 @@ static void note_refused_login(struct io *io, struct refused_login *refused,
                    remedy, pause_s);
 }
 
+/* A secret ID that is refused for the address of this host may be right on others. */
+static enum vault_outcome outcome_of(enum err err, const struct call *call)
+{
+    if (err == OK)
+        return VAULT_ACCEPTED;
+    bool is_wrong =
+        err == ERR_MISMATCH && call->status != 403 && strstr(call->cause, "CIDR") == NULL;
+    return is_wrong ? VAULT_WRONG : VAULT_UNCOUNTED;
+}
+
 static enum err send_login(struct io *io, struct vault *vault, char *cause)
 {
     const struct vault_config *config = vault->config;
@@ -239,7 +251,13 @@ static enum err send_login(struct io *io, struct vault *vault, char *cause)
             .cause = cause};
     if (call.request == NULL)
         return fail(cause, ERR_MISMATCH, "the AppRole credentials are not UTF-8 text");
+    struct vault_attempt attempt;
+    if (!vault_login_begin(io, vault->meta, config->role_id, secret_id, &attempt))
+        return fail(cause, ERR_MISMATCH,
+                    "recent logins with this role failed; to avoid a lockout, this host waits "
+                    "until another one logs in or 16 minutes have passed; check the secret IDs");
     enum err err = send_request(io, vault, NULL, &call);
+    vault_login_end(io, vault->meta, &attempt, outcome_of(err, &call));
     if (err == ERR_MISMATCH) {
         note_refused_login(io, refused, &call);
         return fail(cause, err, "%s", refused->cause);

@@ -10,10 +10,13 @@
 
 enum { VAULT_CAUSE_BYTES = 240 };
 
+struct meta_client;
 struct vault;
 
-/* Sends nothing. Both arguments are borrowed for the client's lifetime. */
-struct vault *vault_new(const struct vault_config *config, struct lane *lane);
+/* Sends nothing. The arguments are borrowed for the client's lifetime. `meta` coordinates the
+ * logins of the hosts (vault_logins.h), and may be NULL. */
+struct vault *vault_new(const struct vault_config *config, struct lane *lane,
+                        struct meta_client *meta);
 /* Accepts NULL. */
 void vault_free(struct vault *vault);
 

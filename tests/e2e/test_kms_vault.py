@@ -322,6 +322,26 @@ def test_a_wrong_secret_id_is_sent_once_and_its_correction_at_once(new_vault, ho
     assert right not in host.log()
 
 
+def test_many_hosts_with_wrong_secret_ids_do_not_lock_out_a_healthy_one(new_vault, new_cluster):
+    vault = new_vault()
+    role, right = vault.approle()
+    flags = [*vault.flags(), "--kms-vault-role-id", role, "--reactors", "1"]
+    healthy, *others = new_cluster(3, drives=1, flags=flags).hosts
+    for one in (healthy, *others):
+        one.environment["SHALE_KMS_VAULT_SECRET_ID"] = right
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(Server.start, (healthy, *others)))
+    assert eventually(lambda: healthy.metrics()["shale_feature_level"] >= 11, 60)
+    healthy.restart()
+    for number in range(6):  # a restarted host remembers nothing, like a further one
+        one = others[number % 2]
+        one.environment["SHALE_KMS_VAULT_SECRET_ID"] = f"wrong-{number}"
+        assert one.restart().metrics()["shale_kms_problem"] == 1
+    assert vault.call("sys/locked-users", "GET")["data"]["total"] == 0
+    assert "recent logins with this role failed" in one.log()
+    assert healthy.restart().metrics()["shale_kms_problem"] == 0
+
+
 def test_redirects_are_bounded_and_never_leave_https(new_vault, host, tmp_path):
     vault = new_vault()
     authority = Authority(tmp_path)

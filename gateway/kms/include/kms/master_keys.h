@@ -1,5 +1,5 @@
-/* The master keys that one host has: the generated key, those of a key file, and a Vault. It knows
- * nothing of the cluster, so offline tools use it too. All functions run on one reactor. */
+/* The master keys that one host has: the generated key, those of a key file, and a Vault. It needs
+ * no cluster, so offline tools use it too. All functions run on one reactor. */
 #pragma once
 #include "kms/kms.h"
 #include "kms/records.h"
@@ -13,6 +13,8 @@ struct master_keys *master_keys_new(const struct kms_config *config,
 /* Add a key that was the generated one earlier, for what is still wrapped by it. Copied; keys
  * beyond the first KMS_FORMER_KEYS_MAX are not used. */
 void master_keys_add_former(struct master_keys *masters, const struct kms_secret *generated_key);
+/* Count failed logins to Vault together with the other hosts. Call it before the first refresh. */
+void master_keys_share_logins(struct master_keys *masters, struct meta_client *meta);
 /* Erases the keys. */
 void master_keys_free(struct master_keys *masters);
 DEFINE_AUTO(master_keys, master_keys_free)

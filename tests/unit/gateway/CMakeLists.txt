@@ -3,6 +3,8 @@ add_subdirectory(s3)
 shale_unit_test(exchange USES exchange runtime s3 base Threads::Threads)
 shale_unit_test(chunk_cipher USES chunk_cipher base)
 shale_unit_test(kms_formats USES kms base)
+shale_unit_test(vault_logins USES kms base PRIVATE kms)
+shale_unit_test(link_page USES exchange runtime s3 base)
 shale_unit_test(forwarded USES exchange s3 base)
 shale_unit_test(fetch USES http_client KERNEL)
 shale_unit_test(target_definition USES notify base)
@@ -40,7 +42,7 @@ endforeach()
 
 # Operations over the real state machine (service.c).
 foreach(name access_caches bucket_operations listing_operations multipart_operations
-        tagging_operations revocations)
+        tagging_operations revocations key_lineage authorize_kms)
     shale_unit_test(${name} USES gateway exchange meta kv s3 runtime base PRIVATE gateway meta
         SOURCES service.c)
 endforeach()

@@ -2,19 +2,22 @@
 
 import concurrent.futures
 import contextlib
+import itertools
 import json
 import threading
 import urllib.request
 
 import pytest
-from console_client import Console
+from console_client import Console, send
 from test_admin_command import admin
 from test_sessions import Provider, assume, of_pod, policy_for, sts_of
-from wire import Signer, eventually, request
+from wire import EMPTY_SHA256, Signer, eventually
 
 from cluster import Cluster
 
 SECONDS_MAX = 30  # other hosts cache keys and users for 5 s
+# The server delays its response after a few failed authentications from one address.
+SOURCES = itertools.cycle(f"127.0.1.{number}" for number in range(1, 251))
 
 
 @pytest.fixture(scope="module")
@@ -38,7 +41,9 @@ def hosts(tmp_path_factory, provider):
 def status(host, credentials):
     access_key, secret_key, token = credentials
     headers = {"x-amz-security-token": token} if token else {}
-    return request(host, "GET", "data", headers=headers, signer=Signer(access_key, secret_key)).status
+    headers["host"] = f"127.0.0.1:{host.port}"
+    headers = Signer(access_key, secret_key).sign("GET", "/data", (), headers, EMPTY_SHA256)
+    return send(host.port, "GET", "/data", headers=headers, source=next(SOURCES)).status
 
 
 def temporary(response):

@@ -38,7 +38,7 @@ struct vault_logins {
 
 /* --- pure functions --- */
 
-/* The stored form (docs/formats.md). */
+/* The stored form (docs/internals/formats.md). */
 void vault_logins_walk(struct codec *codec, struct vault_logins *logins);
 /* Count the attempt if it may be sent. ERR_LOCKED: it could lead to a lockout. ERR_WOULD_BLOCK:
  * likewise, but another attempt is about to end. */

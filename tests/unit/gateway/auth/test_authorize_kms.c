@@ -1,4 +1,4 @@
-/* Which statements deny the use of a named key (docs/keys.md): authorize_kms.c and policy_kms.c. */
+/* Which statements deny the use of a named key (I146): authorize_kms.c and policy_kms.c. */
 #include "authorize_kms.h"
 #include "base/mem.h"
 #include "s3/policy.h"

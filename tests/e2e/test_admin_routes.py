@@ -1,6 +1,7 @@
 """Every row of the admin API's route table: without credentials, with misspelled parameters and as a dry run."""
 
 import base64
+import concurrent.futures
 import json
 import pathlib
 import socket
@@ -214,13 +215,19 @@ def test_the_description_agrees_with_the_table():
 # --- misspelled names, and flags of other commands ---
 
 
+def run_all(commands):
+    """The results in order. Starting a process takes longer than any of these commands."""
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        return list(pool.map(lambda words: shale_admin(*words), commands))
+
+
 def test_a_misspelled_name_creates_nothing_and_fails(site, unchanged):
     for query in ("disabled=true", "disabled=false", "detach=readonly", f"leave={NAME}", "groups=", "subjects="):
         response = send(site.port, "POST", f"/access/user?name=alcie&{query}")
         assert response.status == 404 and "no such user" in response.json["error"], query
     for query in ("disabled=true", "disabled=false", "detach=readonly"):
         assert send(site.port, "POST", f"/access/group?name=alcie&{query}").status == 404, query
-    for words, message in {
+    messages = {
         "user disable alcie": "no such user",
         "user enable alcie": "no such user",
         f"user groups alcie {NAME}": "no such user",
@@ -237,8 +244,9 @@ def test_a_misspelled_name_creates_nothing_and_fails(site, unchanged):
         "buckets class alcie GLACIER": "no such bucket",
         f"buckets class {NAME} ALCIE": "no such class",
         "classes reset ALCIE": "no such class",
-    }.items():
-        done = shale_admin("--address", f"127.0.0.1:{site.port}", *words.split())
+    }
+    results = run_all(["--address", f"127.0.0.1:{site.port}", *words.split()] for words in messages)
+    for done, message in zip(results, messages.values(), strict=True):
         assert done.returncode == 1 and message in done.stderr, done
 
 
@@ -253,18 +261,25 @@ def test_provisioning_creates_a_disabled_user(site, tmp_path):
 def test_each_command_shows_its_own_flags_and_refuses_the_others(site, unchanged):
     commands = json.loads(subprocess.run([BINARY, "__describe"], capture_output=True, check=True).stdout)["children"]
     (actions,) = [command["actions"] for command in commands if command["name"] == "shale admin"]
-    previews = set()
-    for action in (action for action in actions if "name" in action):
-        words = action["name"].split()
-        text = shale_admin(*words, "--help").stdout
+    actions = [action for action in actions if "name" in action]
+    previews, others = set(), {}
+    texts = [done.stdout for done in run_all([*action["name"].split(), "--help"] for action in actions)]
+    for action, text in zip(actions, texts, strict=True):
         assert text.startswith(f"usage: shale admin {action['name']} ") and "\n  --address " in text, text
         assert max(map(len, text.splitlines())) <= 80, text
         if "\n  --dry-run " in text and "\nCommands:\n" not in text:
             previews.add(action["name"])
             continue
         operands = [NAME for operand in action.get("operands", "").split() if not operand.startswith("[")]
-        done = shale_admin("--address", f"127.0.0.1:{site.port}", *words, *operands, "--dry-run")
-        assert done.returncode == 2 and f"'{action['name']}' does not take --dry-run" in done.stderr, done
+        others[action["name"]] = [
+            "--address",
+            f"127.0.0.1:{site.port}",
+            *action["name"].split(),
+            *operands,
+            "--dry-run",
+        ]
+    for name, done in zip(others, run_all(others.values()), strict=True):
+        assert done.returncode == 2 and f"'{name}' does not take --dry-run" in done.stderr, done
     assert previews == {
         *("redundancy set", "classes set", "classes reset", "hosts remove"),
         *("ranges recover", "ranges abandon", "provision apply"),

@@ -1,5 +1,6 @@
 """The console's ZIP downloads, as its form requests them."""
 
+import concurrent.futures
 import http.client
 import io
 import json
@@ -22,8 +23,8 @@ def archive(user, bucket, **fields):
 @pytest.mark.full
 def test_an_archive_has_every_object_of_a_long_listing(root, s3, bucket, noise):
     stored = {f"d/{number:03} +%": b"%d" % number for number in range(205)} | {"d/": b"", "d/0": b"", "d/big": noise}
-    for key, body in stored.items():
-        assert root.s3("PUT", bucket, f"in/{key}", body=body).status == 200
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(lambda key: root.s3("PUT", bucket, f"in/{key}", body=stored[key]).status, stored)) == {200}
     response = archive(root, bucket, folder="in/", prefixes=["in/d/"])
     assert response.headers["Content-Disposition"] == "attachment; filename*=UTF-8''a.zip"
     with zipfile.ZipFile(io.BytesIO(response.body)) as read:

@@ -2,11 +2,11 @@
 shale_module(meta_group
     SOURCES group.c group_availability.c group_calls.c group_compare.c group_copy.c group_drive.c
             group_fence.c group_foreign.c group_forward.c group_hosts.c group_lead.c group_leaving.c
-            group_lend.c group_make.c group_owner.c group_plan.c group_plan_hosts.c
+            group_lend.c group_make.c group_owner.c group_plan.c group_plan_choose.c
             group_query.c group_query_serve.c group_holds.c group_aside.c
             group_reconcile.c group_recover.c group_remote.c group_restore.c group_settle.c
             group_single.c group_snapshot.c group_space.c group_survey.c group_voters.c
-            group_heartbeat.c group_level.c group_plan_cap.c group_view.c group_clone.c
+            group_heartbeat.c group_level.c group_view.c group_clone.c
             group_replace.c group_retire.c group_sources.c group_successor.c
             group_envelope.c group_load.c group_ranges.c group_report.c group_split.c
     USES PkgConfig::CRYPTO

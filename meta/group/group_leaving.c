@@ -90,7 +90,8 @@ static bool yields_to_root(const struct meta_group *group, const struct plan_vie
 void group_mark_leaving(const struct meta_group *group, struct plan_view *view)
 {
     view->hosts_leaving = group_count_leaving(group);
-    for (uint32_t i = 0; i < view->replica_count; i++) {
+    /* The only host has nobody to leave its replicas to. */
+    for (uint32_t i = 0; view->hosts > 1 && i < view->replica_count; i++) {
         struct plan_replica *replica = &view->replicas[i];
         replica->leaving = group_host_is_excluded(group, group_host_find(group, replica->host));
     }

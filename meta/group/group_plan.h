@@ -1,8 +1,15 @@
-/* Which replicas there are to be, and the next step towards them: pure functions of a view.
+/* The replica planner: pure functions of the leader's view of one Raft group.
  *
+ * group_plan_choose.c chooses the replicas, and group_plan.c picks the next safe step towards them.
  * The leader's host looks, takes one step and looks again. Each step is a membership change that
- * Raft makes safe, or concerns a replica that is in no membership; so whoever looks next, after a
- * crash or a change of leader, goes on from what is there. */
+ * Raft makes safe, or concerns a replica that is in no membership. Nothing is stored, so after a
+ * crash or a change of leader the plan continues from whatever exists.
+ *
+ * Every voter has a failure domain of its own. With three or more hosts that is a host, and the 3
+ * or 5 voters are spread over zones and racks. With fewer it is a drive of the leader's host,
+ * because a majority of two hosts would need both. Every other host keeps one learner, up to the
+ * cap (I75). Leaving hosts do not count; without the cap they keep a learner, from which they serve
+ * requests until they stop. */
 #pragma once
 #include "meta/group.h"
 #include "meta/ranges.h"
@@ -13,9 +20,10 @@ enum {
     PLAN_REPLICA_HOSTS_MAX = META_VOTERS_WANTED_MAX, /* the cap */
 };
 
+/* Each replica is on a drive of its own. */
 struct plan_replica {
     uint64_t id;
-    uint64_t host; /* 0: this one, while there are no others */
+    uint64_t host;
     bool runs;
     bool silent;   /* its host is, for a while: runs, as far as is known */
     bool ready;    /* has nearly everything */
@@ -44,13 +52,13 @@ struct plan_view {
     struct plan_replica
         replicas[PLAN_REPLICAS_MAX]; /* those that run or are known to have failed */
     uint32_t replica_count;
-    uint32_t hosts;           /* 0: only this one */
+    uint32_t hosts;           /* including this one */
     uint32_t hosts_leaving;   /* of those; fewer than all */
     uint64_t own_host;        /* where the leader is */
     uint32_t drives;          /* of this host */
     uint32_t drives_able;     /* that have a replica, or could */
     bool place;               /* one of them takes a new replica now */
-    bool shrinks;             /* plan_shrinks was true for RECONCILE_SHRINK_NS */
+    bool shrinks;             /* plan_status.shrinks was true for RECONCILE_SHRINK_NS */
     bool capped;              /* only PLAN_REPLICA_HOSTS_MAX hosts are to have a replica */
     struct range_hints hints; /* followed where nothing else speaks against them */
     uint32_t spare_count;
@@ -63,29 +71,67 @@ static inline uint32_t plan_hosts_remaining(const struct plan_view *view)
     return view->hosts - view->hosts_leaving;
 }
 
+/* Whether the voters belong on separate hosts, rather than on the drives of the leader's. */
+static inline bool plan_spans_hosts(const struct plan_view *view)
+{
+    return plan_hosts_remaining(view) >= 3;
+}
+
+/* Whether the cap leaves some hosts without a replica. */
+static inline bool plan_is_capped(const struct plan_view *view)
+{
+    return view->capped && plan_hosts_remaining(view) > PLAN_REPLICA_HOSTS_MAX;
+}
+
+/* --- which replicas there are to be --- */
+
 struct plan_wanted {
     uint32_t voters, learners;
 };
 /* By the drives of one host. */
 struct plan_wanted plan_wanted_of(uint32_t drives);
 
-struct plan_count {
-    struct plan_wanted wanted;
-    uint32_t running; /* replicas */
-    uint64_t live[RAFT_VOTERS_MAX];
-    uint64_t ready[RAFT_LEARNERS_MAX]; /* learners that run and have nearly everything */
-    uint32_t live_count, dead_count, ready_count;
-    uint32_t behind_count; /* voters that run and do not have nearly everything */
-    /* One learner more than wanted, while a voter moves from a full drive to another one. */
-    uint32_t moving;
-};
-void plan_count(const struct plan_view *view, struct plan_count *out);
+/* NULL unless the replica runs. */
+const struct plan_replica *plan_find(const struct plan_view *view, uint64_t id);
+/* The running voter on `host`, or NULL. */
+const struct plan_replica *plan_find_voter_on(const struct plan_view *view, uint64_t host);
+/* The voter that the hints want to move, until it has moved; otherwise NULL. */
+const struct plan_replica *plan_find_hinted_voter(const struct plan_view *view);
+/* It runs, answers, keeps up and is not leaving. */
+bool plan_is_current(const struct plan_view *view, uint64_t id);
 
-/* Voters that nobody replaces are to be left out, once this was so for a while: the drive may come
- * back. */
-bool plan_shrinks(const struct plan_view *view);
-/* The wanted voters are there, and up to date. */
-bool plan_is_settled(const struct plan_count *count);
+struct plan_status {
+    bool complete;     /* the wanted replicas exist and keep up */
+    bool misses_voter; /* a voter does not run */
+    bool moves;        /* a voter is leaving a full drive for another one of the leader's host */
+    bool shrinks;      /* voters are to be left out if this lasts: their drives may come back */
+    bool makes;        /* the leader's host is to make a replica now */
+};
+struct plan_status plan_assess(const struct plan_view *view);
+
+struct plan_choice {
+    struct raft_membership members;
+    const char *why; /* NULL: they are the present members */
+    bool waits;      /* the voters must change, but their successors are not ready */
+};
+/* The best membership that one change can reach from the present members. The present one wins
+ * every tie, so a group that is well placed stays where it is. */
+struct plan_choice plan_choose(const struct plan_view *view);
+/* The present voters, without the learners that are missing. */
+struct plan_choice plan_choose_survivors(const struct plan_view *view);
+/* Whether a running replica outside the membership is to become a learner, or else be deleted. */
+bool plan_admits(const struct plan_view *view, const struct plan_replica *outsider);
+
+/* The host is to make a second replica, because its only one is on a full drive. */
+bool plan_moves_within_host(const struct plan_view *view, uint64_t host);
+struct plan_invitations {
+    uint32_t count;
+    uint64_t hosts[PLAN_REPLICA_HOSTS_MAX];
+};
+/* The spare hosts that are to make a replica. Empty if the cap leaves room for every host. */
+struct plan_invitations plan_invite(const struct plan_view *view);
+
+/* --- the next step --- */
 
 enum plan_kind {
     PLAN_NOTHING,
@@ -102,40 +148,8 @@ struct plan_step {
     struct raft_membership target;
     const char *why; /* for people */
 };
+/* PLAN_DELETE and PLAN_REMAKE may be another host's to carry out. */
 struct plan_step plan_next(const struct plan_view *view);
-/* The same with several hosts, of which each has at most one replica: up to two hosts the voters
- * are on the drives of the first one, and the other has a copy; from three on there are 3 or 5
- * voters, each on another host, spread over zones and racks. PLAN_DELETE and PLAN_REMAKE may be
- * another host's to carry out. Leaving hosts do not count. Without the cap they keep a learner,
- * from which they serve requests until they stop. */
-struct plan_step plan_hosts_next(const struct plan_view *view);
-/* Enough hosts have a replica, and the voters keep up. */
-bool plan_hosts_are_settled(const struct plan_view *view);
-/* How badly these voters are placed; lower is better. NULL stands for one that is gone. */
-uint32_t plan_voter_cost(const struct plan_replica *const *voters, uint32_t count);
-/* By how much the cost falls at best if `candidate` takes the place of a voter other than the
- * leader; a move that is hinted and costs nothing gains 1. Unless that is 0,
- * *out_at (may be NULL) is the voter's place in the membership. */
-uint32_t plan_exchange_gain(const struct plan_view *view, const struct plan_replica *candidate,
-                            uint32_t *out_at);
-
-/* --- the cap (I75) ---
- *
- * With more than five hosts, five have a voter and the others have nothing. A voter is replaced by
- * inviting a spare host, whose copy joins as a learner, catches up and is exchanged for the voter,
- * which is then removed and deleted. None of this is stored: a new leader decides afresh. */
-
-/* Whether a replica that is no voter has a use as a learner. */
-bool plan_needs(const struct plan_view *view, const struct plan_replica *replica);
-/* The host is to make a second replica, because its only one is on a full drive. */
-bool plan_moves_within_host(const struct plan_view *view, uint64_t host);
-struct plan_invitations {
-    uint32_t count;
-    uint64_t hosts[PLAN_REPLICA_HOSTS_MAX];
-};
-/* The spare hosts that are to make a replica. Empty if the cap leaves room for every host. */
-struct plan_invitations plan_invite(const struct plan_view *view);
-
 /* Before anything else, and while nothing is committed: a sole voter commits nothing without its
  * learners, so it lets go of those that do not run. PLAN_CHANGE or PLAN_NOTHING. */
 struct plan_step plan_let_go(const struct plan_view *view);

@@ -190,7 +190,9 @@ static void look(struct io *io, const struct reconciler *r,
     const struct meta_server *leader = r->group->leader;
     *out = (struct plan_view){.membership = *membership,
                               .leader = leader->options.replica_id,
-                              .lagging = leader->lagging};
+                              .lagging = leader->lagging,
+                              .hosts = 1,
+                              .own_host = r->group->peers.own_host};
     for (uint32_t i = 0; i < r->drive_count; i++)
         look_at_drive(io, r, r->drives[i], out);
     group_look_at_hosts(r->group, out);
@@ -213,7 +215,7 @@ static void note_joined(struct reconciler *r, const struct raft_membership *memb
 
 static void time_shrinking(struct io *io, struct reconciler *r, struct plan_view *view)
 {
-    if (!plan_shrinks(view))
+    if (!plan_assess(view).shrinks)
         r->shrink_since_ns = 0;
     else if (r->shrink_since_ns == 0)
         r->shrink_since_ns = io_now_ns(io);
@@ -222,15 +224,16 @@ static void time_shrinking(struct io *io, struct reconciler *r, struct plan_view
 }
 
 /* A leader takes writes only while its own log has room. */
-static void leave_full_leader(const struct reconciler *r, const struct plan_count *count)
+static void leave_full_leader(const struct reconciler *r, const struct plan_view *view)
 {
+    const struct raft_membership *m = &view->membership;
     struct meta_server *leader = r->group->leader;
     if (!drive_of(r, leader->options.replica_id)->full || server_stalls_for_space(leader))
         return;
-    for (uint32_t i = 0; i < count->live_count; i++) {
-        uint64_t voter = count->live[(leader->successor + i) % count->live_count];
+    for (uint32_t i = 0; i < m->voter_count; i++) {
+        uint64_t voter = m->voters[(leader->successor + i) % m->voter_count];
         const struct group_drive *drive = drive_of(r, voter); /* NULL: on another host */
-        if (drive == NULL || drive->full || !group_keeps_up(leader, voter))
+        if (drive == NULL || drive->full || !plan_is_current(view, voter))
             continue;
         if (raft_transfer_leader(leader->raft, voter) == OK) {
             leader->successor += i + 1;
@@ -415,19 +418,10 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     return running == 0 && makes;
 }
 
-/* Whether the plan is fulfilled, of this host's drives or of all hosts. */
-static bool is_complete(const struct plan_view *view, const struct plan_count *count)
-{
-    return view->hosts > 1 ? plan_hosts_are_settled(view) &&
-                                 (plan_hosts_remaining(view) > 2 || plan_is_settled(count))
-                           : plan_is_settled(count);
-}
-
 /* True: look again soon. */
 static bool follow_plan(struct io *io, struct reconciler *r)
 {
     struct plan_view view;
-    struct plan_count count;
     const struct raft_membership *membership = group_settled_membership(r->group);
     if (r->group->hosts != NULL && !group_leads(r->group))
         return follow_leader(io, r);
@@ -438,16 +432,16 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     note_joined(r, membership);
     look(io, r, membership, &view);
     time_shrinking(io, r, &view);
-    plan_count(&view, &count);
-    leave_full_leader(r, &count);
-    r->moves = count.moving > 0;
+    struct plan_status status = plan_assess(&view);
+    leave_full_leader(r, &view);
+    r->moves = status.moves;
     /* The wanted voters are there: a start does not wait for those that move. */
     bool hears_all = group_hears_all_hosts(r->group);
-    r->settled = is_complete(&view, &count) && hears_all && r->moves;
+    r->settled = status.complete && hears_all && r->moves;
     if (r->settled)
         signal_wake_all(io, &r->group->changed);
     group_invite_hosts(r->group, &view);
-    struct plan_step step = view.hosts > 1 ? plan_hosts_next(&view) : plan_next(&view);
+    struct plan_step step = plan_next(&view);
     bool is_held = group_split_forbids(r->group, &view, &step);
     if (is_held)
         step = (struct plan_step){.kind = PLAN_WAIT};
@@ -458,12 +452,12 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     carry_out(io, r, &step);
     if (step.kind != PLAN_NOTHING)
         return mine && !is_held;
-    r->complete = is_complete(&view, &count);
+    r->complete = status.complete;
     r->settled = r->complete && hears_all;
-    if (r->complete && count.dead_count == 0 && !r->moves)
+    if (r->complete && !status.misses_voter && !r->moves)
         tidy_up(io, r);
     signal_wake_all(io, &r->group->changed);
-    return (!r->settled && view.hosts <= 1) || r->moves;
+    return (!r->settled && view.hosts == 1) || r->moves;
 }
 
 static void look_around(struct io *io, struct reconciler *r)

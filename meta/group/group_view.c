@@ -82,9 +82,7 @@ void group_look_at_hosts(const struct meta_group *group, struct plan_view *view)
     uint32_t unheard = 0;
     if (hosts == NULL)
         return;
-    view->own_host = group->peers.own_host;
     view->capped = hosts->capped;
-    view->hosts = 1;
     for (uint32_t i = 0; i < hosts->used; i++) {
         struct group_host *host = &hosts->of[i];
         if (host->id == 0)
@@ -110,7 +108,7 @@ static bool is_invited(const struct meta_group *group, const struct plan_view *v
         return plan_moves_within_host(view, host->id);
     if (!view->capped)
         return group->hosts->uncapped_term == group->leader->term;
-    if (plan_hosts_remaining(view) <= PLAN_REPLICA_HOSTS_MAX)
+    if (!plan_is_capped(view))
         return !group_host_is_excluded(group, host);
     for (uint32_t i = 0; i < chosen->count; i++) {
         if (chosen->hosts[i] == host->id)

@@ -1,18 +1,17 @@
 /* See seal.h. */
 #include "seal.h"
 
+#include "base/aead.h"
 #include "base/text.h"
 #include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <string.h>
 
 enum {
     CLEAR = 0,
     SEALED = 1,
-    TAG_BYTES = 16,
-    OVERHEAD_BYTES = SEAL_NONCE_BYTES + TAG_BYTES,
-    RAW_BYTES_MAX = SEAL_NONCE_BYTES + META_SECRET_BYTES_MAX + TAG_BYTES
+    OVERHEAD_BYTES = SEAL_NONCE_BYTES + AEAD_TAG_BYTES,
+    RAW_BYTES_MAX = SEAL_NONCE_BYTES + META_SECRET_BYTES_MAX + AEAD_TAG_BYTES
 };
 static_assert(META_SECRET_TEXT_BYTES >= 1 + (RAW_BYTES_MAX + 2) / 3 * 4 + 1);
 
@@ -20,38 +19,14 @@ static_assert(META_SECRET_TEXT_BYTES >= 1 + (RAW_BYTES_MAX + 2) / 3 * 4 + 1);
 static void encrypt(const uint8_t *key, const uint8_t nonce[SEAL_NONCE_BYTES], struct slice name,
                     struct slice clear, uint8_t *out)
 {
-    uint8_t *tag = out + SEAL_NONCE_BYTES + clear.bytes;
-    int bytes = 0;
     memcpy(out, nonce, SEAL_NONCE_BYTES);
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    int done = EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, nonce);
-    done &= EVP_EncryptUpdate(cipher, NULL, &bytes, name.data, (int)name.bytes);
-    if (clear.bytes > 0)
-        done &=
-            EVP_EncryptUpdate(cipher, out + SEAL_NONCE_BYTES, &bytes, clear.data, (int)clear.bytes);
-    done &= EVP_EncryptFinal_ex(cipher, tag, &bytes);
-    done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, tag);
-    EVP_CIPHER_CTX_free(cipher);
-    assert(done == 1);
+    aead_seal(AEAD_AES_GCM, key, nonce, name, clear, out + SEAL_NONCE_BYTES);
 }
 
-/* `out` gets raw.bytes - OVERHEAD_BYTES bytes, which mean nothing after a failure. */
+/* `out` gets raw.bytes - OVERHEAD_BYTES bytes. */
 static bool decrypt(const uint8_t *key, struct slice raw, struct slice name, uint8_t *out)
 {
-    struct slice sealed = slice_skip(raw, SEAL_NONCE_BYTES);
-    int sealed_bytes = (int)sealed.bytes - TAG_BYTES;
-    int bytes = 0;
-    uint8_t tag[TAG_BYTES];
-    memcpy(tag, sealed.data + sealed_bytes, TAG_BYTES);
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    int done = EVP_DecryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, raw.data);
-    done &= EVP_DecryptUpdate(cipher, NULL, &bytes, name.data, (int)name.bytes);
-    if (sealed_bytes > 0)
-        done &= EVP_DecryptUpdate(cipher, out, &bytes, sealed.data, sealed_bytes);
-    done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag);
-    done &= EVP_DecryptFinal_ex(cipher, tag, &bytes) == 1; /* GCM has no final block */
-    EVP_CIPHER_CTX_free(cipher);
-    return done == 1;
+    return aead_open(AEAD_AES_GCM, key, raw.data, name, slice_skip(raw, SEAL_NONCE_BYTES), out);
 }
 
 void seal_secret(const uint8_t key[META_SEAL_KEY_BYTES], const uint8_t nonce[SEAL_NONCE_BYTES],
@@ -77,7 +52,7 @@ enum err seal_open_secret(const uint8_t *key, struct identity *identity)
         return OK;
     if (key == NULL ||
         text_parse_base64(slice_of_text(identity->secret_key + 1), raw, sizeof raw, &bytes) != OK ||
-        bytes < SEAL_NONCE_BYTES + TAG_BYTES)
+        bytes < SEAL_NONCE_BYTES + AEAD_TAG_BYTES)
         return FAIL(ERR_MISMATCH, "encrypted secret is damaged or its key is missing");
     identity->sealed = true;
     identity->secret_key[bytes - OVERHEAD_BYTES] = '\0';

@@ -1,6 +1,7 @@
-/* See gateway/chunk_cipher.h. libcrypto fails here only for lack of memory, hence the asserts. */
+/* See gateway/chunk_cipher.h. */
 #include "gateway/chunk_cipher.h"
 
+#include "base/aead.h"
 #include "base/encode.h"
 #include "base/hmac.h"
 #include "base/mem.h"
@@ -12,19 +13,17 @@
 
 enum {
     FLAG_BYTES = 1,
-    TAG_BYTES = 16,
-    NONCE_BYTES = 12,
     /* The first byte of what a key is derived from. */
     LABEL_CHUNKS = 1,
     LABEL_CHECKSUM = 2,
 };
-static_assert(FLAG_BYTES + CHUNK_SALT_BYTES + TAG_BYTES == CHUNK_TRAILER_BYTES);
+static_assert(FLAG_BYTES + CHUNK_SALT_BYTES + AEAD_TAG_BYTES == CHUNK_TRAILER_BYTES);
 
 /* The start of every salt. The other 88 bits suffice, since a data key serves only one upload. */
 static const uint8_t MARKER[4] = {0xe5, 'S', 'S', 'E'};
 
 struct chunk_encryptor {
-    EVP_CIPHER_CTX *cipher;
+    struct aead cipher;
     uint8_t salt[CHUNK_SALT_BYTES];
     uint32_t part_number;
     uint32_t chunk_number; /* of the open chunk */
@@ -32,56 +31,37 @@ struct chunk_encryptor {
 };
 
 struct chunk_decryptor {
-    EVP_CIPHER_CTX *cipher;
+    struct aead cipher;
     uint8_t data_key[CHUNK_KEY_BYTES];
     bool has_write; /* `cipher` has the key of the write that the next two fields name */
     uint32_t part_number;
     uint8_t salt[CHUNK_SALT_BYTES];
 };
 
-static EVP_CIPHER_CTX *cipher_new(bool encrypts)
-{
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    assert(cipher != NULL);
-    int done = EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), NULL, NULL, NULL, encrypts);
-    assert(done == 1);
-    return cipher;
-}
-
-static void set_key(EVP_CIPHER_CTX *cipher, const uint8_t *data_key, const uint8_t *salt)
+static void set_key(struct aead *cipher, const uint8_t *data_key, const uint8_t *salt)
 {
     uint8_t input[1 + CHUNK_SALT_BYTES] = {LABEL_CHUNKS};
     uint8_t key[CHUNK_KEY_BYTES];
     memcpy(input + 1, salt, CHUNK_SALT_BYTES);
     hmac_sha256(slice_of(data_key, CHUNK_KEY_BYTES), slice_of(input, sizeof input), key);
-    int done = EVP_CipherInit_ex(cipher, NULL, NULL, key, NULL, -1);
+    aead_set_key(cipher, key);
     OPENSSL_cleanse(key, sizeof key);
-    assert(done == 1);
 }
 
-static void begin_chunk(EVP_CIPHER_CTX *cipher, uint32_t part_number, uint32_t chunk_number)
+static void begin_chunk(struct aead *cipher, uint32_t part_number, uint32_t chunk_number)
 {
-    uint8_t nonce[NONCE_BYTES];
+    uint8_t nonce[AEAD_NONCE_BYTES];
     store_u32(nonce, part_number);
     store_u64(nonce + 4, chunk_number);
-    int done = EVP_CipherInit_ex(cipher, NULL, NULL, NULL, nonce, -1);
-    assert(done == 1);
-}
-
-static void transform(EVP_CIPHER_CTX *cipher, const uint8_t *in, size_t bytes, uint8_t *out)
-{
-    int written = 0;
-    int done = EVP_CipherUpdate(cipher, out, &written, in, (int)bytes);
-    assert(done == 1);
-    assert((size_t)written == bytes);
+    aead_begin(cipher, nonce, slice_of(NULL, 0));
 }
 
 bool chunk_is_ciphertext(struct slice block)
 {
     struct slice chunk = slice_first(block, CHUNK_BYTES);
     return chunk.bytes > CHUNK_TRAILER_BYTES &&
-           memcmp(chunk.data + chunk.bytes - TAG_BYTES - CHUNK_SALT_BYTES, MARKER, sizeof MARKER) ==
-               0;
+           memcmp(chunk.data + chunk.bytes - AEAD_TAG_BYTES - CHUNK_SALT_BYTES, MARKER,
+                  sizeof MARKER) == 0;
 }
 
 /* --- encryption --- */
@@ -91,11 +71,11 @@ struct chunk_encryptor *chunk_encryptor_new(const uint8_t data_key[CHUNK_KEY_BYT
                                             uint32_t part_number)
 {
     struct chunk_encryptor *encryptor = mem_new(struct chunk_encryptor);
-    encryptor->cipher = cipher_new(true);
+    aead_init(&encryptor->cipher, AEAD_AES_GCM, true);
     encryptor->part_number = part_number;
     memcpy(encryptor->salt, salt, CHUNK_SALT_BYTES);
     memcpy(encryptor->salt, MARKER, sizeof MARKER);
-    set_key(encryptor->cipher, data_key, encryptor->salt);
+    set_key(&encryptor->cipher, data_key, encryptor->salt);
     return encryptor;
 }
 
@@ -103,7 +83,7 @@ void chunk_encryptor_free(struct chunk_encryptor *encryptor)
 {
     if (encryptor == NULL)
         return;
-    EVP_CIPHER_CTX_free(encryptor->cipher);
+    aead_deinit(&encryptor->cipher);
     mem_free(encryptor);
 }
 
@@ -111,12 +91,9 @@ static void end_chunk(struct chunk_encryptor *encryptor, bool is_last, uint8_t *
 {
     uint8_t flag = is_last;
     uint8_t *tag = trailer + FLAG_BYTES + CHUNK_SALT_BYTES;
-    int none = 0;
-    transform(encryptor->cipher, &flag, FLAG_BYTES, trailer);
+    aead_update(&encryptor->cipher, slice_of(&flag, FLAG_BYTES), trailer);
     memcpy(trailer + FLAG_BYTES, encryptor->salt, CHUNK_SALT_BYTES);
-    int done = EVP_EncryptFinal_ex(encryptor->cipher, tag, &none);
-    done &= EVP_CIPHER_CTX_ctrl(encryptor->cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, tag);
-    assert(done == 1);
+    aead_finish(&encryptor->cipher, tag);
     encryptor->chunk_number++;
     encryptor->chunk_bytes = 0;
 }
@@ -135,10 +112,10 @@ size_t chunk_encrypt(struct chunk_encryptor *encryptor, struct slice *plain, uin
             continue;
         }
         if (encryptor->chunk_bytes == 0)
-            begin_chunk(encryptor->cipher, encryptor->part_number, encryptor->chunk_number);
+            begin_chunk(&encryptor->cipher, encryptor->part_number, encryptor->chunk_number);
         struct slice piece = slice_first(*plain, CHUNK_PLAIN_BYTES - encryptor->chunk_bytes);
         piece = slice_first(piece, room - written);
-        transform(encryptor->cipher, piece.data, piece.bytes, out + written);
+        aead_update(&encryptor->cipher, piece, out + written);
         encryptor->chunk_bytes += piece.bytes;
         written += piece.bytes;
         *plain = slice_skip(*plain, piece.bytes);
@@ -157,7 +134,7 @@ void chunk_encrypt_finish(struct chunk_encryptor *encryptor, uint8_t out[CHUNK_T
 struct chunk_decryptor *chunk_decryptor_new(const uint8_t data_key[CHUNK_KEY_BYTES])
 {
     struct chunk_decryptor *decryptor = mem_new(struct chunk_decryptor);
-    decryptor->cipher = cipher_new(false);
+    aead_init(&decryptor->cipher, AEAD_AES_GCM, false);
     memcpy(decryptor->data_key, data_key, CHUNK_KEY_BYTES);
     return decryptor;
 }
@@ -166,7 +143,7 @@ void chunk_decryptor_free(struct chunk_decryptor *decryptor)
 {
     if (decryptor == NULL)
         return;
-    EVP_CIPHER_CTX_free(decryptor->cipher);
+    aead_deinit(&decryptor->cipher);
     OPENSSL_cleanse(decryptor, sizeof *decryptor);
     mem_free(decryptor);
 }
@@ -184,14 +161,11 @@ static enum err decrypt_chunk(struct chunk_decryptor *decryptor, uint32_t part_n
         return FAIL(ERR_CORRUPT, "encrypted chunk belongs to another write part=%u chunk=%u",
                     part_number, chunk_number);
     if (!same_part)
-        set_key(decryptor->cipher, decryptor->data_key, salt);
+        set_key(&decryptor->cipher, decryptor->data_key, salt);
     decryptor->has_write = false;
-    begin_chunk(decryptor->cipher, part_number, chunk_number);
-    transform(decryptor->cipher, chunk, plain_bytes + FLAG_BYTES, chunk);
-    int none = 0;
-    int done = EVP_CIPHER_CTX_ctrl(decryptor->cipher, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag);
-    assert(done == 1);
-    if (EVP_DecryptFinal_ex(decryptor->cipher, tag, &none) != 1 || chunk[plain_bytes] != is_last)
+    begin_chunk(&decryptor->cipher, part_number, chunk_number);
+    aead_update(&decryptor->cipher, slice_of(chunk, plain_bytes + FLAG_BYTES), chunk);
+    if (!aead_verify(&decryptor->cipher, tag) || chunk[plain_bytes] != is_last)
         return FAIL(ERR_CORRUPT, "encrypted chunk failed authentication part=%u chunk=%u",
                     part_number, chunk_number);
     decryptor->has_write = true;

@@ -1,17 +1,17 @@
 /* See s3/session.h. */
 #include "s3/session.h"
 
+#include "base/aead.h"
 #include "base/encode.h"
 #include "base/hmac.h"
 #include "base/text.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <string.h>
 
 enum { VERSION_PLAIN = 1, VERSION_CLAIMS = 2 };
-enum { TAG_BYTES = 16, OVERHEAD_BYTES = 1 + SESSION_NONCE_BYTES + TAG_BYTES };
+enum { OVERHEAD_BYTES = 1 + SESSION_NONCE_BYTES + AEAD_TAG_BYTES };
 
 void session_seal_key(struct slice root_secret, uint8_t out_key[SESSION_SEAL_BYTES])
 {
@@ -26,37 +26,6 @@ void session_seal_key_rotate(uint8_t key[SESSION_SEAL_BYTES], struct slice histo
     hmac_sha256(slice_of(key, SESSION_SEAL_BYTES), history, derived);
     memcpy(key, derived, sizeof derived);
     OPENSSL_cleanse(derived, sizeof derived);
-}
-
-/* `out` gets as many bytes as `text` has. */
-static void encrypt(const uint8_t *key, const uint8_t *nonce, struct slice access_key,
-                    struct slice text, uint8_t *out, uint8_t tag[TAG_BYTES])
-{
-    int bytes = 0;
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    int done = EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, nonce);
-    done &= EVP_EncryptUpdate(cipher, NULL, &bytes, access_key.data, (int)access_key.bytes);
-    done &= EVP_EncryptUpdate(cipher, out, &bytes, text.data, (int)text.bytes);
-    done &= EVP_EncryptFinal_ex(cipher, out + text.bytes, &bytes);
-    done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, tag);
-    EVP_CIPHER_CTX_free(cipher);
-    assert(done == 1);
-}
-
-static bool decrypt(const uint8_t *key, const uint8_t *nonce, struct slice access_key,
-                    struct slice sealed, const uint8_t *tag, uint8_t *out)
-{
-    int bytes = 0;
-    uint8_t expected[TAG_BYTES];
-    memcpy(expected, tag, TAG_BYTES);
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    int done = EVP_DecryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, nonce);
-    done &= EVP_DecryptUpdate(cipher, NULL, &bytes, access_key.data, (int)access_key.bytes);
-    done &= EVP_DecryptUpdate(cipher, out, &bytes, sealed.data, (int)sealed.bytes);
-    done &= EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, expected);
-    done &= EVP_DecryptFinal_ex(cipher, out + sealed.bytes, &bytes) == 1;
-    EVP_CIPHER_CTX_free(cipher);
-    return done == 1;
 }
 
 void session_token_seal(const uint8_t key[SESSION_SEAL_BYTES],
@@ -86,7 +55,7 @@ void session_token_seal(const uint8_t key[SESSION_SEAL_BYTES],
     assert(!plain.overflow);
     memcpy(raw + 1, nonce, SESSION_NONCE_BYTES);
     uint8_t *sealed = raw + 1 + SESSION_NONCE_BYTES;
-    encrypt(key, nonce, session->access_key, bytes_slice(&plain), sealed, sealed + plain.bytes);
+    aead_seal(AEAD_AES_GCM, key, nonce, session->access_key, bytes_slice(&plain), sealed);
     text_base64(out_token, slice_of(raw, OVERHEAD_BYTES + plain.bytes));
     OPENSSL_cleanse(plain.data, plain.bytes);
 }
@@ -138,12 +107,13 @@ enum s3_error session_token_open(const uint8_t key[SESSION_SEAL_BYTES], struct s
         (raw[0] != VERSION_PLAIN && raw[0] != VERSION_CLAIMS))
         return S3_FAIL(S3_INVALID_TOKEN, "malformed session token");
     const uint8_t *nonce = raw + 1;
-    struct slice sealed = slice_of(nonce + SESSION_NONCE_BYTES, bytes - OVERHEAD_BYTES);
-    uint8_t *plain = bytes_extend(arena, sealed.bytes);
+    struct slice sealed = slice_skip(slice_of(raw, bytes), 1 + SESSION_NONCE_BYTES);
+    size_t plain_bytes = bytes - OVERHEAD_BYTES;
+    uint8_t *plain = bytes_extend(arena, plain_bytes);
     assert(plain != NULL);
-    if (!decrypt(key, nonce, access_key, sealed, sealed.data + sealed.bytes, plain))
+    if (!aead_open(AEAD_AES_GCM, key, nonce, access_key, sealed, plain))
         return S3_FAIL(S3_INVALID_TOKEN,
                        "session token was issued by another cluster or for another access key");
     *out_session = (struct session){.access_key = access_key};
-    return decode(slice_of(plain, sealed.bytes), raw[0], out_session);
+    return decode(slice_of(plain, plain_bytes), raw[0], out_session);
 }

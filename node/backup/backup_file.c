@@ -1,6 +1,7 @@
 /* See backup_file.h. */
 #include "backup_file.h"
 
+#include "base/aead.h"
 #include "base/crc.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
@@ -13,56 +14,16 @@
 #include <openssl/hmac.h>
 
 enum {
-    TAG_BYTES = BACKUP_BOX_OVERHEAD_BYTES - BACKUP_NONCE_BYTES,
     WORD_BYTES = 4,
     HEADER_VERSION = 1,
     SCRYPT_BLOCK_SIZE = 8,
     SCRYPT_PASSES = 3,
     COST_LOG2_MAX = 18, /* bounds the memory that a file can demand to 256 MiB */
 };
+static_assert(BACKUP_BOX_OVERHEAD_BYTES == AEAD_NONCE_BYTES + AEAD_TAG_BYTES);
 #define MAGIC "SHALEBAK"
 #define LAST_FRAME (UINT32_C(1) << 31)
 #define SCRYPT_MEMORY_BYTES_MAX (UINT64_C(512) << 20)
-
-/* --- AES-256-GCM --- */
-
-/* `out` gets the ciphertext and then the tag. */
-static void gcm_seal(const uint8_t *key, const uint8_t *nonce, struct slice associated,
-                     struct slice plain, uint8_t *out)
-{
-    int bytes = 0;
-    EVP_CIPHER_CTX *gcm = EVP_CIPHER_CTX_new();
-    int done = EVP_EncryptInit_ex(gcm, EVP_aes_256_gcm(), NULL, key, nonce);
-    if (associated.bytes > 0)
-        done &= EVP_EncryptUpdate(gcm, NULL, &bytes, associated.data, (int)associated.bytes);
-    if (plain.bytes > 0)
-        done &= EVP_EncryptUpdate(gcm, out, &bytes, plain.data, (int)plain.bytes);
-    done &= EVP_EncryptFinal_ex(gcm, out + plain.bytes, &bytes);
-    done &= EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, out + plain.bytes);
-    EVP_CIPHER_CTX_free(gcm);
-    assert(done == 1);
-}
-
-static bool gcm_open(const uint8_t *key, const uint8_t *nonce, struct slice associated,
-                     struct slice sealed, uint8_t *out)
-{
-    size_t plain_bytes = sealed.bytes - TAG_BYTES;
-    uint8_t tag[TAG_BYTES];
-    int bytes = 0;
-    memcpy(tag, sealed.data + plain_bytes, sizeof tag);
-    EVP_CIPHER_CTX *gcm = EVP_CIPHER_CTX_new();
-    int done = EVP_DecryptInit_ex(gcm, EVP_aes_256_gcm(), NULL, key, nonce);
-    if (associated.bytes > 0)
-        done &= EVP_DecryptUpdate(gcm, NULL, &bytes, associated.data, (int)associated.bytes);
-    if (plain_bytes > 0)
-        done &= EVP_DecryptUpdate(gcm, out, &bytes, sealed.data, (int)plain_bytes);
-    done &= EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag);
-    done &= EVP_DecryptFinal_ex(gcm, tag, &bytes) == 1; /* GCM writes nothing here */
-    EVP_CIPHER_CTX_free(gcm);
-    if (done != 1 && plain_bytes > 0)
-        OPENSSL_cleanse(out, plain_bytes);
-    return done == 1;
-}
 
 /* --- secrets --- */
 
@@ -70,15 +31,16 @@ void backup_box_seal(const uint8_t key[BACKUP_KEY_BYTES], const uint8_t nonce[BA
                      struct slice plain, struct bytes *out)
 {
     bytes_append(out, slice_of(nonce, BACKUP_NONCE_BYTES));
-    uint8_t *sealed = bytes_extend(out, plain.bytes + TAG_BYTES);
+    uint8_t *sealed = bytes_extend(out, plain.bytes + AEAD_TAG_BYTES);
     assert(sealed != NULL);
-    gcm_seal(key, nonce, slice_of(NULL, 0), plain, sealed);
+    aead_seal(AEAD_AES_GCM, key, nonce, slice_of(NULL, 0), plain, sealed);
 }
 
 enum err backup_box_open(const uint8_t key[BACKUP_KEY_BYTES], struct slice box, uint8_t *out_plain)
 {
     if (box.bytes < BACKUP_BOX_OVERHEAD_BYTES ||
-        !gcm_open(key, box.data, slice_of(NULL, 0), slice_skip(box, BACKUP_NONCE_BYTES), out_plain))
+        !aead_open(AEAD_AES_GCM, key, box.data, slice_of(NULL, 0),
+                   slice_skip(box, BACKUP_NONCE_BYTES), out_plain))
         return FAIL(ERR_MISMATCH, "secret was encrypted with a different key");
     return OK;
 }
@@ -237,11 +199,12 @@ void backup_frame_seal(struct backup_cipher *cipher, struct slice rows, bool las
 {
     assert(rows.bytes <= META_ROWS_BYTES_MAX);
     uint8_t nonce[BACKUP_NONCE_BYTES] = {0};
-    uint8_t *frame = bytes_extend(out, WORD_BYTES + rows.bytes + TAG_BYTES);
+    uint8_t *frame = bytes_extend(out, WORD_BYTES + rows.bytes + AEAD_TAG_BYTES);
     assert(frame != NULL);
     store_u64(nonce, cipher->frame++);
     store_u32(frame, (uint32_t)rows.bytes | (last ? LAST_FRAME : 0));
-    gcm_seal(cipher->key, nonce, slice_of(frame, WORD_BYTES), rows, frame + WORD_BYTES);
+    aead_seal(AEAD_AES_GCM, cipher->key, nonce, slice_of(frame, WORD_BYTES), rows,
+              frame + WORD_BYTES);
 }
 
 enum err backup_frame_open(struct backup_cipher *cipher, struct slice *input,
@@ -253,14 +216,14 @@ enum err backup_frame_open(struct backup_cipher *cipher, struct slice *input,
     size_t bytes = word & ~LAST_FRAME;
     if (bytes > META_ROWS_BYTES_MAX)
         return FAIL(ERR_CORRUPT, "oversized frame=%" PRIu64, cipher->frame);
-    struct slice sealed = slice_first(slice_skip(*input, WORD_BYTES), bytes + TAG_BYTES);
-    if (sealed.bytes < bytes + TAG_BYTES)
+    struct slice sealed = slice_first(slice_skip(*input, WORD_BYTES), bytes + AEAD_TAG_BYTES);
+    if (sealed.bytes < bytes + AEAD_TAG_BYTES)
         return ERR_WOULD_BLOCK;
     uint8_t nonce[BACKUP_NONCE_BYTES] = {0};
     uint8_t *rows = bytes > 0 ? bytes_extend(out_rows, bytes) : NULL;
     assert(!out_rows->overflow);
     store_u64(nonce, cipher->frame);
-    if (!gcm_open(cipher->key, nonce, slice_first(*input, WORD_BYTES), sealed, rows))
+    if (!aead_open(AEAD_AES_GCM, cipher->key, nonce, slice_first(*input, WORD_BYTES), sealed, rows))
         return FAIL(ERR_CORRUPT, "authentication failed frame=%" PRIu64, cipher->frame);
     cipher->frame++;
     *input = slice_skip(*input, WORD_BYTES + sealed.bytes);

@@ -1,15 +1,16 @@
 /* See mc_crypto.h. */
 #include "mc_crypto.h"
 
+#include "base/aead.h"
 #include "base/encode.h"
 
 #include <argon2.h>
+#include <assert.h>
 #include <openssl/evp.h>
 
 enum {
     HEADER_BYTES = MC_SALT_BYTES + 1 + MC_NONCE_BYTES,
     FRAGMENT_BYTES = 16 << 10,
-    TAG_BYTES = 16,
     LAST_FRAGMENT = 0x80,
     ARGON2_PASSES = 1,
     ARGON2_KIB = 64 << 10,
@@ -19,7 +20,8 @@ enum {
 
 enum err mc_header_parse(struct slice message, struct mc_header *out_header)
 {
-    if (message.bytes < HEADER_BYTES + TAG_BYTES || message.data[MC_SALT_BYTES] > MC_PBKDF2_AES_GCM)
+    if (message.bytes < HEADER_BYTES + AEAD_TAG_BYTES ||
+        message.data[MC_SALT_BYTES] > MC_PBKDF2_AES_GCM)
         return FAIL(ERR_INVALID, "not an encrypted message bytes=%zu", message.bytes);
     memcpy(out_header->salt, message.data, MC_SALT_BYTES);
     out_header->suite = (enum mc_suite)message.data[MC_SALT_BYTES];
@@ -55,44 +57,33 @@ enum err mc_derive_key(const struct mc_header *header, struct slice password,
 }
 
 struct fragments {
-    const struct mc_header *header;
-    const uint8_t *key;
-    uint32_t number; /* of the next fragment */
-    uint8_t associated[1 + TAG_BYTES];
+    enum aead_cipher cipher;
+    uint8_t nonce[AEAD_NONCE_BYTES]; /* the header's, then the number of the fragment */
+    uint8_t associated[1 + AEAD_TAG_BYTES];
 };
+static_assert(MC_NONCE_BYTES + sizeof(uint32_t) == AEAD_NONCE_BYTES);
 
-/* Process the next fragment into `out`. `tag` is written when encrypting, and read otherwise. */
-static bool run_cipher(struct fragments *fragments, bool encrypts, struct slice in, uint8_t *out,
-                       uint8_t tag[TAG_BYTES])
-{
-    uint8_t nonce[MC_NONCE_BYTES + 4];
-    int bytes = 0;
-    int associated_bytes = fragments->number == 0 ? 0 : (int)sizeof fragments->associated;
-    memcpy(nonce, fragments->header->nonce, MC_NONCE_BYTES);
-    store_u32(nonce + MC_NONCE_BYTES, fragments->number++);
-    const EVP_CIPHER *type = fragments->header->suite == MC_ARGON2_CHACHA20
-                                 ? EVP_chacha20_poly1305()
-                                 : EVP_aes_256_gcm();
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    bool done =
-        cipher != NULL && EVP_CipherInit_ex(cipher, type, NULL, fragments->key, nonce, encrypts) &&
-        EVP_CipherUpdate(cipher, NULL, &bytes, fragments->associated, associated_bytes) &&
-        (in.bytes == 0 || EVP_CipherUpdate(cipher, out, &bytes, in.data, (int)in.bytes)) &&
-        (encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, TAG_BYTES, tag) == 1) &&
-        EVP_CipherFinal_ex(cipher, out + in.bytes, &bytes) == 1 &&
-        (!encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, TAG_BYTES, tag) == 1);
-    EVP_CIPHER_CTX_free(cipher);
-    return done;
-}
-
+/* Fragment 0 is empty and is not sent. Its tag is associated data of all others. */
 static enum err fragments_init(struct fragments *fragments, const struct mc_header *header,
                                const uint8_t *key)
 {
-    uint8_t *tag = fragments->associated + 1;
-    *fragments = (struct fragments){.header = header, .key = key};
-    return run_cipher(fragments, true, slice_of(NULL, 0), tag, tag)
-               ? OK
-               : FAIL(ERR_BUSY, "the cipher is unavailable");
+    struct slice empty = slice_of(NULL, 0);
+    *fragments = (struct fragments){
+        .cipher = header->suite == MC_ARGON2_CHACHA20 ? AEAD_CHACHA20_POLY1305 : AEAD_AES_GCM};
+    if (!aead_is_available(fragments->cipher))
+        return FAIL(ERR_BUSY, "the cipher is unavailable");
+    memcpy(fragments->nonce, header->nonce, MC_NONCE_BYTES);
+    aead_seal(fragments->cipher, key, fragments->nonce, empty, empty, fragments->associated + 1);
+    return OK;
+}
+
+/* Go on to the next fragment, and return its associated data. */
+static struct slice fragments_next(struct fragments *fragments, bool is_last)
+{
+    uint8_t *number = fragments->nonce + MC_NONCE_BYTES;
+    store_u32(number, load_u32(number) + 1);
+    fragments->associated[0] = is_last ? LAST_FRAGMENT : 0;
+    return slice_of(fragments->associated, sizeof fragments->associated);
 }
 
 enum err mc_decrypt(const struct mc_header *header, const uint8_t key[MC_KEY_BYTES],
@@ -102,18 +93,16 @@ enum err mc_decrypt(const struct mc_header *header, const uint8_t key[MC_KEY_BYT
     struct slice rest = slice_skip(message, HEADER_BYTES);
     TRY(fragments_init(&fragments, header, key));
     do {
-        struct slice fragment = slice_first(rest, FRAGMENT_BYTES + TAG_BYTES);
-        uint8_t tag[TAG_BYTES];
-        if (fragment.bytes < TAG_BYTES)
+        struct slice fragment = slice_first(rest, FRAGMENT_BYTES + AEAD_TAG_BYTES);
+        if (fragment.bytes < AEAD_TAG_BYTES)
             return FAIL(ERR_INVALID, "truncated fragment");
-        struct slice text = slice_first(fragment, fragment.bytes - TAG_BYTES);
-        memcpy(tag, fragment.data + text.bytes, TAG_BYTES);
+        size_t plain_bytes = fragment.bytes - AEAD_TAG_BYTES;
         rest = slice_skip(rest, fragment.bytes);
-        fragments.associated[0] = rest.bytes == 0 ? LAST_FRAGMENT : 0;
-        uint8_t *plain = text.bytes > 0 ? bytes_extend(out, text.bytes) : tag;
-        if (plain == NULL)
+        struct slice associated = fragments_next(&fragments, rest.bytes == 0);
+        uint8_t *plain = plain_bytes > 0 ? bytes_extend(out, plain_bytes) : NULL;
+        if (out->overflow)
             return FAIL(ERR_LIMIT, "plaintext too large");
-        if (!run_cipher(&fragments, false, text, plain, tag))
+        if (!aead_open(fragments.cipher, key, fragments.nonce, associated, fragment, plain))
             return FAIL(ERR_INVALID, "fragment is not authentic");
     } while (rest.bytes > 0);
     return OK;
@@ -130,12 +119,11 @@ enum err mc_encrypt(const struct mc_header *header, const uint8_t key[MC_KEY_BYT
     do {
         struct slice text = slice_first(plaintext, FRAGMENT_BYTES);
         plaintext = slice_skip(plaintext, text.bytes);
-        fragments.associated[0] = plaintext.bytes == 0 ? LAST_FRAGMENT : 0;
-        uint8_t *fragment = bytes_extend(out, text.bytes + TAG_BYTES);
+        struct slice associated = fragments_next(&fragments, plaintext.bytes == 0);
+        uint8_t *fragment = bytes_extend(out, text.bytes + AEAD_TAG_BYTES);
         if (out->overflow)
             return FAIL(ERR_LIMIT, "ciphertext too large");
-        if (!run_cipher(&fragments, true, text, fragment, fragment + text.bytes))
-            return FAIL(ERR_BUSY, "the cipher is unavailable");
+        aead_seal(fragments.cipher, key, fragments.nonce, associated, text, fragment);
     } while (plaintext.bytes > 0);
     return OK;
 }

@@ -11,8 +11,6 @@
 
 enum {
     FAILURES_MAX = 10,
-    RETRY_MS_MIN = 250,
-    RETRY_DOUBLINGS_MAX = 6,
     CHUNK_BYTES = 1 << 20,
     INLINE_DIGEST_BYTES_MAX = 64 << 10, /* hashing less is cheaper than a change of threads */
 };
@@ -225,8 +223,7 @@ static enum err err_of_response(struct remote *remote)
     if (status == 405 || status == 501)
         return ERR_UNSUPPORTED;
     /* CompleteMultipartUpload can report an internal error with status 200. */
-    bool transient = status < 300 || status == 408 || status == 429 ||
-                     (status >= 500 && status != 507) ||
+    bool transient = status < 300 || s3_call_is_transient(status) ||
                      strcmp(remote->code, "RequestTimeout") == 0 || adopt_region(remote);
     return transient ? ERR_BUSY : ERR_INVALID;
 }
@@ -302,7 +299,6 @@ enum err remote_call(struct io *io, struct remote *remote, const struct remote_r
             service->failures++;
             return ERR_IO;
         }
-        uint32_t doublings = retry < RETRY_DOUBLINGS_MAX ? retry : RETRY_DOUBLINGS_MAX;
-        TRY(io_sleep_ms(io, (uint64_t)RETRY_MS_MIN << doublings));
+        TRY(io_sleep_ms(io, s3_call_backoff_ms(retry)));
     }
 }

@@ -21,8 +21,7 @@ enum {
     TEXT_BYTES_MAX = 8192,
     DOCUMENT_BYTES_MAX = 4 << 20,
     LIST_PAGES_MAX = 64,
-    ATTEMPTS_MAX = 3,
-    RETRY_MS = 300,
+    RETRIES_MAX = 2,
 };
 #define REQUEST_NS (60 * IO_NS_PER_S)
 
@@ -210,8 +209,10 @@ static enum err send_request(struct io *io, struct s3_store *self, struct reques
     TRY(open_client(io, self));
     TRY(lane_run(io, self->lane, prepare_request, request));
     enum err err = send_once(io, self, request);
-    for (unsigned i = 1; i < ATTEMPTS_MAX && (err == ERR_CLOSED || request->status >= 500); i++) {
-        TRY(io_sleep_ms(io, (uint64_t)RETRY_MS * i));
+    for (uint32_t retry = 0; retry < RETRIES_MAX; retry++) {
+        if (err != ERR_CLOSED && !s3_call_is_transient(request->status))
+            break;
+        TRY(io_sleep_ms(io, s3_call_backoff_ms(retry)));
         err = send_once(io, self, request);
     }
     TRY(err);

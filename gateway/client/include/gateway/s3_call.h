@@ -1,5 +1,5 @@
-/* What the clients of other S3 services share: signing a request for gateway/http_client.h, and
- * reading the XML of a response. */
+/* What the clients of other S3 services share: signing a request for gateway/http_client.h, when to
+ * repeat it, and reading the XML of a response. */
 #pragma once
 #include "s3/signer.h"
 
@@ -27,6 +27,11 @@ void s3_call_hash(struct slice body, char out_hash[S3_CALL_HASH_CHARS + 1]);
 void s3_call_md5(struct slice body, struct bytes *headers);
 /* The query parameter "NAME=VALUE" with its value encoded. The caller frees it. */
 char *s3_call_parameter(const char *name, const char *value);
+
+/* Whether a request that failed with this HTTP status may succeed when it is repeated. */
+bool s3_call_is_transient(unsigned status);
+/* The pause before a retry, counted from 0. It doubles from 250 ms to 16 s. */
+uint64_t s3_call_backoff_ms(uint32_t retry);
 
 struct s3_reply {
     xmlDoc *xml;

@@ -90,6 +90,8 @@ struct plan_wanted {
 };
 /* By the drives of one host. */
 struct plan_wanted plan_wanted_of(uint32_t drives);
+/* By the number of hosts, which is at least three. */
+uint32_t plan_voters_on_hosts(uint32_t hosts);
 
 /* NULL unless the replica runs. */
 const struct plan_replica *plan_find(const struct plan_view *view, uint64_t id);

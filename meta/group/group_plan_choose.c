@@ -83,6 +83,12 @@ struct plan_wanted plan_wanted_of(uint32_t drives)
     return (struct plan_wanted){.voters = smaller(drives, META_VOTERS_WANTED_MAX)};
 }
 
+uint32_t plan_voters_on_hosts(uint32_t hosts)
+{
+    /* Four voters tolerate no more failures than three. */
+    return hosts >= META_VOTERS_WANTED_MAX ? META_VOTERS_WANTED_MAX : 3;
+}
+
 struct census {
     struct plan_wanted wanted;
     uint32_t running_voters, current_voters, current_members;
@@ -97,9 +103,9 @@ static struct census take_census(const struct plan_view *view)
     struct census census = {.wanted = plan_wanted_of(view->drives_able)};
     bool has_full_voter = false;
     bool has_successor = view->place;
-    /* Four hosts tolerate no more failures than three. */
     if (plan_spans_hosts(view))
-        census.wanted = (struct plan_wanted){.voters = plan_hosts_remaining(view) >= 5 ? 5 : 3};
+        census.wanted =
+            (struct plan_wanted){.voters = plan_voters_on_hosts(plan_hosts_remaining(view))};
     for (uint32_t i = 0; i < view->replica_count; i++) {
         const struct plan_replica *replica = &view->replicas[i];
         bool votes = raft_membership_is_voter(m, replica->id);

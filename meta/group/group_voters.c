@@ -62,7 +62,7 @@ static uint32_t count_wanted(const struct meta_group *group, const struct meta_v
         group->hosts->voters.wanted > 0)
         return group->hosts->voters.wanted;
     if (hosts >= 3)
-        return hosts >= META_VOTERS_WANTED_MAX ? META_VOTERS_WANTED_MAX : 3;
+        return plan_voters_on_hosts(hosts);
     bool votes_here = hosts == 1 && !r->options.replicaless;
     for (uint32_t i = 0; i < current->count; i++)
         votes_here = votes_here || current->of[i].host == 0;

@@ -544,6 +544,22 @@ static void the_drives_of_one_host_decide_below_three_hosts(void **state)
     }
 }
 
+static void the_votes_of_a_single_host_spread_over_hosts_that_join(void **state)
+{
+    (void)state;
+    for (uint32_t hosts = 3; hosts <= 7; hosts++) {
+        for (uint32_t drives = 1; drives <= 6; drives++) {
+            struct world world = found_group(hosts, drives, true);
+            world.view.hosts = 1;
+            settle(&world);
+            world.view.hosts = hosts;
+            settle(&world);
+            check_spread(&world);
+            assert_int_equal(replicas_on(&world.view, 1), 1);
+        }
+    }
+}
+
 enum fault { DRIVE_FAILS, DRIVE_FILLS, HOST_IS_SILENT, HOST_LEAVES, FAULT_COUNT };
 
 /* Strike the replica at index `choice / FAULT_COUNT`. False: it is not there, or the group does not
@@ -609,6 +625,7 @@ int main(void)
         cmocka_unit_test(a_copy_that_lags_is_made_anew),
         cmocka_unit_test(voters_are_as_spread_as_an_exhaustive_search_finds),
         cmocka_unit_test(the_drives_of_one_host_decide_below_three_hosts),
+        cmocka_unit_test(the_votes_of_a_single_host_spread_over_hosts_that_join),
         cmocka_unit_test(every_plan_ends_safely_after_any_two_faults),
         cmocka_unit_test(an_unknown_location_is_no_reason_to_become_a_voter),
         cmocka_unit_test(a_voter_leaves_a_full_host_for_one_that_is_online),

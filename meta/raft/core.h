@@ -26,10 +26,9 @@ enum raft_mutant {
     MUTANT_READ_BEFORE_NOOP = 9,
     MUTANT_STALE_TOKEN_ACCEPTED = 10,
     MUTANT_SECOND_CHANGE_ALLOWED = 11,
-    MUTANT_SNAPSHOT_RESETS_VOTE = 12,
+    MUTANT_OVERTAKEN_LOAD_AWAITED = 12,
     MUTANT_COMMIT_WITHOUT_LEARNER = 13,
     MUTANT_COMMIT_TOLD_BEFORE_APPLY = 14,
-    MUTANT_OVERTAKEN_LOAD_AWAITED = 15,
 };
 #define MUTANT(name) (RAFT_MUTANT == MUTANT_##name)
 
@@ -43,7 +42,7 @@ struct raft_inflight {
  *   PROBE -> REPLICATE        an append was acknowledged
  *   REPLICATE -> PROBE        an append was refused: a message was lost, or its log
  *   PROBE, REPLICATE -> SNAPSHOT   what it needs was compacted
- *   SNAPSHOT -> REPLICATE, PROBE   it acknowledged the snapshot, or the sender gave up */
+ *   SNAPSHOT -> REPLICATE, PROBE   it has more than was known, or raft_snapshot_failed */
 struct raft_peer {
     uint64_t id;
     enum raft_progress_state state;
@@ -90,12 +89,9 @@ struct raft_pending_output {
     struct raft_entry *scratch; /* entry arrays of the messages */
     uint32_t scratch_count;
     uint32_t scratch_capacity;
-    struct raft_entry *retired; /* loaded and repair entries, freed when the next output is taken */
+    struct raft_entry *retired; /* loaded entries, freed when the next output is taken */
     uint32_t retired_count;
     uint32_t retired_capacity;
-    struct raft_entry *repairs; /* payloads owned until given out, then retired */
-    uint64_t repair_first;
-    uint32_t repair_count;
     struct raft_load loads[RAFT_PEERS_MAX];
     uint32_t load_count;
     uint64_t snapshots[RAFT_PEERS_MAX];
@@ -143,10 +139,6 @@ struct raft {
     uint64_t random;
     bool transfer_campaign;
     struct raft_votes votes;
-
-    bool snapshot_pending;
-    bool repair;
-    uint64_t first_unknown;
 
     /* Leader only. */
     struct raft_peer *peers;

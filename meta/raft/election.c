@@ -21,8 +21,6 @@ bool raft_promotable(const struct raft *raft)
 {
     if (!may_be_voter(raft))
         return false;
-    if (raft->snapshot_pending || raft->repair)
-        return false;
     /* A committed membership that the state machine has not seen yet. */
     uint64_t settled = raft->log.memberships[0].index;
     if (settled > raft->applied && settled <= raft->commit)
@@ -128,7 +126,7 @@ void raft_receive_vote(struct raft *raft, const struct raft_message *message)
     bool prevote = message->type == RAFT_PREVOTE;
     bool open = prevote ? message->term > raft->term
                         : raft->vote == message->from || (raft->vote == 0 && raft->leader == 0);
-    bool grant = open && !raft->repair && log_is_current(raft, message);
+    bool grant = open && log_is_current(raft, message);
     if (grant && !prevote) {
         if (raft->vote == 0) {
             raft_set_role(raft, RAFT_FOLLOWER, 0);

@@ -217,16 +217,6 @@ void raft_log_truncate(struct raft_log *log, uint64_t first)
     assert(raft_log_membership(log)->index < first);
 }
 
-void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term)
-{
-    while (log->cache_first <= log->last_index)
-        raft_log_evict_first(log);
-    log->compacted_index = log->last_index = index;
-    log->compacted_term = term;
-    log->run_count = 0;
-    log->cache_first = index + 1;
-}
-
 void raft_log_compact(struct raft_log *log, uint64_t index)
 {
     assert(index >= log->compacted_index);
@@ -273,11 +263,4 @@ void raft_log_settle_memberships(struct raft_log *log, uint64_t commit)
     log->membership_count -= settled;
     memmove(log->memberships, log->memberships + settled,
             log->membership_count * sizeof *log->memberships);
-}
-
-void raft_log_rebase_memberships(struct raft_log *log, uint64_t index,
-                                 const struct raft_membership *membership)
-{
-    raft_log_settle_memberships(log, index);
-    log->memberships[0] = (struct raft_membership_at){.index = index, .membership = *membership};
 }

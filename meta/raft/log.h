@@ -46,8 +46,6 @@ void raft_log_append(struct raft_log *log, uint64_t term, enum raft_entry_type t
 bool raft_log_has_room_for_term(const struct raft_log *log, uint64_t term);
 /* Drop entries from `first` on, and the memberships they brought. */
 void raft_log_truncate(struct raft_log *log, uint64_t first);
-/* The log becomes empty and ends at (index, term). */
-void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term);
 /* Forget terms and payloads up to `index`, which the log holds. */
 void raft_log_compact(struct raft_log *log, uint64_t index);
 /* Free the payload of the oldest cached entry. */
@@ -76,6 +74,3 @@ enum err raft_log_push_membership(struct raft_log *log, uint64_t index,
                                   const struct raft_membership *membership);
 /* Entries up to `commit` cannot be truncated any more: keep only the newest membership of them. */
 void raft_log_settle_memberships(struct raft_log *log, uint64_t commit);
-/* Installed snapshot: this is the membership at `index`; those above stay. */
-void raft_log_rebase_memberships(struct raft_log *log, uint64_t index,
-                                 const struct raft_membership *membership);

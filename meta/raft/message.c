@@ -7,7 +7,7 @@
 /* version u8, type u8, flags u8, then varints group, from, to, term, index, log_term, commit,
  * round, hint_index, hint_term, entry count; each entry: term varint, type u8, payload slice. */
 enum { MESSAGE_VERSION = 1 };
-enum { FLAG_REJECT = 1, FLAG_TRANSFER = 2, FLAG_REPAIR = 4, FLAGS_ALL = 7 };
+enum { FLAG_REJECT = 1, FLAG_TRANSFER = 2, FLAGS_ALL = 3 };
 enum { ENTRY_ENCODED_BYTES_MIN = 3 };
 
 void raft_entries_deinit(struct raft_entries *entries)
@@ -23,8 +23,7 @@ void raft_message_encode(struct bytes *out, const struct raft_message *message)
     encode_u8(out, MESSAGE_VERSION);
     encode_u8(out, (uint8_t)message->type);
     encode_u8(out, (uint8_t)((message->reject ? FLAG_REJECT : 0) |
-                             (message->transfer ? FLAG_TRANSFER : 0) |
-                             (message->repair ? FLAG_REPAIR : 0)));
+                             (message->transfer ? FLAG_TRANSFER : 0)));
     const uint64_t fields[] = {message->group,     message->from,       message->to,
                                message->term,      message->index,      message->log_term,
                                message->commit,    message->round,      message->hint_index,
@@ -93,7 +92,6 @@ enum err raft_message_decode(struct slice input, struct raft_entries *storage,
     struct raft_message message = {
         .reject = flags & FLAG_REJECT,
         .transfer = flags & FLAG_TRANSFER,
-        .repair = flags & FLAG_REPAIR,
     };
     uint64_t *const fields[] = {&message.group,    &message.from,  &message.to,
                                 &message.term,     &message.index, &message.log_term,

@@ -13,10 +13,7 @@ static void retired_free(struct raft_pending_output *output)
 void raft_output_deinit(struct raft *raft)
 {
     struct raft_pending_output *output = &raft->output;
-    for (uint32_t i = 0; i < output->repair_count; i++)
-        raft_retire(raft, output->repairs[i]);
     retired_free(output);
-    mem_free(output->repairs);
     mem_free(output->retired);
     mem_free(output->messages);
     mem_free(output->entry_offsets);
@@ -107,8 +104,6 @@ static uint64_t committed_last(const struct raft *raft)
     uint64_t last = raft->commit < raft->durable_index ? raft->commit : raft->durable_index;
     if (MUTANT(COMMIT_WITHOUT_OWN_FSYNC))
         last = raft->commit;
-    if (raft->repair && last >= raft->first_unknown)
-        last = raft->first_unknown - 1;
     return last > raft->output.committed_sent ? last : raft->output.committed_sent;
 }
 
@@ -123,8 +118,7 @@ bool raft_has_output(const struct raft *raft)
     const struct raft_pending_output *output = &raft->output;
     return output->message_count > 0 || has_write(raft) || output->appends_due ||
            committed_last(raft) > output->committed_sent || output->grant.ticket_last != 0 ||
-           output->reads_failed_last != 0 || output->role_changed || output->membership_changed ||
-           output->repair_count > 0;
+           output->reads_failed_last != 0 || output->role_changed || output->membership_changed;
 }
 
 static void take_write(struct raft *raft, struct raft_output *out)
@@ -163,19 +157,6 @@ static void take_messages(struct raft *raft, struct raft_output *out)
     output->message_count = 0;
 }
 
-static uint32_t take_repairs(struct raft *raft)
-{
-    struct raft_pending_output *output = &raft->output;
-    uint32_t offset = output->scratch_count;
-    for (uint32_t i = 0; i < output->repair_count; i++) {
-        raft_scratch_add(raft, &output->repairs[i]);
-        raft_retire(raft, output->repairs[i]);
-    }
-    mem_free(output->repairs);
-    output->repairs = NULL;
-    return offset;
-}
-
 void raft_take_output(struct raft *raft, struct raft_output *out_output)
 {
     struct raft_pending_output *output = &raft->output;
@@ -184,7 +165,6 @@ void raft_take_output(struct raft *raft, struct raft_output *out_output)
     output->load_count = output->snapshot_count = 0;
     if (raft->role == RAFT_LEADER && output->appends_due)
         raft_send_appends(raft);
-    uint32_t repair_offset = take_repairs(raft);
     *out_output = (struct raft_output){
         .hard_state = {.term = raft->term,
                        .vote = raft->vote,
@@ -203,9 +183,6 @@ void raft_take_output(struct raft *raft, struct raft_output *out_output)
         .load_count = output->load_count,
         .snapshots = output->snapshots,
         .snapshot_count = output->snapshot_count,
-        .repairs = output->scratch + repair_offset,
-        .repair_first = output->repair_first,
-        .repair_count = output->repair_count,
     };
     take_write(raft, out_output);
     take_messages(raft, out_output);
@@ -213,5 +190,4 @@ void raft_take_output(struct raft *raft, struct raft_output *out_output)
     output->grant = (struct raft_read_grant){0};
     output->reads_failed_last = 0;
     output->role_changed = output->membership_changed = false;
-    output->repair_count = 0;
 }

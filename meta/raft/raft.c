@@ -19,13 +19,6 @@ static enum err positions_check(const struct raft_config *config)
     return OK;
 }
 
-/* An installed snapshot proves that its term began; this replica cannot have voted in it. */
-static void enter_term_of_snapshot(struct raft *raft, uint64_t term)
-{
-    if (term > raft->term)
-        raft_become_follower(raft, term, 0);
-}
-
 enum err raft_new(const struct raft_config *config, struct raft **out_raft)
 {
     assert(config->replica != 0);
@@ -53,7 +46,9 @@ enum err raft_new(const struct raft_config *config, struct raft **out_raft)
                    .committed_sent = config->applied_index},
     };
     raft_log_settle_memberships(&raft->log, raft->commit);
-    enter_term_of_snapshot(raft, raft->log.compacted_term);
+    /* A copied state proves that its term began; this replica cannot have voted in it. */
+    if (raft->log.compacted_term > raft->term)
+        raft_become_follower(raft, raft->log.compacted_term, 0);
     raft_reset_election_timer(raft);
     *out_raft = raft;
     return OK;
@@ -188,22 +183,12 @@ void raft_tick(struct raft *raft)
 
 /* ---- following ---- */
 
-/* Highest index that this replica may acknowledge of those it holds. */
-static uint64_t provable(const struct raft *raft, uint64_t index)
+static void acknowledge(struct raft *raft, uint64_t match)
 {
-    if (raft->repair && index >= raft->first_unknown)
-        return raft->first_unknown - 1;
-    return index;
-}
-
-static void acknowledge(struct raft *raft, uint64_t index)
-{
-    uint64_t match = provable(raft, index);
     raft_send(raft, (struct raft_message){
                         .type = RAFT_APPEND_REPLY,
                         .to = raft->leader,
                         .index = match,
-                        .repair = raft->repair,
                         .wait_sequence =
                             MUTANT(ACK_BEFORE_PERSIST) ? 0 : raft_wait_for_index(raft, match),
                     });
@@ -214,16 +199,14 @@ static void acknowledge(struct raft *raft, uint64_t index)
 static void refuse(struct raft *raft, uint64_t index, uint64_t term)
 {
     uint64_t hint = raft_log_find_conflict(&raft->log, index, term);
-    hint = provable(raft, hint > raft->commit ? hint : raft->commit);
+    hint = hint > raft->commit ? hint : raft->commit;
     uint64_t hint_term = 0;
     if (raft_log_term(&raft->log, hint, &hint_term) != OK)
-        hint_term =
-            raft->log.compacted_term; /* damage below the compacted end: only a snapshot helps */
+        hint_term = raft->log.compacted_term;
     raft_send(raft, (struct raft_message){
                         .type = RAFT_APPEND_REPLY,
                         .to = raft->leader,
                         .reject = true,
-                        .repair = raft->repair,
                         .index = index,
                         .hint_index = hint,
                         .hint_term = hint_term,
@@ -301,27 +284,6 @@ static enum err append_from(struct raft *raft, const struct raft_message *messag
     return OK;
 }
 
-/* Entries of the leader for places whose bytes are missing here while their term is known. */
-static void take_repairs(struct raft *raft, const struct raft_message *message, uint32_t matching)
-{
-    struct raft_pending_output *output = &raft->output;
-    if (!raft->repair || output->repair_count > 0 || message->index >= raft->first_unknown)
-        return;
-    uint32_t from = (uint32_t)(raft->first_unknown - message->index - 1);
-    if (from >= matching)
-        return;
-    uint32_t count = matching - from;
-    output->repairs = mem_alloc_array(count, sizeof *output->repairs);
-    for (uint32_t i = 0; i < count; i++) {
-        struct raft_entry entry = message->entries[from + i];
-        if (entry.payload.bytes > 0)
-            entry.payload.data = mem_copy(entry.payload.data, entry.payload.bytes);
-        output->repairs[i] = entry;
-    }
-    output->repair_first = raft->first_unknown;
-    output->repair_count = count;
-}
-
 static enum err receive_append(struct raft *raft, const struct raft_message *message)
 {
     TRY(entries_check(raft, message));
@@ -332,8 +294,7 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
         acknowledge(raft, raft->commit);
         return OK;
     }
-    bool unproven = raft->repair && message->index >= raft->first_unknown;
-    if (unproven || !raft_log_matches(log, message->index, message->log_term)) {
+    if (!raft_log_matches(log, message->index, message->log_term)) {
         refuse(raft, message->index, message->log_term);
         return OK;
     }
@@ -342,7 +303,6 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
            (MUTANT(NO_TRUNCATION) ||
             raft_log_matches(log, message->index + 1 + matching, message->entries[matching].term)))
         matching++;
-    take_repairs(raft, message, matching);
     uint64_t last = message->index + message->entry_count;
     if (matching < message->entry_count) {
         if (message->index + 1 + matching <= raft->commit)
@@ -350,7 +310,7 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
                         message->from, message->index + 1 + matching);
         TRY(append_from(raft, message, matching));
     }
-    raft_set_commit(raft, provable(raft, message->commit < last ? message->commit : last));
+    raft_set_commit(raft, message->commit < last ? message->commit : last);
     acknowledge(raft, last);
     return OK;
 }
@@ -360,18 +320,14 @@ static void receive_heartbeat(struct raft *raft, const struct raft_message *mess
     /* The leader sends no more than what this replica acknowledged in this term. */
     uint64_t commit =
         message->commit < raft->log.last_index ? message->commit : raft->log.last_index;
-    raft_set_commit(raft, provable(raft, commit));
+    raft_set_commit(raft, commit);
     uint64_t settled = raft->commit < raft->durable_index ? raft->commit : raft->durable_index;
     raft_send(raft, (struct raft_message){
                         .type = RAFT_HEARTBEAT_REPLY,
                         .to = message->from,
                         .round = message->round,
-                        .commit = provable(raft, settled),
-                        .repair = raft->repair,
+                        .commit = settled,
                     });
-    /* The leader may believe that this replica still holds what it lost. */
-    if (raft->repair)
-        refuse(raft, raft->first_unknown, raft->term);
 }
 
 /* ---- messages ---- */
@@ -515,60 +471,6 @@ void raft_compacted(struct raft *raft, uint64_t index)
     assert(index <= raft->durable_index);
     if (index > raft->log.compacted_index)
         raft_log_compact(&raft->log, index);
-}
-
-void raft_set_snapshot_pending(struct raft *raft, bool pending)
-{
-    raft->snapshot_pending = pending;
-}
-
-enum err raft_snapshot_installed(struct raft *raft, uint64_t index, uint64_t term,
-                                 const struct raft_membership *membership)
-{
-    assert(raft_membership_valid(membership));
-    raft->snapshot_pending = false;
-    if (raft->role == RAFT_LEADER || index <= raft->commit)
-        return FAIL(ERR_STALE, "stale snapshot index=%" PRIu64 " commit=%" PRIu64, index,
-                    raft->commit);
-    enter_term_of_snapshot(raft, term);
-    struct raft_pending_output *output = &raft->output;
-    if (MUTANT(SNAPSHOT_RESETS_VOTE))
-        raft->vote = 0;
-    if (raft_log_matches(&raft->log, index, term)) {
-        raft_log_compact(&raft->log, index);
-        if (output->truncate_from != 0 && output->truncate_from <= index)
-            output->truncate_from = index + 1;
-    } else {
-        raft_log_reset(&raft->log, index, term);
-        raft->generation++;
-        raft->durable_index = index;
-        output->truncate_from = index + 1;
-        raft->log.membership_count = 1;
-    }
-    if (raft->durable_index < index)
-        raft->durable_index = index;
-    if (output->append_first <= index || output->append_first > raft->log.last_index + 1)
-        output->append_first = index + 1;
-    raft_log_rebase_memberships(&raft->log, index, membership);
-    raft->commit = raft->applied = output->committed_sent = index;
-    output->membership_changed = true;
-    if (raft->leader != 0)
-        acknowledge(raft, index);
-    return OK;
-}
-
-void raft_set_repair(struct raft *raft, bool repair, uint64_t first_unknown)
-{
-    assert(!repair || first_unknown > 0);
-    assert(raft->role != RAFT_LEADER);
-    raft->repair = repair;
-    raft->first_unknown = repair ? first_unknown : 0;
-    if (!repair)
-        return;
-    if (raft->role != RAFT_FOLLOWER)
-        raft_become_follower(raft, raft->term, 0);
-    if (raft->leader != 0)
-        refuse(raft, first_unknown, raft->term); /* asks the leader for the gap at once */
 }
 
 /* ---- state ---- */

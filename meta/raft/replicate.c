@@ -432,14 +432,6 @@ static void advance_transfer(struct raft *raft, const struct raft_peer *peer)
 static void append_refused(struct raft *raft, struct raft_peer *peer,
                            const struct raft_message *message)
 {
-    if (message->repair) {
-        /* It lost what it once had: it counts only up to there from now on. */
-        if (message->hint_index < peer->match)
-            peer->match = message->hint_index;
-        if (message->hint_index < raft->log.last_index)
-            probe_from(raft, peer, message->hint_index + 1);
-        return;
-    }
     if (peer->state == RAFT_REPLICATE) {
         if (message->index > peer->match)
             probe_from(raft, peer, peer->match + 1);
@@ -455,7 +447,7 @@ static void append_refused(struct raft *raft, struct raft_peer *peer,
     probe_from(raft, peer, next > peer->match ? next : peer->match + 1);
 }
 
-static void append_accepted(struct raft *raft, struct raft_peer *peer, uint64_t match, bool repair)
+static void append_accepted(struct raft *raft, struct raft_peer *peer, uint64_t match)
 {
     if (match > raft->log.last_index)
         return; /* cannot come from an answer to this leader */
@@ -472,8 +464,7 @@ static void append_accepted(struct raft *raft, struct raft_peer *peer, uint64_t 
         inflight_pop(peer);
     if (peer->state == RAFT_SNAPSHOT && news)
         probe_from(raft, peer, match + 1);
-    /* A replica in repair gets one message per heartbeat or call for the gap, not a pipeline. */
-    if (peer->state == RAFT_PROBE && !repair && match + 1 >= peer->next) {
+    if (peer->state == RAFT_PROBE && match + 1 >= peer->next) {
         probe_from(raft, peer, match + 1);
         peer->state = RAFT_REPLICATE;
         peer->must_send = false;
@@ -492,18 +483,17 @@ void raft_receive_append_reply(struct raft *raft, const struct raft_message *mes
     struct raft_peer *peer = raft->role == RAFT_LEADER ? raft_peer_find(raft, message->from) : NULL;
     if (peer == NULL)
         return;
-    if (!message->repair)
-        peer->active = true;
+    peer->active = true;
     if (message->reject)
         append_refused(raft, peer, message);
     else
-        append_accepted(raft, peer, message->index, message->repair);
+        append_accepted(raft, peer, message->index);
 }
 
 static void confirm_round(struct raft *raft, const struct raft_message *message)
 {
     struct raft_reads *reads = &raft->reads;
-    if (!reads->running || message->round != reads->round || message->repair)
+    if (!reads->running || message->round != reads->round)
         return;
     for (uint32_t i = 0; i < reads->confirmed_count; i++)
         if (reads->confirmed[i] == message->from)
@@ -518,8 +508,7 @@ void raft_receive_heartbeat_reply(struct raft *raft, const struct raft_message *
     struct raft_peer *peer = raft->role == RAFT_LEADER ? raft_peer_find(raft, message->from) : NULL;
     if (peer == NULL)
         return;
-    if (!message->repair)
-        peer->active = true;
+    peer->active = true;
     peer->paused = false;
     if (inflight_full(peer))
         inflight_pop(peer);
@@ -527,9 +516,9 @@ void raft_receive_heartbeat_reply(struct raft *raft, const struct raft_message *
         peer->must_send = true;
     raft->output.appends_due = true;
     confirm_round(raft, message);
-    /* The acknowledgement of an installed snapshot may have been lost. */
+    /* What the follower has committed matches this log, so it may not need a copy after all. */
     if (peer->state == RAFT_SNAPSHOT && message->commit > peer->match)
-        append_accepted(raft, peer, message->commit, message->repair);
+        append_accepted(raft, peer, message->commit);
 }
 
 /* ---- reads ---- */

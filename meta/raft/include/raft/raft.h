@@ -118,7 +118,6 @@ struct raft_message {
     enum raft_message_type type;
     bool reject;   /* replies */
     bool transfer; /* VOTE, PREVOTE: part of a leader transfer, overrides stickiness */
-    bool repair;   /* replies: the sender is in repair and proves nothing beyond `index` */
     uint64_t group;
     uint64_t from;
     uint64_t to;
@@ -214,8 +213,8 @@ struct raft_read_ticket {
  * ERR_NOT_LEADER: ask raft_leader. */
 enum err raft_read(struct raft *raft, struct raft_read_ticket *out_ticket);
 
-/* What an output told to write. last_index belongs to one generation of the log; truncation and
- * snapshot installation start the next one. */
+/* What an output told to write. last_index belongs to one generation of the log; truncation
+ * starts the next one. */
 struct raft_token {
     uint64_t sequence; /* of the write, from 1 */
     uint64_t generation;
@@ -246,22 +245,8 @@ enum err raft_change_membership(struct raft *raft, const struct raft_membership 
 /* The log was cut: entries up to `index` (<= applied) are gone from disk. */
 void raft_compacted(struct raft *raft, uint64_t index);
 
-/* A snapshot is being received: no campaign until it is installed or this is called with false. */
-void raft_set_snapshot_pending(struct raft *raft, bool pending);
-/* A snapshot at (index, term) was installed in the log stream and is durable; applied and commit
- * move to it; the owner stopped applying earlier entries before. Log entries beyond it stay if the
- * log holds that (index, term), else the next output truncates them.
- * ERR_STALE: not above the commit index, or this replica leads; nothing changed. */
-enum err raft_snapshot_installed(struct raft *raft, uint64_t index, uint64_t term,
-                                 const struct raft_membership *membership);
-/* The sender of an output's `snapshots` gave up: the follower is probed again. */
+/* Probe a follower again that an output's `snapshots` named. */
 void raft_snapshot_failed(struct raft *raft, uint64_t peer);
-
-/* Damaged log (entries from first_unknown on may be missing): no votes, no campaign, no
- * acknowledgement at or beyond first_unknown; entries the leader sends for the gap come out as
- * `repairs`. Call again with the next unknown index as gaps fill, and with false when the log is
- * whole up to the leader's commit. */
-void raft_set_repair(struct raft *raft, bool repair, uint64_t first_unknown);
 
 /* Answer to one of output.loads: entries from first_index on, copied. count 0: could not be read;
  * asked again later. Ignored when no longer wanted. */
@@ -313,13 +298,8 @@ struct raft_output {
 
     const struct raft_load *loads;
     uint32_t load_count;
-    const uint64_t *snapshots; /* followers that need one: their entries were compacted */
+    const uint64_t *snapshots; /* followers that need a copy: their entries were compacted */
     uint32_t snapshot_count;
-
-    /* Repair: entries the leader sent for the gap, with the terms this log already knows. */
-    const struct raft_entry *repairs;
-    uint64_t repair_first;
-    uint32_t repair_count;
 };
 
 bool raft_has_output(const struct raft *raft);

@@ -424,8 +424,6 @@ static void print_message(struct group *group, const char *what, const struct ra
     case RAFT_TIMEOUT_NOW:
         break;
     }
-    if (m->repair)
-        bytes_append_text(&line, " repair");
     if (m->wait_sequence != 0)
         bytes_append_format(&line, " wait=%" PRIu64, m->wait_sequence);
     group_print(group, "%.*s\n", (int)line.bytes, (const char *)line.data);
@@ -612,10 +610,6 @@ static void act_news(struct group *group, struct replica *replica, const struct 
         if (peer != NULL)
             replica->snapshot_wanted[peer - group->replicas] = true;
     }
-    for (uint32_t i = 0; i < output->repair_count; i++)
-        group_print(group, "  %" PRIu64 " repair %" PRIu64 "/%" PRIu64 " %.*s\n", replica->id,
-                    output->repair_first + i, output->repairs[i].term,
-                    SLICE_PRINT(output->repairs[i].payload));
 }
 
 void group_drain(struct group *group, struct replica *replica)
@@ -865,6 +859,7 @@ void group_install(struct group *group, struct replica *to, const struct store *
     uint64_t index = snapshot->applied;
     if (status.role == RAFT_LEADER || index <= status.commit_index)
         return;
+    group_crash(group, to, 0);
     struct disk *disk = &to->disk;
     bool keeps = index <= disk_last(disk) && disk_holds(disk, index, term);
     if (keeps) {
@@ -875,12 +870,8 @@ void group_install(struct group *group, struct replica *to, const struct store *
         disk->compacted_term = term;
     }
     disk->base = (struct raft_membership_at){.index = index, .membership = snapshot->membership};
-    disk->store = to->store = *snapshot;
-    to->apply_last = index;
-    enum err err = raft_snapshot_installed(to->raft, index, term, &snapshot->membership);
-    if (err != OK)
-        group_violation(group, "snapshot refused: %s", err_text(err));
-    group_drain(group, to);
+    disk->store = *snapshot;
+    group_restart(group, to);
 }
 
 /* ---- life ---- */

@@ -143,7 +143,7 @@ void group_restart(struct group *group, struct replica *replica);
 void group_flush_store(struct replica *replica);
 /* Cut the log up to `index` (<= the flushed store's applied). */
 void group_compact(struct group *group, struct replica *replica, uint64_t index);
-/* Install the store `snapshot` taken at (applied, term). */
+/* Restart `to` from a copy of the store `snapshot`, taken at (applied, term). */
 void group_install(struct group *group, struct replica *to, const struct store *snapshot,
                    uint64_t term);
 /* Give a crafted message to its receiver. */

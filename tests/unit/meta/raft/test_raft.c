@@ -345,7 +345,6 @@ static struct raft_message sample_message(const struct raft_entry *entries)
 {
     return (struct raft_message){.type = RAFT_APPEND,
                                  .transfer = true,
-                                 .repair = true,
                                  .group = 7,
                                  .from = 1,
                                  .to = UINT64_MAX,

@@ -11,8 +11,7 @@
  *   settle                     deliver, persist and apply until nothing is left
  *   propose ID TEXT, read ID, change ID voters=.. learners=.., transfer ID TARGET
  *   crash ID [SURVIVORS], restart ID, compact ID INDEX, snapshot FROM->TO, snapshot-failed ID PEER
- *   install-pending ID on|off, repair ID FIRST|off, apply manual|auto|ID, load manual|auto,
- *   load-failed ID PEER FIRST
+ *   apply manual|auto|ID, load manual|auto, load-failed ID PEER FIRST
  *   inject TYPE FROM->TO term=.. index=.. log_term=.. commit=.. round=.. entries=TERM:TEXT,..
  *   status ID, log ID, progress ID, quiet COMMAND..., add ID voters=.. */
 #include <setjmp.h>
@@ -286,18 +285,6 @@ static void run_snapshot_failed(struct group *group, const struct command *comma
     group_drain(group, replica);
 }
 
-static void run_install_pending(struct group *group, const struct command *command)
-{
-    raft_set_snapshot_pending(target(group, command, 1)->raft, strcmp(word(command, 2), "on") == 0);
-}
-
-static void run_repair(struct group *group, const struct command *command)
-{
-    struct replica *replica = target(group, command, 1);
-    raft_set_repair(replica->raft, strcmp(word(command, 2), "off") != 0, number(command, 2, 0));
-    group_drain(group, replica);
-}
-
 static void run_apply(struct group *group, const struct command *command)
 {
     if (strcmp(word(command, 1), "manual") == 0 || strcmp(word(command, 1), "auto") == 0)
@@ -429,10 +416,8 @@ static const struct {
     {"restart", run_restart},
     {"compact", run_compact},
     {"snapshot", run_snapshot},
-    {"repair", run_repair},
     {"snapshot-failed", run_snapshot_failed},
     {"apply", run_apply},
-    {"install-pending", run_install_pending},
     {"load", run_load},
     {"load-failed", run_loaded},
     {"inject", run_inject},

@@ -35,14 +35,6 @@ uint64_t directory_issue_group(const struct change *change, struct directory_row
     return head->last_group;
 }
 
-enum err directory_exists(struct change *change, bool *out_exists)
-{
-    struct directory_row head;
-    TRY(directory_head_read(change, &head));
-    *out_exists = head.version != 0;
-    return OK;
-}
-
 enum err directory_entry_read(struct change *change, uint64_t group, struct range_entry *out_entry)
 {
     struct row_key key = row_key_1(TABLE_DIRECTORY, group);

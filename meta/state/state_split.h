@@ -70,8 +70,6 @@ enum err state_size_middle(struct lane *lane, struct state *state, struct key_bo
 
 /* --- the directory, in the root: state_directory.c --- */
 
-/* Whether the root has split, or has recorded a split. */
-enum err directory_exists(struct change *change, bool *out_exists);
 /* See meta_ranges_list. ERR_EXISTS: it still has `known_version`, which is not 0. With lane NULL,
  * ERR_WOULD_BLOCK if there are entries to read. */
 enum err state_directory_read(struct lane *lane, struct state *state, uint64_t known_version,

@@ -25,8 +25,8 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
-enum { GUARD_BYTES = 4096 };
-static_assert(FIBER_STACK_BYTES % 4096 == 0);
+/* The guard below a stack is one page, which on arm64 can have up to 64 KiB. */
+static_assert(FIBER_STACK_BYTES % (64 << 10) == 0);
 
 uint32_t fiber_stacks_max(void)
 {
@@ -45,20 +45,22 @@ uint32_t fiber_stacks_max(void)
 
 void *fiber_stack_new(void)
 {
-    char *memory = mmap(NULL, FIBER_STACK_BYTES + GUARD_BYTES, PROT_READ | PROT_WRITE,
+    size_t guard_bytes = (size_t)getpagesize();
+    char *memory = mmap(NULL, FIBER_STACK_BYTES + guard_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     if (memory == MAP_FAILED)
         return NULL;
-    if (mprotect(memory, GUARD_BYTES, PROT_NONE) != 0) { /* out of mappings */
-        (void)munmap(memory, FIBER_STACK_BYTES + GUARD_BYTES);
+    if (mprotect(memory, guard_bytes, PROT_NONE) != 0) { /* out of mappings */
+        (void)munmap(memory, FIBER_STACK_BYTES + guard_bytes);
         return NULL;
     }
-    return memory + GUARD_BYTES;
+    return memory + guard_bytes;
 }
 
 void fiber_stack_free(void *stack)
 {
-    int result = munmap((char *)stack - GUARD_BYTES, FIBER_STACK_BYTES + GUARD_BYTES);
+    size_t guard_bytes = (size_t)getpagesize();
+    int result = munmap((char *)stack - guard_bytes, FIBER_STACK_BYTES + guard_bytes);
     assert(result == 0);
 }
 

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -112,9 +113,20 @@ static void stack_holds_a_hundred_frames_of_a_kilobyte(void **state)
     coroutine_end(&coroutine);
 }
 
+/* Fails on a kernel with large pages if the guard is rounded up into the stack. */
+static void the_whole_stack_is_writable(void **state)
+{
+    (void)state;
+    volatile char *stack = fiber_stack_new();
+    assert_int_equal((uintptr_t)stack % (uintptr_t)getpagesize(), 0);
+    stack[0] = stack[FIBER_STACK_BYTES - 1] = 1;
+    fiber_stack_free((void *)(uintptr_t)stack);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_whole_stack_is_writable),
         cmocka_unit_test(locals_survive_switches),
         cmocka_unit_test(stack_is_used_again_after_an_end),
         cmocka_unit_test(stack_holds_a_hundred_frames_of_a_kilobyte),

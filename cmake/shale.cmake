@@ -147,6 +147,9 @@ function(shale_unit_test name)
     # The cost lets long ones start first. The limit only ends a test that hangs, so it leaves room
     # for a slow or busy machine.
     math(EXPR limit "5 * ${T_TIMEOUT}")
+    if(CMAKE_CROSSCOMPILING_EMULATOR)
+        math(EXPR limit "4 * ${limit}")
+    endif()
     set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${limit} COST ${T_TIMEOUT} LABELS unit)
     if(T_SEEDED)
         set_tests_properties(unit.${name} PROPERTIES LABELS "unit;seeds")

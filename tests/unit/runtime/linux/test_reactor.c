@@ -388,6 +388,8 @@ static void remember_line(void *context, enum log_level level, const char *line)
 /* What the default seccomp profile of a container does. */
 static bool forbid_io_uring(void)
 {
+    if (syscall(__NR_io_uring_setup, 0, NULL) < 0 && errno == ENOSYS)
+        return true; /* as under qemu-user, which has no seccomp either */
     struct sock_filter filter[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_io_uring_setup, 0, 1),

@@ -14,5 +14,13 @@ target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_import c
     offline node_admin
     node_console node_mc node cluster erasure http http_client runtime_linux PkgConfig::CRYPTO m)
 set_target_properties(shale PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-target_compile_definitions(shale PRIVATE SHALE_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(shale PRIVATE SHALE_VERSION="${PROJECT_VERSION}"
+    SHALE_VERSION_MINOR=${PROJECT_VERSION_MINOR})
+
+# Runs in every build, and rewrites commit.c only when the commit has changed.
+add_custom_target(commit BYPRODUCTS commit.c VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR}
+        -P ${PROJECT_SOURCE_DIR}/cmake/commit.cmake)
+target_sources(shale PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/commit.c)
+add_dependencies(shale commit)
 add_dependencies(shale layers)

@@ -8,6 +8,7 @@
 #include "offline_main.h"
 #include "recover_command.h"
 #include "server_command.h"
+#include "version.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -22,7 +23,7 @@ static const struct command *const commands[] = {
 };
 
 static const struct flag flags[] = {
-    {.name = "version", .help = "Print the version."},
+    {.name = "version", .help = "Print the version, the commit and the format version."},
     {.heading = "Environment"},
     /* Read by the runtime and the HTTP client. */
     {.variable = "SHALE_IO",
@@ -54,7 +55,8 @@ int main(int argc, char **argv)
 {
     const char *first = argc > 1 ? argv[1] : "";
     if (strcmp(first, "--version") == 0)
-        puts("shale " SHALE_VERSION);
+        printf("shale %s (commit %s, format %d)\n", SHALE_VERSION, SHALE_COMMIT,
+               FEATURE_LEVEL_LATEST);
     else if (strcmp(first, "__describe") == 0) /* internal: packaging/commands.py */
         command_print_json(&shale_command, stdout);
     else if (strcmp(first, "__routes") == 0) /* internal: packaging/reference.py */

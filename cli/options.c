@@ -514,6 +514,11 @@ const struct flag server_flags[] = {
      FIELD(abandon_seal_key),
      .help = "If the seal key is lost, create a new one. Access keys, notification targets, the "
              "backup schedule and objects under the generated master key stop working."},
+    {.name = "hold-upgrade",
+     .scope = STORAGE | META,
+     FIELD(hold_upgrade),
+     .help = "If the drives have an earlier format, keep it until `shale admin upgrade finalize`, "
+             "so that the previous release can still be started."},
     {.name = "auto-recover",
      .scope = SERVER_ONLY,
      FIELD(auto_recover),

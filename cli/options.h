@@ -55,6 +55,7 @@ struct server_options {
     struct host_location location;
     bool accept_loss;
     bool abandon_seal_key;
+    bool hold_upgrade;
     bool auto_recover;
     uint32_t reactor_count; /* 0 = one per processor */
     enum io_way io_way;

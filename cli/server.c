@@ -19,6 +19,7 @@
 #include "runtime/runtime.h"
 #include "spare_memory.h"
 #include "startup_provision.h"
+#include "version.h"
 #include "website_listener.h"
 
 #include <inttypes.h>
@@ -329,6 +330,9 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .location = options->location,
         .accepts_loss = options->accept_loss,
         .abandons_seal_key = options->abandon_seal_key,
+        .holds_upgrade = options->hold_upgrade,
+        .version = SHALE_VERSION,
+        .commit = SHALE_COMMIT,
         .auto_recover = options->auto_recover,
         .event_transport = &TARGET_TRANSPORT,
         .readiness_report = &server->admin.readiness,

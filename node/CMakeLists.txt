@@ -9,12 +9,14 @@ shale_library(node
             health.c health_advice.c node.c node_cluster.c node_fence.c node_metadata.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c upgrade.c
+            upgrade_decision.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c
             check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c
     HEADERS node/recover.h
+            node/upgrade_control.h
             node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/catalog_merge.h node/lost_found.h

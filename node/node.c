@@ -102,6 +102,11 @@ struct kms *node_kms(struct node *node)
     return node->kms;
 }
 
+struct upgrade *node_upgrade(struct node *node)
+{
+    return node->upgrade;
+}
+
 struct storage *node_storage(struct node *node)
 {
     return node->storage;
@@ -639,9 +644,8 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         node->metadata.cluster = &node->cluster;
         TRY(decommission_start(io, node, &node->cluster, &node->decommission));
     }
-    node->upgrade =
-        upgrade_new(io, node->storage, node->cluster.cluster,
-                    options->cluster != NULL ? options->cluster->hosts : NULL, options->metrics);
+    node->upgrade = upgrade_new(io, options, node->storage, node->cluster.cluster,
+                                node->fence.stored_format_version > 0);
     node->metadata.home = io;
     node->metadata.storage = node->storage;
     readiness_begin_step(node->readiness,

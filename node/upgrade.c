@@ -10,16 +10,27 @@
 #include "rpc/gateway_id.h"
 #include "runtime/sync.h"
 #include "storaged/format.h"
+#include "upgrade_decision.h"
 
+#include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 
 enum {
-    /* Request: the level to prepare for u8, or 0. Response: the latest supported level u8. */
+    /* Request: the level to prepare for u8, or 0. Response: struct member_report. */
     KIND_FEATURE_LEVEL = 0x011,
     RETRY_MS = 500,
+    POLL_MS = 100,
+    FINALIZE_MS = 15000,
+    RACES_MAX = 4,      /* lost updates of the decision before a command gives up */
     COUNT_PAUSE_MS = 5, /* between steps of the count, on average over all hosts */
 };
 #define CALL_NS (5 * IO_NS_PER_S)
+#define SURVEY_NS (2 * IO_NS_PER_S)
+#define REMINDER_NS (UINT64_C(3600) * IO_NS_PER_S)
+
+static const struct upgrade_decision HELD = {.is_held = true};
+static const struct upgrade_decision FINALIZED = {.finalized_level = FEATURE_LEVEL_LATEST};
 
 struct upgrade {
     struct io *home;
@@ -29,7 +40,10 @@ struct upgrade {
     struct meta_group *root;
     struct meta_client *meta;
     struct gauge *level_gauge;
-    struct fiber_group users; /* of the storage: the worker and RPC handlers */
+    struct host_release release; /* of this process; never changes */
+    atomic_bool wants_hold;      /* --hold-upgrade, until the metadata records it */
+    uint64_t reminder_ns;        /* when to log the hold again */
+    struct fiber_group users;    /* of the storage: the worker and RPC handlers */
     struct fiber *worker;
     bool stopping;
     bool is_counting;    /* and has logged that */
@@ -38,6 +52,37 @@ struct upgrade {
 };
 
 /* --- requests of other hosts --- */
+
+struct member_report {
+    struct host_release release;
+    bool wants_hold;
+};
+
+/* Before format version 11, a report is only its first byte, and no other is accepted. */
+static void encode_report(struct upgrade *upgrade, const struct rpc_identity *peer,
+                          struct bytes *out)
+{
+    bytes_append_byte(out, FEATURE_LEVEL_LATEST);
+    if (!level_has(peer->version_max + RPC_FORMAT_VERSION_OFFSET, FEATURE_RELEASE_REPORTS))
+        return;
+    bytes_append_byte(out, atomic_load(&upgrade->wants_hold));
+    bytes_append(out, slice_of(upgrade->release.version, RELEASE_TEXT_BYTES));
+    bytes_append(out, slice_of(upgrade->release.commit, RELEASE_TEXT_BYTES));
+}
+
+/* A later release may append fields. */
+static enum err decode_report(struct slice bytes, struct member_report *out)
+{
+    if (bytes.bytes != 1 && bytes.bytes < 2 + 2 * RELEASE_TEXT_BYTES)
+        return FAIL(ERR_INVALID, "invalid feature level response bytes=%zu", bytes.bytes);
+    *out = (struct member_report){.release.format_version = bytes.data[0]};
+    if (bytes.bytes > 1) {
+        out->wants_hold = bytes.data[1] != 0;
+        memcpy(out->release.version, bytes.data + 2, RELEASE_TEXT_BYTES - 1);
+        memcpy(out->release.commit, bytes.data + 2 + RELEASE_TEXT_BYTES, RELEASE_TEXT_BYTES - 1);
+    }
+    return OK;
+}
 
 struct preparation {
     struct upgrade *upgrade;
@@ -69,28 +114,43 @@ static enum err handle_level(struct io *io, void *context, const struct rpc_arri
         return FAIL(ERR_UNSUPPORTED, "unsupported feature level=%u", preparation.level);
     if (preparation.level > 0)
         io_call(io, preparation.upgrade->home, prepare_at_home, &preparation);
-    bytes_append_byte(&answer->head, FEATURE_LEVEL_LATEST);
+    encode_report(context, arrival->peer, &answer->head);
     return preparation.result;
 }
 
 /* --- raising the level --- */
 
-/* ERR_UNSUPPORTED: the host runs an older release. */
-static enum err ask_member(struct io *io, struct upgrade *upgrade, uint64_t node_id,
-                           uint8_t prepare)
+static enum err call_member(struct io *io, struct upgrade *upgrade, uint64_t node_id,
+                            uint8_t prepare, uint64_t timeout_ns, struct member_report *out_report)
 {
     struct rpc_peer *peer = connections_find(io, cluster_connections(upgrade->cluster), node_id);
     if (peer == NULL)
         return ERR_CLOSED; /* it was just replaced; the next attempt asks its successor */
     struct rpc_request request = {.kind = KIND_FEATURE_LEVEL, .head = slice_of(&prepare, 1)};
     AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + timeout_ns);
     enum err err = rpc_call(io, peer, &request, &answer);
     (void)io_set_deadline(io, former_ns);
     TRY(err);
-    if (answer.head.bytes != 1 || answer.head.data[0] < FEATURE_LEVEL_LATEST)
+    return decode_report(bytes_slice(&answer.head), out_report);
+}
+
+/* Who raises the level. */
+enum initiator {
+    BY_ITSELF,   /* respects a hold */
+    BY_OPERATOR, /* ends it */
+    BY_RECOVERY, /* ends it, and does not wait for offline hosts */
+};
+
+/* ERR_UNSUPPORTED: the host runs an older release. ERR_PRECONDITION: it holds the upgrade. */
+static enum err ask_member(struct io *io, struct upgrade *upgrade, uint64_t node_id,
+                           uint8_t prepare, enum initiator initiator)
+{
+    struct member_report report;
+    TRY(call_member(io, upgrade, node_id, prepare, CALL_NS, &report));
+    if (report.release.format_version < FEATURE_LEVEL_LATEST)
         return ERR_UNSUPPORTED;
-    return OK;
+    return report.wants_hold && prepare == 0 && initiator == BY_ITSELF ? ERR_PRECONDITION : OK;
 }
 
 static bool is_listed(const struct upgrade *upgrade, const char *address)
@@ -121,6 +181,8 @@ static void log_blocker(struct upgrade *upgrade, const struct host_state *host, 
     upgrade->blocker_err = err;
     if (err == ERR_UNSUPPORTED)
         log_info("upgrade: waiting for a host that runs an older release host=%s", host->address);
+    else if (err == ERR_PRECONDITION)
+        log_info("upgrade: held by a host with --hold-upgrade host=%s", host->address);
     else
         log_info("upgrade: waiting for an unreachable host; start it, replace it, or remove it "
                  "from --cluster host=%s cause=%s",
@@ -129,7 +191,7 @@ static void log_blocker(struct upgrade *upgrade, const struct host_state *host, 
 
 /* OK: every member supports the latest level and, unless `prepare` is 0, has recorded it. */
 static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prepare,
-                            bool skips_offline)
+                            enum initiator initiator)
 {
     if (upgrade->cluster == NULL)
         return OK;
@@ -139,14 +201,14 @@ static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prep
     uint32_t count = connections_list(io, connections, ids);
     uint32_t state_count = connections_show(connections, states);
     for (uint32_t i = 0; i < count; i++) {
-        enum err err = ask_member(io, upgrade, ids[i], prepare);
+        enum err err = ask_member(io, upgrade, ids[i], prepare, initiator);
         if (err == OK)
             continue;
         const struct host_state *host = find_state(states, state_count, ids[i]);
         if (host == NULL || err == ERR_CANCELED)
             return err;
-        if (err != ERR_UNSUPPORTED && !host->here &&
-            (skips_offline || !is_listed(upgrade, host->address)))
+        if (err != ERR_UNSUPPORTED && err != ERR_PRECONDITION && !host->here &&
+            (initiator == BY_RECOVERY || !is_listed(upgrade, host->address)))
             continue;
         log_blocker(upgrade, host, err);
         return err;
@@ -180,21 +242,71 @@ static enum err check_gateways(struct io *io, struct upgrade *upgrade)
     return OK;
 }
 
+/* OK: every member and gateway supports the latest level. */
+static enum err check_support(struct io *io, struct upgrade *upgrade, enum initiator initiator)
+{
+    TRY(ask_members(io, upgrade, 0, initiator));
+    return upgrade->cluster != NULL ? check_gateways(io, upgrade) : OK;
+}
+
+static void remind_of_hold(struct io *io, struct upgrade *upgrade, uint32_t level)
+{
+    if (io_now_ns(io) < upgrade->reminder_ns)
+        return;
+    upgrade->reminder_ns = io_now_ns(io) + REMINDER_NS;
+    log_warn("upgrade: held, so the features of the new format are off; to complete it, %s "
+             "feature_level=%u latest=%d",
+             level_has(level, FEATURE_UPGRADE_HOLD) ? "run `shale admin upgrade finalize`"
+                                                    : "restart the hosts without --hold-upgrade",
+             level, FEATURE_LEVEL_LATEST);
+}
+
+/* Store the hold of --hold-upgrade, so that it binds every host and outlasts the flag.
+ * ERR_PRECONDITION: the upgrade is held. */
+static enum err check_hold(struct io *io, struct upgrade *upgrade, uint32_t level,
+                           struct upgrade_decision decision)
+{
+    /* Once these drives have the new format, there is no way back that a hold could keep open. */
+    if (decision.finalized_level >= FEATURE_LEVEL_LATEST ||
+        storage_format_version(upgrade->storage) >= FEATURE_LEVEL_LATEST) {
+        atomic_store(&upgrade->wants_hold, false);
+        return OK;
+    }
+    if (!decision.is_held && !atomic_load(&upgrade->wants_hold))
+        return OK;
+    if (level_has(level,
+                  FEATURE_UPGRADE_HOLD)) { /* level 4 has no settings, so only the flag holds it */
+        if (!decision.is_held)
+            TRY(upgrade_decision_replace(io, upgrade->meta, decision, HELD));
+        atomic_store(&upgrade->wants_hold, false);
+    }
+    remind_of_hold(io, upgrade, level);
+    return ERR_PRECONDITION;
+}
+
 /* OK: the level is the latest. */
-static enum err raise_level(struct io *io, struct upgrade *upgrade, bool skips_offline)
+static enum err raise_level(struct io *io, struct upgrade *upgrade, enum initiator initiator)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, upgrade->meta, &level));
     note_level(upgrade, level);
     /* This host may have joined or returned since the level rose. */
     TRY(storage_raise_format_version(io, upgrade->storage, level));
-    if (level >= FEATURE_LEVEL_LATEST)
+    if (level >= FEATURE_LEVEL_LATEST) {
+        atomic_store(&upgrade->wants_hold, false);
         return OK;
+    }
 
-    TRY(ask_members(io, upgrade, 0, skips_offline));
-    if (upgrade->cluster != NULL)
-        TRY(check_gateways(io, upgrade));
-    TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST, skips_offline));
+    struct upgrade_decision decision = {0};
+    if (level_has(level, FEATURE_UPGRADE_HOLD))
+        TRY(upgrade_decision_find(io, upgrade->meta, &decision));
+    if (initiator == BY_ITSELF)
+        TRY(check_hold(io, upgrade, level, decision));
+    TRY(check_support(io, upgrade, initiator));
+    if (level_has(level, FEATURE_UPGRADE_HOLD) && decision.finalized_level < FEATURE_LEVEL_LATEST)
+        TRY(upgrade_decision_replace(io, upgrade->meta, decision, FINALIZED));
+
+    TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST, initiator));
     TRY(storage_raise_format_version(io, upgrade->storage, FEATURE_LEVEL_LATEST));
     TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_LATEST));
     note_level(upgrade, FEATURE_LEVEL_LATEST);
@@ -204,7 +316,12 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade, bool skips_o
 
 enum err upgrade_without_offline_hosts(struct io *io, struct upgrade *upgrade)
 {
-    return upgrade->meta != NULL ? raise_level(io, upgrade, true) : ERR_NOT_LEADER;
+    if (upgrade->meta == NULL)
+        return ERR_NOT_LEADER;
+    enum err err = ERR_PRECONDITION; /* another host has changed the decision meanwhile */
+    for (unsigned tries = 0; err == ERR_PRECONDITION && tries < RACES_MAX; tries++)
+        err = raise_level(io, upgrade, BY_RECOVERY);
+    return err;
 }
 
 /* A gateway only reports the level. OK: it is the latest. */
@@ -223,7 +340,7 @@ static enum err attempt(struct io *io, struct upgrade *upgrade)
     if (node_id_is_gateway(storage_identity_of(upgrade->storage)->node_id))
         return follow_level(io, upgrade);
     if (!upgrade->is_counting)
-        TRY(raise_level(io, upgrade, false));
+        TRY(raise_level(io, upgrade, BY_ITSELF));
     TRY(meta_bucket_usage_count(io, upgrade->meta, &done));
     if (!done && !upgrade->is_counting)
         log_info("upgrade: counting the objects of the existing buckets");
@@ -247,21 +364,138 @@ static void work(struct io *io, void *argument)
     upgrade->worker = NULL;
 }
 
+/* --- the operator's commands --- */
+
+static enum err read_state(struct io *io, struct upgrade *upgrade, uint32_t *out_level,
+                           struct upgrade_decision *out_decision)
+{
+    if (upgrade->meta == NULL)
+        return ERR_NOT_LEADER; /* the node started without a quorum */
+    TRY(upgrade_decision_find(io, upgrade->meta, out_decision));
+    return meta_feature_level(io, upgrade->meta, out_level);
+}
+
+enum err upgrade_find_status(struct io *io, struct upgrade *upgrade,
+                             struct upgrade_status *out_status)
+{
+    uint32_t level = 0;
+    struct upgrade_decision decision;
+    TRY(read_state(io, upgrade, &level, &decision));
+    *out_status = (struct upgrade_status){.feature_level = level,
+                                          .is_held = level_has(level, FEATURE_UPGRADE_HOLD)
+                                                         ? decision.is_held
+                                                         : atomic_load(&upgrade->wants_hold)};
+    return OK;
+}
+
+static enum err decide(struct io *io, struct upgrade *upgrade, bool holds)
+{
+    uint32_t level = 0;
+    struct upgrade_decision decision;
+    TRY(read_state(io, upgrade, &level, &decision));
+    if (!level_has(level, FEATURE_UPGRADE_HOLD))
+        return ERR_UNSUPPORTED;
+    if (holds && decision.finalized_level > level)
+        return ERR_STALE;
+    if (holds ? decision.is_held : decision.finalized_level >= FEATURE_LEVEL_LATEST)
+        return OK;
+    if (!holds && level < FEATURE_LEVEL_LATEST && check_support(io, upgrade, BY_OPERATOR) != OK)
+        return io_canceled(io) ? ERR_CANCELED : ERR_MISMATCH;
+    return upgrade_decision_replace(io, upgrade->meta, decision, holds ? HELD : FINALIZED);
+}
+
+static enum err decide_despite_races(struct io *io, struct upgrade *upgrade, bool holds)
+{
+    enum err err = ERR_PRECONDITION;
+    for (unsigned tries = 0; err == ERR_PRECONDITION && tries < RACES_MAX; tries++)
+        err = decide(io, upgrade, holds);
+    return err;
+}
+
+enum err upgrade_hold(struct io *io, struct upgrade *upgrade)
+{
+    return decide_despite_races(io, upgrade, true);
+}
+
+/* The members' workers raise the level, so this works on a gateway too. */
+enum err upgrade_finalize(struct io *io, struct upgrade *upgrade)
+{
+    TRY(decide_despite_races(io, upgrade, false));
+    for (unsigned polls = 0; polls < FINALIZE_MS / POLL_MS; polls++) {
+        enum err err = follow_level(io, upgrade);
+        if (err != ERR_UNSUPPORTED)
+            return err;
+        TRY(io_sleep_ms(io, POLL_MS));
+    }
+    return ERR_TIMEOUT;
+}
+
+struct survey {
+    struct upgrade *upgrade;
+    struct host_release *hosts;
+    uint32_t next; /* the first host that no fiber has taken */
+};
+
+static void survey_member(struct io *io, void *argument)
+{
+    struct survey *survey = argument;
+    struct host_release *host = &survey->hosts[survey->next++];
+    struct member_report report;
+    if (call_member(io, survey->upgrade, host->node_id, 0, SURVEY_NS, &report) != OK)
+        return;
+    report.release.node_id = host->node_id;
+    *host = report.release;
+}
+
+uint32_t upgrade_list_releases(struct io *io, struct upgrade *upgrade,
+                               struct host_release out_hosts[UPGRADE_HOSTS_MAX])
+{
+    static_assert(UPGRADE_HOSTS_MAX == CLUSTER_HOSTS_MAX + 1);
+    uint64_t ids[CLUSTER_HOSTS_MAX];
+    uint32_t count = 0;
+    if (upgrade->cluster != NULL)
+        count = connections_list(io, cluster_connections(upgrade->cluster), ids);
+    for (uint32_t i = 0; i < count; i++)
+        out_hosts[i] = (struct host_release){.node_id = ids[i]};
+
+    struct survey survey = {.upgrade = upgrade, .hosts = out_hosts};
+    struct fiber_group asking;
+    fiber_group_init(&asking);
+    for (uint32_t i = 0; i < count; i++)
+        (void)fiber_group_spawn(io, &asking, survey_member, &survey); /* that host stays unknown */
+    fiber_group_wait(io, &asking);
+    if (!node_id_is_gateway(upgrade->release.node_id))
+        out_hosts[count++] = upgrade->release;
+    return count;
+}
+
 /* --- life cycle --- */
 
-struct upgrade *upgrade_new(struct io *io, struct storage *storage, struct cluster *cluster,
-                            const struct host_list *hosts, struct metrics *metrics)
+static void copy_release_text(char out[RELEASE_TEXT_BYTES], const char *text)
 {
-    assert((cluster == NULL) == (hosts == NULL));
+    (void)snprintf(out, RELEASE_TEXT_BYTES, "%s", text != NULL ? text : ""); /* may be cut */
+}
+
+struct upgrade *upgrade_new(struct io *io, const struct node_options *options,
+                            struct storage *storage, struct cluster *cluster, bool had_drives)
+{
+    assert((cluster == NULL) == (options->cluster == NULL));
     struct upgrade *upgrade = mem_new(struct upgrade);
     upgrade->home = io;
     upgrade->storage = storage;
     upgrade->cluster = cluster;
-    upgrade->level_gauge = metrics_gauge(metrics, "shale_feature_level", NULL,
+    upgrade->level_gauge = metrics_gauge(options->metrics, "shale_feature_level", NULL,
                                          "Newest format version that all hosts can read.");
+    upgrade->release = (struct host_release){.node_id = storage_identity_of(storage)->node_id,
+                                             .format_version = FEATURE_LEVEL_LATEST};
+    copy_release_text(upgrade->release.version, options->version);
+    copy_release_text(upgrade->release.commit, options->commit);
+    /* A new cluster begins at level 4, but has no earlier release to return to. */
+    bool is_new = cluster != NULL && cluster_founds(cluster) && !had_drives;
+    atomic_init(&upgrade->wants_hold, options->holds_upgrade && !is_new);
     fiber_group_init(&upgrade->users);
     if (cluster != NULL) {
-        upgrade->hosts = *hosts;
+        upgrade->hosts = *options->cluster->hosts;
         rpc_handle(cluster_rpc(cluster), KIND_FEATURE_LEVEL, handle_level, upgrade);
     }
     return upgrade;

@@ -1,9 +1,10 @@
 /* Completes a rolling upgrade: raises the cluster's feature level (meta/features.h) once every
  * member runs a release that supports it.
  *
- * Any host may do so, in three steps. It asks every member for its latest level. If all support the
- * new one, it has each of them raise the format version of its drives, after which no member can be
- * rolled back. Only then does it commit the level (I30).
+ * Any host may do so, in four steps. It asks every member for its latest level. If all support the
+ * new one and no operator holds the upgrade, it commits that decision (upgrade_decision.h). It has
+ * each member raise the format version of its drives, after which no member can be rolled back.
+ * Only then does it commit the level (I30).
  *
  * A cluster can skip levels. Once it is at level 6, every host helps to count the existing buckets
  * (meta/quota.h).
@@ -13,12 +14,12 @@
 #pragma once
 #include "cluster/cluster.h"
 #include "node/node.h"
+#include "node/upgrade_control.h"
 
-struct upgrade;
-
-/* Respond to other hosts from now on. `cluster` and `hosts` are NULL on a single host. */
-struct upgrade *upgrade_new(struct io *io, struct storage *storage, struct cluster *cluster,
-                            const struct host_list *hosts, struct metrics *metrics);
+/* Respond to other hosts from now on. `cluster` is NULL on a single host. `had_drives`: the drives
+ * of a cluster's host were formatted before this start. */
+struct upgrade *upgrade_new(struct io *io, const struct node_options *options,
+                            struct storage *storage, struct cluster *cluster, bool had_drives);
 
 /* Work in the background until the level is the latest and the buckets are counted. A single host
  * and the host that bootstraps a cluster need nobody's consent and make the first attempt, with one
@@ -26,8 +27,8 @@ struct upgrade *upgrade_new(struct io *io, struct storage *storage, struct clust
 enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group *root,
                        struct meta_client *meta);
 
-/* Raise the level now, for a recovery. The offline members must be upgraded before they return.
- * ERR_UNSUPPORTED: an online host or gateway runs an older release. */
+/* Raise the level now, for a recovery, even if it is held. The offline members must be upgraded
+ * before they return. ERR_UNSUPPORTED: an online host or gateway runs an older release. */
 enum err upgrade_without_offline_hosts(struct io *io, struct upgrade *upgrade);
 
 /* Stop using the storage and the metadata. Accepts NULL. */

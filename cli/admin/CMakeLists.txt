@@ -3,7 +3,7 @@ shale_module(cli_admin
     SOURCES admin_ask.c admin_backup_command.c admin_command.c admin_connect.c admin_people.c
             admin_profile_command.c admin_rebalance_command.c admin_recovery_command.c
             admin_removal_command.c admin_show.c admin_show_estimate.c admin_show_health.c
-            admin_usage_command.c backup_secrets.c
+            admin_upgrade_command.c admin_usage_command.c backup_secrets.c
             admin_bucket_class_command.c admin_ranges_command.c
             admin_provision_command.c admin_kms_command.c admin_targets_command.c
             admin_range_recovery_command.c admin_holds_command.c

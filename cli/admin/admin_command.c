@@ -17,6 +17,7 @@
 #include "admin_removal_command.h"
 #include "admin_show_health.h"
 #include "admin_targets_command.h"
+#include "admin_upgrade_command.h"
 #include "admin_usage_command.h"
 #include "backup_secrets.h"
 #include "base/log.h"
@@ -51,10 +52,12 @@ static int run_status(struct admin_run *run)
     json_t *rebalance = admin_try_get(run, "/rebalance?cached=true", &http_status);
     /* Likewise if the host is not ready, since the request would wait for a quorum. */
     json_decref(admin_try_get(run, "/health/ready", &http_status));
-    json_t *kms = http_status == 200 ? admin_try_get(run, "/kms", &http_status) : NULL;
+    bool is_ready = http_status == 200;
+    json_t *kms = is_ready ? admin_try_get(run, "/kms", &http_status) : NULL;
+    json_t *upgrade = is_ready ? admin_try_get(run, "/upgrade", &http_status) : NULL;
     return admin_show(run,
-                      json_pack("{s:o, s:o, s:o*, s:o*}", "cluster", cluster, "drives", drives,
-                                "rebalance", rebalance, "kms", kms),
+                      json_pack("{s:o, s:o, s:o*, s:o*, s:o*}", "cluster", cluster, "drives",
+                                drives, "rebalance", rebalance, "kms", kms, "upgrade", upgrade),
                       admin_show_status);
 }
 
@@ -75,7 +78,12 @@ static int run_metrics(struct admin_run *run)
 
 static int run_hosts(struct admin_run *run)
 {
-    return admin_get(run, "/cluster", admin_show_hosts);
+    json_t *cluster = NULL;
+    int status = admin_ask(run, "GET", "/cluster", &cluster);
+    if (status != 0)
+        return status;
+    admin_add_versions(run, json_object_get(cluster, "hosts"));
+    return admin_show(run, cluster, admin_show_hosts);
 }
 
 static int run_repair(struct admin_run *run)
@@ -380,6 +388,20 @@ static const struct action actions[] = {
      RUN(admin_cancel_removal_command),
      .scope = JSON,
      .help = "Keep a host that is still draining."},
+    {.name = "upgrade",
+     RUN(admin_upgrade),
+     .scope = JSON | WATCH,
+     .help = "Show the format version in use, and whether the upgrade is held."},
+    {.name = "upgrade hold",
+     RUN(admin_upgrade_hold),
+     .scope = JSON,
+     .help = "Keep the format version in use when the hosts are upgraded, so that they can be "
+             "rolled back."},
+    {.name = "upgrade finalize",
+     RUN(admin_upgrade_finalize),
+     .scope = JSON,
+     .help = "End the hold and switch to the new format version. Earlier releases then refuse the "
+             "drives."},
     {.name = "scrub",
      RUN(run_scrub, .ends = true),
      .scope = JSON | WATCH,

@@ -5,6 +5,7 @@
 #include "admin_rebalance_command.h"
 #include "admin_show_health.h"
 #include "admin_targets_command.h"
+#include "admin_upgrade_command.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -74,9 +75,21 @@ static size_t count_with_single_role(const json_t *hosts, const char *role)
     return count;
 }
 
+/* Releases before format version 11 report only their format. */
+static void add_version(struct table *table, const json_t *process)
+{
+    uint64_t format = number_of(process, "format_version");
+    if (text_of(process, "version")[0] != '\0')
+        table_add(table, "%s", text_of(process, "version"));
+    else if (format > 0)
+        table_add(table, "format %" PRIu64, format);
+    else
+        table_add(table, "unknown");
+}
+
 static void show_gateways(const json_t *gateways, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 3};
+    AUTO_VALUE(table) table = {.columns = 4};
     size_t index = 0;
     json_t *gateway = NULL;
     if (json_array_size(gateways) == 0)
@@ -84,12 +97,14 @@ static void show_gateways(const json_t *gateways, FILE *out)
     table_add(&table, "GATEWAY");
     table_add(&table, "UPTIME");
     table_add(&table, "ID");
+    table_add(&table, "VERSION");
     json_array_foreach(gateways, index, gateway)
     {
         char duration[TABLE_SIZE_BYTES];
         table_add(&table, "%s", text_of(gateway, "name"));
         table_add(&table, "%s", table_duration(number_of(gateway, "seconds"), duration));
         table_add(&table, "%s", text_of(gateway, "id"));
+        add_version(&table, gateway);
     }
     fputc('\n', out);
     table_print(&table, out);
@@ -98,12 +113,12 @@ static void show_gateways(const json_t *gateways, FILE *out)
 int admin_show_hosts(const json_t *answer, FILE *out)
 {
     bool shows_roles = count_with_single_role(json_object_get(answer, "hosts"), NULL) > 0;
-    AUTO_VALUE(table) table = {.columns = 9 + shows_roles};
+    AUTO_VALUE(table) table = {.columns = 10 + shows_roles};
     size_t index = 0;
     json_t *host = NULL;
     int status = 0;
     static const char *const titles[] = {"HOST",  "STATE", "DURATION", "ROUND TRIP", "LEADER",
-                                         "VOTER", "ZONE",  "RACK",     "ERROR"};
+                                         "VOTER", "ZONE",  "RACK",     "VERSION",    "ERROR"};
     for (unsigned i = 0; i < sizeof titles / sizeof titles[0]; i++) {
         table_add(&table, "%s", titles[i]);
         if (i == 0 && shows_roles)
@@ -125,6 +140,7 @@ int admin_show_hosts(const json_t *answer, FILE *out)
         table_add(&table, "%s", is_set(host, "votes") ? "yes" : "");
         table_add(&table, "%s", text_of(host, "zone"));
         table_add(&table, "%s", text_of(host, "rack"));
+        add_version(&table, host);
         table_add(&table, "%s", text_of(host, "trouble"));
     }
     table_print(&table, out);
@@ -383,6 +399,7 @@ int admin_show_status(const json_t *answer, FILE *out)
     if (strcmp(moves, "blocked") != 0 || !may_lack_metadata(cluster)) /* it names a remedy too */
         admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
     admin_targets_summarize(cluster, out);
+    admin_upgrade_summarize(json_object_get(answer, "upgrade"), out);
     status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
     const json_t *drives = json_object_get(answer, "drives");
     show_saturated(json_object_get(drives, "drives"), "this host", out);

@@ -11,6 +11,7 @@ shale_module(node_admin
             startup_provision.c admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c
             admin_range_recovery.c
+            admin_upgrade.c
             admin_request.c admin_routes.c
             admin_sessions.c admin_delegation.c
     USES cluster erasure kms PkgConfig::CRYPTO m

@@ -17,6 +17,7 @@
 #include "admin_removal.h"
 #include "admin_sessions.h"
 #include "admin_targets.h"
+#include "admin_upgrade.h"
 #include "admin_usage.h"
 
 /* clang-format off */
@@ -66,6 +67,11 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({TEXT("hosts"), REQUIRED}, ESTIMATE)},
     {POST("/hosts/cancel-removal", admin_cancel_removal), .needs = NEEDS(DECOMMISSION),
      .timeout_s = 15, TAKES({TEXT("host"), REQUIRED})},
+    {GET("/hosts/versions", admin_list_versions), STATUS},
+    {GET("/upgrade", admin_show_upgrade), STATUS, .timeout_s = 5},
+    {POST("/upgrade/hold", admin_hold_upgrade), .needs = NEEDS(CONFIG_UPDATE), .timeout_s = 10},
+    {POST("/upgrade/finalize", admin_finalize_upgrade), .needs = NEEDS(CONFIG_UPDATE),
+     .timeout_s = 20},
     {GET("/drives", admin_list_drives), STATUS},
     {POST("/drives/drain", admin_drain), .needs = NEEDS(DECOMMISSION), .timeout_s = 10,
      TAKES({TEXT("id"), REQUIRED})},

@@ -329,7 +329,9 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
 {
     storage->table_version = roster->table_version + 1;
     storage->parity_floor = roster->parity_floor;
-    storage->format_version = storage->peers.find == NULL ? FEATURE_LEVEL_LATEST : FEATURE_LEVEL_4;
+    /* Existing drives keep their version (publish) until the node finalizes the upgrade. */
+    bool is_new_host = roster->is_new && storage->peers.find == NULL;
+    storage->format_version = is_new_host ? FEATURE_LEVEL_LATEST : FEATURE_LEVEL_4;
     storage->incarnation = roster->is_new ? 1 : roster->incarnation;
     storage->identity = roster->node;
     if (roster->is_new)

@@ -218,6 +218,17 @@ def test_the_plain_files_are_the_charts():
     assert lines(kept)[-len(lines(made)) :] == lines(made)
 
 
+def test_an_upgrade_is_held_only_on_request():
+    def holds(**values):
+        (workload,) = of_kind(make(3, **values), "StatefulSet")
+        return {"name": "SHALE_HOLD_UPGRADE", "value": "1"} in workload["spec"]["template"]["spec"]["containers"][0][
+            "env"
+        ]
+
+    assert holds(holdUpgrade="true")
+    assert not holds()
+
+
 def test_trusted_proxies_reach_the_server():
     (workload,) = of_kind(make(3, trustedProxies="{10.0.0.0/8,fd00::/8}"), "StatefulSet")
     variables = workload["spec"]["template"]["spec"]["containers"][0]["env"]

@@ -67,6 +67,10 @@ provision:
   # Validate the content in a Job before an installation or upgrade changes anything.
   check: true
 
+# Keep the data's format when the image is upgraded, so that `helm rollback` works, until you run
+# `shale admin upgrade finalize`.
+holdUpgrade: false
+
 # Additional options for all pods as environment variables, such as SHALE_REDUNDANCY: 4+2
 settings: {}
 

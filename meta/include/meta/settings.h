@@ -46,6 +46,7 @@ enum setting_kind {
     SETTING_CATALOG_MERGED = 84,      /* id: node id; node/catalog_merger.c */
     SETTING_ACCESS_MARK = 85,         /* meta/state/state_catalog.h */
     SETTING_PROVISIONED_SECRET = 97,  /* id: a fingerprint; node/admin/provision_history.h */
+    SETTING_UPGRADE = 110,            /* id 0; node/upgrade_decision.h */
 };
 
 enum {

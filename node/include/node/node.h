@@ -61,6 +61,8 @@ struct node_options {
     /* gateway_options.finished */
     void (*finished)(void *context, const struct gateway_request *request);
     void *finished_context;
+    bool holds_upgrade;           /* keep the format version that the drives have */
+    const char *version, *commit; /* of the program, as other hosts see them; may be NULL */
 };
 
 /* Take the directories as they are: empty ones become drives of a new node, known ones are

@@ -116,6 +116,14 @@ spec:
         {{- if $isMember }}
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        {{- if .Values.holdUpgrade }}
+        {{- /* A variable, because an earlier release would refuse the flag after a rollback. */}}
+        {{- if hasKey $settings "SHALE_HOLD_UPGRADE" }}
+        {{- fail "cannot use both holdUpgrade and settings.SHALE_HOLD_UPGRADE; remove one of them" }}
+        {{- end }}
+        - name: SHALE_HOLD_UPGRADE
+          value: "1"
+        {{- end }}
         {{- if not (hasKey $settings "SHALE_ZONE") }}
         - name: SHALE_ZONE
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}

@@ -1,0 +1,76 @@
+/* See admin_upgrade_command.h. */
+#include "admin_upgrade_command.h"
+
+static bool is_held(const json_t *upgrade)
+{
+    return json_is_true(json_object_get(upgrade, "held"));
+}
+
+static int show(const json_t *upgrade, FILE *out)
+{
+    int level = (int)json_integer_value(json_object_get(upgrade, "feature_level"));
+    int latest = (int)json_integer_value(json_object_get(upgrade, "format_version"));
+    if (is_held(upgrade) && level < latest)
+        fprintf(out,
+                "held at format %d, so hosts can be rolled back; the features of format %d are "
+                "off until `shale admin upgrade finalize`\n",
+                level, latest);
+    else if (is_held(upgrade))
+        fprintf(out,
+                "held at format %d, also under a later release, until `shale admin upgrade "
+                "finalize`\n",
+                level);
+    else if (level < latest)
+        fprintf(out,
+                "not held: format %d is in use, and format %d follows when all hosts and gateways "
+                "support it\n",
+                level, latest);
+    else
+        fprintf(out, "complete: format %d is in use\n", level);
+    return 0;
+}
+
+static int post(struct admin_run *run, const char *target)
+{
+    json_t *answer = NULL;
+    int status = admin_ask(run, "POST", target, &answer);
+    return status != 0 ? status : admin_show(run, answer, show);
+}
+
+int admin_upgrade(struct admin_run *run)
+{
+    return admin_get(run, "/upgrade", show);
+}
+
+int admin_upgrade_hold(struct admin_run *run)
+{
+    return post(run, "/upgrade/hold");
+}
+
+int admin_upgrade_finalize(struct admin_run *run)
+{
+    return post(run, "/upgrade/finalize");
+}
+
+void admin_upgrade_summarize(const json_t *upgrade, FILE *out)
+{
+    if (!is_held(upgrade))
+        return;
+    fputs("upgrade ", out);
+    (void)show(upgrade, out); /* a hold is deliberate, and leaves the exit status alone */
+}
+
+void admin_add_versions(struct admin_run *run, json_t *hosts)
+{
+    unsigned http_status = 0;
+    json_auto_t *answer = admin_try_get(run, "/hosts/versions", &http_status);
+    const json_t *versions = json_object_get(answer, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *host = json_array_get(hosts, i);
+        for (size_t j = 0; j < json_array_size(versions); j++) {
+            json_t *version = json_array_get(versions, j);
+            if (json_equal(json_object_get(host, "id"), json_object_get(version, "id")))
+                (void)json_object_update_missing(host, version); /* fails only without memory */
+        }
+    }
+}

@@ -4,7 +4,7 @@
 FROM debian:12 AS build
 COPY . /src
 WORKDIR /src
-RUN apt-get update && apt-get install -y ca-certificates && ./dev build \
+RUN apt-get update && apt-get install -y ca-certificates git && ./dev build \
     && deploy/rootfs.sh build/release/shale /rootfs
 
 FROM scratch

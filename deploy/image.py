@@ -91,11 +91,13 @@ def main() -> None:
         f"{layer_hash}/layer.tar": layer,
         "manifest.json": json.dumps(manifest).encode(),
     }
-    with tarfile.open(out, "w") as archive:
+    draft = pathlib.Path(f"{out}.new")  # somebody may be reading the previous image
+    with tarfile.open(draft, "w") as archive:
         for path, data in files.items():
             entry = tarfile.TarInfo(path)
             entry.size = len(data)
             archive.addfile(entry, io.BytesIO(data))
+    draft.replace(out)
 
 
 if __name__ == "__main__":

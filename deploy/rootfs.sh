@@ -14,12 +14,16 @@ package_of() { # FILE
     { dpkg -S "$1" "$file" "${file#/usr}" 2>/dev/null || true; } | head -1 | cut -d: -f1
 }
 
-# Each library where the loader looks for it, with its licence.
+# Each library where the loader looks for it, with its licence and the name of its source package.
+sources=$root/usr/share/doc/shale/bundled-sources
+mkdir -p "${sources%/*}"
 while read -r library; do
     install -D -m 755 "$(realpath "$library")" "$root$library"
     package=$(package_of "$library")
     install -D -m 644 "/usr/share/doc/$package/copyright" "$root/usr/share/doc/$package/copyright"
-done < <(ldd "$program" | grep -oE '/[^ ]+')
+    dpkg-query -W -f '${source:Package}=${source:Version}\n' "$package"
+done < <(ldd "$program" | grep -oE '/[^ ]+') | sort -u >"$sources"
+cp -r /usr/share/common-licenses "$root/usr/share/" # the copyright files refer to these texts
 install -D -m 644 "$(dirname "$0")/../LICENSE" "$root/usr/share/doc/shale/copyright"
 
 # Public CAs, for identity providers and admin listeners behind HTTPS. The machine's own bundle is

@@ -11,6 +11,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 NUMBER = r"\d+\.\d+\.\d+"
+NOTES = "docs/reference/releases.md"
 # What precedes each copy.
 COPIES = {
     "deploy/helm/shale/Chart.yaml": r"^version: |^appVersion: ",
@@ -32,6 +33,8 @@ def main() -> None:
     level = find("meta/include/meta/features.h", r"FEATURE_LEVEL_LATEST = FEATURE_LEVEL_(\d+)")
     if version.split(".")[1] != level:
         sys.exit(f"cannot release format {level} as {version}: set the version 0.{level}.0 in CMakeLists.txt")
+    if f"\n## {version}\n" not in (ROOT / NOTES).read_text():
+        sys.exit(f"cannot release {version}: {NOTES} has no entry for it; add one")
     for path, prefix in COPIES.items():
         text = (ROOT / path).read_text()
         wanted = re.sub(rf"({prefix}){NUMBER}", rf"\g<1>{version}", text, flags=re.M)

@@ -9,6 +9,7 @@ import socket
 import ssl
 import struct
 import subprocess
+import sys
 
 import pytest
 import yaml
@@ -33,12 +34,15 @@ def test_the_version_is_the_second_word():
 
 def test_the_check_finds_a_stale_copy_and_a_format_without_a_version(tmp_path):
     features, chart = "meta/include/meta/features.h", "deploy/helm/shale/Chart.yaml"
-    for name in ["packaging/version.py", "CMakeLists.txt", "deploy/kubernetes.yaml", features, chart]:
+    notes = "docs/reference/releases.md"
+    for name in ["packaging/version.py", "CMakeLists.txt", "deploy/kubernetes.yaml", features, chart, notes]:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
 
     def complaint():
-        return subprocess.run([tmp_path / "packaging/version.py", "--check"], capture_output=True, text=True).stderr
+        return subprocess.run(
+            [sys.executable, tmp_path / "packaging/version.py", "--check"], capture_output=True, text=True
+        ).stderr
 
     def change(name, pattern, replacement):
         (tmp_path / name).write_text(re.sub(pattern, replacement, (tmp_path / name).read_text()))
@@ -47,8 +51,10 @@ def test_the_check_finds_a_stale_copy_and_a_format_without_a_version(tmp_path):
     change(features, r"(LATEST = FEATURE_LEVEL_)\d+", r"\g<1>99")
     assert "set the version 0.99.0" in complaint()
     change("CMakeLists.txt", VERSION, "0.99.0")
+    assert "has no entry" in complaint()
+    change(notes, VERSION, "0.99.0")
     assert "names another version" in complaint()
-    run(tmp_path / "packaging/version.py")
+    run(sys.executable, tmp_path / "packaging/version.py")
     assert complaint() == ""
     assert VERSION not in (tmp_path / chart).read_text() + (tmp_path / "deploy/kubernetes.yaml").read_text()
 
@@ -199,7 +205,7 @@ def test_the_tarball_runs_on_another_system(dist, own_network, new_server, tmp_p
         exec chroot "$0" /opt/shale/bin/shale "$@" """
     inside = ["env", "-u", "SSL_CERT_FILE", "-u", "SSL_CERT_DIR", "unshare", "--mount", "sh", "-ec", script, str(root)]
     with served(tmp_path, *authority.give("web", 1)) as url:
-        server = new_server("/srv/drive", ["--web-identity-keys", url])
+        server = new_server("/drive", ["--web-identity-keys", url])
         server.wrapper = inside
         store_an_object(server.start())
         # The token is verified first, which takes the keys; only then is the role found missing.

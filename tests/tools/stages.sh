@@ -36,6 +36,7 @@ full_stages=(
 soak_stages=(
     "scenarios-asan   all simulated scenarios under ASan and UBSan"
     "clang            the unit tests and the simulated scenarios built with clang"
+    "arm64            the program and the unit tests, built for arm64 and run under qemu-user"
     "mutants-sync     every sync removed in turn"
     "mutants-cluster  every deliberate bug in the cluster code"
     "e2e-soak         the end-to-end tests that are marked soak, such as upgrades from each release"
@@ -194,6 +195,11 @@ stage_clang() {
     run_ctest clang -L "$labels"
 }
 
+stage_arm64() {
+    need g++-aarch64-linux-gnu qemu-user
+    tests/tools/arm64.sh
+}
+
 # Lint runs the other checks of clang-tidy.
 stage_analyzer() {
     local sources status=0
@@ -224,6 +230,7 @@ stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 
 stage_e2e_full() {
     local status=0
+    need debootstrap
     build
     e2e_parallel "full and not apps and not soak" || status=1
     e2e_alone "full and not apps and not soak" || status=1

@@ -13,12 +13,11 @@ struct call {
 static void call_fiber(struct io *io, void *argument)
 {
     struct call *call = argument;
-    if (call->host->node != NULL) {
-        fiber_group_enter(&call->host->requests[0]);
+    struct node *node = host_acquire_node(io, call->host);
+    if (node != NULL) {
         (void)io_set_deadline(io, io_now_ns(io) + REQUEST_S_MAX / 2 * IO_NS_PER_S);
-        call->response =
-            admin_call(io, call->host->node, call->host->metrics, call->method, call->target);
-        fiber_group_leave(io, &call->host->requests[0]);
+        call->response = admin_call(io, node, call->host->metrics, call->method, call->target);
+        host_release_node(io, call->host);
     }
     call->done = true;
 }

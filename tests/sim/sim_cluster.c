@@ -85,6 +85,18 @@ uint64_t draw(struct world *world, uint64_t bound)
 
 /* --- a host --- */
 
+struct node *host_acquire_node(struct io *io, struct host *host)
+{
+    if (host->node != NULL)
+        fiber_group_enter(&host->requests[io_reactor_index(io)]);
+    return host->node;
+}
+
+void host_release_node(struct io *io, struct host *host)
+{
+    fiber_group_leave(io, &host->requests[io_reactor_index(io)]);
+}
+
 static void wait_for_requests(struct io *io, void *argument)
 {
     struct host *host = argument;
@@ -218,17 +230,15 @@ static void perform(struct io *io, void *argument)
     struct operation *operation = argument;
     struct host *host = operation->host;
     struct requester requester = {.sim = host->world->sim,
-                                  .node = host->node,
+                                  .node = host_acquire_node(io, host),
                                   .is_timed = host->world->is_timed,
                                   .encrypts = host->world->encrypts,
                                   .verbose = host->world->verbose,
                                   .send_delay_ns = operation->send_delay_ns};
     struct memory_exchange memory;
     operation->status = 0;
-    if (host->node == NULL)
+    if (requester.node == NULL)
         return;
-    struct fiber_group *requests = &host->requests[io_reactor_index(io)];
-    fiber_group_enter(requests);
     (void)io_set_deadline(io, io_now_ns(io) + 20 * SECOND_NS);
     request_perform(io, &requester, &operation->request, &memory, &operation->status);
     if (operation->status == 200 && operation->expected_count > 0)
@@ -236,7 +246,7 @@ static void perform(struct io *io, void *argument)
     if (host->world->inspect != NULL)
         host->world->inspect(operation, &memory);
     memory_exchange_deinit(&memory);
-    fiber_group_leave(io, requests);
+    host_release_node(io, host);
 }
 
 void operation_run(struct io *io, struct operation *operation)

@@ -122,6 +122,11 @@ void host_start(struct host *host);
 void host_end(struct host *host, bool with_power);
 /* Cut its power and replace its drives with empty ones. */
 void host_empty(struct host *host);
+/* The host's node, or NULL while it does not serve. From a fiber on the host's machine. A host that
+ * stops clears `host->node` at once, but keeps the result alive until host_release_node. */
+struct node *host_acquire_node(struct io *io, struct host *host);
+/* On the same reactor, and only if the node was not NULL. */
+void host_release_node(struct io *io, struct host *host);
 /* It is ready, writes with the usual redundancy, and reports nothing to repair. */
 bool host_is_whole(const struct host *host);
 /* A gauge without labels. */

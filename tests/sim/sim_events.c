@@ -206,12 +206,12 @@ static void call_on_host(struct io *io, void *argument)
 {
     struct call *call = argument;
     call->err = ERR_CLOSED;
-    if (call->host->node == NULL)
+    struct node *node = host_acquire_node(io, call->host);
+    if (node == NULL)
         return;
-    fiber_group_enter(&call->host->requests[0]);
     (void)io_set_deadline(io, io_now_ns(io) + 10 * IO_NS_PER_S);
-    call->err = call->run(io, node_meta_client(call->host->node), call);
-    fiber_group_leave(io, &call->host->requests[0]);
+    call->err = call->run(io, node_meta_client(node), call);
+    host_release_node(io, call->host);
 }
 
 static bool try_call(struct io *io, struct world *world, struct call *call)

@@ -550,14 +550,13 @@ static void take_step(struct growth *growth, unsigned faults)
 static void collect_fiber(struct io *io, void *argument)
 {
     struct host *host = argument;
-    if (host->node == NULL)
+    struct node *node = host_acquire_node(io, host);
+    if (node == NULL)
         return;
-    fiber_group_enter(&host->requests[0]);
-    /* A host that stops clears `node` at once, but frees it only after its requests have left. */
-    struct storage *storage = node_storage(host->node);
+    struct storage *storage = node_storage(node);
     (void)storage_collect(io, storage); /* the oracle sees the result */
     (void)storage_scrub(io, storage);
-    fiber_group_leave(io, &host->requests[0]);
+    host_release_node(io, host);
 }
 
 static void collect_orphans(struct growth *growth)

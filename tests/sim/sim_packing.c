@@ -84,12 +84,12 @@ struct queue_check {
 };
 
 /* A replaced drive can leave three hosts at 1+2, which takes as much space as the replicas. */
-static bool leaves_objects_inline(const struct host *host)
+static bool leaves_objects_inline(const struct world *world, struct node *node)
 {
-    struct redundancy profile = storage_policy(node_storage(host->node)).profile;
+    struct redundancy profile = storage_policy(node_storage(node)).profile;
     struct meta_voters voters;
-    meta_group_voters(node_meta(host->node), &voters);
-    return packing_options(host->world).mode == PACK_MODE_AUTO && profile.data_shards == 1 &&
+    meta_group_voters(node_meta(node), &voters);
+    return packing_options(world).mode == PACK_MODE_AUTO && profile.data_shards == 1 &&
            1U + profile.parity_shards >= voters.wanted;
 }
 
@@ -98,11 +98,11 @@ static void check_queues(struct io *io, void *argument)
     struct queue_check *check = argument;
     struct bucket bucket;
     AUTO(range_directory) directory = NULL;
-    if (check->host->node == NULL)
+    struct node *node = host_acquire_node(io, check->host);
+    if (node == NULL)
         return;
-    fiber_group_enter(&check->host->requests[0]);
-    struct meta_client *meta = node_meta_client(check->host->node);
-    bool stays_inline = leaves_objects_inline(check->host);
+    struct meta_client *meta = node_meta_client(node);
+    bool stays_inline = leaves_objects_inline(check->host->world, node);
     check->is_empty = meta_bucket_find(io, meta, SLICE_LITERAL("packs"), &bucket) == OK &&
                       meta_ranges_list(io, meta, &directory) == OK;
     for (unsigned i = 0; check->is_empty && i < 2 * directory->count; i++) {
@@ -115,7 +115,7 @@ static void check_queues(struct io *io, void *argument)
             start.key = from.key;
         check->is_empty = meta_pack_queue_list(io, meta, &start, &page) == OK && page->count == 0;
     }
-    fiber_group_leave(io, &check->host->requests[0]);
+    host_release_node(io, check->host);
 }
 
 static void finish(struct io *io, struct client *client)

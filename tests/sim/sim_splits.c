@@ -38,12 +38,12 @@ struct call {
 static void call_on_host(struct io *io, void *argument)
 {
     struct call *call = argument;
-    if (call->host->node == NULL)
+    struct node *node = host_acquire_node(io, call->host);
+    if (node == NULL)
         return;
-    fiber_group_enter(&call->host->requests[0]);
     (void)io_set_deadline(io, io_now_ns(io) + 10 * IO_NS_PER_S);
-    call->err = call->step(io, call->driver, call->host->node);
-    fiber_group_leave(io, &call->host->requests[0]);
+    call->err = call->step(io, call->driver, node);
+    host_release_node(io, call->host);
 }
 
 static bool try_step(struct io *io, struct split_driver *driver, step_fn *step)

@@ -46,15 +46,13 @@ static void perform(struct io *io, void *argument)
     struct call *call = argument;
     struct host *host = call->host;
     struct requester requester = {.sim = host->world->sim,
-                                  .node = host->node,
+                                  .node = host_acquire_node(io, host),
                                   .is_timed = host->world->is_timed,
                                   .encrypts = host->world->encrypts,
                                   .verbose = host->world->verbose};
     struct memory_exchange memory;
-    if (host->node == NULL)
+    if (requester.node == NULL)
         return;
-    struct fiber_group *requests = &host->requests[io_reactor_index(io)];
-    fiber_group_enter(requests);
     (void)io_set_deadline(io, io_now_ns(io) + 20 * IO_NS_PER_S);
     unsigned status = 0;
     request_perform(io, &requester, &call->request, &memory, &status);
@@ -64,7 +62,7 @@ static void perform(struct io *io, void *argument)
     call->body = (struct bytes){.max = REQUEST_ANSWER_BYTES_MAX};
     bytes_append(&call->body, bytes_slice(&memory.answer));
     memory_exchange_deinit(&memory);
-    fiber_group_leave(io, requests);
+    host_release_node(io, host);
 }
 
 static bool run(struct io *io, struct client *client, struct call *call)

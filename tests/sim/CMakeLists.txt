@@ -62,6 +62,10 @@ add_executable(sim_first_start sim_first_start.c sim_story.c sim_request.c sim_e
 target_link_libraries(sim_first_start PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
 add_dependencies(seeded sim_first_start)
+add_executable(sim_shutdown sim_shutdown.c sim_story.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_shutdown PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
+                      base)
+add_dependencies(seeded sim_shutdown)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
@@ -117,25 +121,6 @@ shale_sim_seeds(splits_versions "quick;full" 3011
                 sim_cluster --splits --pack --encrypt --versions --faults 3)
 shale_sim_seeds(splits_roles "quick;full" 1 sim_cluster --splits --roles --gateways --faults 3)
 shale_sim_seeds(splits_growth "quick;full" 1 sim_cluster --splits --growth --faults 3)
-# Seeds that found faults: a table kept on drives that were closed, drives that were forgotten while
-# their host was cut off, and drives refused because their start was tried twice.
-foreach(seed 41000371 41000799 51000638)
-    shale_sim_test(cluster_${seed} full sim_cluster --seeds 1 --base ${seed})
-endforeach()
-# A record that stayed after its slot had left a drive twice, two drains that put two shards on one
-# host while the block still lacked a third, and a rebalance that overlooked a new drive.
-foreach(seed 400470 400619 400662 400787)
-    shale_sim_test(growth_${seed} full sim_cluster --growth --faults 3 --seeds 1 --base ${seed})
-endforeach()
-# A host that stops while the simulator makes it collect orphans.
-shale_sim_test(growth_400361 full sim_cluster --growth --faults 3 --seeds 1 --base 400361)
-# A leader that stopped replicating to a follower whose acknowledgment overtook a read of the log.
-shale_sim_test(splits_620196 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620196)
-# An orphan that a reader pinned during the search after a restart.
-shale_sim_test(splits_620192 full sim_cluster --splits --growth --faults 3 --seeds 1 --base 620192)
-# A range that is still splitting when all blocks are repaired, and so still lacks a voter.
-shale_sim_test(splits_610273 full
-               sim_cluster --splits --pack --versions --faults 3 --seeds 1 --base 610273)
 shale_sim_test(fencing "quick;full" sim_fencing)
 shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
 # One test per seed, here and for sim_load: under the sanitizers, several exceed the limit.
@@ -153,6 +138,8 @@ add_dependencies(quick sim_rescue)
 shale_sim_test(rescue "quick;full" sim_rescue 1 1)
 add_dependencies(quick sim_first_start)
 shale_sim_test(first_start "quick;full" sim_first_start 1 6)
+add_dependencies(quick sim_shutdown)
+shale_sim_test(shutdown quick sim_shutdown 1 1)
 shale_sim_test(range_recovered "quick;full" sim_range_recovery 1 1 the_last_host)
 shale_sim_test(range_recovery full sim_range_recovery 1 4)
 add_dependencies(quick sim_sources)

@@ -13,7 +13,3 @@ add_dependencies(quick sim_disaster)
 
 shale_sim_test(disaster_0 "quick;full" sim_disaster --seeds 4 --base 1)
 shale_sim_test(disaster_1 full sim_disaster --seeds 4 --base 5)
-# Empty hosts hear of the members from each other before they join.
-shale_sim_test(disaster_joining full sim_disaster --seeds 1 --base 106)
-# A host restarts during the first survey.
-shale_sim_test(disaster_restart full sim_disaster --plain --seeds 1 --base 700271)

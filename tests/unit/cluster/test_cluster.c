@@ -37,6 +37,7 @@ struct host {
     struct cluster *cluster;
     bool running, stopping;
     bool differs; /* from the world in `plain` */
+    bool is_held; /* between meeting and joining */
     enum err result;
 };
 
@@ -83,7 +84,9 @@ static enum err take_part(struct io *io, struct host *host)
     memcpy(id, cluster_id_of(host->cluster), sizeof id);
     if (!is_set(id))
         io_random(io, id, sizeof id);
-    err = io_sleep_ms(io, 5);
+    do
+        err = io_sleep_ms(io, 5);
+    while (err == OK && host->is_held);
     if (err != OK)
         return err;
     memcpy(drives->cluster_id, id, sizeof id);
@@ -588,6 +591,31 @@ static void a_joining_host_does_not_spread_the_claim_of_a_replaced_one(void **st
     }
 }
 
+/* Two hosts are replaced, and the faster one passes the table on to the other. That one accepts it
+ * because an interrupted start has already written the cluster's id to its drives. */
+static void an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat(void **state)
+{
+    (void)state;
+    struct world *world = world_new(seeds_first(), 3);
+    struct host *slow = &world->hosts[1];
+    for (uint32_t i = 0; i < 3; i++)
+        start(&world->hosts[i]);
+    run_until(world, is_whole, 60);
+    restart_with(slow, &(struct drives){0}); /* a seat's first holder would yield to any claim */
+    slow->is_held = true;
+    struct drives formatted = {.node_id = slow->drives.node_id + 1};
+    memcpy(formatted.cluster_id, slow->drives.cluster_id, CLUSTER_ID_BYTES);
+    restart_with(slow, &formatted);
+    restart_with(&world->hosts[2], &(struct drives){0});
+    assert_true(cluster_members(slow->cluster)->count > 0);
+    slow->is_held = false;
+    run_for(world, 10 * IO_NS_PER_S);
+    assert_false(cluster_is_displaced(slow->cluster));
+    assert_true(lists(&world->hosts[0], slow->drives.node_id));
+    assert_true(is_whole(world));
+    world_free(world);
+}
+
 static void keys_go_under_the_secret(void **state)
 {
     (void)state;
@@ -624,6 +652,7 @@ int main(void)
         cmocka_unit_test(a_replaced_host_rejoins_only_at_a_new_address),
         cmocka_unit_test(a_joining_host_does_not_spread_the_claim_of_a_replaced_one),
         cmocka_unit_test(an_earlier_release_does_not_evict_its_replacement),
+        cmocka_unit_test(an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat),
         cmocka_unit_test(keys_go_under_the_secret),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,6 +20,8 @@ struct script {
     enum err range_err;         /* OK: no range is down */
     uint64_t former_root_index; /* not 0: the root is down, and the first host has set one aside */
     bool is_dry, lacks_consent, lacks_range_replicas;
+    unsigned surveys_missed; /* by the second host, which restarts after the first survey */
+    unsigned surveys;        /* of the second host */
     struct bytes said;
     enum err err;
     bool has_ended;
@@ -65,6 +67,11 @@ static enum err respond(struct io *io, struct recover_session *session, uint32_t
 {
     struct script *script = CONTAINER_OF(session, struct script, session);
     (void)io;
+    if (request->operation == RECOVER_SURVEY && host == 1) {
+        unsigned earlier = script->surveys++;
+        if (earlier > 0 && earlier <= script->surveys_missed)
+            return ERR_CLOSED;
+    }
     if (request->operation == RECOVER_SURVEY || request->operation == RECOVER_VERIFY) {
         *response = (struct recover_response){
             .phase = HOST_SERVING, .has_root_leader = true, .has_seal_key = true};
@@ -227,6 +234,17 @@ static void the_plan_says_what_a_recovered_root_undoes(void **state)
     }
 }
 
+static void the_plan_waits_for_a_host_that_restarts_after_it_has_responded(void **state)
+{
+    AUTO(script) script = mem_new(struct script);
+    (void)state;
+    script->is_dry = true;
+    script->surveys_missed = 20;
+    assert_int_equal(run(script), OK);
+    assert_true(has_said(script, "second: 1 metadata replica"));
+    assert_true(script->surveys > 1 + script->surveys_missed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +255,7 @@ int main(void)
         cmocka_unit_test(a_dry_run_fails_like_the_command),
         cmocka_unit_test(the_plan_says_what_a_recovered_root_undoes),
         cmocka_unit_test(a_newer_root_that_was_set_aside_is_named),
+        cmocka_unit_test(the_plan_waits_for_a_host_that_restarts_after_it_has_responded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,12 @@
 /* Jobs on four simulated hosts with the real state machine: who runs them, what happens when the
  * worker or the coordinator fails, and the operator's controls (I56). */
 #include "collector.h"
+#include "drive_index.h"
 #include "gone.h"
 #include "jobs.h"
 #include "meta/features.h"
 #include "peers_test.h"
+#include "placement.h"
 #include "repair.h"
 #include "storaged/audit.h"
 #include "volumes.h"
@@ -636,6 +638,286 @@ static void a_drive_that_is_registered_again_gets_a_new_timeout(void **state)
     peer_start(&peers->hosts[3]);
 }
 
+static void forget_drive(struct io *io, struct node *node)
+{
+    give_up_drive(io, node);
+    assert_int_equal(meta_drive_forget(io, node->meta, &drive), OK);
+}
+
+/* As a host that was cut off, the owner never sees the drive listed as lost. */
+static void a_drive_that_was_forgotten_while_its_host_ran_is_registered_again(void **state)
+{
+    (void)state;
+    drive = storage_of(3)->known[0].entry.id;
+    act(0, set_draining, true);
+    (void)settle();
+    act(0, forget_drive, 0);
+    act(0, read_standing, 0);
+    assert_int_equal(number, 0);
+    peers_pass(peers, 30000);
+    act(0, read_standing, 0);
+    assert_int_equal(number, DRIVE_IN_SERVICE);
+}
+
+/* The registration was committed, but its response was lost with the leader. */
+static void repeat_start(struct io *io, struct node *node)
+{
+    struct target *target = targets_find(node->storage, &node->storage->known[0].entry.id);
+    target->registered = false;
+    assert_int_equal(placement_start(io, node->storage), OK);
+    assert_true(target_is_ok(target));
+    assert_true(target->registered);
+}
+
+static void a_repeated_start_does_not_take_its_drives_for_outdated_copies(void **state)
+{
+    (void)state;
+    act(3, repeat_start, 0);
+}
+
+static void cut_off_from_coordinator(uint32_t host, bool is_cut)
+{
+    struct sim_link link = {.cut_until_ns = is_cut ? UINT64_MAX : 0};
+    sim_set_link(peers->hosts[0].node.machine, peers->hosts[host].node.machine, &link);
+}
+
+static void a_rebalance_is_not_idle_before_a_new_drive_has_been_polled(void **state)
+{
+    (void)state;
+    struct node *node = &peers->hosts[3].node;
+    peer_stop(&peers->hosts[3]);
+    peers_pass(peers, 20000);
+    act(0, read_status, 0);
+    assert_int_equal(status.state, REBALANCE_IDLE);
+    node->directories[node->directory_count++] = "/d2";
+    cut_off_from_coordinator(3, true);
+    peer_start(&peers->hosts[3]);
+    act(0, read_status, 0);
+    assert_true(status.state != REBALANCE_IDLE);
+    cut_off_from_coordinator(3, false);
+}
+
+/* --- single moves of a block with three copies --- */
+
+static struct {
+    struct known_block block;
+    struct lease lease;
+    uint8_t slot;              /* whose copy a test examines; not on the coordinator's host */
+    uint32_t host;             /* of that copy */
+    struct drive_id drives[3]; /* of the slots, before any move */
+    uint8_t moving;            /* the slot that goes to `drive` */
+} copies;
+
+static uint32_t host_of(const struct drive_id *id)
+{
+    uint32_t host = 0;
+    while (targets_find(storage_of(host), id)->drive == NULL)
+        host++;
+    return host;
+}
+
+/* The other drive of the same host. */
+static struct drive_id sibling_of(const struct drive_id *id)
+{
+    const struct storage *storage = storage_of(host_of(id));
+    return storage->known[drive_id_equal(&storage->known[0].entry.id, id)].entry.id;
+}
+
+static void write_copies(struct io *io, struct node *node)
+{
+    copies.block = (struct known_block){.seed = 98};
+    assert_int_equal(
+        write_block(io, node->client, 98, BYTES, BYTES, true, &copies.block.ref, &copies.lease),
+        OK);
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, copies.block.ref.id);
+    assert_int_equal(volume_slots(entry), 3);
+    memcpy(copies.drives, entry->volume.slots, sizeof copies.drives);
+    copies.slot = host_of(&copies.drives[2]) != 0 ? 2 : 1;
+    copies.host = host_of(&copies.drives[copies.slot]);
+}
+
+/* The block is written, but no object refers to it yet. */
+static int set_up_copies(void **state)
+{
+    (void)set_up(state);
+    for (uint32_t host = 0; host < HOSTS; host++) {
+        peer_stop(&peers->hosts[host]);
+        peers->hosts[host].node.data_shards = 1;
+        peers->hosts[host].node.parity_shards = 2;
+        peer_start(&peers->hosts[host]);
+    }
+    peers_pass(peers, 12000);
+    act(0, write_copies, 0);
+    return 0;
+}
+
+static void commit_copies(struct io *io, struct node *node)
+{
+    struct bucket bucket;
+    struct object_written result;
+    assert_int_equal(meta_bucket_find(io, node->meta, SLICE_LITERAL("bucket"), &bucket), OK);
+    struct object_put put = {.bucket_id = bucket.id,
+                             .key = SLICE_LITERAL("copies"),
+                             .bytes = BYTES,
+                             .blocks = &copies.block.ref,
+                             .leases = &copies.lease,
+                             .block_count = 1};
+    assert_int_equal(meta_object_put(io, node->meta, &put, &result), OK);
+}
+
+/* Leaves the block as if the write of the examined copy had failed. */
+static void omit_copy(struct io *io, struct node *node)
+{
+    struct shard_key key = {copies.block.ref.id, copies.slot};
+    struct target *target = targets_find(node->storage, &copies.drives[copies.slot]);
+    assert_int_equal(collector_punch_keys(io, node->storage, target, &key, 1), OK);
+    copies.block.ref.missing = 1u << copies.slot;
+}
+
+/* Moves the slot `number` to `drive`. */
+static void begin_move(struct io *io, struct node *node)
+{
+    struct drive_id drives[META_SHARDS_MAX] = {0};
+    struct volume started;
+    copies.moving = (uint8_t)number;
+    drives[number] = drive;
+    assert_int_equal(meta_repair_start(io, node->meta, copies.block.ref.id.volume, 1u << number,
+                                       drives, &started),
+                     OK);
+    jobs_announce(io, node->storage, &started);
+    assert_int_equal(volumes_take(node->storage, &started), OK);
+}
+
+/* In the map of any host that runs. The worker's is the first to change. */
+static bool has_moved(void *unused)
+{
+    (void)unused;
+    for (uint32_t host = 0; host < HOSTS; host++) {
+        if (!peers->hosts[host].ready)
+            continue;
+        AUTO(volume_entry) entry = volumes_peek_block(storage_of(host), copies.block.ref.id);
+        if (drive_id_equal(&entry->volume.slots[copies.moving], &drive))
+            return true;
+    }
+    return false;
+}
+
+static bool moves_within(uint64_t seconds)
+{
+    return sim_run(peers->sim, has_moved, NULL, sim_now_ns(peers->sim) + seconds * IO_NS_PER_S);
+}
+
+/* Sets `number` to the records of the examined copy on its first drive, including stale ones. */
+static void count_records(struct io *io, struct node *node)
+{
+    enum { RECORDS_MAX = 4 * COUNT };
+    struct index_record records[RECORDS_MAX];
+    uint32_t count = 0;
+    struct drive *own = targets_find(node->storage, &copies.drives[copies.slot])->drive;
+    assert_int_equal(drive_index_drain(io, own), OK);
+    assert_int_equal(drive_index_records(io, own, 0, 0, records, RECORDS_MAX, &count), OK);
+    assert_true(count < RECORDS_MAX);
+    number = 0;
+    for (uint32_t i = 0; i < count; i++)
+        number += block_id_equal(records[i].key.block, copies.block.ref.id);
+}
+
+static uint64_t records_of_copy(void)
+{
+    act(copies.host, count_records, 0);
+    return number;
+}
+
+/* Commits the block, and begins to move its first copy to `drive`. */
+static void commit_and_move(void)
+{
+    act(0, commit_copies, 0);
+    act(0, begin_move, 0);
+}
+
+/* In this test and the next, the move puts the only two copies that exist on one host. */
+static void a_move_writes_a_missing_shard_before_it_commits(void **state)
+{
+    (void)state;
+    drive = sibling_of(&copies.drives[3 - copies.slot]);
+    act(0, omit_copy, 0);
+    commit_and_move();
+    assert_true(moves_within(30));
+    assert_int_equal(records_of_copy(), 1);
+}
+
+static void a_move_waits_for_an_offline_drive_if_a_block_would_lose_tolerance(void **state)
+{
+    (void)state;
+    drive = sibling_of(&copies.drives[3 - copies.slot]);
+    act(0, omit_copy, 0);
+    peer_stop(&peers->hosts[copies.host]);
+    peers_pass(peers, 5000);
+    commit_and_move();
+    assert_true(!moves_within(30));
+    peer_start(&peers->hosts[copies.host]);
+    assert_true(moves_within(120));
+    assert_int_equal(records_of_copy(), 1);
+}
+
+static void pin_copies(struct io *io, struct node *node)
+{
+    static struct read_guard guard;
+    static struct extent pinned;
+    if (number == 0) {
+        read_guard_end(io, node->client, &guard);
+        return;
+    }
+    pinned = (struct extent){.ref = copies.block.ref};
+    read_guard_begin(io, node->client, &guard);
+    read_guard_narrow(&guard, &pinned, 1);
+}
+
+/* As a crash does: only memory lists the displaced records. */
+static void forget_stale_record(struct io *io, struct node *node)
+{
+    struct index_record records[2];
+    struct drive *own = targets_find(node->storage, &copies.drives[copies.slot])->drive;
+    assert_int_equal(fiber_mutex_lock(io, &node->storage->collecting), OK);
+    assert_int_equal(drive_index_take_stale(own, records, 2), 1);
+    fiber_mutex_unlock(io, &node->storage->collecting);
+}
+
+static void scrub(struct io *io, struct node *node)
+{
+    assert_int_equal(storage_scrub(io, node->storage), OK);
+}
+
+static void move_copy_to(struct drive_id to)
+{
+    drive = to;
+    act(0, begin_move, copies.slot);
+    assert_true(moves_within(30));
+    peers_pass(peers, 3000);
+}
+
+/* A reader keeps the first record until the slot has returned and a second one has displaced it.
+ * When the slot leaves again, the collector finds only the second. */
+static void the_scrub_reclaims_a_displaced_record_after_its_slot_has_left(void **state)
+{
+    (void)state;
+    struct drive_id home = copies.drives[copies.slot];
+    act(0, commit_copies, 0);
+    act(0, pin_copies, true);
+    move_copy_to(sibling_of(&home));
+    move_copy_to(home);
+    assert_int_equal(records_of_copy(), 2);
+    act(copies.host, forget_stale_record, 0);
+    act(0, pin_copies, false);
+    move_copy_to(sibling_of(&home));
+    peers_pass(peers, 40000);
+    assert_int_equal(records_of_copy(), 1);
+    act(copies.host, scrub, 0);
+    peers_pass(peers, 10000);
+    assert_int_equal(records_of_copy(), 0);
+}
+
+#define COPIES_TEST(name) cmocka_unit_test_setup_teardown(name, set_up_copies, tear_down)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -654,6 +936,12 @@ int main(void)
         TEST(a_move_that_a_damaged_shard_stalls_yields_to_a_rebuild),
         TEST(clients_of_any_host_slow_every_worker),
         TEST(a_drive_that_is_registered_again_gets_a_new_timeout),
+        TEST(a_drive_that_was_forgotten_while_its_host_ran_is_registered_again),
+        TEST(a_repeated_start_does_not_take_its_drives_for_outdated_copies),
+        TEST(a_rebalance_is_not_idle_before_a_new_drive_has_been_polled),
+        COPIES_TEST(a_move_writes_a_missing_shard_before_it_commits),
+        COPIES_TEST(a_move_waits_for_an_offline_drive_if_a_block_would_lose_tolerance),
+        COPIES_TEST(the_scrub_reclaims_a_displaced_record_after_its_slot_has_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,6 +41,9 @@ add_executable(sim_availability sim_availability.c sim_story.c sim_story_ranges.
 target_link_libraries(sim_availability PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
 add_dependencies(seeded sim_availability)
+add_executable(sim_space sim_space.c sim_story.c sim_request.c sim_encryption.c)
+target_link_libraries(sim_space PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+add_dependencies(seeded sim_space)
 add_executable(sim_holds sim_holds.c sim_story.c sim_story_ranges.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_holds PRIVATE node cluster gateway s3 kms meta storaged kv runtime_sim
                       base)
@@ -128,6 +131,7 @@ foreach(seed 1 2 3)
     shale_sim_test(register_${seed} full sim_register ${seed} 1)
 endforeach()
 shale_sim_test(availability "quick;full" sim_availability 1 1)
+shale_sim_test(space "quick;full" sim_space 1 2)
 shale_sim_test(gateways full sim_gateways 1 2)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup_split "quick;full" sim_backup 1 1 a_split_cluster)

@@ -218,9 +218,8 @@ void kv_retry_compactions(struct kv *kv)
         kv->operations->retry_compactions(kv);
 }
 
-bool kv_is_compacting(struct lane *lane, struct kv *kv)
+bool kv_is_compacting(struct kv *kv)
 {
-    assert(lane_is_current(lane));
     return kv->operations->is_compacting != NULL && kv->operations->is_compacting(kv);
 }
 

@@ -23,6 +23,7 @@ struct rocks_kv {
     rocksdb_readoptions_t *read_memory;
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
+    _Atomic bool never_stalls;
     _Atomic bool recovering; /* from a flush that found no space */
 
     bool resumes;
@@ -59,7 +60,11 @@ enum err rocks_sync_parent(const char *path);
 /* --- rocks_reclaim.c --- */
 
 /* For stores with blob files, before they are opened. */
-void rocks_reclaim_options(rocksdb_options_t *options, const char *path);
+void rocks_reclaim_options(rocksdb_options_t *options, uint64_t disk_bytes);
+/* RocksDB holds up flushes and writes while level 0 has many tables, to let compactions catch up.
+ * Those cannot without space, and only a flush of more deletes makes them fit. So the limits are
+ * lifted once space is lacking, until the backlog is gone. */
+void rocks_reclaim_adjust_stalls(struct rocks_kv *rocks, bool lacks_space);
 /* Before a flush: decide whether its tombstones are compacted at once. */
 void rocks_reclaim_prepare_flush(struct rocks_kv *rocks);
 bool rocks_compaction_failed(struct kv *kv);

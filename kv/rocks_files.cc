@@ -35,6 +35,7 @@ struct rocks_files {
     std::atomic<uint64_t> permit{1}, permit_in_use{0};
     std::atomic<uint64_t> failed_permit{0}; /* of the latest compaction that found no space */
     std::atomic<bool> compaction_failed{false};
+    std::atomic<bool> compacting{false}; /* a store runs one compaction at a time */
     std::unique_ptr<rocksdb::Env> env;
 };
 
@@ -152,7 +153,7 @@ struct waiting_file_system final : rocksdb::FileSystemWrapper {
     IOStatus GetFreeSpace(const std::string &path, const IOOptions & /*options*/,
                           uint64_t *out_bytes, IODebugContext * /*debug*/) override
     {
-        if (!ends_with(path, ".sst") || !rocks_files_permits_compactions(&files))
+        if (!ends_with(path, ".sst") || files.permit <= files.failed_permit)
             return available_bytes(path, out_bytes);
         *out_bytes = UINT64_MAX;
         return IOStatus::OK();
@@ -177,10 +178,12 @@ struct job_listener final : rocksdb::EventListener {
                            const rocksdb::CompactionJobInfo & /*job*/) override
     {
         files.permit_in_use = files.permit.load();
+        files.compacting = true;
     }
 
     void OnCompactionCompleted(rocksdb::DB * /*db*/, const rocksdb::CompactionJobInfo &job) override
     {
+        files.compacting = false;
         files.compaction_failed = job.status.IsNoSpace();
         if (job.status.IsNoSpace())
             files.failed_permit = files.permit_in_use.load();
@@ -224,9 +227,9 @@ void rocks_files_permit_compactions(rocks_files *files)
     files->permit++;
 }
 
-bool rocks_files_permits_compactions(const rocks_files *files)
+bool rocks_files_is_compacting(const rocks_files *files)
 {
-    return files->permit > files->failed_permit;
+    return files->compacting;
 }
 
 bool rocks_files_compaction_failed(const rocks_files *files)

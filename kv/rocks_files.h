@@ -25,6 +25,7 @@ bool rocks_files_is_starved(const struct rocks_files *files);
  * although deleted rows need no space. This admits compactions again until one that begins after
  * the call runs out of space too. */
 void rocks_files_permit_compactions(struct rocks_files *files);
-bool rocks_files_permits_compactions(const struct rocks_files *files);
+/* See kv_is_compacting. */
+bool rocks_files_is_compacting(const struct rocks_files *files);
 /* See kv_compaction_failed. */
 bool rocks_files_compaction_failed(const struct rocks_files *files);

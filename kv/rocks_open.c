@@ -18,7 +18,6 @@ enum {
     /* Every open starts a manifest. ext4 keeps what a failed preallocation got, so with less free
      * space than this, the next file of the open finds none. */
     MANIFEST_PREALLOCATION_BYTES = 64 << 10,
-    OPEN_BYTES = 1 << 20,    /* the manifests and option files of several stores */
     BACKGROUND_JOBS_MAX = 2, /* one flush and one compaction */
     BUFFERS_BEFORE_FLUSH = 4,
     BUFFERS_MAX = 6, /* writes wait beyond */
@@ -255,7 +254,7 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     TRY(options_new(rocks->cache, wanted, &options));
     rocks_files_attach(rocks->files, options);
     if (wanted->blob_bytes_min > 0) {
-        rocks_reclaim_options(options, rocks->path);
+        rocks_reclaim_options(options, wanted->disk_bytes);
         rocks_tombstones_attach(rocks->tombstones, options);
     }
     if (wanted->discard && access(rocks->path, F_OK) == 0) {
@@ -269,6 +268,8 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     rocks->db = rocksdb_open(options, rocks->path, &message);
     rocksdb_options_destroy(options);
     TRY(rocks_error(rocks->path, "open", message));
+    rocks->never_stalls = false;
+    rocks_reclaim_adjust_stalls(rocks, true); /* the backlog may be that of a full drive */
     return rocks_sync_parent(rocks->path);
 }
 
@@ -328,15 +329,14 @@ void rocks_close(struct kv *kv)
 struct kv_provider *kv_provider_rocks(void)
 {
     /* Never written to. */
-    static struct rocks_provider rocks = {
-        .provider = {.open = rocks_open, .open_bytes = OPEN_BYTES}};
+    static struct rocks_provider rocks = {.provider = {.open = rocks_open}};
     return &rocks.provider;
 }
 
 struct kv_provider *kv_provider_rocks_new(size_t cache_bytes)
 {
     struct rocks_provider *rocks = mem_new(struct rocks_provider);
-    *rocks = (struct rocks_provider){.provider = {.open = rocks_open, .open_bytes = OPEN_BYTES},
+    *rocks = (struct rocks_provider){.provider = {.open = rocks_open},
                                      .cache = rocksdb_cache_create_lru(cache_bytes)};
     return &rocks->provider;
 }

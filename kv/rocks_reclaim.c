@@ -5,12 +5,10 @@
  * moves what is wanted out of the oldest files when a compaction meets the keys, and left alone it
  * does that seldom. Here it is made to, with as many of them as there is space for copies. */
 #include "base/log.h"
-#include "base/mem.h"
 #include "rocks.h"
 #include <inttypes.h>
-#include <libgen.h>
 #include <stdio.h>
-#include <sys/statvfs.h>
+#include <stdlib.h>
 
 enum {
     BLOB_FILE_BYTES = 32 << 20,   /* as a flush makes them: the least that can be worked on */
@@ -24,19 +22,10 @@ enum {
     STEPS_PER_FILE_SYSTEM = 64,        /* so that three steps fit in a drive's reserve of 5% */
     STEP_BYTES_MIN = 16 << 20,
     TABLES_PER_STEP = 4,
+    LEVEL_0_BACKLOG_FILES = 16,         /* by default flushes wait from 19 on, and writes from 36 */
     TABLES_PER_COMPACTION_DEFAULT = 25, /* RocksDB's own */
 };
 static const double CUTOFF_DEFAULT = 0.25; /* RocksDB's own */
-
-/* Of the file system of a store that may not exist yet; 0 if unknown. */
-static uint64_t file_system_bytes(const char *path)
-{
-    AUTO_STRING copy = mem_format("%s", path);
-    struct statvfs status;
-    if (statvfs(path, &status) != 0 && statvfs(dirname(copy), &status) != 0)
-        return 0;
-    return (uint64_t)status.f_blocks * status.f_frsize;
-}
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
@@ -59,12 +48,11 @@ static void limit_compactions(rocksdb_options_t *options, uint64_t total_bytes)
         options, smaller(file_bytes * TABLES_PER_COMPACTION_DEFAULT, step_bytes));
 }
 
-void rocks_reclaim_options(rocksdb_options_t *options, const char *path)
+void rocks_reclaim_options(rocksdb_options_t *options, uint64_t disk_bytes)
 {
     rocksdb_options_set_blob_file_size(options, BLOB_FILE_BYTES);
-    uint64_t total_bytes = file_system_bytes(path);
-    if (total_bytes > 0)
-        limit_compactions(options, total_bytes);
+    if (disk_bytes > 0)
+        limit_compactions(options, disk_bytes);
 }
 
 static uint64_t property(struct rocks_kv *rocks, const char *name)
@@ -85,8 +73,26 @@ static bool is_worth_compacting(struct rocks_kv *rocks, uint64_t deletes)
            (double)deletes * (double)row_bytes * REWRITE_PER_GAIN_MAX >= (double)sst_bytes;
 }
 
+void rocks_reclaim_adjust_stalls(struct rocks_kv *rocks, bool lacks_space)
+{
+    char *text = rocksdb_property_value(rocks->db, "rocksdb.num-files-at-level0");
+    bool is_backlog = text != NULL && strtoul(text, NULL, 10) >= LEVEL_0_BACKLOG_FILES;
+    rocksdb_free(text);
+    bool never = is_backlog && (lacks_space || rocks->never_stalls);
+    if (never == rocks->never_stalls)
+        return;
+    const char *const keys[] = {"level0_slowdown_writes_trigger", "level0_stop_writes_trigger"};
+    const char *const values[] = {never ? "1000000" : "20", never ? "1000000" : "36"};
+    char *message = NULL;
+    rocksdb_set_options(rocks->db, 2, keys, values, &message);
+    rocksdb_free(message); /* they apply even if there is no space to record them */
+    rocks->never_stalls = never;
+}
+
 void rocks_reclaim_prepare_flush(struct rocks_kv *rocks)
 {
+    rocks_reclaim_adjust_stalls(rocks, atomic_load(&rocks->kv.short_of_space) ||
+                                           rocks_files_compaction_failed(rocks->files));
     if (rocks->options.blob_bytes_min == 0)
         return;
     uint64_t deletes = 0;
@@ -201,11 +207,5 @@ void rocks_retry_compactions(struct kv *kv)
 
 bool rocks_is_compacting(struct kv *kv)
 {
-    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
-    pthread_rwlock_rdlock(&rocks->in_use);
-    /* The property also counts a compaction that is refused for lack of space every second. */
-    bool runs = rocks->db != NULL && property(rocks, "rocksdb.num-running-compactions") > 0 &&
-                rocks_files_permits_compactions(rocks->files);
-    pthread_rwlock_unlock(&rocks->in_use);
-    return runs;
+    return rocks_files_is_compacting(CONTAINER_OF(kv, struct rocks_kv, kv)->files);
 }

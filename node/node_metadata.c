@@ -51,6 +51,7 @@ static enum err list_drives(const struct node_metadata *metadata, struct group_d
         const struct drive_status *status = &out->status[i];
         TRY(path_join(status->directory, "meta", out->paths[i]));
         out->drives[i] = (struct meta_group_drive){.directory = out->paths[i],
+                                                   .budget = status->budget,
                                                    .usable = is_usable(status),
                                                    .full = status->full && others,
                                                    .tight = status->tight && others};
@@ -77,9 +78,8 @@ void node_metadata_drives_changed(void *context)
 struct metadata_claim node_metadata_claim(const struct node_metadata *metadata,
                                           const struct drive_id *drive)
 {
-    if (metadata->group == NULL)
-        return (struct metadata_claim){0};
-    return meta_group_claim(metadata->group, drive->bytes);
+    (void)metadata, (void)drive;
+    return (struct metadata_claim){0};
 }
 
 static bool drive_is_here(struct io *io, void *context, const uint8_t drive[16])

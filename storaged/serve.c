@@ -323,11 +323,11 @@ static struct wire_drive describe(const struct target *target)
     struct wire_drive drive = {
         .id = target->id,
         .serves = target_is_ok(target),
-        .full = atomic_load(&target->health->full),
+        .full = atomic_load(&target->health->space->full),
         .slow = atomic_load(&target->slow),
-        .total_bytes = atomic_load(&target->health->total_bytes),
-        .free_bytes = atomic_load(&target->health->free_bytes),
-        .reserve_bytes = atomic_load(&target->health->reserve_bytes),
+        .total_bytes = atomic_load(&target->health->space->total_bytes),
+        .free_bytes = atomic_load(&target->health->space->free_bytes),
+        .reserve_bytes = atomic_load(&target->health->space->reserve_bytes),
         .load = atomic_load(&target->load),
         .block_bytes_max = target->block_bytes_max,
     };

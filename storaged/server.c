@@ -79,6 +79,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     storage->pool = buf_pool_new(STORAGE_BUFFER_BYTES);
     storage->mutex = mem_alloc(sizeof *storage->mutex);
     pthread_mutex_init(storage->mutex, NULL);
+    list_init(&storage->budgets);
     signal_init(&storage->stop);
     fiber_group_init(&storage->background);
     fiber_mutex_init(&storage->collecting);
@@ -142,11 +143,10 @@ struct tick {
     struct drive *drive;
 };
 
-static void poll_space(struct io *io, struct storage *storage, struct drive *drive)
+static void poll_space(struct io *io, struct drive *drive)
 {
-    storage_update_claim(io, storage, drive);
     if (drive_check(drive) == OK)
-        (void)drive_poll_space(io, drive); /* the next tick handles errors */
+        (void)budget_poll(io, drive->health.space); /* the next tick handles errors */
 }
 
 /* Inline objects take space without asking the drive. Close to the reserve it is therefore polled
@@ -155,12 +155,11 @@ static bool poll_until_tick(struct io *io, const struct tick *tick)
 {
     const struct drive_health *health = &tick->drive->health;
     uint64_t tick_ns = io_now_ns(io) + TICK_S * IO_NS_PER_S;
-    while (atomic_load(&health->free_bytes) <
-               drive_health_floor_bytes(health) + atomic_load(&health->reserve_bytes) &&
+    while (budget_available_bytes(health->space, BUDGET_DATA) < health->space->reserve_bytes &&
            io_now_ns(io) + TIGHT_POLL_MS * IO_NS_PER_MS < tick_ns) {
         if (!storage_sleep(io, tick->storage, TIGHT_POLL_MS))
             return false;
-        poll_space(io, tick->storage, tick->drive);
+        poll_space(io, tick->drive);
     }
     return storage_sleep_until(io, tick->storage, tick_ns);
 }
@@ -170,7 +169,6 @@ static void tick_fiber(struct io *io, void *argument)
     struct tick tick = *(struct tick *)argument;
     mem_free(argument);
     while (poll_until_tick(io, &tick) && !atomic_load(&tick.drive->health.fenced)) {
-        storage_update_claim(io, tick.storage, tick.drive);
         /* Of what is given up here, a sync above all, nobody would know the end. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick.drive, tick.storage->options.checks_mounts);
@@ -300,7 +298,7 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     TRY(place(io, storage));
     /* The drives were last polled before the metadata started and took its log segments. */
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
-        poll_space(io, storage, storage->drives[i]);
+        poll_space(io, storage->drives[i]);
     drives_show(storage);
     room_tell(storage);
     if (storage->peers.find != NULL) {
@@ -475,12 +473,13 @@ static struct drive_status status_of(struct storage *storage, const struct known
     if (drive == NULL)
         return status;
     status.directory = drive->directory;
-    status.total_bytes = atomic_load(&drive->health.total_bytes);
-    status.free_bytes = atomic_load(&drive->health.free_bytes);
-    status.reserve_bytes = atomic_load(&drive->health.reserve_bytes);
+    status.budget = drive->health.space;
+    status.total_bytes = atomic_load(&drive->health.space->total_bytes);
+    status.free_bytes = atomic_load(&drive->health.space->free_bytes);
+    status.reserve_bytes = atomic_load(&drive->health.space->reserve_bytes);
     status.fenced = atomic_load(&drive->health.fenced);
-    status.full = atomic_load(&drive->health.full);
-    status.tight = drive_is_tight(drive);
+    status.full = atomic_load(&drive->health.space->full);
+    status.tight = budget_is_tight(drive->health.space);
     status.slow = atomic_load(&known->target->slow);
     status.saturated = atomic_load(&known->target->penalty) > 0;
     struct drive_contents contents = drive_contents_of(drive);

@@ -37,6 +37,7 @@ static void add_drive(struct reconciler *r, const struct meta_group_drive *wante
 {
     struct group_drive *drive = mem_new(struct group_drive);
     *drive = (struct group_drive){.directory = mem_format("%s", wanted->directory),
+                                  .budget = budget_ref(wanted->budget),
                                   .usable = wanted->usable,
                                   .full = wanted->full,
                                   .listed = true,
@@ -65,6 +66,8 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
             add_drive(r, &drives[i]);
             continue;
         }
+        AUTO(budget) former = drive->budget; /* a drive that comes back has a new one */
+        drive->budget = budget_ref(drives[i].budget);
         drive->listed = true;
         drive->usable = drives[i].usable;
         drive->full = drives[i].full || (drive->full && drives[i].tight);

@@ -24,6 +24,7 @@ enum {
 
 void group_drive_free(struct group_drive *drive)
 {
+    budget_unref(drive->budget);
     mem_free(drive->directory);
     mem_free(drive);
 }
@@ -48,6 +49,7 @@ struct meta_server_options group_server_options(const struct reconciler *r,
         .replica_id = replica_id,
         .group_id = r->options.group_id,
         .kv = r->options.kv,
+        .budget = drive->budget,
         .metrics = r->options.metrics,
         .log_segment_bytes = r->options.log_segment_bytes,
         .flush_log_bytes = r->options.flush_log_bytes,

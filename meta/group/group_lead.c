@@ -431,7 +431,7 @@ static bool frees_space(struct slice command)
 /* In its log, and to flush its state. */
 bool group_has_room(const struct meta_server *server, struct slice command)
 {
-    return group_replica_fits(server, command.bytes, frees_space(command));
+    return server_has_space(server, command.bytes, frees_space(command));
 }
 
 bool group_quorum_has_room(const struct meta_group *group, struct slice command)

@@ -57,9 +57,6 @@ bool group_offers_room(struct io *io, const struct reconciler *r)
            !group_split_awaits_parent(io, r->group);
 }
 
-/* Twice the largest reserve of a drive (storaged). */
-#define SPARE_BYTES_MAX (UINT64_C(4) << 30)
-
 /* What is in its place goes: a replica that failed is put aside until the membership does not need
  * it, since without a quorum its log might still be the best. */
 static enum err make_room(struct io *io, struct group_drive *drive)
@@ -132,13 +129,12 @@ static enum err make_place(struct io *io, const struct reconciler *r, struct gro
 static enum err check_room(struct io *io, const struct group_drive *drive, uint64_t copy_bytes,
                            bool moves)
 {
-    struct space_info space;
-    TRY(io_space(io, drive->directory, &space));
-    uint64_t spare =
-        space.total_bytes / 10 < SPARE_BYTES_MAX ? space.total_bytes / 10 : SPARE_BYTES_MAX;
-    if (space.free_bytes < copy_bytes + (moves ? spare : 0))
-        return FAIL(ERR_NO_SPACE, "no space for a replica directory=%s free_bytes=%" PRIu64,
-                    drive->directory, space.free_bytes);
+    AUTO(budget) budget = NULL;
+    TRY(budget_share(io, drive->budget, drive->directory, &budget));
+    TRY(budget_poll(io, budget));
+    if (budget_available_bytes(budget, moves ? BUDGET_REPAIR : BUDGET_METADATA) <=
+        copy_bytes + (moves ? budget->reserve_bytes + budget->reserve_bytes / 8 : 0))
+        return FAIL(ERR_NO_SPACE, "no space for a replica directory=%s", drive->directory);
     return OK;
 }
 

@@ -35,8 +35,10 @@ enum {
 
 static void forget_drives(struct group_ranges *ranges)
 {
-    for (uint32_t i = 0; i < ranges->drive_count; i++)
+    for (uint32_t i = 0; i < ranges->drive_count; i++) {
         mem_free((void *)(uintptr_t)ranges->drives[i].directory);
+        budget_unref(ranges->drives[i].budget);
+    }
     ranges->drive_count = 0;
 }
 
@@ -68,6 +70,7 @@ void group_ranges_set_drives(struct io *io, struct group_ranges *ranges,
     for (uint32_t i = 0; i < count; i++) {
         ranges->drives[i] = drives[i];
         ranges->drives[i].directory = mem_format("%s", drives[i].directory);
+        ranges->drives[i].budget = budget_ref(drives[i].budget);
     }
     ranges->drive_count = count;
     /* A survey must not see its drives change; that range gets them when it is open. */

@@ -22,6 +22,7 @@ enum spared_mark { MARK_UNKNOWN, MARK_ABSENT, MARK_PRESENT };
 struct group_drive {
     char *directory;
     uint8_t drive[16];
+    struct budget *budget; /* a reference, or NULL */
     bool usable;
     bool full;      /* takes no new replica, and gives its own away */
     bool listed;    /* else it is gone, and goes from here too when its replica is closed */

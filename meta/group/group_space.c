@@ -4,26 +4,17 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
-#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 
 #include <assert.h>
-#include <string.h>
 
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
 
-bool group_replica_fits(const struct meta_server *server, size_t bytes, bool frees_space)
-{
-    return meta_log_has_space(server->log, bytes, frees_space) &&
-           (frees_space || !(server->flush_denied || kv_is_starved(server->kv))) &&
-           !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
-}
-
 bool group_replica_has_space(const struct meta_server *server)
 {
-    return group_replica_fits(server, 0, false);
+    return server_has_space(server, 0, false);
 }
 
 /* What an online host has reported about its replica; NULL. */
@@ -52,7 +43,7 @@ enum replica_space group_replica_space(const struct meta_group *group, uint64_t 
     }
     if (group_replica_has_space(server))
         return server->lacks_space ? SPACE_IN_LOG_ONLY : SPACE_FOR_ALL;
-    return group_replica_fits(server, 0, true) ? SPACE_FOR_DELETIONS : SPACE_FOR_NOTHING;
+    return server_has_space(server, 0, true) ? SPACE_FOR_DELETIONS : SPACE_FOR_NOTHING;
 }
 
 /* Whether full followers leave fewer than `needed` of these members. */
@@ -102,32 +93,6 @@ bool group_replica_is_full(const struct meta_group *group, const struct meta_ser
             return true;
     }
     return !group_replica_has_space(server);
-}
-
-static void add_claim(const struct meta_group *group, const uint8_t drive[16],
-                      struct metadata_claim *claim)
-{
-    const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; r != NULL && i < r->drive_count; i++) {
-        const struct meta_server *server = r->drives[i]->server;
-        if (server == NULL || server->failed || server->stopping || server->reads_only ||
-            memcmp(r->drives[i]->drive, drive, sizeof r->drives[i]->drive) != 0)
-            continue;
-        claim->bytes += server_unallocated_bytes(server);
-        claim->is_denied |= !group_replica_has_space(server);
-        /* One that cannot flush frees nothing, however long it tries. */
-        claim->is_reclaiming |=
-            server->reclaiming && !server->lacks_space && !kv_is_starved(server->kv);
-    }
-}
-
-struct metadata_claim meta_group_claim(const struct meta_group *group, const uint8_t drive[16])
-{
-    struct metadata_claim claim = {0};
-    add_claim(group, drive, &claim);
-    for (uint32_t i = 0; i < group_range_count(group); i++)
-        add_claim(group->ranges->of[i]->group, drive, &claim);
-    return claim;
 }
 
 static bool is_remote_with_space(const struct meta_server *leader, uint64_t voter)

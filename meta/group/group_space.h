@@ -5,9 +5,6 @@
 #pragma once
 #include "group_core.h"
 
-/* Its log and its store accept a command of this size. */
-bool group_replica_fits(const struct meta_server *server, size_t bytes, bool frees_space);
-
 /* Of a replica on any host. SPACE_FOR_ALL if it is offline or unknown. */
 enum replica_space group_replica_space(const struct meta_group *group, uint64_t replica);
 

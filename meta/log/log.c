@@ -322,26 +322,19 @@ static enum log_haste haste(const void *context)
     return has_time ? LOG_CALMLY : LOG_AT_ONCE;
 }
 
-/* The log can continue its last segment on a full drive, but the store cannot open without space.
- * Asking first also avoids a failing allocation, which holds all free space until it is undone. */
-static enum err check_headroom(struct io *io, const struct meta_log *log)
+/* Asking first avoids a failing allocation, which holds all free space until it is undone. At a
+ * start the segment must leave room for the store, which cannot open without space. */
+static enum err make_spare(struct io *io, struct meta_log *log, bool at_start)
 {
-    struct space_info space;
-    if (log->options.headroom_bytes == 0 || io_space(io, log->directory, &space) != OK)
-        return OK; /* the allocation decides */
-    if (space.free_bytes < log->options.segment_bytes + log->options.headroom_bytes)
-        return FAIL(ERR_NO_SPACE, "no space for a segment free_bytes=%" PRIu64, space.free_bytes);
-    return OK;
-}
-
-static enum err make_spare(struct io *io, struct meta_log *log, uint64_t filled_bytes)
-{
-    TRY(check_headroom(io, log));
+    uint64_t bytes = log->options.segment_bytes;
+    if (budget_acquire(io, log->options.budget, at_start ? BUDGET_RECLAMATION : BUDGET_DELETION,
+                       at_start ? bytes + BUDGET_START_BYTES : bytes) == ERR_NO_SPACE)
+        return ERR_NO_SPACE; /* after any other error, the allocation decides */
     struct log_file *file = NULL;
     struct log_making making = {
         .number = log->number_next,
-        .bytes = log->options.segment_bytes,
-        .filled_bytes = filled_bytes,
+        .bytes = bytes,
+        .filled_bytes = at_start ? START_FILLED_BYTES : bytes,
         .haste = haste,
         .context = log,
     };
@@ -386,7 +379,7 @@ static void filler_fiber(struct io *io, void *argument)
         }
         /* Zeros that were given up could land in a segment that is in use by then. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
-        enum err err = make_spare(io, log, log->options.segment_bytes);
+        enum err err = make_spare(io, log, false);
         if (log->closing)
             return;
         if (err == ERR_NO_SPACE || err == ERR_BUSY) {
@@ -433,6 +426,7 @@ static void log_release(struct meta_log *log)
         log_file_unref(log->spares[i]);
     log_file_unref(log->current);
     log_state_deinit(&log->state);
+    budget_unref(log->options.budget);
     mem_free(log->directory);
     mem_free(log);
 }
@@ -451,7 +445,7 @@ static enum err find_place(struct io *io, struct meta_log *log, struct log_file 
 {
     if (log->spare_count > 0)
         return OK;
-    enum err err = make_spare(io, log, START_FILLED_BYTES);
+    enum err err = make_spare(io, log, true);
     if (err != ERR_NO_SPACE)
         return err;
     if (last != NULL && last->offset + start_bytes(log) <= log->options.segment_bytes) {
@@ -460,15 +454,15 @@ static enum err find_place(struct io *io, struct meta_log *log, struct log_file 
         note_no_space(log);
         return OK;
     }
-    /* The storage daemon may give up its reserve meanwhile. */
+    budget_note_denied(io, log->options.budget); /* releases the reserve under a quota too */
     for (unsigned i = 0; last != NULL && err == ERR_NO_SPACE && i < OPEN_RETRIES_MAX; i++) {
         TRY(io_sleep_ms(io, PREPARE_RETRY_MS));
-        err = make_spare(io, log, START_FILLED_BYTES);
+        err = make_spare(io, log, true);
     }
     if (err == ERR_NO_SPACE)
         log_error("log: out of space; free at least bytes=%" PRIu64
                   " on the drive and restart directory=%s",
-                  log->options.segment_bytes + log->options.headroom_bytes, log->directory);
+                  log->options.segment_bytes + BUDGET_START_BYTES, log->directory);
     return err;
 }
 
@@ -497,8 +491,12 @@ static enum err open_log(struct io *io, struct meta_log *log)
 enum err meta_log_open(struct io *io, const struct meta_log_options *options,
                        struct meta_log **out_log)
 {
+    struct budget *budget = NULL;
+    TRY(budget_share(io, options->budget, options->directory, &budget));
+    budget_prepare_start(io, budget);
     struct meta_log *log = mem_new(struct meta_log);
     log->options = *options;
+    log->options.budget = budget;
     log->io = io;
     log->directory = mem_format("%s", options->directory);
     if (log->options.segment_bytes == 0)
@@ -806,6 +804,11 @@ uint64_t meta_log_unallocated_bytes(const struct meta_log *log)
     uint64_t wanted = 1 + META_LOG_SPARES;
     uint64_t files = (uint64_t)log->state.segment_count + log->spare_count + log->preparing;
     return files < wanted ? (wanted - files) * log->options.segment_bytes : 0;
+}
+
+struct budget *meta_log_budget(const struct meta_log *log)
+{
+    return log->options.budget;
 }
 
 uint64_t meta_log_bytes(const struct meta_log *log)

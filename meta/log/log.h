@@ -13,6 +13,7 @@
  * log_scan.h. */
 #pragma once
 #include "log_state.h"
+#include "runtime/budget.h"
 #include "runtime/io.h"
 #include "runtime/metrics.h"
 
@@ -27,9 +28,9 @@ enum {
 struct meta_log_options {
     const char *directory; /* exists */
     uint8_t id[LOG_ID_BYTES];
-    uint64_t segment_bytes;  /* multiple of LOG_BLOCK_BYTES; 0: META_LOG_SEGMENT_BYTES */
-    uint64_t headroom_bytes; /* free space that a new segment must leave */
-    bool accept_loss;        /* damage ends the log: what follows it is given up */
+    uint64_t segment_bytes; /* multiple of LOG_BLOCK_BYTES; 0: META_LOG_SEGMENT_BYTES */
+    struct budget *budget;  /* as for budget_share */
+    bool accept_loss;       /* damage ends the log: what follows it is given up */
     struct metrics *metrics;
     /* Called on the log's reactor when more became durable and when the log failed; does not
      * wait. May be NULL. */
@@ -82,6 +83,8 @@ enum err meta_log_wait(struct io *io, struct meta_log *log, uint64_t ticket);
 bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent);
 /* A write into an existing segment waits for space, so not even a vote can be stored. */
 bool meta_log_is_starved(const struct meta_log *log);
+/* Never NULL; borrowed. */
+struct budget *meta_log_budget(const struct meta_log *log);
 
 struct meta_log_entries {
     struct bytes data;

@@ -98,7 +98,8 @@ struct meta_server {
     uint64_t unflushed_bytes; /* of applied entries */
     struct signal to_flush;
     uint64_t flushed;
-    bool lacks_space;    /* to flush */
+    struct budget_holder holder; /* `budget` is set while the flush fiber runs */
+    bool lacks_space;            /* to flush */
     bool flush_denied;   /* it lacks space although the file system reports enough: a quota */
     bool pressed;        /* a nearly full drive waits for the space that a flush frees */
     bool reclaiming;     /* the space of deleted objects is being freed */
@@ -122,9 +123,9 @@ void server_close(struct io *io, struct meta_server *server);
 enum err server_create_files(struct io *io, const struct meta_server_options *options,
                              struct server_seed *seed);
 char *server_store_path(const char *directory, uint64_t replica_id);
-/* ERR_CORRUPT: it is missing. */
+/* `budget` sizes its compactions, unless it is NULL. ERR_CORRUPT: it is missing. */
 enum err server_open_store(struct lane *lane, struct kv_provider *provider, const char *path,
-                           bool create, struct kv **out_kv);
+                           bool create, const struct budget *budget, struct kv **out_kv);
 
 /* --- server.c --- */
 /* Open a replica and start its fibers. `owner` and `group` must outlive it. */
@@ -152,12 +153,10 @@ void server_apply_fiber(struct io *io, void *argument);
 /* --- server_flush.c --- */
 void server_flush_fiber(struct io *io, void *argument);
 bool server_is_flush_due(const struct meta_server *server);
-/* Free bytes that a flush requires, unless it frees a log segment on a nearly full drive. */
-uint64_t server_flush_bytes(uint64_t unflushed_bytes, bool pressed);
+/* Its log and its store accept a command of this size. */
+bool server_has_space(const struct meta_server *server, size_t bytes, bool frees_space);
 /* There is no space to flush, and the store holds so much in memory. */
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max);
-/* Disk space that the store and the log will take even if nothing more is written. */
-uint64_t server_unallocated_bytes(const struct meta_server *server);
 /* A flush now would free a segment of the log. */
 bool server_flush_would_cut_log(const struct meta_server *server);
 /* Flush now and cut the log. */

@@ -12,10 +12,6 @@
 enum {
     SEGMENTS_FEW = 3,
     STORE_DUE_BYTES = 32 << 20,
-    /* Another program may be taking what there is, so much more is wanted than is written; less
-     * when deletes wait for it, since they give more than it takes. */
-    FLUSH_SPARE_BYTES = 48 << 20,
-    FLUSH_SPARE_BYTES_PRESSED = 16 << 20,
     SPACE_RETRY_S = 1,
     SPACE_POLL_S = 5,
 };
@@ -66,25 +62,23 @@ static enum err ask_for_space(struct io *io, const struct meta_server *server, u
     return err;
 }
 
-uint64_t server_flush_bytes(uint64_t unflushed_bytes, bool pressed)
+/* An ordinary flush asks for twice what it writes, since the store grows meanwhile. */
+static uint64_t ordinary_flush_bytes(const struct meta_server *server)
 {
-    return LOG_BLOCK_BYTES + (pressed ? FLUSH_SPARE_BYTES_PRESSED + unflushed_bytes
-                                      : FLUSH_SPARE_BYTES + 2 * unflushed_bytes);
+    return LOG_BLOCK_BYTES + 2 * kv_unflushed_bytes(server->kv);
 }
 
 static bool has_flush_space(struct io *io, struct meta_server *server)
 {
-    struct space_info space;
-    uint64_t unflushed_bytes = kv_unflushed_bytes(server->kv);
-    uint64_t bytes = LOG_BLOCK_BYTES + unflushed_bytes;
+    uint64_t bytes = LOG_BLOCK_BYTES + kv_unflushed_bytes(server->kv);
     /* A flush that frees a segment needs no margin: the log itself may have taken it. */
-    bool frees_segment = server->pressed && server_flush_would_cut_log(server);
-    uint64_t wanted_bytes =
-        frees_segment ? bytes : server_flush_bytes(unflushed_bytes, server->pressed);
-    bool looks_free =
-        io_space(io, server->directory, &space) == OK && space.free_bytes >= wanted_bytes;
-    server->flush_denied = looks_free && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
-    return looks_free && !server->flush_denied;
+    enum budget_class class = !server->pressed                     ? BUDGET_METADATA
+                              : server_flush_would_cut_log(server) ? BUDGET_RECLAMATION
+                                                                   : BUDGET_DELETION;
+    bool is_granted = budget_acquire(io, meta_log_budget(server->log), class,
+                                     server->pressed ? bytes : ordinary_flush_bytes(server)) == OK;
+    server->flush_denied = is_granted && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
+    return is_granted && !server->flush_denied;
 }
 
 static bool find_flush_space(struct io *io, struct meta_server *server)
@@ -107,9 +101,26 @@ bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max)
            (server->lacks_space || kv_is_starved(server->kv));
 }
 
-uint64_t server_unallocated_bytes(const struct meta_server *server)
+bool server_has_space(const struct meta_server *server, size_t bytes, bool frees_space)
 {
-    return kv_unflushed_bytes(server->kv) + meta_log_unallocated_bytes(server->log);
+    return meta_log_has_space(server->log, bytes, frees_space) &&
+           (frees_space || !(server->flush_denied || kv_is_starved(server->kv))) &&
+           !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
+}
+
+static struct budget_claim claim(struct budget_holder *holder)
+{
+    const struct meta_server *server = CONTAINER_OF(holder, struct meta_server, holder);
+    if (server->failed || server->stopping)
+        return (struct budget_claim){0};
+    bool cuts_log = budget_is_scarce(holder->budget) && server_flush_would_cut_log(server);
+    return (struct budget_claim){
+        .bytes = kv_unflushed_bytes(server->kv) + meta_log_unallocated_bytes(server->log),
+        .is_denied = !server_has_space(server, 0, false),
+        /* One that cannot flush frees nothing, however long it tries. */
+        .returns_space = (server->reclaiming || cuts_log || kv_is_compacting(server->kv)) &&
+                         !server->lacks_space && !kv_is_starved(server->kv),
+    };
 }
 
 bool server_flush_would_cut_log(const struct meta_server *server)
@@ -167,24 +178,23 @@ static enum err cut_flushed_segments(struct io *io, struct meta_server *server)
  * during the poll is lost, so its causes are checked too. */
 static enum err await_flush(struct io *io, struct meta_server *server, uint64_t wait_s)
 {
+    struct budget *budget = meta_log_budget(server->log);
     for (;; wait_s -= SPACE_POLL_S) {
-        struct space_info space;
         uint64_t step_s = wait_s < SPACE_POLL_S ? wait_s : SPACE_POLL_S;
         enum err err = signal_wait(io, &server->to_flush, io_now_ns(io) + step_s * IO_NS_PER_S);
         if (err != ERR_TIMEOUT || step_s == wait_s)
             return err;
         bool is_short =
-            io_space(io, server->directory, &space) == OK &&
-            space.free_bytes < server_flush_bytes(kv_unflushed_bytes(server->kv), false);
+            budget_poll(io, budget) == OK &&
+            budget_available_bytes(budget, BUDGET_METADATA) < ordinary_flush_bytes(server);
         if (is_short || server->stopping || server->failed || server->pressed ||
             server_is_flush_due(server))
             return OK;
     }
 }
 
-void server_flush_fiber(struct io *io, void *argument)
+static void flush_until_stopped(struct io *io, struct meta_server *server)
 {
-    struct meta_server *server = argument;
     uint64_t recovered = meta_log_group(server->log, server->options.group_id)->last_index;
     unsigned early = 0; /* seconds in which the log was long and what it held not applied yet */
     kv_wait_for_space(server->kv, !server->stopping);
@@ -209,4 +219,13 @@ void server_flush_fiber(struct io *io, void *argument)
         if (timed_out)
             early = SERVER_FLUSH_S;
     }
+}
+
+void server_flush_fiber(struct io *io, void *argument)
+{
+    struct meta_server *server = argument;
+    server->holder.claim = claim;
+    budget_add_holder(meta_log_budget(server->log), &server->holder);
+    flush_until_stopped(io, server);
+    budget_remove_holder(&server->holder);
 }

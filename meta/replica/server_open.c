@@ -150,7 +150,7 @@ static enum err open_log(struct io *io, struct meta_server *server,
     struct meta_log_options options = {
         .directory = path,
         .segment_bytes = server->options.log_segment_bytes,
-        .headroom_bytes = server->options.kv->open_bytes,
+        .budget = server->options.budget,
         .metrics = server->options.metrics,
         .changed = log_changed,
         .context = server,
@@ -166,9 +166,10 @@ struct open_job {
 };
 
 enum err server_open_store(struct lane *lane, struct kv_provider *provider, const char *path,
-                           bool create, struct kv **out_kv)
+                           bool create, const struct budget *budget, struct kv **out_kv)
 {
     struct kv_options options = {
+        .disk_bytes = budget != NULL ? budget->total_bytes : 0,
         .write_buffer_bytes = STATE_WRITE_BUFFER_BYTES,
         .blob_bytes_min = BLOB_BYTES_MIN,
         .create = create,
@@ -191,13 +192,15 @@ static enum err open_scratch(struct lane *lane, struct meta_server *server)
         mem_format("%s/" SCRATCH_PREFIX "%016" PRIx64, server->directory, server->boot);
     TRY(kv_checkpoint(lane, server->kv, path));
     kv_close(TAKE(server->kv));
-    return server_open_store(lane, server->options.kv, path, false, &server->kv);
+    return server_open_store(lane, server->options.kv, path, false, meta_log_budget(server->log),
+                             &server->kv);
 }
 
 static enum err open_store(struct lane *lane, struct meta_server *server, bool create)
 {
     AUTO_STRING path = server_store_path(server->directory, server->options.replica_id);
-    TRY(server_open_store(lane, server->options.kv, path, create, &server->kv));
+    TRY(server_open_store(lane, server->options.kv, path, create, meta_log_budget(server->log),
+                          &server->kv));
     if (server->seams.reads_only)
         TRY(open_scratch(lane, server));
     return create ? OK : state_open(lane, server->kv, &server->state);

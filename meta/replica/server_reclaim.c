@@ -11,23 +11,9 @@ enum {
     DELETES_MIN = 256, /* else once in a while */
     PATIENT_TICKS = 20,
     AFTER_FAILURE_TICKS = 10,
-    USED_PERCENT_MIN = 90,
     SPARE_PERCENT = 40, /* of the free space, for copies; flushes and the log need some as well */
 };
-#define FREE_BYTES_MAX (UINT64_C(512) << 20)  /* with less a drive is nearly full at any size */
 #define SPARE_BYTES_MAX (UINT64_C(512) << 20) /* a stop waits for the copies */
-
-/* What may be taken for copies; 0: the drive has space enough. */
-static uint64_t spare_bytes(struct io *io, const struct meta_server *server)
-{
-    struct space_info space;
-    if (io_space(io, server->directory, &space) != OK)
-        return 0;
-    bool full = space.free_bytes < space.total_bytes / 100 * (100 - USED_PERCENT_MIN) ||
-                space.free_bytes < FREE_BYTES_MAX;
-    uint64_t spare = space.free_bytes / 100 * SPARE_PERCENT;
-    return !full ? 0 : spare < SPARE_BYTES_MAX ? spare : SPARE_BYTES_MAX;
-}
 
 /* The store compacts only what is in its files, and the log is cut only behind that. */
 static bool await_flush(struct io *io, struct meta_server *server)
@@ -47,7 +33,7 @@ static bool await_flush(struct io *io, struct meta_server *server)
 
 static void release_log_segment(struct io *io, struct meta_server *server)
 {
-    if (server_flush_would_cut_log(server) && spare_bytes(io, server) > 0)
+    if (server_flush_would_cut_log(server) && budget_is_scarce(meta_log_budget(server->log)))
         (void)await_flush(io, server); /* the next tick tries again */
 }
 
@@ -70,11 +56,15 @@ static void reclaim_on_lane(struct lane *lane, void *argument)
 /* Step by step, each with the space that the ones before gave back. */
 static enum err reclaim(struct io *io, struct meta_server *server, struct lane *lane)
 {
+    struct budget *budget = meta_log_budget(server->log);
     struct reclaim_job job = {.kv = server->kv, .more = true};
     while (job.more && !server->stopping && !server->failed) {
-        job.spare_bytes = spare_bytes(io, server);
-        if (job.spare_bytes == 0)
+        TRY(budget_poll(io, budget));
+        if (!budget_is_scarce(budget))
             return OK;
+        uint64_t bytes = budget_available_bytes(budget, BUDGET_RECLAMATION) / 100 * SPARE_PERCENT;
+        job.spare_bytes = bytes < SPARE_BYTES_MAX ? bytes : SPARE_BYTES_MAX;
+        TRY(budget_take(io, budget, BUDGET_RECLAMATION, job.spare_bytes));
         TRY(lane_run(io, lane, reclaim_on_lane, &job));
         TRY(job.err);
         release_log_segment(io, server); /* writes go on, and the steps may take minutes */
@@ -96,7 +86,7 @@ struct reclaimer {
 };
 
 /* An attempt that fails fills the drive for a moment, and its flush leaves one more table in level
- * 0, where twenty stop all flushes. So each waits for twice as many deletes, or for their end. */
+ * 0. So each waits for twice as many deletes, or for their end. */
 static bool is_due_after_failure(const struct reclaimer *reclaimer, uint64_t deletes)
 {
     uint64_t new_deletes = deletes - reclaimer->deletes_seen;
@@ -121,10 +111,8 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     reclaimer->ticks++;
     bool due = is_due(reclaimer, deletes);
     reclaimer->tick_deletes = deletes;
-    if (due || reclaimer->is_short) {
-        reclaimer->is_short = spare_bytes(io, server) > 0;
-        kv_set_short_of_space(server->kv, reclaimer->is_short);
-    }
+    reclaimer->is_short = budget_is_scarce(meta_log_budget(server->log));
+    kv_set_short_of_space(server->kv, reclaimer->is_short);
     if (!due || !reclaimer->is_short)
         return;
     server->reclaiming = true;
@@ -145,25 +133,6 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
         reclaimer->retry_ticks = retry_ticks < PATIENT_TICKS ? retry_ticks : PATIENT_TICKS;
         log_debug("meta: space reclamation postponed cause=%s", err_text(err));
     }
-}
-
-struct compaction_query {
-    struct kv *kv;
-    bool runs;
-};
-
-static void query_compaction_on_lane(struct lane *lane, void *argument)
-{
-    struct compaction_query *query = argument;
-    query->runs = kv_is_compacting(lane, query->kv);
-}
-
-/* Small values are freed by the compactions that the flush of their deletes has started. */
-static bool is_still_compacting(struct io *io, const struct reclaimer *reclaimer)
-{
-    struct compaction_query query = {.kv = reclaimer->server->kv};
-    return reclaimer->lane != NULL &&
-           lane_run(io, reclaimer->lane, query_compaction_on_lane, &query) == OK && query.runs;
 }
 
 static bool awaits_retry(const struct reclaimer *reclaimer)
@@ -188,8 +157,7 @@ void server_reclaim_fiber(struct io *io, void *argument)
         if (server->stopping || server->failed)
             break;
         release_deleted_objects(io, &reclaimer);
-        server->reclaiming =
-            awaits_retry(&reclaimer) || (server->reclaiming && is_still_compacting(io, &reclaimer));
+        server->reclaiming = awaits_retry(&reclaimer);
     }
     lane_free(reclaimer.lane);
 }

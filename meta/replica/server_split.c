@@ -88,7 +88,7 @@ static enum err make_store(struct lane *lane, const struct child_seed *seed)
     AUTO_STRING final_path = server_store_path(destination, options->replica_id);
     AUTO(kv) kv = NULL;
     TRY(kv_checkpoint(lane, parent->kv, path));
-    TRY(server_open_store(lane, options->kv, path, false, &kv));
+    TRY(server_open_store(lane, options->kv, path, false, options->budget, &kv));
     TRY(state_split_child(lane, kv, seed->seed.index, seed->seed.term, seed->entry));
     TRY(kv_flush(lane, kv));
     return kv_announce_move(lane, kv, final_path);

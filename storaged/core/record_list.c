@@ -33,8 +33,9 @@ bool storage_has_headroom(const struct storage *storage, uint64_t bytes)
     for (uint32_t i = 0; usable > 0 && i < count; i++) {
         const struct target *target = storage->targets[i];
         uint64_t share = usable > STORED_PER_BYTE ? bytes / usable * STORED_PER_BYTE : bytes;
-        roomy += takes_shards(target) &&
-                 target_has_space(target, share + atomic_load(&target->health->reserve_bytes));
+        roomy +=
+            takes_shards(target) &&
+            target_has_space(target, share + atomic_load(&target->health->space->reserve_bytes));
     }
     return 2 * roomy > usable;
 }

@@ -3,14 +3,11 @@
 #include "storaged/client.h"
 
 enum {
-    EXPECT_S = 10, /* after the last deletion, or the last space that came of it */
-    AWAIT_S = 5,   /* for each request */
-    AWAIT_RECLAIMING_S = 15,
-    RECLAIMING_HOLD_S = 2, /* spans the pauses between passes, and between polls */
+    EXPECT_S = 10,  /* after the last deletion, or the last space that came of it */
+    AWAIT_S = 5,    /* for that space, by each request */
+    REFUSAL_S = 60, /* for which the status reports that a write did not fit */
     AWAIT_STEP_MS = 50,
     WAITERS_MAX = 256, /* others are told at once that there is no space */
-    /* What the metadata may borrow at a time for a log segment or the output of a compaction. */
-    BORROWED_BYTES_MAX = 512 << 20,
 };
 
 bool storage_lacks_space(const struct storage *storage)
@@ -24,7 +21,7 @@ bool storage_lacks_space(const struct storage *storage)
         const struct drive *drive = storage->drives[i];
         if (drive_check(drive) != OK)
             continue;
-        if (atomic_load(&drive->health.full))
+        if (atomic_load(&drive->health.space->full))
             full++;
         else
             roomy++;
@@ -49,45 +46,50 @@ void storage_expect_space(struct io *io, struct storage_client *client)
     storage_expect_more(io, client->storage);
 }
 
-static bool is_within(uint64_t now_ns, uint64_t event_ns, uint64_t seconds)
+uint64_t storage_patience_ns(const struct storage *storage, uint64_t now_ns)
 {
-    return event_ns != 0 && now_ns < event_ns + seconds * IO_NS_PER_S;
-}
-
-bool storage_has_just_filled(const struct storage *storage, uint64_t now_ns)
-{
+    uint64_t most_ns = 0;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
-        const struct drive_health *health = storage->targets[i]->health;
-        if (is_within(now_ns, atomic_load(&health->filled_ns), AWAIT_S) &&
-            atomic_load(&health->free_bytes) + BORROWED_BYTES_MAX >
-                atomic_load(&health->reserve_bytes))
-            return true;
+        const struct target *target = storage->targets[i];
+        uint64_t ns = target_is_ok(target) ? budget_patience_ns(target->health->space, now_ns) : 0;
+        most_ns = ns > most_ns ? ns : most_ns;
     }
-    return false;
+    return most_ns;
 }
 
-/* How long a write may wait in all; 0 if no space is expected. */
-static uint64_t patience_s(const struct storage *storage, uint64_t now_ns)
+/* Drives that refuse some objects, although placement still counts on them. */
+static uint32_t count_refusing(const struct storage *storage)
 {
-    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
-        uint64_t reclaiming_ns = atomic_load(&storage->drives[i]->health.reclaiming_ns);
-        if (is_within(now_ns, reclaiming_ns, RECLAIMING_HOLD_S))
-            return AWAIT_RECLAIMING_S;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct budget *space = storage->targets[i]->health->space;
+        count += target_is_ok(storage->targets[i]) && !space->full && space->refused_bytes > 0;
     }
-    bool is_expected =
-        now_ns < atomic_load(&storage->space_until_ns) || storage_has_just_filled(storage, now_ns);
-    return is_expected ? AWAIT_S : 0;
+    return count;
+}
+
+bool storage_still_refuses(const struct storage *storage, uint64_t now_ns)
+{
+    uint32_t count = atomic_load(&storage->refusing_count);
+    return count > 0 && now_ns < atomic_load(&storage->refused_ns) + REFUSAL_S * IO_NS_PER_S &&
+           count_refusing(storage) >= count;
 }
 
 bool storage_space_comes(struct io *io, struct storage *storage, uint64_t since_ns)
 {
     uint64_t now_ns = io_now_ns(io);
-    if (now_ns - since_ns >= patience_s(storage, now_ns) * IO_NS_PER_S ||
-        atomic_load(&storage->stopping))
-        return false;
+    /* No budget knows of a deleted block before the collector, on whichever host, has freed it. */
+    bool follows_deletion =
+        now_ns < atomic_load(&storage->space_until_ns) && now_ns - since_ns < AWAIT_S * IO_NS_PER_S;
+    bool is_expected = follows_deletion || now_ns - since_ns < storage_patience_ns(storage, now_ns);
     bool may_wait = atomic_fetch_add(&storage->space_waiters, 1) < WAITERS_MAX;
-    bool waited = may_wait && io_sleep_ms(io, AWAIT_STEP_MS) == OK;
+    bool waited = may_wait && is_expected && !atomic_load(&storage->stopping) &&
+                  io_sleep_ms(io, AWAIT_STEP_MS) == OK;
     atomic_fetch_sub(&storage->space_waiters, 1);
+    if (!waited) {
+        atomic_store(&storage->refused_ns, now_ns);
+        atomic_store(&storage->refusing_count, count_refusing(storage));
+    }
     return waited;
 }
 
@@ -99,12 +101,4 @@ enum err storage_await_space(struct io *io, struct storage_client *client)
             return storage_check_space(client);
     }
     return OK;
-}
-
-void storage_update_claim(struct io *io, const struct storage *storage, struct drive *drive)
-{
-    const struct storage_options *options = &storage->options;
-    if (options->metadata_claim != NULL)
-        drive_set_claim(io, drive,
-                        options->metadata_claim(options->context, &drive->superblock->drive));
 }

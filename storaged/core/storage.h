@@ -195,7 +195,10 @@ struct storage {
 
     _Atomic uint64_t space_until_ns; /* space of deleted objects may come back until then */
     _Atomic uint32_t space_waiters;
-    _Atomic uint32_t salvages; /* being copied */
+    _Atomic uint64_t refused_ns;     /* when a write last gave up for lack of space */
+    _Atomic uint32_t refusing_count; /* drives that refused new data then */
+    struct list budgets;             /* of the open drives; home reactor */
+    _Atomic uint32_t salvages;       /* being copied */
 
     _Atomic uint64_t guard_epoch;
     _Atomic bool stopping;
@@ -226,11 +229,10 @@ bool storage_lacks_space(const struct storage *storage);
 struct appender *storage_appender(struct io *io, struct storage *storage, struct drive *drive);
 /* Deleted objects give space back for some seconds more. */
 void storage_expect_more(struct io *io, struct storage *storage);
-/* Ask the metadata what it needs of a drive. Does not wait. From the home reactor. */
-void storage_update_claim(struct io *io, const struct storage *storage, struct drive *drive);
-/* A drive that has only just become full may be so because the metadata has borrowed space, which
- * it returns within moments. */
-bool storage_has_just_filled(const struct storage *storage, uint64_t now_ns);
+/* How long a write may wait in all for the budgets' outstanding grants and loans; 0: not at all. */
+uint64_t storage_patience_ns(const struct storage *storage, uint64_t now_ns);
+/* A write was refused lately, and as many drives would still refuse it. Smaller ones may fit. */
+bool storage_still_refuses(const struct storage *storage, uint64_t now_ns);
 /* After ERR_NO_SPACE: waits a moment; true when it is worth trying again, for a request that waits
  * since then. */
 bool storage_space_comes(struct io *io, struct storage *storage, uint64_t since_ns);

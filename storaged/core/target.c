@@ -161,7 +161,7 @@ enum err shard_writer_open(struct io *io, struct storage *storage, struct target
 static enum err note_peer_result(struct io *io, const struct shard_writer *writer, enum err err)
 {
     if (err == ERR_NO_SPACE)
-        drive_health_set_full(writer->target->health, true, io_now_ns(io));
+        budget_note_denied(io, writer->target->health->space);
     return err;
 }
 
@@ -281,6 +281,7 @@ enum err targets_add_remote(struct storage *storage, const struct drive_id *id, 
     target->name = target->id_name;
     target_resolve_name(target);
     target->health = &target->told;
+    target->told.space = &target->told_space;
     target->block_bytes_max = BLOCK_BYTES_MAX;
     target->registered = true;
     atomic_store(&target->told.hangs, true); /* until it is heard */

@@ -19,6 +19,7 @@ struct target {
     struct drive *drive; /* NULL: of another host */
     struct drive_health *health;
     struct drive_health told; /* by the other host */
+    struct budget told_space; /* likewise */
     uint64_t heard_ns;        /* when it told last; home reactor */
     char directory[64];       /* its end, as the other host told; home reactor */
     uint32_t block_bytes_max; /* the largest block it takes a shard of */
@@ -49,7 +50,7 @@ static inline bool target_is_ok(const struct target *target)
 }
 static inline bool target_has_space(const struct target *target, uint64_t bytes)
 {
-    return drive_health_has_space(target->health, bytes);
+    return bytes < budget_available_bytes(target->health->space, BUDGET_DATA);
 }
 
 /* --- reading --- */

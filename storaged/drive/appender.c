@@ -46,11 +46,11 @@ static enum err allocate_ahead(struct io *io, struct appender *appender, enum se
         [SEGMENT_ONE_SHOT] = 16 << 20, [SEGMENT_STREAMED] = 64 << 20};
     const struct drive *drive = appender->drive;
     uint64_t from = appender->allocated_end[kind];
-    bool exact = atomic_load(&drive->frees_whole_extents);
+    bool exact = atomic_load(&drive->health.space->frees_whole_extents);
     if (end <= from || (exact && kind == SEGMENT_ONE_SHOT))
         return OK;
-    uint64_t bytes =
-        atomic_load(&drive->health.free_bytes) / 100 / RECORD_ALIGN_BYTES * RECORD_ALIGN_BYTES;
+    uint64_t bytes = atomic_load(&drive->health.space->free_bytes) / 100 / RECORD_ALIGN_BYTES *
+                     RECORD_ALIGN_BYTES;
     uint64_t to = from + (bytes < usual_bytes[kind] ? bytes : usual_bytes[kind]);
     to = to < drive->segment_bytes ? to : drive->segment_bytes;
     to = to > end && !exact ? to : end;
@@ -122,7 +122,7 @@ enum err appender_reserve(struct io *io, struct appender *appender, enum segment
     enum err err = reserve_slowly(io, appender, kind, bytes, out);
     fiber_mutex_unlock(io, &appender->rotate);
     if (err == ERR_NO_SPACE)
-        drive_note_denied(io, appender->drive);
+        budget_note_denied(io, appender->drive->health.space);
     return err;
 }
 
@@ -174,7 +174,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
     if (write_is_undefined(err))
         drive_fence(appender->drive, "write", err);
     if (err == ERR_NO_SPACE)
-        drive_note_denied(io, appender->drive);
+        budget_note_denied(io, appender->drive->health.space);
     return err;
 }
 

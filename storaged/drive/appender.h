@@ -48,7 +48,7 @@ struct shard_options {
     uint32_t payload_bytes_max;
     struct buf_pool *pool; /* for bytes that must be copied */
     bool replaces;         /* a record of this shard that is here already */
-    bool uses_reserve;     /* the caller has checked the space; needs payload_bytes_expected */
+    bool uses_reserve;     /* a copy that frees more than it takes */
 };
 /* Begin a record. ERR_NO_SPACE, ERR_FENCED, ERR_BUSY. */
 enum err shard_open(struct io *io, struct appender *appender, const struct shard_options *options,

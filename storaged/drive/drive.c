@@ -1,4 +1,4 @@
-/* Identity, opening, space and the second-by-second care of one drive. */
+/* Identity, opening and the second-by-second care of one drive. */
 #include "drive.h"
 
 #include "base/log.h"
@@ -11,19 +11,12 @@
 #include <stdio.h>
 
 enum {
-    RESERVE_PERCENT = 5,
-    FULL_EPISODE_GAP_S = 10,
     INDEX_FLUSH_TICKS = 30,
     READ_LANE_THREADS = 2,
     INDEX_FLUSH_BYTES = 4 << 20,
-    FLUSH_FREE_BYTES_MIN = 8 << 20,
     NAMES_BYTES_MAX = 64 << 20, /* of the names in segments/ */
 };
-#define RESERVE_BYTES_MIN (UINT64_C(128) << 20) /* two segments of the metadata's log */
-#define HANGS_NS (10 * IO_NS_PER_S)             /* without an answer to any write */
-#define RESERVE_BYTES_MAX (UINT64_C(2) << 30)
-#define SPACE_AGAIN_BYTES_MAX (UINT64_C(16) << 20)
-#define RESERVE_FILE_BYTES (UINT64_C(128) << 20)
+#define HANGS_NS (10 * IO_NS_PER_S) /* without an answer to any write */
 
 enum err drive_check(const struct drive *drive)
 {
@@ -162,12 +155,13 @@ struct leftover {
 
 static bool is_leftover(struct leftover *leftover, const char *name)
 {
-    bool *found = strcmp(name, "segments") == 0  ? &leftover->segments
-                  : strcmp(name, "index") == 0   ? &leftover->index
-                  : strcmp(name, "reserve") == 0 ? &leftover->reserve
-                  : strcmp(name, "meta") == 0    ? &leftover->metadata
-                  : strcmp(name, "ranges") == 0  ? &leftover->ranges
-                                                 : NULL;
+    bool *found = strcmp(name, "segments") == 0 ? &leftover->segments
+                  : strcmp(name, "index") == 0  ? &leftover->index
+                  : strcmp(name, "reserve") == 0 || strcmp(name, "reserve.start") == 0
+                      ? &leftover->reserve
+                  : strcmp(name, "meta") == 0   ? &leftover->metadata
+                  : strcmp(name, "ranges") == 0 ? &leftover->ranges
+                                                : NULL;
     if (found != NULL)
         *found = true;
     return found != NULL;
@@ -314,190 +308,6 @@ enum err drive_write_table(struct io *io, struct drive *drive, const struct supe
     return err;
 }
 
-/* --- space --- */
-
-/* What deletes need when nothing else is left: entries of the log, flushes of the stores. */
-static uint64_t reserve_of(uint64_t total_bytes)
-{
-    uint64_t reserve = total_bytes / 100 * RESERVE_PERCENT;
-    if (reserve < RESERVE_BYTES_MIN)
-        reserve = RESERVE_BYTES_MIN;
-    if (reserve > total_bytes / 8)
-        reserve = total_bytes / 8;
-    return reserve < RESERVE_BYTES_MAX ? reserve : RESERVE_BYTES_MAX;
-}
-
-uint64_t drive_health_floor_bytes(const struct drive_health *health)
-{
-    return atomic_load(&health->reserve_bytes) + atomic_load(&health->metadata_claim_bytes);
-}
-
-/* One that was full takes new blocks when it has a little more than its reserve, so that it does
- * not change its mind all the time. */
-static bool is_full(const struct drive_health *health, uint64_t free_bytes, uint64_t reserve)
-{
-    uint64_t more = reserve / 16 < SPACE_AGAIN_BYTES_MAX ? reserve / 16 : SPACE_AGAIN_BYTES_MAX;
-    return free_bytes <= drive_health_floor_bytes(health) + (atomic_load(&health->full) ? more : 0);
-}
-
-/* Near the reserve a drive may be full many times a minute; that is logged as one episode. */
-static void say_full(struct drive *drive, bool full, uint64_t now_ns)
-{
-    if (full)
-        drive->full_seen_ns = now_ns;
-    if (full == drive->logged_full ||
-        (!full && now_ns < drive->full_seen_ns + FULL_EPISODE_GAP_S * IO_NS_PER_S))
-        return;
-    drive->logged_full = full;
-    log_write(full ? LOG_WARN : LOG_INFO,
-              "drive: %s directory=%s total_bytes=%" PRIu64 " free_bytes=%" PRIu64
-              " reserve_bytes=%" PRIu64 " metadata_claim_bytes=%" PRIu64,
-              full ? "full, no longer accepting new objects; the reserve is kept for deletes"
-                   : "space available again",
-              drive->directory, atomic_load(&drive->health.total_bytes),
-              atomic_load(&drive->health.free_bytes), atomic_load(&drive->health.reserve_bytes),
-              atomic_load(&drive->health.metadata_claim_bytes));
-}
-
-void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_ns)
-{
-    /* First, so that a writer that finds the drive full also sees since when. */
-    if (full && !atomic_load(&health->full))
-        atomic_store(&health->filled_ns, now_ns);
-    atomic_store(&health->full, full);
-}
-
-enum err drive_poll_space(struct io *io, struct drive *drive)
-{
-    struct space_info space;
-    uint64_t promised = atomic_load(&drive->health.reserved_bytes);
-    TRY(io_space(io, drive->directory, &space));
-    uint64_t reserve = reserve_of(space.total_bytes);
-    drive->device = space.device;
-    atomic_store(&drive->frees_whole_extents, space.frees_whole_extents);
-    atomic_store(&drive->health.total_bytes, space.total_bytes);
-    atomic_store(&drive->health.free_bytes, space.free_bytes);
-    atomic_store(&drive->health.reserve_bytes, reserve);
-    /* What was promised before the poll has been allocated or given up by now, nearly all of it. */
-    atomic_fetch_sub(&drive->health.reserved_bytes, promised);
-    if (space.free_bytes >
-        drive_health_floor_bytes(&drive->health) + atomic_load(&drive->health.refused_bytes))
-        atomic_store(&drive->health.refused_bytes, 0);
-    bool full = is_full(&drive->health, space.free_bytes, reserve) || atomic_load(&drive->denied);
-    drive_health_set_full(&drive->health, full, io_now_ns(io));
-    say_full(drive, full, io_now_ns(io));
-    return OK;
-}
-
-void drive_set_claim(struct io *io, struct drive *drive, struct metadata_claim claim)
-{
-    assert(io == drive->home);
-    atomic_store(&drive->health.metadata_claim_bytes, claim.bytes);
-    drive->replica_denied = claim.is_denied;
-    if (claim.is_denied)
-        drive_note_denied(io, drive);
-    if (claim.is_reclaiming && atomic_load(&drive->health.full))
-        atomic_store(&drive->health.reclaiming_ns, io_now_ns(io));
-}
-
-bool drive_health_has_space(const struct drive_health *health, uint64_t bytes)
-{
-    uint64_t need = drive_health_floor_bytes(health) + atomic_load(&health->reserved_bytes) + bytes;
-    return !atomic_load(&health->full) && need < atomic_load(&health->free_bytes);
-}
-
-/* Another program may be taking what there is, so much more is wanted than is written. */
-bool drive_lacks_flush_space(const struct drive *drive)
-{
-    return atomic_load(&drive->health.free_bytes) <
-           FLUSH_FREE_BYTES_MIN + 2 * kv_unflushed_bytes(drive->kv);
-}
-
-bool drive_is_tight(const struct drive *drive)
-{
-    return atomic_load(&drive->health.free_bytes) < 2 * atomic_load(&drive->health.reserve_bytes);
-}
-
-enum err drive_take_space(struct drive *drive, uint64_t bytes)
-{
-    if (!drive_health_has_space(&drive->health, bytes))
-        return FAIL(ERR_NO_SPACE, "drive below its reserve directory=%s", drive->directory);
-    atomic_fetch_add(&drive->health.reserved_bytes, bytes);
-    return OK;
-}
-
-void drive_note_denied(struct io *io, struct drive *drive)
-{
-    bool was_denied = atomic_exchange(&drive->denied, true);
-    drive_health_set_full(&drive->health, true, io_now_ns(io));
-    if (!was_denied)
-        log_warn("drive: write failed for lack of space directory=%s free_bytes=%" PRIu64
-                 "; if free space remains, check quotas and inodes",
-                 drive->directory, atomic_load(&drive->health.free_bytes));
-}
-
-bool drive_is_at_quota(const struct drive *drive)
-{
-    return atomic_load(&drive->denied) &&
-           atomic_load(&drive->health.free_bytes) > drive_health_floor_bytes(&drive->health);
-}
-
-static uint64_t reserve_file_bytes(const struct drive *drive)
-{
-    uint64_t bytes = atomic_load(&drive->health.total_bytes) / 64;
-    return record_align(bytes < RESERVE_FILE_BYTES ? bytes : RESERVE_FILE_BYTES);
-}
-
-/* Made at the open only: nothing is put into a directory that was emptied meanwhile. */
-static enum err open_reserve(struct io *io, const struct drive *drive, struct file **out_file)
-{
-    AUTO_STRING path = path_of(drive->directory, "reserve");
-    return io_open(io, path, FILE_WRITE, out_file);
-}
-
-/* A quota is in no number of the file system: ask for the space itself, as much again as the
- * reserve file has. */
-static enum err ask_again(struct io *io, struct drive *drive)
-{
-    uint64_t bytes = reserve_file_bytes(drive);
-    AUTO(file) file = NULL;
-    TRY(open_reserve(io, drive, &file));
-    enum err err = io_allocate(io, file, 0, 2 * bytes);
-    if (err == OK || err == ERR_NO_SPACE) /* ext4 keeps what a failed allocation got */
-        TRY(io_truncate(io, file, drive->reserve_kept ? bytes : 0));
-    if (err == OK || err == ERR_UNSUPPORTED)
-        atomic_store(&drive->denied, false);
-    return err == ERR_UNSUPPORTED ? OK : err;
-}
-
-/* The blocks of this file go to the index when nothing else is left, so that deletes still work. */
-static enum err keep_reserve(struct io *io, struct drive *drive)
-{
-    uint64_t bytes = reserve_file_bytes(drive);
-    uint64_t free_bytes = atomic_load(&drive->health.free_bytes);
-    bool denied = atomic_load(&drive->denied);
-    bool give = drive->reserve_kept && (denied || free_bytes < bytes / 2);
-    bool take = !drive->reserve_kept && !denied &&
-                free_bytes > atomic_load(&drive->health.reserve_bytes) + 2 * bytes;
-    if (!give && !take)
-        return OK;
-    AUTO(file) file = NULL;
-    TRY(open_reserve(io, drive, &file));
-    if (give) {
-        TRY(io_truncate(io, file, 0)); /* far above a quota even this fails, every second */
-        log_warn("drive: full, releasing the reserve for deletes directory=%s", drive->directory);
-    } else {
-        enum err err = io_allocate(io, file, 0, bytes);
-        if (err == ERR_UNSUPPORTED)
-            err = io_write_zeros(io, file, 0, bytes);
-        if (err == ERR_NO_SPACE)
-            return OK; /* it goes without, and tries again */
-        TRY(err);
-    }
-    drive->reserve_kept = take;
-    return OK;
-}
-
 /* --- every second --- */
 
 void drive_check_mount(struct io *io, struct drive *drive)
@@ -522,13 +332,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
         drive_check_mount(io, drive);
         drive_check_segment_name(io, drive);
     }
-    /* On a drive that is plainly full, the probe would only take space from deletes. */
-    bool may_have_space = drive_is_at_quota(drive) && !drive->replica_denied;
-    enum err err = may_have_space ? ask_again(io, drive) : OK;
-    if (err == OK || err == ERR_NO_SPACE)
-        err = drive_poll_space(io, drive);
-    if (err == OK)
-        err = keep_reserve(io, drive);
+    enum err err = budget_tick(io, drive->health.space);
     if (err == ERR_IO)
         drive_fence(drive, "space", err);
     if (drive_check(drive) != OK)
@@ -575,26 +379,28 @@ static enum err open_segments(struct io *io, struct drive *drive)
     return io_open(io, path, FILE_DIRECTORY, &drive->segments_directory);
 }
 
+static struct budget_claim claim(struct budget_holder *holder)
+{
+    struct drive *drive = CONTAINER_OF(holder, struct drive, holder);
+    return (struct budget_claim){.returns_space = kv_is_compacting(drive->kv)};
+}
+
 static enum err open_all(struct io *io, struct drive *drive, const struct drive_options *options)
 {
     TRY(open_identity(io, drive));
     drive->segment_bytes =
         options->segment_bytes > 0 ? options->segment_bytes : drive->superblock->segment_bytes;
-    TRY(drive_poll_space(io, drive));
-    if (atomic_load(&drive->health.total_bytes) < options->drive_bytes_min) {
+    TRY(budget_open(io, drive->directory, drive->budgets, &drive->health.space));
+    if (atomic_load(&drive->health.space->total_bytes) < options->drive_bytes_min) {
         log_error("drive: file system too small bytes=%" PRIu64 " minimum=%" PRIu64 " directory=%s",
-                  atomic_load(&drive->health.total_bytes), options->drive_bytes_min,
+                  atomic_load(&drive->health.space->total_bytes), options->drive_bytes_min,
                   drive->directory);
         return FAIL(ERR_NO_SPACE, "drive too small");
     }
     /* First, since whatever is written may need what it gives up. */
-    AUTO_STRING reserve = path_of(drive->directory, "reserve");
-    struct file_info info;
-    AUTO(file) file = NULL;
-    TRY(io_open(io, reserve, FILE_WRITE | FILE_CREATE, &file));
-    TRY(io_file_info(io, file, &info));
-    drive->reserve_kept = info.bytes > 0;
-    TRY(keep_reserve(io, drive));
+    TRY(budget_create_files(io, drive->health.space));
+    budget_prepare_start(io, drive->health.space);
+    TRY(budget_tick(io, drive->health.space));
     drive->superblock->mount_counter++;
     TRY(write_superblock(io, drive->lock, drive->superblock));
     TRY(open_segments(io, drive));
@@ -615,6 +421,7 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
     drive->directory = mem_format("%s", options->directory);
     drive->superblock = mem_new(struct superblock);
     drive->home = io;
+    drive->budgets = options->budgets;
     drive->index = options->index;
     drive->corrupt_cells = options->corrupt_cells;
     drive->segment_next = 1;
@@ -627,6 +434,8 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
         drive_close(io, drive);
         return err;
     }
+    drive->holder.claim = claim;
+    budget_add_holder(drive->health.space, &drive->holder);
     *out_drive = drive;
     return OK;
 }
@@ -649,7 +458,9 @@ void drive_close(struct io *io, struct drive *drive)
 {
     if (drive == NULL)
         return;
+    budget_remove_holder(&drive->holder);
     drive_index_close(io, drive);
+    budget_close(drive->health.space, drive->budgets);
     lane_free(drive->index_lane);
     lane_free(drive->read_lane);
     free_segments(drive);

@@ -3,7 +3,7 @@
  *     DIR/superblock   identity; locked while open
  *     DIR/segments/    0000000000000001.seg ...
  *     DIR/index/       derived: block and slot -> place
- *     DIR/reserve      blocks kept back, so that deletes work on a full file system
+ *     DIR/reserve*     blocks kept back for a full file system (runtime/budget.h)
  *
  * Shared by all reactors; `mutex` guards what changes and is never held over a wait. Each
  * reactor appends to segments of its own (appender.h).
@@ -13,7 +13,7 @@
  * there). */
 #pragma once
 #include "kv/kv.h"
-#include "meta/claim.h"
+#include "runtime/budget.h"
 #include "runtime/metrics.h"
 #include "runtime/sync.h"
 #include "segment.h"
@@ -123,16 +123,10 @@ struct footer_entry {
 
 /* How a drive is; read from all reactors. */
 struct drive_health {
-    _Atomic bool fenced; /* failed in this life */
-    _Atomic bool hangs;  /* taken for away until it answers */
-    _Atomic bool full;
+    _Atomic bool fenced;       /* failed in this life */
+    _Atomic bool hangs;        /* taken for away until it answers */
     _Atomic bool lacks_shards; /* it lost some that are not rebuilt yet (inventory.h) */
-    _Atomic uint64_t total_bytes, free_bytes, reserve_bytes;
-    _Atomic uint64_t reserved_bytes; /* of free_bytes: promised to records since the last poll */
-    _Atomic uint64_t refused_bytes;  /* of a shard that found no space lately; 0: none did */
-    _Atomic uint64_t metadata_claim_bytes; /* of free_bytes: replicas will allocate them */
-    _Atomic uint64_t filled_ns;            /* when it last began to refuse writes; 0: never */
-    _Atomic uint64_t reclaiming_ns; /* when a replica last reclaimed on it while full; 0: never */
+    struct budget *space;
 };
 
 struct drive {
@@ -146,13 +140,12 @@ struct drive {
     uint64_t segment_bytes;
 
     struct drive_health health;
+    struct list *budgets;        /* as in drive_options */
+    struct budget_holder holder; /* for the index */
     _Atomic uint32_t writes_out;
     _Atomic uint64_t heard_ns; /* when it answered a write last, or was given the first of these */
-    _Atomic bool denied;       /* a write found no space, whatever the file system says */
     _Atomic uint64_t rewrites; /* shards begun that may be here already */
     _Atomic bool rolled_back;  /* fenced because it is an older copy of itself */
-    _Atomic bool frees_whole_extents; /* as in struct space_info */
-    uint64_t device;
 
     struct lane *index_lane; /* one thread: all writes */
     struct lane *read_lane;  /* of its own, so that a drive that hangs stops no other's lookups */
@@ -179,10 +172,6 @@ struct drive {
     uint32_t absent_count;
     bool needs_inventory; /* home reactor */
 
-    bool replica_denied; /* `denied` lasts while this does; home reactor */
-    bool logged_full;
-    uint64_t full_seen_ns; /* at the last poll that found it full */
-    bool reserve_kept;
     bool punch_refused; /* said once */
     enum err tidy_err;  /* result of the last drive_tidy_segments */
     uint64_t tick_count;
@@ -198,6 +187,7 @@ struct drive_options {
     struct kv_provider *kv;
     uint64_t segment_bytes; /* 0 = what the superblock says */
     uint64_t drive_bytes_min;
+    struct list *budgets; /* for budget_open */
     unsigned index;
     struct counter *corrupt_cells; /* that failed their checksum on the device */
 };
@@ -230,23 +220,6 @@ void drive_check_mount(struct io *io, struct drive *drive);
 struct drive_contents drive_contents_of(struct drive *drive);
 /* Every second: mount, space, seals, deletions, flush. */
 void drive_tick(struct io *io, struct drive *drive, bool checks_mount);
-enum err drive_poll_space(struct io *io, struct drive *drive);
-/* A replica that is denied space counts as in drive_note_denied. From the home reactor. */
-void drive_set_claim(struct io *io, struct drive *drive, struct metadata_claim claim);
-/* Free space that new objects must leave: the reserve and the metadata's claim. */
-uint64_t drive_health_floor_bytes(const struct drive_health *health);
-/* Take `bytes` from the free space. ERR_NO_SPACE: below the reserve. Corrected at each poll. */
-enum err drive_take_space(struct drive *drive, uint64_t bytes);
-void drive_health_set_full(struct drive_health *health, bool full, uint64_t now_ns);
-bool drive_health_has_space(const struct drive_health *health, uint64_t bytes);
-/* A write found no space: the drive counts as full until it is asked for some and gives it. */
-void drive_note_denied(struct io *io, struct drive *drive);
-/* It denies space although the file system reported enough at the last poll. */
-bool drive_is_at_quota(const struct drive *drive);
-/* A flush of the index might not find the space it needs. */
-bool drive_lacks_flush_space(const struct drive *drive);
-/* Less than twice its reserve is free: one that was full is not roomy again yet. */
-bool drive_is_tight(const struct drive *drive);
 
 /* --- drive_segments.c --- */
 

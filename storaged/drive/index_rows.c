@@ -224,6 +224,12 @@ enum err index_run(struct io *io, struct lane *lane, lane_fn *fn, struct index_j
     return job->err;
 }
 
+bool drive_lacks_flush_space(const struct drive *drive)
+{
+    return budget_available_bytes(drive->health.space, BUDGET_DELETION) <=
+           2 * kv_unflushed_bytes(drive->kv);
+}
+
 enum err index_change(struct io *io, struct drive *drive, lane_fn *fn, struct index_job *job)
 {
     if (drive_lacks_flush_space(drive) && kv_unflushed_bytes(drive->kv) >= UNFLUSHED_BYTES_MAX)

@@ -65,18 +65,21 @@ static uint32_t chunk_bytes(const struct shard *shard)
     return shard->options.geometry.data_shards == 1 ? SHARD_CHUNK_BYTES : GEOMETRY_UNIT_BYTES_MAX;
 }
 
+static enum budget_class class_of(const struct shard_options *options)
+{
+    return options->uses_reserve ? BUDGET_RECLAMATION
+           : options->replaces   ? BUDGET_REPAIR
+                                 : BUDGET_DATA;
+}
+
 enum err shard_open(struct io *io, struct appender *appender, const struct shard_options *options,
                     struct shard **out_shard)
 {
-    (void)io;
     TRY(drive_check(appender->drive));
     if (drive_index_is_full(appender->drive))
         return FAIL(ERR_BUSY, "the drive's index has a full backlog");
     uint64_t bytes = 2 * RECORD_HEADER_BYTES + record_align(options->payload_bytes_expected);
-    if (options->uses_reserve)
-        atomic_fetch_add(&appender->drive->health.reserved_bytes, bytes);
-    else
-        TRY(drive_take_space(appender->drive, bytes));
+    TRY(budget_take(io, appender->drive->health.space, class_of(options), bytes));
     struct shard *shard = mem_new(struct shard);
     shard->references = 1;
     shard->appender = appender;
@@ -371,7 +374,8 @@ static enum err begin_stream(struct io *io, struct shard *shard)
     uint32_t bytes = shard->options.payload_bytes_expected;
     if (bytes == 0) {
         bytes = shard->options.payload_bytes_max;
-        TRY(drive_take_space(shard->appender->drive, bytes));
+        TRY(budget_take(io, shard->appender->drive->health.space, class_of(&shard->options),
+                        bytes));
     }
     shard->streamed = true;
     return reserve(io, shard, SEGMENT_STREAMED,

@@ -280,6 +280,7 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
         .kv = storage->options.kv,
         .segment_bytes = storage->options.segment_bytes,
         .drive_bytes_min = bytes_min(&storage->options),
+        .budgets = &storage->budgets,
         .index = index,
         .corrupt_cells = storage->corrupt_cells,
     };
@@ -478,7 +479,7 @@ static void warn_of_shared_devices(const struct storage *storage)
     uint32_t count = atomic_load(&storage->drive_count);
     for (uint32_t i = 0; i < count; i++) {
         for (uint32_t j = i + 1; j < count; j++) {
-            if (storage->drives[i]->device != storage->drives[j]->device)
+            if (storage->drives[i]->health.space->pool != storage->drives[j]->health.space->pool)
                 continue;
             log_warn(
                 "storage: directories are on the same device and will fail together paths=%s,%s",
@@ -700,8 +701,9 @@ bool drives_watch(struct io *io, struct storage *storage)
             changed = true;
         }
         bool here = known->state == ROSTER_HERE;
-        bool full = here && atomic_load(&known->drive->health.full);
-        bool tight = full || (here && known->was_tight && drive_is_tight(known->drive));
+        bool full = here && atomic_load(&known->drive->health.space->full);
+        bool tight =
+            full || (here && known->was_tight && budget_is_tight(known->drive->health.space));
         if (here && known->was_full && !full)
             storage_expect_more(io, storage);
         changed = changed || full != known->was_full || tight != known->was_tight;

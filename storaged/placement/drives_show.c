@@ -25,9 +25,7 @@ enum drive_state drives_state(const struct known_drive *known)
         return DRIVE_STATE_HANGING;
     if (atomic_load(&known->target->draining) && !atomic_load(&known->target->metadata_only))
         return DRIVE_STATE_DRAINING;
-    return atomic_load(&drive->health.full) || atomic_load(&drive->health.refused_bytes) > 0
-               ? DRIVE_STATE_FULL
-               : DRIVE_STATE_OK;
+    return budget_refuses_data(drive->health.space) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }
 
 /* Of the drives that serve and were read enough. */
@@ -133,11 +131,11 @@ void drives_show(struct storage *storage)
         const struct drive *drive = known->drive;
         gauge_set(known->state_gauge, known->state == ROSTER_LOST ? 0 : (int)drives_state(known));
         gauge_set(known->free_gauge,
-                  drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.free_bytes));
+                  drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.space->free_bytes));
         gauge_set(known->total_gauge,
-                  drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.total_bytes));
+                  drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.space->total_bytes));
         gauge_set(known->reserve_gauge,
-                  drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.reserve_bytes));
+                  drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.space->reserve_bytes));
     }
     show_volumes(storage);
 }

@@ -97,10 +97,8 @@ static void take_drive(struct io *io, struct target *target, const struct wire_d
 {
     struct drive_health *health = &target->told;
     target_resolve_name(target);
-    drive_health_set_full(health, drive->full, io_now_ns(io));
-    atomic_store(&health->total_bytes, drive->total_bytes);
-    atomic_store(&health->free_bytes, drive->free_bytes);
-    atomic_store(&health->reserve_bytes, drive->reserve_bytes);
+    struct space_info space = {.total_bytes = drive->total_bytes, .free_bytes = drive->free_bytes};
+    budget_report(io, health->space, &space, drive->reserve_bytes, drive->full);
     target->block_bytes_max = drive->block_bytes_max;
     target->heard_ns = io_now_ns(io);
     memcpy(target->directory, drive->name, sizeof target->directory);
@@ -163,13 +161,13 @@ uint64_t hosts_digest_term(const struct target *target)
     if (!target_is_ok(target))
         return 0;
     const struct drive_health *health = target->health;
-    uint64_t free_bytes = atomic_load(&health->free_bytes);
-    uint64_t reserve_bytes = atomic_load(&health->reserve_bytes);
+    uint64_t free_bytes = atomic_load(&health->space->free_bytes);
+    uint64_t reserve_bytes = atomic_load(&health->space->reserve_bytes);
     AUTO_VALUE(bytes) state = {.max = sizeof target->id + 2 * sizeof(uint64_t) + 2};
     bytes_append(&state, slice_of(target->id.bytes, sizeof target->id.bytes));
-    encode_u64(&state, leading_bits(atomic_load(&health->total_bytes)));
+    encode_u64(&state, leading_bits(atomic_load(&health->space->total_bytes)));
     encode_u64(&state, leading_bits(free_bytes > reserve_bytes ? free_bytes - reserve_bytes : 0));
-    encode_u8(&state, atomic_load(&health->full));
+    encode_u8(&state, atomic_load(&health->space->full));
     encode_u8(&state, atomic_load(&health->lacks_shards));
     return hash64_of(bytes_slice(&state)) << 1; /* even, so that a digest is never 0 */
 }

@@ -130,12 +130,8 @@ static void note_refused(struct io *io, struct storage *storage, uint32_t bytes)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        struct drive_health *health = target->health;
-        if (!target_is_ok(target) || target_has_space(target, bytes))
-            continue;
-        if (!atomic_load(&health->full) && atomic_load(&health->refused_bytes) == 0)
-            atomic_store(&health->filled_ns, io_now_ns(io));
-        atomic_store(&health->refused_bytes, bytes > 0 ? bytes : 1);
+        if (target_is_ok(target) && !target_has_space(target, bytes))
+            budget_note_refused(io, target->health->space, bytes);
     }
 }
 
@@ -243,7 +239,7 @@ static enum err register_drive(struct io *io, struct storage *storage, struct ta
     struct drive_record record = {
         .id = target->id,
         .node_id = storage->identity.node_id,
-        .capacity_bytes = atomic_load(&target->health->total_bytes),
+        .capacity_bytes = atomic_load(&target->health->space->total_bytes),
         .mount_counter = target->drive->superblock->mount_counter,
         .boot = storage->boot,
         .standing = DRIVE_IN_SERVICE,

@@ -21,15 +21,15 @@ enum {
 
 static uint32_t percent_used(const struct drive_health *health)
 {
-    uint64_t total = atomic_load(&health->total_bytes);
-    uint64_t free_bytes = atomic_load(&health->free_bytes);
+    uint64_t total = atomic_load(&health->space->total_bytes);
+    uint64_t free_bytes = atomic_load(&health->space->free_bytes);
     return total < 100 ? 0 : 100 - (uint32_t)(free_bytes / (total / 100));
 }
 
 static uint64_t spare_bytes(const struct target *target)
 {
-    uint64_t free_bytes = atomic_load(&target->health->free_bytes);
-    uint64_t reserve = atomic_load(&target->health->reserve_bytes);
+    uint64_t free_bytes = atomic_load(&target->health->space->free_bytes);
+    uint64_t reserve = atomic_load(&target->health->space->reserve_bytes);
     return free_bytes > reserve ? free_bytes - reserve : 0;
 }
 
@@ -38,7 +38,7 @@ static uint64_t spare_bytes(const struct target *target)
 bool room_is_tight(const struct target *target, uint64_t tight_bytes)
 {
     uint64_t spare = spare_bytes(target);
-    return spare < tight_bytes && spare < atomic_load(&target->health->reserve_bytes);
+    return spare < tight_bytes && spare < atomic_load(&target->health->space->reserve_bytes);
 }
 
 static enum ladder_standing standing_of(const struct target *target, uint64_t tight_bytes)
@@ -163,7 +163,7 @@ static bool most_hosts_are_full(const struct storage *storage)
             if (target->host != host || !target_is_ok(target))
                 continue;
             is_online = true;
-            has_space = has_space || !atomic_load(&target->health->full);
+            has_space = has_space || !atomic_load(&target->health->space->full);
         }
         roomy += has_space;
         full += is_online && !has_space;
@@ -195,7 +195,8 @@ static enum storage_writes judge(const struct storage *storage, const struct roo
                                  struct redundancy usual)
 {
     struct redundancy rung = room->choice.rung;
-    if (storage_lacks_space(storage) || room->choice.lacks_space)
+    if (storage_lacks_space(storage) || room->choice.lacks_space ||
+        storage_still_refuses(storage, io_now_ns(storage->home)))
         return STORAGE_WRITES_NO_SPACE;
     if (rung.data_shards == 0 || rung.parity_shards < usual.parity_shards)
         return STORAGE_WRITES_NO_DRIVES;
@@ -257,7 +258,7 @@ static const char *explain_writes(const struct storage *storage, enum storage_wr
 /* A drive under a quota is full however little of its file system is used. */
 static uint32_t fullness(const struct drive *drive)
 {
-    return percent_used(&drive->health) + (atomic_load(&drive->health.full) ? 100 : 0);
+    return percent_used(&drive->health) + (atomic_load(&drive->health.space->full) ? 100 : 0);
 }
 
 /* Of the drives that serve; NULL: none does. */
@@ -275,8 +276,9 @@ static const struct drive *fullest_of(const struct storage *storage)
 
 static const char *quota_hint(const struct drive *drive)
 {
-    return drive_is_at_quota(drive) ? " hint=\"a write found no space; check the drive's quota\""
-                                    : "";
+    return budget_is_at_quota(drive->health.space)
+               ? " hint=\"a write found no space; check the drive's quota\""
+               : "";
 }
 
 enum storage_writes storage_writes(struct io *io, const struct storage *storage,
@@ -285,7 +287,7 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
     assert(io == storage->home);
     /* A replica may have refused a write since the last poll, and the status must explain that. */
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
-        storage_update_claim(io, storage, storage->drives[i]);
+        budget_update_claims(io, storage->drives[i]->health.space);
     struct room *room = mem_new(struct room);
     room_look(storage, room);
     struct redundancy rung = room->choice.rung;
@@ -308,9 +310,10 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
         (void)snprintf(out_text + bytes, STORAGE_WRITES_TEXT_BYTES - (size_t)bytes,
                        " fullest_used_percent=%u free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64
                        " metadata_claim_bytes=%" PRIu64 "%s directory=%s",
-                       percent_used(&fullest->health), atomic_load(&fullest->health.free_bytes),
-                       atomic_load(&fullest->health.reserve_bytes),
-                       atomic_load(&fullest->health.metadata_claim_bytes), quota_hint(fullest),
+                       percent_used(&fullest->health),
+                       atomic_load(&fullest->health.space->free_bytes),
+                       atomic_load(&fullest->health.space->reserve_bytes),
+                       atomic_load(&fullest->health.space->claimed_bytes), quota_hint(fullest),
                        fullest->directory);
     return writes;
 }
@@ -335,8 +338,9 @@ static void tell_drive(struct known_drive *known)
         log_warn("storage: a drive is nearly full; it stops accepting new objects when only its "
                  "reserve is left directory=%s used_percent=%u free_bytes=%" PRIu64
                  " reserve_bytes=%" PRIu64,
-                 known->drive->directory, percent, atomic_load(&known->drive->health.free_bytes),
-                 atomic_load(&known->drive->health.reserve_bytes));
+                 known->drive->directory, percent,
+                 atomic_load(&known->drive->health.space->free_bytes),
+                 atomic_load(&known->drive->health.space->reserve_bytes));
     if (percent > LADDER_PERCENT_USED_MAX)
         known->said_scarce = true;
     else if (percent + SAID_PERCENT <= LADDER_PERCENT_USED_MAX)
@@ -359,7 +363,8 @@ void room_tell(struct storage *storage)
         return;
     /* Writes still wait, and may never be rejected. */
     if (writes == STORAGE_WRITES_NO_SPACE &&
-        storage_has_just_filled(storage, io_now_ns(storage->home)))
+        !storage_still_refuses(storage, io_now_ns(storage->home)) &&
+        storage_patience_ns(storage, io_now_ns(storage->home)) > 0)
         return;
     bool begins = storage->writes == 0 && writes == STORAGE_WRITES_WHOLE;
     storage->writes = writes;

@@ -500,7 +500,7 @@ struct spread_rule topology_rule(const struct storage *storage)
 struct spread_drive topology_drive(const struct storage *storage, const struct target *target)
 {
     return (struct spread_drive){.site = site_of(storage, target->host),
-                                 .free_bytes = atomic_load(&target->health->free_bytes),
+                                 .free_bytes = atomic_load(&target->health->space->free_bytes),
                                  .load = atomic_load(&target->load)};
 }
 

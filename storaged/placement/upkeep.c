@@ -35,7 +35,7 @@ static enum err measure(struct io *io, struct storage *storage, struct measured 
 
 static uint64_t capacity_of(const struct target *target)
 {
-    return target != NULL ? atomic_load(&target->health->total_bytes) : 0;
+    return target != NULL ? atomic_load(&target->health->space->total_bytes) : 0;
 }
 
 /* The share of the drives' capacity that shards take. */

@@ -10,10 +10,9 @@
 
 enum {
     LOOK_MS = 1000,
-    BATCH_RECORDS = 16,        /* written side by side */
-    BATCH_BYTES = 16 << 20,    /* a batch ends with the record that reaches this */
-    DEAD_BYTES_MIN = 1 << 20,  /* of a segment that is worth compacting on a tight drive */
-    KEPT_BYTES_MIN = 12 << 20, /* the index is not flushed with much less */
+    BATCH_RECORDS = 16,       /* written side by side */
+    BATCH_BYTES = 16 << 20,   /* a batch ends with the record that reaches this */
+    DEAD_BYTES_MIN = 1 << 20, /* of a segment that is worth compacting on a tight drive */
     PAUSE_S_MIN = 10,
     PAUSE_S_MAX = 24 * 3600,
 };
@@ -34,45 +33,35 @@ struct compaction {
 
 /* --- space --- */
 
-/* Deletes need space too: a quarter of the reserve, or of what others have left of it. */
-static uint64_t bytes_to_keep(const struct drive *drive)
-{
-    uint64_t reserve = atomic_load(&drive->health.reserve_bytes);
-    uint64_t free_bytes = atomic_load(&drive->health.free_bytes);
-    uint64_t kept = (free_bytes < reserve ? free_bytes : reserve) / 4;
-    return kept > KEPT_BYTES_MIN ? kept : KEPT_BYTES_MIN;
-}
-
 /* Free bytes that copies may take now. */
 static uint64_t working_bytes(const struct compaction *compaction)
 {
-    const struct drive *drive = compaction->drive;
-    uint64_t kept = compaction->kept_bytes + atomic_load(&drive->health.reserved_bytes);
-    uint64_t free_bytes = atomic_load(&drive->health.free_bytes);
-    return free_bytes > kept ? free_bytes - kept : 0;
+    uint64_t bytes = budget_available_bytes(compaction->drive->health.space, BUDGET_RECLAMATION);
+    return bytes > compaction->kept_bytes ? bytes - compaction->kept_bytes : 0;
 }
 
 /* Used bytes of the file system that are not live records: an upper bound of what can be gained. */
 static uint64_t unexplained_bytes(struct drive *drive)
 {
-    uint64_t total = atomic_load(&drive->health.total_bytes);
-    uint64_t known = atomic_load(&drive->health.free_bytes) + drive_contents_of(drive).live_bytes;
+    uint64_t total = atomic_load(&drive->health.space->total_bytes);
+    uint64_t known =
+        atomic_load(&drive->health.space->free_bytes) + drive_contents_of(drive).live_bytes;
     return total > known ? total - known : 0;
 }
 
 /* btrfs reports freed space only after its next commit, which is up to 30 s away. */
 static enum err refresh_space(struct io *io, struct drive *drive)
 {
-    if (atomic_load(&drive->frees_whole_extents))
+    if (atomic_load(&drive->health.space->frees_whole_extents))
         TRY(io_settle_space(io, drive->directory));
-    return drive_poll_space(io, drive);
+    return budget_poll(io, drive->health.space);
 }
 
 /* --- choosing a segment --- */
 
 static bool is_needed(const struct drive *drive)
 {
-    return drive->punch_refused || atomic_load(&drive->frees_whole_extents);
+    return drive->punch_refused || atomic_load(&drive->health.space->frees_whole_extents);
 }
 
 struct sparse {
@@ -100,8 +89,8 @@ static double dead_share(struct sparse sparse)
 static struct sparse choose(struct io *io, struct drive *drive)
 {
     struct sparse best = {.segment = 0};
-    bool tight = drive_is_tight(drive);
-    if (!tight && unexplained_bytes(drive) < atomic_load(&drive->health.total_bytes) / 10)
+    bool tight = budget_is_tight(drive->health.space);
+    if (!tight && unexplained_bytes(drive) < atomic_load(&drive->health.space->total_bytes) / 10)
         return best;
     double share_min = tight ? 1.0 / 8 : 1.0 / 3;
     uint64_t dead_min = tight ? DEAD_BYTES_MIN : drive->segment_bytes / 4;
@@ -263,7 +252,7 @@ static uint32_t batch_count(const struct index_record *records, uint32_t count, 
 static enum err after_batch(struct io *io, struct compaction *compaction, uint64_t begun_ns)
 {
     struct storage *storage = compaction->storage;
-    if (drive_is_tight(compaction->drive)) {
+    if (budget_is_tight(compaction->drive->health.space)) {
         storage_expect_more(io, storage);
         return refresh_space(io, compaction->drive);
     }
@@ -358,7 +347,7 @@ static enum err step(struct io *io, struct compaction *compaction, uint64_t *out
         return probe(io, compaction, sparse.segment);
     TRY(refresh_space(io, drive));
     sparse = choose(io, drive); /* the punches may have been enough after all */
-    compaction->kept_bytes = bytes_to_keep(drive);
+    compaction->kept_bytes = budget_copy_margin_bytes(drive->health.space);
     /* Without punching nothing comes back before the whole segment is copied. */
     if (sparse.segment == 0 ||
         (drive->punch_refused && sparse.live_bytes > working_bytes(compaction)))

@@ -16,7 +16,7 @@ static enum drive_state state_of(const struct target *target)
         return DRIVE_STATE_MISSING;
     if (atomic_load(&target->draining) && !atomic_load(&target->metadata_only))
         return DRIVE_STATE_DRAINING;
-    return atomic_load(&target->health->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
+    return atomic_load(&target->health->space->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }
 
 struct listing {
@@ -96,9 +96,9 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             .slow = atomic_load(&target->slow),
             .metadata_only = atomic_load(&target->metadata_only),
             .saturated = atomic_load(&target->penalty) > 0,
-            .total_bytes = atomic_load(&target->health->total_bytes),
-            .free_bytes = atomic_load(&target->health->free_bytes),
-            .reserve_bytes = atomic_load(&target->health->reserve_bytes),
+            .total_bytes = atomic_load(&target->health->space->total_bytes),
+            .free_bytes = atomic_load(&target->health->space->free_bytes),
+            .reserve_bytes = atomic_load(&target->health->space->reserve_bytes),
         };
         memcpy(out[count].directory, target->directory, sizeof out->directory);
         (void)snprintf(out[count++].host, STORAGE_HOST_NAME_BYTES, "%s", target->name); /* fits */

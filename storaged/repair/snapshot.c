@@ -63,12 +63,8 @@ static uint16_t drive_index(const struct snapshot *snapshot, const struct drive_
 
 static uint64_t room_of(const struct target *target)
 {
-    if (!target_is_ok(target) || !target->registered || atomic_load(&target->health->full))
-        return 0;
-    uint64_t free_bytes = atomic_load(&target->health->free_bytes);
-    uint64_t taken =
-        atomic_load(&target->health->reserve_bytes) + atomic_load(&target->health->reserved_bytes);
-    return free_bytes > taken ? free_bytes - taken : 0;
+    bool takes_shards = target_is_ok(target) && target->registered;
+    return takes_shards ? budget_available_bytes(target->health->space, BUDGET_DATA) : 0;
 }
 
 static bool may_return(struct io *io, const struct storage *storage,
@@ -102,7 +98,7 @@ static void take_drives(struct io *io, const struct storage *storage, struct sna
         const struct drive_record *record = &snapshot->records->drives[i];
         const struct target *target = targets_find(storage, &record->id);
         /* A file system can be resized while the server runs. */
-        uint64_t total = target != NULL ? atomic_load(&target->health->total_bytes) : 0;
+        uint64_t total = target != NULL ? atomic_load(&target->health->space->total_bytes) : 0;
         if (target != NULL)
             (void)snprintf(snapshot->names[i], PLAN_NAME_BYTES, "%s%s%s", /* may be cut off */
                            target->name, target->drive == NULL ? " " : "",

@@ -39,6 +39,7 @@ struct kv_options {
     size_t write_buffer_bytes; /* to be flushed when it holds so much: a store that finds no space
                                   for that stops. By itself it does at four times; 0 = 8 MiB */
     size_t blob_bytes_min;     /* values from this size live in blob files; 0 = never */
+    uint64_t disk_bytes;       /* of its file system, to size compactions by; 0 = unknown */
     bool create;               /* else ERR_NOT_FOUND when missing */
     bool resumes;              /* go on when a shortage is over; what is not flushed yet is kept in
                                   memory twice */
@@ -51,7 +52,6 @@ struct kv_provider {
                      const struct kv_options *options, struct kv **out_kv);
     /* Copy a closed store, replacing any at `to`. NULL: a store is the files of its directory. */
     enum err (*copy)(struct kv_provider *provider, const char *from, const char *to);
-    uint64_t open_bytes; /* disk space to keep free so that its stores can be opened again */
 };
 /* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.
  * ERR_CORRUPT names the damaged file in the log. */
@@ -128,8 +128,8 @@ bool kv_compaction_failed(struct kv *kv);
 /* Deletes have been flushed, so a compaction that ran out of space may fit now. A store does not
  * try again by itself until it has far more space than that takes. On any thread. */
 void kv_retry_compactions(struct kv *kv);
-/* A compaction is running, which is how deleted values in tables are freed. */
-bool kv_is_compacting(struct lane *lane, struct kv *kv);
+/* A compaction is running, which is how deleted values in tables are freed. On any thread. */
+bool kv_is_compacting(struct kv *kv);
 
 /* --- reading in order --- */
 /* The store as it is now (K2), for iterators; what it holds takes space until it is freed. */

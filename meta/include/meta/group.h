@@ -17,7 +17,6 @@
 #include "base/bytes.h"
 #include "base/slice.h"
 #include "kv/kv.h"
-#include "meta/claim.h"
 #include "meta/incarnation.h"
 #include "meta/types.h"
 #include "runtime/io.h"
@@ -30,6 +29,7 @@ enum {
     META_REQUEST_BYTES_MAX = 4 << 20, /* between the groups of two hosts; answers too */
 };
 
+struct budget;
 struct meta_group;
 
 struct meta_group_drive {
@@ -38,6 +38,7 @@ struct meta_group_drive {
     bool usable;
     bool full;  /* keeps its replica until there is a place for it on another drive */
     bool tight; /* still counts as full if it was: replicas must not come and go with their size */
+    struct budget *budget; /* runtime/budget.h; NULL: each replica has its own */
 };
 
 /* The other hosts of the cluster, by ids that are never 0. Called on the home reactor. */
@@ -120,8 +121,6 @@ enum err meta_group_start(struct io *io, const struct meta_group_options *option
  * the replicas follow in the background. From the home reactor. */
 enum err meta_group_set_drives(struct io *io, struct meta_group *group,
                                const struct meta_group_drive *drives, uint32_t count);
-/* Of the replicas on a drive, those of key ranges too. Does not wait. From the home reactor. */
-struct metadata_claim meta_group_claim(const struct meta_group *group, const uint8_t drive[16]);
 /* Wait until the wanted voters (and the learner) are there and up to date. A fresh node waits for
  * this before it serves. ERR_TIMEOUT. From the home reactor. */
 enum err meta_group_settle(struct io *io, struct meta_group *group, uint64_t deadline_ns);

@@ -9,6 +9,7 @@
 #include "runtime/io.h"
 #include "runtime/metrics.h"
 
+struct budget;
 struct meta_server;
 
 struct meta_server_options {
@@ -18,6 +19,7 @@ struct meta_server_options {
     uint64_t replica_id; /* random, made at format */
     uint64_t group_id;
     struct kv_provider *kv; /* where the state store lives */
+    struct budget *budget;  /* of its drive; NULL: it has its own */
     struct metrics *metrics;
     uint64_t log_segment_bytes; /* 0 = 64 MiB */
     uint64_t flush_log_bytes;   /* flush the store after this much log, 0 = 64 MiB */

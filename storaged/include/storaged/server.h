@@ -156,7 +156,8 @@ struct drive_status {
     uint64_t segment_count, record_count, live_bytes;
     uint32_t slots; /* of volumes that name it */
     bool fenced, full;
-    bool tight; /* less than twice its reserve is free */
+    bool tight;            /* less than twice its reserve is free */
+    struct budget *budget; /* runtime/budget.h; borrowed. NULL: the drive was never opened */
 };
 /* The drives that serve or should: fills up to `max`, returns how many there are. A fenced one that
  * another took the place of is not listed any more. From reactor 0. */

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 
 FIXTURE_LANE
@@ -16,12 +17,28 @@ static _Atomic int writes_left = INT_MAX;
 static _Atomic int refusal = ENOSPC;
 static _Atomic int refused_file;
 
+static _Atomic bool refuses_compactions;
+
+static bool is_compaction_thread(void)
+{
+    char name[16] = "";
+    return prctl(PR_GET_NAME, name) == 0 && strncmp(name, "rocksdb:low", 11) == 0;
+}
+
+static bool is_manifest(int file)
+{
+    AUTO_STRING link = mem_format("/proc/self/fd/%d", file);
+    char path[PATH_MAX] = "";
+    assert_true(readlink(link, path, sizeof path - 1) > 0);
+    return strstr(path, "/MANIFEST-") != NULL;
+}
+
 /* In place of libc's. The last one that finds space writes a half, as on a real disk. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 ssize_t pwrite(int file, const void *data, size_t bytes, off_t offset)
 {
     int left = atomic_fetch_sub(&writes_left, 1);
-    if (left > 0)
+    if (left > 0 && !(refuses_compactions && is_compaction_thread() && !is_manifest(file)))
         return syscall(SYS_pwrite64, file, data, left == 1 ? bytes / 2 : bytes, offset);
     refused_file = file;
     errno = refusal;
@@ -104,14 +121,6 @@ static void run(struct job *job, void *(*function)(void *), int writes)
         assert_true(ms < WAIT_MS_MAX);
         usleep(1000);
     }
-}
-
-static bool is_manifest(int file)
-{
-    AUTO_STRING link = mem_format("/proc/self/fd/%d", file);
-    char path[PATH_MAX] = "";
-    assert_true(readlink(link, path, sizeof path - 1) > 0);
-    return strstr(path, "/MANIFEST-") != NULL;
 }
 
 struct outcome {
@@ -222,6 +231,39 @@ static void a_store_that_does_not_wait_is_read_and_recovers_by_itself(void **sta
     directory_remove(directory);
 }
 
+/* More often than RocksDB tolerates in level 0, where it would block for good. */
+static void flush_many_times(struct kv *kv)
+{
+    for (unsigned i = 0; i < 40; i++) {
+        put_text(kv, "a", "first");
+        put_text(kv, "z", "last");
+        assert_int_equal(kv_flush(the_lane(), kv), OK);
+    }
+}
+
+static void flushes_continue_while_no_compaction_fits(void **state)
+{
+    (void)state;
+    char *directory = directory_new();
+    refusal = ENOSPC;
+    refuses_compactions = true;
+    for (unsigned starts = 0; starts < 2; starts++) {
+        struct kv *kv = open_store(directory);
+        kv_set_short_of_space(kv, true);
+        flush_many_times(kv);
+        for (int ms = 0; !kv_compaction_failed(kv); ms++) {
+            assert_true(ms < WAIT_MS_MAX);
+            usleep(1000);
+        }
+        kv_close(kv);
+    }
+    refuses_compactions = false;
+    struct kv *kv = open_store(directory);
+    holds(kv, "z", "last");
+    kv_close(kv);
+    directory_remove(directory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -229,6 +271,7 @@ int main(void)
         cmocka_unit_test(a_compaction_gives_up_its_output_while_the_store_serves),
         cmocka_unit_test(a_wait_can_be_ended_and_loses_nothing_that_was_flushed),
         cmocka_unit_test(a_store_that_does_not_wait_is_read_and_recovers_by_itself),
+        cmocka_unit_test(flushes_continue_while_no_compaction_fits),
     };
     log_set_sink(count_warning, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -132,7 +132,6 @@ struct node {
     uint32_t out_s, out_no_spare_s; /* of absent drives; 0: the defaults */
     uint32_t scrub_pass_s;
     unsigned changes;                 /* calls of drives_changed */
-    struct metadata_claim claim;      /* on every drive */
     struct storage_identity identity; /* by node_format */
     struct storage *storage;
     struct meta_client *meta;
@@ -142,12 +141,6 @@ struct node {
 static inline void node_changed(void *context)
 {
     ((struct node *)context)->changes++;
-}
-
-static inline struct metadata_claim node_claim(void *context, const struct drive_id *drive)
-{
-    (void)drive;
-    return ((struct node *)context)->claim;
 }
 
 static inline struct storage_options node_options(struct node *node)
@@ -165,7 +158,6 @@ static inline struct storage_options node_options(struct node *node)
                                     .out_no_spare_s = node->out_no_spare_s,
                                     .scrub_pass_s = node->scrub_pass_s,
                                     .drives_changed = node_changed,
-                                    .metadata_claim = node_claim,
                                     .context = node};
 }
 

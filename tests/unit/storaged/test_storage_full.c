@@ -1,5 +1,6 @@
 /* Drives that fill up, all or some of them, while others are gone. */
 #include "drives_test.h"
+#include "runtime/budget.h"
 
 enum { DRIVES = 6 };
 #define DISK_BYTES (UINT64_C(64) << 30)
@@ -16,6 +17,30 @@ static enum storage_writes writes_of(struct io *io, const struct node *node)
 {
     char text[STORAGE_WRITES_TEXT_BYTES];
     return storage_writes(io, node->storage, text);
+}
+
+/* Stands for a metadata replica on the first drive. */
+struct replica {
+    struct budget_holder holder;
+    struct budget_claim claim;
+};
+
+static struct budget_claim claim_of(struct budget_holder *holder)
+{
+    return CONTAINER_OF(holder, struct replica, holder)->claim;
+}
+
+static void start_with_replica(struct io *io, struct node *node, struct replica *replica)
+{
+    assert_int_equal(node_start(io, node), OK);
+    replica->holder.claim = claim_of;
+    budget_add_holder(status_at(io, node, "/d0").budget, &replica->holder);
+}
+
+static void stop_with_replica(struct io *io, struct node *node, struct replica *replica)
+{
+    budget_remove_holder(&replica->holder);
+    node_stop(io, node);
 }
 
 static void pull(struct node *node, const char *directory, const char *away)
@@ -116,6 +141,7 @@ static void ask_for_too_much(struct io *io, struct node *node)
             continue;
         assert_int_equal(err, ERR_NO_SPACE);
         assert_int_equal(status_at(io, node, "/d0").state, DRIVE_STATE_FULL);
+        assert_int_equal(writes_of(io, node), STORAGE_WRITES_NO_SPACE);
         many_of(node)->count++;
     }
     assert_true(many_of(node)->count > 0);
@@ -170,16 +196,17 @@ static void a_drive_with_a_quota_is_written_around(void **state)
 /* Only the metadata writes, so the file system's figures do not show the quota. */
 static void deny_replica(struct io *io, struct node *node)
 {
-    assert_int_equal(node_start(io, node), OK);
+    struct replica replica = {0};
+    start_with_replica(io, node, &replica);
     assert_int_equal(writes_of(io, node), STORAGE_WRITES_WHOLE);
-    node->claim.is_denied = true;
+    replica.claim.is_denied = true;
     assert_int_equal(writes_of(io, node), STORAGE_WRITES_NO_SPACE); /* before any poll */
     assert_int_equal(io_sleep_ms(io, 3500), OK);
     assert_int_equal(status_at(io, node, "/d0").state, DRIVE_STATE_FULL);
-    node->claim.is_denied = false;
+    replica.claim.is_denied = false;
     assert_int_equal(io_sleep_ms(io, 2500), OK);
     assert_int_equal(writes_of(io, node), STORAGE_WRITES_WHOLE);
-    node_stop(io, node);
+    stop_with_replica(io, node, &replica);
 }
 
 static void a_drive_that_denies_a_replica_space_is_full_at_once(void **state)
@@ -286,7 +313,8 @@ static void a_write_after_a_delete_waits_for_its_space(void **state)
 
 static void write_while_space_is_borrowed(struct io *io, struct node *node)
 {
-    assert_int_equal(node_start(io, node), OK);
+    struct replica replica = {.claim.returns_space = true};
+    start_with_replica(io, node, &replica);
     leave_free(node, "/d0", RESERVE_BYTES - (64 << 20));
     assert_int_equal(io_sleep_ms(io, 1500), OK);
     assert_int_equal(storage_check_space(node->client), ERR_NO_SPACE);
@@ -298,20 +326,18 @@ static void write_while_space_is_borrowed(struct io *io, struct node *node)
     assert_int_equal(write_one(io, node, 9, 1 << 20, &block, &lease), OK);
     fiber_group_wait(io, &fibers);
 
-    /* A drive that stays full holds up only the writes of its first seconds. */
+    /* Without a loan there is nothing to wait for. */
+    replica.claim.returns_space = false;
     assert_int_equal(io_sleep_ms(io, 20000), OK);
     leave_free(node, "/d0", RESERVE_BYTES - (64 << 20));
     assert_int_equal(io_sleep_ms(io, 1500), OK);
     uint64_t begun_ns = io_now_ns(io);
     assert_int_equal(storage_await_space(io, node->client), ERR_NO_SPACE);
-    assert_in_range(io_now_ns(io) - begun_ns, 3 * IO_NS_PER_S, 5 * IO_NS_PER_S);
-    begun_ns = io_now_ns(io);
-    assert_int_equal(storage_await_space(io, node->client), ERR_NO_SPACE);
     assert_int_equal(io_now_ns(io), begun_ns);
-    node_stop(io, node);
+    stop_with_replica(io, node, &replica);
 }
 
-static void a_write_waits_for_a_drive_that_has_only_just_filled(void **state)
+static void a_write_waits_for_space_that_is_borrowed(void **state)
 {
     (void)state;
     struct many *many = many_new(1, 1);
@@ -321,18 +347,19 @@ static void a_write_waits_for_a_drive_that_has_only_just_filled(void **state)
 
 static void finish_reclaiming_late(struct io *io, void *argument)
 {
-    struct node *node = argument;
+    struct replica *replica = argument;
     assert_int_equal(io_sleep_ms(io, 12000), OK);
-    node->claim = (struct metadata_claim){0};
+    replica->claim = (struct budget_claim){0};
 }
 
 static void write_while_reclaiming(struct io *io, struct node *node)
 {
-    node->claim.bytes = 64 << 20;
     leave_free(node, "/d0", RESERVE_BYTES + (60 << 20));
-    assert_int_equal(node_start(io, node), OK);
+    struct replica replica = {.claim.bytes = 64 << 20};
+    start_with_replica(io, node, &replica);
+    assert_int_equal(io_sleep_ms(io, 1500), OK);
     assert_int_equal(storage_check_space(node->client), ERR_NO_SPACE);
-    node->claim.is_reclaiming = true;
+    replica.claim.returns_space = true;
     assert_int_equal(io_sleep_ms(io, 20000), OK);
     uint64_t begun_ns = io_now_ns(io);
     assert_int_equal(storage_await_space(io, node->client), ERR_NO_SPACE);
@@ -340,10 +367,10 @@ static void write_while_reclaiming(struct io *io, struct node *node)
 
     struct fiber_group fibers;
     fiber_group_init(&fibers);
-    assert_int_equal(fiber_group_spawn(io, &fibers, finish_reclaiming_late, node), OK);
+    assert_int_equal(fiber_group_spawn(io, &fibers, finish_reclaiming_late, &replica), OK);
     assert_int_equal(storage_await_space(io, node->client), OK);
     fiber_group_wait(io, &fibers);
-    node_stop(io, node);
+    stop_with_replica(io, node, &replica);
 }
 
 static void a_write_waits_up_to_fifteen_seconds_while_space_is_reclaimed(void **state)
@@ -364,7 +391,7 @@ int main(void)
         cmocka_unit_test(a_drive_that_denies_a_shard_space_is_full_at_once),
         cmocka_unit_test(a_full_drive_needs_16_mib_above_its_reserve_to_accept_objects_again),
         cmocka_unit_test(a_write_after_a_delete_waits_for_its_space),
-        cmocka_unit_test(a_write_waits_for_a_drive_that_has_only_just_filled),
+        cmocka_unit_test(a_write_waits_for_space_that_is_borrowed),
         cmocka_unit_test(a_write_waits_up_to_fifteen_seconds_while_space_is_reclaimed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

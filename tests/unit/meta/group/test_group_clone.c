@@ -89,7 +89,7 @@ static enum err read_index(struct lane *lane, struct world *world)
     AUTO_STRING path = server_store_path(directory, REPLICA);
     AUTO(kv) kv = NULL;
     AUTO(state) state = NULL;
-    TRY(server_open_store(lane, kv_memory_provider(world->stores), path, false, &kv));
+    TRY(server_open_store(lane, kv_memory_provider(world->stores), path, false, NULL, &kv));
     TRY(state_open(lane, kv, &state));
     world->stored_index = state_position(state).index;
     return OK;

@@ -1196,18 +1196,6 @@ static void a_replica_works_on_a_real_disk_and_restarts(void **state)
     mem_free(path);
 }
 
-/* New objects are refused below a reserve of 128 MiB at least. A flush that was due then may still
- * take its part of it, and must not leave too little for the next one: without that nothing of what
- * is deleted comes back. */
-static void a_full_drive_has_space_for_the_flush_that_deletes_wait_for(void **state)
-{
-    (void)state;
-    const uint64_t reserve_bytes = UINT64_C(128) << 20;
-    const uint64_t due_bytes = UINT64_C(33) << 20; /* with what came while it was written */
-    assert_true(reserve_bytes - due_bytes >= server_flush_bytes(SERVER_UNFLUSHED_BYTES_MAX, true));
-    assert_true(server_flush_bytes(1 << 20, false) > server_flush_bytes(1 << 20, true));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1225,7 +1213,6 @@ int main(void)
         cmocka_unit_test(a_command_beyond_the_limit_is_refused),
         cmocka_unit_test(another_host_is_answered_or_told_why_not),
         cmocka_unit_test(a_replica_works_on_a_real_disk_and_restarts),
-        cmocka_unit_test(a_full_drive_has_space_for_the_flush_that_deletes_wait_for),
     };
     cmocka_set_test_filter(getenv("SHALE_TEST")); /* NULL: all */
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,50 +16,6 @@ enum {
     INDEX_FLUSH_BYTES = 4 << 20,
     NAMES_BYTES_MAX = 64 << 20, /* of the names in segments/ */
 };
-#define HANGS_NS (10 * IO_NS_PER_S) /* without an answer to any write */
-
-enum err drive_check(const struct drive *drive)
-{
-    return atomic_load(&drive->health.fenced) || atomic_load(&drive->health.hangs) ? ERR_FENCED
-                                                                                   : OK;
-}
-
-void drive_write_begin(struct io *io, struct drive *drive)
-{
-    /* In this order, so that the judge never sees a write and the silence before it. */
-    if (atomic_load(&drive->writes_out) == 0)
-        atomic_store(&drive->heard_ns, io_now_ns(io));
-    atomic_fetch_add(&drive->writes_out, 1);
-}
-
-void drive_write_end(struct io *io, struct drive *drive)
-{
-    atomic_store(&drive->heard_ns, io_now_ns(io));
-    atomic_fetch_sub(&drive->writes_out, 1);
-}
-
-bool drive_judge_hanging(struct io *io, struct drive *drive)
-{
-    bool waits = atomic_load(&drive->writes_out) > 0;
-    bool hangs = waits && atomic_load(&drive->heard_ns) + HANGS_NS < io_now_ns(io);
-    if (hangs == atomic_exchange(&drive->health.hangs, hangs))
-        return false;
-    if (!atomic_load(&drive->health.fenced))
-        log_write(hangs ? LOG_ERROR : LOG_INFO,
-                  hangs ? "drive: not responding, continuing without it directory=%s"
-                        : "drive: responding again directory=%s",
-                  drive->directory);
-    return true;
-}
-
-void drive_fence(struct drive *drive, const char *why, enum err cause)
-{
-    if (atomic_exchange(&drive->health.fenced, true))
-        return;
-    log_error("drive: fenced, no reads or writes until the server restarts or the drive is "
-              "replaced with an empty directory directory=%s during=\"%s\" cause=\"%s\"",
-              drive->directory, why, err_text(cause));
-}
 
 struct drive_contents drive_contents_of(struct drive *drive)
 {

@@ -269,21 +269,6 @@ void drive_index_drain_all(struct io *io, struct drive *drive, uint64_t pause_ms
     }
 }
 
-static void flush_job(struct lane *lane, void *argument)
-{
-    struct index_job *job = argument;
-    job->err = kv_flush(lane, job->drive->kv);
-}
-
-enum err drive_index_flush(struct io *io, struct drive *drive)
-{
-    TRY(drive_check(drive));
-    if (drive_lacks_flush_space(drive)) /* the store would stop */
-        return FAIL(ERR_NO_SPACE, "not enough space to flush the index");
-    struct index_job job = {.drive = drive};
-    return index_change(io, drive, flush_job, &job);
-}
-
 static void get_job(struct lane *lane, void *argument)
 {
     struct index_job *job = argument;

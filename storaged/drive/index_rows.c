@@ -224,7 +224,7 @@ enum err index_run(struct io *io, struct lane *lane, lane_fn *fn, struct index_j
     return job->err;
 }
 
-bool drive_lacks_flush_space(const struct drive *drive)
+static bool lacks_flush_space(const struct drive *drive)
 {
     return budget_available_bytes(drive->health.space, BUDGET_DELETION) <=
            2 * kv_unflushed_bytes(drive->kv);
@@ -232,10 +232,25 @@ bool drive_lacks_flush_space(const struct drive *drive)
 
 enum err index_change(struct io *io, struct drive *drive, lane_fn *fn, struct index_job *job)
 {
-    if (drive_lacks_flush_space(drive) && kv_unflushed_bytes(drive->kv) >= UNFLUSHED_BYTES_MAX)
+    if (lacks_flush_space(drive) && kv_unflushed_bytes(drive->kv) >= UNFLUSHED_BYTES_MAX)
         return FAIL(ERR_NO_SPACE, "no space for index changes");
     enum err err = index_run(io, drive->index_lane, fn, job);
     if (err == ERR_IO || err == ERR_CORRUPT)
         drive_fence(drive, "index", err);
     return err;
+}
+
+static void flush_job(struct lane *lane, void *argument)
+{
+    struct index_job *job = argument;
+    job->err = kv_flush(lane, job->drive->kv);
+}
+
+enum err drive_index_flush(struct io *io, struct drive *drive)
+{
+    TRY(drive_check(drive));
+    if (lacks_flush_space(drive)) /* the store would stop */
+        return FAIL(ERR_NO_SPACE, "not enough space to flush the index");
+    struct index_job job = {.drive = drive};
+    return index_change(io, drive, flush_job, &job);
 }

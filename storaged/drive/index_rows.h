@@ -61,7 +61,5 @@ struct index_job {
     struct bytes *out_value;
 };
 enum err index_run(struct io *io, struct lane *lane, lane_fn *fn, struct index_job *job);
-/* A flush of the index might not find the space it needs. */
-bool drive_lacks_flush_space(const struct drive *drive);
-/* index_run on the index lane; a damaged or failing store fences the drive. */
+/* The same on the index lane; a damaged or failing store fences the drive. */
 enum err index_change(struct io *io, struct drive *drive, lane_fn *fn, struct index_job *job);

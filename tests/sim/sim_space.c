@@ -1,5 +1,5 @@
-/* What a full drive promises (docs/drives.md): the status explains every 507, and deletes,
- * revocations and restarts go on, under load and while the cluster grows.
+/* What a full drive promises (docs/internals/drive-space.md): the status explains every 507, and
+ * deletes, revocations and restarts go on, under load and while the cluster grows.
  *
  * sim_space [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"

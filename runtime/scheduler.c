@@ -101,6 +101,7 @@ void scheduler_init(struct io *io, const struct io_backend *backend, unsigned in
                       .reactor_count = reactor_count,
                       .fibers_max = FIBERS_PER_REACTOR_MAX};
     list_init(&io->fibers);
+    list_init(&io->tasks);
     list_init(&io->ready);
     list_init(&io->urgent);
     list_init(&io->yielded);
@@ -433,6 +434,7 @@ uint64_t io_now_ns(struct io *io)
 void scheduler_deinit(struct io *io)
 {
     assert(list_empty(&io->fibers));
+    assert(list_empty(&io->tasks));
     assert(list_empty(&io->posts));
     assert(io->timer_count == 0);
     struct list_node *node = NULL;

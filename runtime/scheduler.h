@@ -95,6 +95,7 @@ struct io {
     bool in_turn;
     bool born_canceled;
     struct list fibers;    /* alive */
+    struct list tasks;     /* runtime/task.h */
     struct list ready;     /* in the order of waking */
     struct list urgent;    /* ready, too, and urgent */
     bool urgent_ran;       /* the last one taken was urgent */

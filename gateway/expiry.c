@@ -6,7 +6,7 @@
 #include "meta/best_effort_list.h"
 #include "meta/events.h"
 #include "meta/expire.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "s3/lifecycle.h"
 #include "transition.h"
 
@@ -393,6 +393,7 @@ static enum err pass(struct io *io, const struct expiry_options *options,
                      struct transitioner *transitioner)
 {
     AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
+    enum err result = OK;
     for (bool more = true; more;) {
         AUTO(bucket_page) page = NULL;
         TRY(meta_bucket_list(io, options->meta, slice_of(NULL, 0), bytes_slice(&after),
@@ -406,58 +407,38 @@ static enum err pass(struct io *io, const struct expiry_options *options,
                 log_warn("lifecycle: cannot finish a bucket; the next pass starts over bucket=%s "
                          "cause=%s",
                          page->buckets[i].name, err_text(err));
+            result = result != OK ? result : err;
         }
         more = page->truncated && page->count > 0;
         bytes_clear(&after);
         if (more)
             bytes_append_text(&after, page->buckets[page->count - 1].name);
     }
-    return OK;
+    return result;
 }
 
-static void run_passes(struct io *io, const struct expiry_options *options,
-                       struct transitioner *transitioner)
+static enum err step(struct io *io, struct task *task)
 {
+    const struct expiry_options *options = task->owner;
     uint64_t pause_ms = options->day_ms / PASSES_A_DAY;
-    if (pause_ms < PASS_MS_MIN)
-        pause_ms = PASS_MS_MIN;
-    while (io_sleep_ms(io, pause_ms) == OK) {
-        enum err err = options->is_ours(options->context) ? pass(io, options, transitioner) : OK;
-        if (err == ERR_CANCELED)
-            return;
-        if (err == ERR_UNSUPPORTED)
-            log_warn("lifecycle: expiration is paused until all hosts are upgraded");
-        else if (err != OK)
-            log_debug("lifecycle: pass ended early cause=%s", err_text(err));
-    }
+    task->pause_ms = pause_ms < PASS_MS_MIN ? PASS_MS_MIN : pause_ms;
+    if (task->steps == 1 || !options->is_ours(options->context)) /* the first pass waits too */
+        return task_idle(task);
+    enum err err = pass(io, options, task->state);
+    if (err == ERR_UNSUPPORTED)
+        log_warn("lifecycle: expiration is paused until all hosts are upgraded");
+    return err;
 }
 
-struct transition_fiber {
-    struct transitioner transitioner;
-    struct fiber *fiber; /* while it runs */
-    bool is_stopped;
-};
+static const struct task_type EXPIRATION_TASK = {
+    .name = "lifecycle-expiration", .step = step, .interval_ms = PASS_MS_MIN};
+static const struct task_type TRANSITION_TASK = {
+    .name = "lifecycle-transition", .step = step, .interval_ms = PASS_MS_MIN};
 
-static void run_transitions(struct io *io, void *argument)
+enum err expiry_start(struct io *io, struct expiry_options *options)
 {
-    struct transition_fiber *self = argument;
-    self->fiber = io_self(io);
-    if (!self->is_stopped)
-        run_passes(io, self->transitioner.options, &self->transitioner);
-    self->fiber = NULL;
-}
-
-void expiry_run(struct io *io, const struct expiry_options *options)
-{
-    struct transition_fiber transitions = {.transitioner = {.options = options}};
-    struct fiber_group group;
-    fiber_group_init(&group);
-    enum err err = fiber_group_spawn(io, &group, run_transitions, &transitions);
-    if (err != OK)
-        log_error("lifecycle: cannot start transitions; restart this host cause=%s", err_text(err));
-    run_passes(io, options, NULL);
-    transitions.is_stopped = true;
-    if (transitions.fiber != NULL)
-        io_cancel(io, transitions.fiber);
-    fiber_group_wait(io, &group);
+    struct transitioner *transitioner = mem_new(struct transitioner);
+    transitioner->options = options;
+    TRY(task_start(io, &TRANSITION_TASK, options, transitioner));
+    return task_start(io, &EXPIRATION_TASK, options, NULL);
 }

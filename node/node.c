@@ -30,6 +30,7 @@
 #include "recover_agent.h"
 #include "removal_files.h"
 #include "root_sync.h"
+#include "runtime/task.h"
 #include "seal_key.h"
 #include "seal_key_search.h"
 #include "storaged/catalog.h"
@@ -75,14 +76,10 @@ struct node {
     struct io *home;
     uint64_t serves_since_ns;
     struct fiber_group spreading; /* the seal key, to drives that joined */
-    struct fiber_group expiring;
-    struct fiber *expirer;
+    struct expiry_options expiry;
     struct event_dispatcher_options events;
-    struct fiber_group dispatching;
-    struct fiber *dispatcher;
     struct fiber_group auditing;
     struct fiber *auditor;
-    uint64_t day_ms;
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };
@@ -390,28 +387,17 @@ static bool defers_transitions(void *context)
     return backup_runner_defers_rewrites(node_backup(context));
 }
 
-static void expire(struct io *io, void *argument)
+static enum err start_expiry(struct io *io, const struct node_options *options, struct node *node)
 {
-    struct node *node = argument;
-    struct expiry_options options = {
+    node->expiry = (struct expiry_options){
         .meta = node->meta_client,
-        .day_ms = node->day_ms == 0 ? EXPIRY_DAY_MS : node->day_ms,
+        .day_ms = options->day_ms == 0 ? EXPIRY_DAY_MS : options->day_ms,
         .gateway = node->gateway,
         .is_ours = runs_expiry,
         .defers_transitions = defers_transitions,
         .context = node,
     };
-    node->expirer = io_self(io);
-    expiry_run(io, &options);
-    node->expirer = NULL;
-}
-
-static void dispatch_events(struct io *io, void *argument)
-{
-    struct node *node = argument;
-    node->dispatcher = io_self(io);
-    event_dispatcher_run(io, &node->events);
-    node->dispatcher = NULL;
+    return node->reads_only ? OK : expiry_start(io, &node->expiry);
 }
 
 static enum err start_events(struct io *io, const struct node_options *options, struct node *node)
@@ -423,7 +409,7 @@ static enum err start_events(struct io *io, const struct node_options *options, 
                                                      .region = options->s3.region,
                                                      .is_ours = is_steward,
                                                      .context = node};
-    return fiber_group_spawn(io, &node->dispatching, dispatch_events, node);
+    return event_dispatcher_start(io, &node->events);
 }
 
 static void audit(struct io *io, void *argument)
@@ -574,8 +560,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (node->cluster.cluster != NULL)
         node_traffic_serve(node->cluster.cluster, node->gateway);
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
-    if (!node->reads_only)
-        TRY(fiber_group_spawn(io, &node->expiring, expire, node));
+    TRY(start_expiry(io, options, node));
     if (!node->reads_only)
         TRY(start_backups(io, node));
     if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
@@ -696,10 +681,7 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     node->home = io;
     node->secrets = OPENSSL_secure_zalloc(sizeof *node->secrets);
     assert(node->secrets != NULL); /* its size is reckoned with */
-    node->day_ms = options->day_ms;
     node->readiness = readiness_new(&node->cluster, options->readiness_report);
-    fiber_group_init(&node->expiring);
-    fiber_group_init(&node->dispatching);
     fiber_group_init(&node->auditing);
     fiber_group_init(&node->spreading);
     fiber_group_init(&node->metadata.asking);
@@ -764,12 +746,9 @@ void node_stop(struct io *io, struct node *node)
     kms_stop(io, node->kms);
     readiness_stop(io, node->readiness);
     root_sync_stop(io, &node->root_sync);
-    if (node->expirer != NULL)
-        io_cancel(io, node->expirer);
-    if (node->dispatcher != NULL)
-        io_cancel(io, node->dispatcher);
-    fiber_group_wait(io, &node->expiring);
-    fiber_group_wait(io, &node->dispatching);
+    task_cancel(io, NULL, &node->events);
+    task_stop(io, NULL, &node->expiry);
+    task_stop(io, NULL, &node->events);
     gateway_expiry_stop(io, TAKE(node->gateway_expiry));
     upgrade_stop(io, node->upgrade);
     node_recovery_stop(io, node->recovery);

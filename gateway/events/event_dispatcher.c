@@ -2,6 +2,7 @@
 #include "gateway/event_dispatcher.h"
 
 #include "event_delivery.h"
+#include "runtime/task.h"
 
 enum {
     /* Polling bounds the latency of an event. It costs one read for all targets together. */
@@ -64,18 +65,16 @@ static void wake(struct io *io, struct dispatcher *dispatcher, const struct even
         delivery_wake(io, *free_slot);
 }
 
-/* Returns the time until the next poll. */
-static uint64_t poll_targets(struct io *io, struct dispatcher *dispatcher)
+static enum err poll_targets(struct io *io, struct task *task)
 {
+    struct dispatcher *dispatcher = task->state;
     const struct event_dispatcher_options *options = dispatcher->options;
     if (!options->is_ours(options->context)) {
         stop_outdated(io, dispatcher, NULL);
-        return POLL_QUIET_MS;
+        return task_idle(task);
     }
     AUTO(event_target_list) list = NULL;
-    io_set_deadline(io, io_now_ns(io) + LIST_TIMEOUT_MS * IO_NS_PER_MS);
-    if (meta_event_target_list(io, options->meta, &list) != OK)
-        return POLL_QUIET_MS;
+    TRY(meta_event_target_list(io, options->meta, &list));
     stop_outdated(io, dispatcher, list);
     for (uint32_t i = 0; i < list->count; i++) {
         if (list->targets[i].backlog.events > 0) {
@@ -84,19 +83,29 @@ static uint64_t poll_targets(struct io *io, struct dispatcher *dispatcher)
         }
     }
     if (list->count == 0)
-        return POLL_UNUSED_MS;
-    return io_now_ns(io) < dispatcher->busy_until_ns ? POLL_MS : POLL_QUIET_MS;
+        task->pause_ms = POLL_UNUSED_MS;
+    else if (io_now_ns(io) < dispatcher->busy_until_ns)
+        task->pause_ms = POLL_MS;
+    return OK;
 }
 
-void event_dispatcher_run(struct io *io, const struct event_dispatcher_options *options)
+static void stop_deliveries(struct io *io, struct task *task)
 {
-    struct dispatcher dispatcher = {.options = options};
-    fiber_group_init(&dispatcher.fibers);
-    uint64_t pause_ms = POLL_MS;
-    while (io_sleep_ms(io, pause_ms) == OK)
-        pause_ms = poll_targets(io, &dispatcher);
-    stop_outdated(io, &dispatcher, NULL);
-    fiber_group_wait(io, &dispatcher.fibers);
+    struct dispatcher *dispatcher = task->state;
+    stop_outdated(io, dispatcher, NULL);
+    fiber_group_wait(io, &dispatcher->fibers);
     for (unsigned i = 0; i < EVENT_TARGETS_MAX; i++)
-        delivery_free(dispatcher.deliveries[i]);
+        delivery_free(dispatcher->deliveries[i]);
+}
+
+static const struct task_type DISPATCH_TASK =
+    TASK("event-dispatch", poll_targets, POLL_QUIET_MS, .finish = stop_deliveries,
+         .delay_ms = POLL_MS, .timeout_ms = LIST_TIMEOUT_MS);
+
+enum err event_dispatcher_start(struct io *io, struct event_dispatcher_options *options)
+{
+    struct dispatcher *dispatcher = mem_new(struct dispatcher);
+    dispatcher->options = options;
+    fiber_group_init(&dispatcher->fibers);
+    return task_start(io, &DISPATCH_TASK, options, dispatcher);
 }

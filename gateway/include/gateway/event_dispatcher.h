@@ -14,5 +14,5 @@ struct event_dispatcher_options {
     bool (*is_ours)(void *context); /* whether this host delivers now; does not wait */
     void *context;
 };
-/* Until the fiber is canceled. */
-void event_dispatcher_run(struct io *io, const struct event_dispatcher_options *options);
+/* Start the task, whose owner is `options` (runtime/task.h). ERR_BUSY. */
+enum err event_dispatcher_start(struct io *io, struct event_dispatcher_options *options);

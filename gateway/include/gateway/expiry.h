@@ -22,8 +22,8 @@ struct expiry_options {
     bool (*defers_transitions)(void *context); /* they wait for a later pass */
     void *context;
 };
-/* Until the fiber is canceled. */
-void expiry_run(struct io *io, const struct expiry_options *options);
+/* Start the tasks, whose owner is `options` (runtime/task.h). ERR_BUSY. */
+enum err expiry_start(struct io *io, struct expiry_options *options);
 
 /* One pass over a bucket that reports instead of deleting. */
 struct expiry_preview {

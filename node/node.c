@@ -740,7 +740,7 @@ void node_stop(struct io *io, struct node *node)
     backup_runner_stop(io, TAKE(node->backup));
     lost_found_stop(io, TAKE(node->lost_found));
     checker_stop(io, node->checker);
-    packer_stop(io, node->packer);
+    task_stop(io, NULL, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));
     catalog_merger_stop(io, TAKE(node->merger));
     kms_stop(io, node->kms);

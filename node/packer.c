@@ -13,7 +13,7 @@
 #include "pack_agreement.h"
 #include "pack_draft.h"
 #include "pack_policy.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/audit.h"
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
@@ -34,12 +34,11 @@ struct packer {
     struct packer_options options;
     struct meta_client *meta;
     struct buf_pool *pool;
-    struct fiber_group running;
-    struct fiber *fiber;
     struct pack_agreement agreement;
     struct pack_facts facts; /* as of the last call of decide */
     enum packing_state state;
     bool queue_is_built;
+    uint64_t since_ns; /* the next pass is an interval later */
     struct gauge *state_gauge;
     struct counter *packs, *objects, *failures;
 };
@@ -375,43 +374,38 @@ static enum err run_pass(struct io *io, struct packer *packer)
     return OK;
 }
 
-static void try_pass(struct io *io, struct packer *packer)
-{
-    enum err err = run_pass(io, packer);
-    if (err == OK || err == ERR_CANCELED || err == ERR_NOT_LEADER)
-        return;
-    counter_add(packer->failures, 1);
-    log_info("pack: pass ended early; the next one continues cause=%s", err_text(err));
-}
-
 static uint64_t half_delay_ms(struct pack_flags flags, uint64_t ms_max)
 {
     uint64_t ms = flags.delay_s * UINT64_C(1000) / 2;
     return ms < ms_max ? ms : ms_max;
 }
 
-static void packer_fiber(struct io *io, void *argument)
+static enum err step(struct io *io, struct task *task)
 {
-    struct packer *packer = argument;
+    struct packer *packer = task->owner;
     struct pack_agreement *agreement = &packer->agreement;
-    uint64_t since_ns = io_now_ns(io);
-    enum err err = OK;
-    packer->fiber = io_self(io);
-    do {
-        err = pack_agreement_refresh(io, agreement);
-        uint64_t interval_ms = half_delay_ms(agreement->agreed, PASS_INTERVAL_MS_MAX);
-        if (err == ERR_UNSUPPORTED) /* the others get an interval in which to publish their flags */
-            since_ns = io_now_ns(io);
-        if (!packer->options.is_coordinator(packer->options.context)) {
-            set_state(packer, PACKING_INACTIVE);
-        } else if (err == OK && io_now_ns(io) - since_ns >= interval_ms * IO_NS_PER_MS) {
-            try_pass(io, packer);
-            since_ns = io_now_ns(io);
-        }
-    } while (io_sleep_ms(io, half_delay_ms(agreement->own,
-                                           err == OK ? REFRESH_MS_MAX : RETRY_MS_MAX)) == OK);
-    packer->fiber = NULL;
+    enum err err = pack_agreement_refresh(io, agreement);
+    uint64_t interval_ms = half_delay_ms(agreement->agreed, PASS_INTERVAL_MS_MAX);
+    task->pause_ms = half_delay_ms(agreement->own, err == OK ? REFRESH_MS_MAX : RETRY_MS_MAX);
+    if (err == ERR_UNSUPPORTED) /* the others get an interval in which to publish their flags */
+        packer->since_ns = io_now_ns(io);
+    if (!packer->options.is_coordinator(packer->options.context)) {
+        set_state(packer, PACKING_INACTIVE);
+        return task_idle(task);
+    }
+    if (err != ERR_UNSUPPORTED && io_now_ns(io) - packer->since_ns < interval_ms * IO_NS_PER_MS)
+        return task_skip(task);
+    TRY(err);
+    err = run_pass(io, packer);
+    packer->since_ns = io_now_ns(io);
+    if (err != OK && err != ERR_CANCELED && err != ERR_NOT_LEADER) {
+        counter_add(packer->failures, 1);
+        log_info("pack: pass ended early; the next one continues cause=%s", err_text(err));
+    }
+    return err;
 }
+
+static const struct task_type PACK_TASK = TASK("packing", step, REFRESH_MS_MAX);
 
 enum err packer_start(struct io *io, const struct packer_options *options,
                       struct packer **out_packer)
@@ -422,6 +416,7 @@ enum err packer_start(struct io *io, const struct packer_options *options,
         .options = *options,
         .meta = node_meta_client(options->node),
         .pool = buf_pool_new(POOL_BYTES),
+        .since_ns = io_now_ns(io),
         .state_gauge = metrics_gauge(
             metrics, "shale_packing_state", NULL,
             "Packing of small objects: 0 not on this host, 1 active, 2 paused, 3 would save no "
@@ -439,20 +434,10 @@ enum err packer_start(struct io *io, const struct packer_options *options,
     struct pack_flags own = {.mode = pack->mode, .delay_s = pack->delay_s};
     packer->agreement = (struct pack_agreement){.node = options->node, .own = own, .agreed = own};
     set_state(packer, PACKING_INACTIVE);
-    fiber_group_init(&packer->running);
     *out_packer = packer;
     if (!host_roles_include(storage_host_roles(node_storage(options->node), 0), HOST_ROLE_META))
         return OK;
-    return fiber_group_spawn(io, &packer->running, packer_fiber, packer);
-}
-
-void packer_stop(struct io *io, struct packer *packer)
-{
-    if (packer == NULL)
-        return;
-    if (packer->fiber != NULL)
-        io_cancel(io, packer->fiber);
-    fiber_group_wait(io, &packer->running);
+    return task_start(io, &PACK_TASK, packer, NULL);
 }
 
 void packer_free(struct packer *packer)

@@ -19,10 +19,9 @@ struct packer_options {
     void *context;
 };
 
-/* Start the packer's fiber. *out_packer is also set on failure. */
+/* Start the task, whose owner *out_packer is also set on failure. Stopping it abandons a pack
+ * that is in progress. */
 enum err packer_start(struct io *io, const struct packer_options *options,
                       struct packer **out_packer);
-/* End the fiber. A pack that is in progress is abandoned. Accepts NULL. */
-void packer_stop(struct io *io, struct packer *packer);
 /* After the storage has stopped, because abandoned reads hold its buffers. Accepts NULL. */
 void packer_free(struct packer *packer);

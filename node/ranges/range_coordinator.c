@@ -6,7 +6,7 @@
 #include "meta/features.h"
 #include "meta/install.h"
 #include "range_survey.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 
 #include <inttypes.h>
 
@@ -35,8 +35,6 @@ struct range_history {
 
 struct range_coordinator {
     struct range_coordinator_options options;
-    struct fiber_group running;
-    struct fiber *fiber, *installer;
     struct range_history *histories; /* in the order of the last directory */
     uint32_t history_count;
     uint64_t leader_changed_ns;
@@ -248,10 +246,9 @@ static enum err run_round(struct io *io, struct range_coordinator *coordinator)
 {
     AUTO(range_survey) survey = NULL;
     uint32_t level = 0;
-    (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);
     TRY(meta_feature_level(io, coordinator->options.meta, &level));
     if (level < FEATURE_LEVEL_10)
-        return OK;
+        return ERR_UNSUPPORTED;
     TRY(range_survey_take(io, coordinator->options.meta, &survey));
     (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);
     struct range_layout layout = {.range_count = survey->directory->count};
@@ -269,35 +266,35 @@ static void stand_down(struct range_coordinator *coordinator)
     gauge_set(coordinator->largest_bytes, 0);
 }
 
-static void coordinator_fiber(struct io *io, void *argument)
+static enum err coordinate(struct io *io, struct task *task)
 {
-    struct range_coordinator *coordinator = argument;
-    coordinator->fiber = io_self(io);
-    do {
-        coordinator->is_busy = false;
-        if (coordinator->options.is_coordinator(coordinator->options.context))
-            (void)run_round(io, coordinator); /* FAIL has logged why, and the next one retries */
-        else
-            stand_down(coordinator);
-        (void)io_set_deadline(io, 0);
-    } while (io_sleep_ms(io, (coordinator->is_busy ? BUSY_ROUND_MS : IDLE_ROUND_MS) +
-                                 coordinator->history_count * ROUND_MS_PER_RANGE) == OK);
-    coordinator->fiber = NULL;
+    struct range_coordinator *coordinator = task->owner;
+    coordinator->is_busy = false;
+    task->is_idle = !coordinator->options.is_coordinator(coordinator->options.context);
+    if (task->is_idle)
+        stand_down(coordinator);
+    enum err err = task->is_idle ? OK : run_round(io, coordinator);
+    task->pause_ms = (coordinator->is_busy ? BUSY_ROUND_MS : IDLE_ROUND_MS) +
+                     coordinator->history_count * ROUND_MS_PER_RANGE;
+    return err;
 }
 
-/* On a fiber of its own, because it may wait for a range that is failing. */
-static void installer_fiber(struct io *io, void *argument)
+/* A task of its own, because it may wait for a range that is failing. */
+static enum err install(struct io *io, struct task *task)
 {
-    struct range_coordinator *coordinator = argument;
-    coordinator->installer = io_self(io);
-    while (io_sleep_ms(io, INSTALL_ROUND_MS) == OK) {
-        uint32_t pending = 0;
-        if (coordinator->history_count <= 1 ||
-            meta_install_resume(io, coordinator->options.meta, &pending) == OK)
-            gauge_set(coordinator->pending_installs, pending);
-    }
-    coordinator->installer = NULL;
+    struct range_coordinator *coordinator = task->owner;
+    uint32_t pending = 0;
+    task->is_idle = coordinator->history_count <= 1;
+    if (!task->is_idle)
+        TRY(meta_install_resume(io, coordinator->options.meta, &pending));
+    gauge_set(coordinator->pending_installs, pending);
+    return OK;
 }
+
+static const struct task_type COORDINATE_TASK =
+    TASK("range-coordinator", coordinate, IDLE_ROUND_MS, .timeout_ms = CALL_NS / IO_NS_PER_MS);
+static const struct task_type INSTALL_TASK =
+    TASK("range-settings", install, INSTALL_ROUND_MS, .delay_ms = INSTALL_ROUND_MS);
 
 enum err range_coordinator_start(struct io *io, const struct range_coordinator_options *options,
                                  struct range_coordinator **out_coordinator)
@@ -328,21 +325,16 @@ enum err range_coordinator_start(struct io *io, const struct range_coordinator_o
             metrics_counter(metrics, "shale_range_leader_transfers_total", NULL,
                             "Number of leaders of key ranges that were moved for balance."),
     };
-    fiber_group_init(&coordinator->running);
     *out_coordinator = coordinator;
-    TRY(fiber_group_spawn(io, &coordinator->running, installer_fiber, coordinator));
-    return fiber_group_spawn(io, &coordinator->running, coordinator_fiber, coordinator);
+    TRY(task_start(io, &INSTALL_TASK, coordinator, NULL));
+    return task_start(io, &COORDINATE_TASK, coordinator, NULL);
 }
 
 void range_coordinator_stop(struct io *io, struct range_coordinator *coordinator)
 {
     if (coordinator == NULL)
         return;
-    if (coordinator->fiber != NULL)
-        io_cancel(io, coordinator->fiber);
-    if (coordinator->installer != NULL)
-        io_cancel(io, coordinator->installer);
-    fiber_group_wait(io, &coordinator->running);
+    task_stop(io, NULL, coordinator);
     mem_free(coordinator->histories);
     mem_free(coordinator);
 }

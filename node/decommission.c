@@ -8,7 +8,7 @@
 #include "node/health.h"
 #include "node_register.h"
 #include "removal_files.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/removal.h"
 
 #include <assert.h>
@@ -19,10 +19,10 @@ static_assert((int)META_HOST_ADDRESS_BYTES == (int)HOST_ADDRESS_BYTES_MAX);
 enum {
     IDLE_MS = 2000,
     ACTIVE_MS = 500,
+    ROUND_MS = 30000,
     EXITED_MS = 1500,   /* a stopping host that is offline for this long has exited */
     GIVE_UP_MS = 10000, /* a draining host that is offline for this long is not restarting */
 };
-#define ROUND_NS (30 * IO_NS_PER_S)
 /* Load balancers get this long to notice that a stopping host is not ready. */
 #define NOT_READY_NS (5 * IO_NS_PER_S)
 /* A stopping host gets this long to finish its requests and exit. */
@@ -31,10 +31,7 @@ enum {
 struct decommission {
     struct node *node;
     struct node_cluster *cluster;
-    struct fiber_group fibers;
-    struct fiber *worker;
-    struct signal wake;
-    bool follows, stopping;
+    bool follows;
 
     struct host_removals removals; /* as last read */
     uint64_t applied_generation;   /* that the storage has been told of */
@@ -219,20 +216,17 @@ static enum err advance(struct io *io, struct decommission *d)
     return is_draining ? stop_drained_hosts(io, d, term) : OK;
 }
 
-/* --- the fiber --- */
+/* --- the task --- */
 
-static void run_round(struct io *io, struct decommission *d)
+static enum err run_round(struct io *io, struct task *task)
 {
+    struct decommission *d = task->owner;
     const struct cluster *cluster = d->cluster->cluster;
-    if (d->follows && d->departs_ns == 0 && !cluster_was_removed(cluster)) {
-        (void)io_set_deadline(io, io_now_ns(io) + ROUND_NS);
-        enum err err = follow(io, d);
-        if (err == OK && d->removals.count > 0)
-            err = advance(io, d);
-        (void)io_set_deadline(io, 0);
-        if (err != OK && err != ERR_CANCELED)
-            log_debug("node: a round of host removal ended early cause=%s", err_text(err));
-    }
+    task->is_idle = !d->follows || d->departs_ns != 0 || cluster_was_removed(cluster);
+    enum err err = task->is_idle ? OK : follow(io, d);
+    if (!task->is_idle && err == OK && d->removals.count > 0)
+        err = advance(io, d);
+    (void)io_set_deadline(io, 0); /* departing must not depend on the metadata */
     const struct leaving_host *own = host_removals_find(&d->removals, own_id(d));
     if (cluster_was_removed(cluster) || tombstones_have_id(cluster_tombstones(cluster), own_id(d)))
         depart(io, d, 0);
@@ -240,22 +234,13 @@ static void run_round(struct io *io, struct decommission *d)
         depart(io, d, NOT_READY_NS);
     else if (cluster_is_displaced(cluster) && d->cluster->fence->starter != NULL)
         io_cancel(io, d->cluster->fence->starter); /* no leader will ever call its replica */
+    task->pause_ms = d->removals.count > 0 ? ACTIVE_MS : IDLE_MS;
+    task->is_done = atomic_load(&d->cluster->was_removed);
+    return err;
 }
 
-static void work(struct io *io, void *argument)
-{
-    struct decommission *d = argument;
-    d->worker = io_self(io);
-    (void)io_set_deadline(io, 0);
-    while (!d->stopping && !atomic_load(&d->cluster->was_removed)) {
-        run_round(io, d);
-        uint64_t wait_ms = d->removals.count > 0 ? ACTIVE_MS : IDLE_MS;
-        if (!d->stopping &&
-            signal_wait(io, &d->wake, io_now_ns(io) + wait_ms * IO_NS_PER_MS) == ERR_CANCELED)
-            break;
-    }
-    d->worker = NULL;
-}
+static const struct task_type REMOVAL_TASK =
+    TASK("host-removal", run_round, IDLE_MS, .timeout_ms = ROUND_MS);
 
 enum err decommission_start(struct io *io, struct node *node, struct node_cluster *cluster,
                             struct decommission **out_decommission)
@@ -264,10 +249,8 @@ enum err decommission_start(struct io *io, struct node *node, struct node_cluste
     d->node = node;
     d->cluster = cluster;
     d->applied_hosts_min = cluster_hosts_listed(cluster->cluster);
-    signal_init(&d->wake);
-    fiber_group_init(&d->fibers);
     *out_decommission = d;
-    return fiber_group_spawn(io, &d->fibers, work, d);
+    return task_start(io, &REMOVAL_TASK, d, NULL);
 }
 
 void decommission_follow(struct io *io, struct decommission *decommission)
@@ -275,7 +258,7 @@ void decommission_follow(struct io *io, struct decommission *decommission)
     if (decommission == NULL)
         return;
     decommission->follows = true;
-    signal_wake_all(io, &decommission->wake);
+    task_wake(io, NULL, decommission);
 }
 
 const struct host_removals *decommission_removals(const struct decommission *decommission)
@@ -286,11 +269,6 @@ const struct host_removals *decommission_removals(const struct decommission *dec
 
 void decommission_stop(struct io *io, struct decommission *decommission)
 {
-    if (decommission == NULL)
-        return;
-    decommission->stopping = true;
-    if (decommission->worker != NULL)
-        io_cancel(io, decommission->worker);
-    fiber_group_wait(io, &decommission->fibers);
+    task_stop(io, NULL, decommission);
     mem_free(decommission);
 }

@@ -6,16 +6,15 @@
 #include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/settings.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
-enum { RETRY_MS = 250, EXPIRY_TICK_MS = 1000 };
+enum { RETRY_MS = 250, EXPIRY_TICK_MS = 1000, PASS_MS = 5000 };
 #define ATTEMPT_NS (3 * IO_NS_PER_S)
 #define LEASE_NS (GATEWAY_LEASE_S * IO_NS_PER_S)
-#define PASS_NS (5 * IO_NS_PER_S)
 
 /* --- the lease --- */
 
@@ -25,8 +24,6 @@ struct gateway_lease {
     bool may_be_registered;
     uint64_t until_ns;
     _Atomic bool is_held, is_lost;
-    struct fiber_group fibers;
-    struct fiber *renewer, *timer;
 };
 
 struct gateway_lease *gateway_lease_new(struct io *io, struct meta_client *meta, uint64_t id,
@@ -39,7 +36,6 @@ struct gateway_lease *gateway_lease_new(struct io *io, struct meta_client *meta,
                                             .format_version = FEATURE_LEVEL_LATEST,
                                             .started_ms = io_wall_ms(io)};
     (void)snprintf(lease->record.name, sizeof lease->record.name, "%s", name); /* may be cut */
-    fiber_group_init(&lease->fibers);
     return lease;
 }
 
@@ -75,44 +71,43 @@ static bool is_final(enum err err)
     return err == ERR_STALE || err == ERR_MISMATCH;
 }
 
-static void renew_fiber(struct io *io, void *argument)
+static enum err keep_lease(struct io *io, struct task *task)
 {
-    struct gateway_lease *lease = argument;
-    enum err err = OK;
-    lease->renewer = io_self(io);
-    while (!is_final(err) && io_sleep_ms(io, err == OK ? GATEWAY_RENEW_S * 1000 : RETRY_MS) == OK)
-        err = renew(io, lease);
-    if (is_final(err)) {
-        log_warn("gateway: its registration has ended; restarting with a new id id=%016" PRIx64,
-                 lease->record.id);
-        atomic_store(&lease->is_held, false);
-        atomic_store(&lease->is_lost, true);
-    }
-    lease->renewer = NULL;
+    struct gateway_lease *lease = task->owner;
+    enum err err = renew(io, lease);
+    if (!is_final(err))
+        return err;
+    log_warn("gateway: its registration has ended; restarting with a new id id=%016" PRIx64,
+             lease->record.id);
+    atomic_store(&lease->is_held, false);
+    atomic_store(&lease->is_lost, true);
+    return task_done(task);
 }
 
-/* A fiber of its own, so that the lease ends on time however long a renewal takes. */
-static void timer_fiber(struct io *io, void *argument)
+/* A task of its own, so that the lease ends on time however long a renewal takes. */
+static enum err time_lease(struct io *io, struct task *task)
 {
-    struct gateway_lease *lease = argument;
-    lease->timer = io_self(io);
-    for (enum err err = OK; err == OK;) {
-        bool has_lapsed = io_now_ns(io) >= lease->until_ns;
-        if (has_lapsed)
-            atomic_store(&lease->is_held, false);
-        err = has_lapsed ? io_sleep_ms(io, RETRY_MS) : io_sleep_until(io, lease->until_ns);
-    }
-    lease->timer = NULL;
+    struct gateway_lease *lease = task->owner;
+    if (io_now_ns(io) >= lease->until_ns)
+        atomic_store(&lease->is_held, false);
+    else
+        task->next_ns = lease->until_ns;
+    return OK;
 }
+
+static const struct task_type RENEW_TASK =
+    TASK("gateway-lease", keep_lease, GATEWAY_RENEW_S * 1000, .delay_ms = GATEWAY_RENEW_S * 1000,
+         .retry_ms = RETRY_MS);
+static const struct task_type TIMER_TASK = TASK("gateway-lease-timer", time_lease, RETRY_MS);
 
 enum err gateway_lease_acquire(struct io *io, struct gateway_lease *lease)
 {
     lease->may_be_registered = true;
     TRY(meta_gateway_register(io, lease->meta, &lease->record));
-    TRY(renew(io, lease)); /* an earlier attempt may have stored the record, long ago */
-    if (lease->timer == NULL)
-        TRY(fiber_group_spawn(io, &lease->fibers, timer_fiber, lease));
-    return fiber_group_spawn(io, &lease->fibers, renew_fiber, lease);
+    TRY(renew(io, lease));      /* an earlier attempt may have stored the record, long ago */
+    task_stop(io, NULL, lease); /* the timer of such an attempt */
+    TRY(task_start(io, &TIMER_TASK, lease, NULL));
+    return task_start(io, &RENEW_TASK, lease, NULL);
 }
 
 bool gateway_lease_is_held(const struct gateway_lease *lease)
@@ -129,11 +124,7 @@ void gateway_lease_release(struct io *io, struct gateway_lease *lease)
 {
     if (lease == NULL)
         return;
-    if (lease->renewer != NULL)
-        io_cancel(io, lease->renewer);
-    if (lease->timer != NULL)
-        io_cancel(io, lease->timer);
-    fiber_group_wait(io, &lease->fibers);
+    task_stop(io, NULL, lease);
     atomic_store(&lease->is_held, false);
     if (!lease->may_be_registered)
         return;
@@ -160,8 +151,6 @@ struct gateway_expiry {
     uint64_t full_log_refusals;                   /* when the sightings began */
     struct gauge *registered;
     struct counter *expired;
-    struct fiber_group fibers;
-    struct fiber *worker;
 };
 
 /* `read_ns` is after the record was read. */
@@ -210,27 +199,26 @@ static enum err expire_overdue(struct io *io, struct gateway_expiry *expiry,
     return OK;
 }
 
-static void expiry_fiber(struct io *io, void *argument)
+static enum err expire_gateways(struct io *io, struct task *task)
 {
-    struct gateway_expiry *expiry = argument;
+    struct gateway_expiry *expiry = task->state;
     const struct gateway_expiry_options *options = &expiry->options;
-    expiry->worker = io_self(io);
-    while (io_sleep_ms(io, EXPIRY_TICK_MS) == OK) {
-        AUTO(gateway_list) list = NULL;
-        (void)io_set_deadline(io, io_now_ns(io) + PASS_NS);
-        if (options->is_coordinator(options->context) &&
-            meta_gateways_list(io, options->meta, &list) == OK) {
-            (void)expire_overdue(io, expiry, list); /* the next pass continues */
-        } else { /* time in which gateways may have had no leader does not count against them */
-            memset(expiry->sightings, 0, sizeof expiry->sightings);
-            gauge_set(expiry->registered, 0);
-        }
-    }
-    expiry->worker = NULL;
+    AUTO(gateway_list) list = NULL;
+    task->is_idle = !options->is_coordinator(options->context);
+    enum err err = task->is_idle ? OK : meta_gateways_list(io, options->meta, &list);
+    if (!task->is_idle && err == OK)
+        return expire_overdue(io, expiry, list);
+    /* Time in which gateways may have had no leader does not count against them. */
+    memset(expiry->sightings, 0, sizeof expiry->sightings);
+    gauge_set(expiry->registered, 0);
+    return err;
 }
 
-enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options *options,
-                              struct gateway_expiry **out_expiry)
+const struct task_type GATEWAY_EXPIRY_TASK =
+    TASK("gateway-expiry", expire_gateways, EXPIRY_TICK_MS, .delay_ms = EXPIRY_TICK_MS,
+         .timeout_ms = PASS_MS);
+
+enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options *options)
 {
     struct gateway_expiry *expiry = mem_new(struct gateway_expiry);
     expiry->options = *options;
@@ -239,17 +227,5 @@ enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options
     expiry->expired =
         metrics_counter(options->metrics, "shale_gateways_expired_total", NULL,
                         "Gateways that this host unregistered because they no longer responded.");
-    fiber_group_init(&expiry->fibers);
-    *out_expiry = expiry;
-    return fiber_group_spawn(io, &expiry->fibers, expiry_fiber, expiry);
-}
-
-void gateway_expiry_stop(struct io *io, struct gateway_expiry *expiry)
-{
-    if (expiry == NULL)
-        return;
-    if (expiry->worker != NULL)
-        io_cancel(io, expiry->worker);
-    fiber_group_wait(io, &expiry->fibers);
-    mem_free(expiry);
+    return task_start(io, &GATEWAY_EXPIRY_TASK, options->context, expiry);
 }

@@ -36,8 +36,6 @@ void gateway_lease_free(struct gateway_lease *lease);
 
 /* --- on a member --- */
 
-struct gateway_expiry;
-
 struct gateway_expiry_options {
     struct meta_client *meta;
     const struct meta_group *root;
@@ -46,8 +44,6 @@ struct gateway_expiry_options {
     void *context;
 };
 
-/* Expire records whenever this host is the coordinator. *out_expiry is set also on ERR_BUSY. */
-enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options *options,
-                              struct gateway_expiry **out_expiry);
-/* Frees it. Accepts NULL. */
-void gateway_expiry_stop(struct io *io, struct gateway_expiry *expiry);
+/* Expires records whenever this host is the coordinator. Its owner is options->context. */
+extern const struct task_type GATEWAY_EXPIRY_TASK;
+enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options *options);

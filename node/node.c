@@ -66,9 +66,8 @@ struct node {
     struct kms *kms;
     struct gateway *gateway;
     struct upgrade *upgrade;
-    struct decommission *decommission;     /* in a cluster */
-    struct gateway_lease *lease;           /* on a gateway */
-    struct gateway_expiry *gateway_expiry; /* on a member of a cluster */
+    struct decommission *decommission; /* in a cluster */
+    struct gateway_lease *lease;       /* on a gateway */
     struct readiness *readiness;
     bool reads_only; /* the metadata has no quorum */
     struct node_secrets *secrets;
@@ -522,7 +521,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
                                             .metrics = options->metrics,
                                             .is_coordinator = is_steward,
                                             .context = node};
-    return gateway_expiry_start(io, &expiry, &node->gateway_expiry);
+    return gateway_expiry_start(io, &expiry);
 }
 
 static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
@@ -749,7 +748,7 @@ void node_stop(struct io *io, struct node *node)
     task_cancel(io, NULL, &node->events);
     task_stop(io, NULL, &node->expiry);
     task_stop(io, NULL, &node->events);
-    gateway_expiry_stop(io, TAKE(node->gateway_expiry));
+    task_stop(io, &GATEWAY_EXPIRY_TASK, node);
     upgrade_stop(io, node->upgrade);
     node_recovery_stop(io, node->recovery);
     node_fence_leave(io, &node->fence);

@@ -744,7 +744,7 @@ void node_stop(struct io *io, struct node *node)
     catalog_merger_stop(io, TAKE(node->merger));
     kms_stop(io, node->kms);
     readiness_stop(io, node->readiness);
-    root_sync_stop(io, &node->root_sync);
+    task_stop(io, NULL, &node->root_sync);
     task_cancel(io, NULL, &node->events);
     task_stop(io, NULL, &node->expiry);
     task_stop(io, NULL, &node->events);

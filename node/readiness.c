@@ -6,15 +6,14 @@
 #include "cluster/clock_agreement.h"
 #include "meta/availability.h"
 #include "node_register.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/topology.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CHECK_MS = 250 };
-#define PROBE_INTERVAL_NS IO_NS_PER_S
+enum { CHECK_MS = 250, PROBE_MS = 1000 };
 /* Since the last successful read: longer than an election, and reported within 5 s. */
 #define NOT_READY_NS (3500 * IO_NS_PER_MS)
 #define REFUSE_NS (10 * IO_NS_PER_S)
@@ -39,10 +38,6 @@ struct readiness {
     uint64_t cut_off_ns;  /* since when; 0: it is not */
     uint64_t log_next_ns; /* 0: the host is ready */
     bool is_logged;
-
-    struct fiber_group fibers;
-    struct signal stop;
-    bool stopping;
 };
 
 /* --- the other hosts --- */
@@ -246,37 +241,28 @@ static void check(struct io *io, struct readiness *readiness)
     log_reason(readiness, now_ns);
 }
 
-/* False: time to end. */
-static bool pause_ns(struct io *io, struct readiness *readiness, uint64_t ns)
+static enum err check_step(struct io *io, struct task *task)
 {
-    return !readiness->stopping &&
-           signal_wait(io, &readiness->stop, io_now_ns(io) + ns) == ERR_TIMEOUT;
+    check(io, task->owner);
+    return OK;
 }
 
-static void check_fiber(struct io *io, void *argument)
+static enum err probe(struct io *io, struct task *task)
 {
-    struct readiness *readiness = argument;
-    while (pause_ns(io, readiness, CHECK_MS * IO_NS_PER_MS))
-        check(io, readiness);
+    struct readiness *readiness = task->owner;
+    if (readiness->group == NULL)
+        return task_idle(task);
+    TRY(meta_group_ready(readiness->group) ? meta_group_probe(io, readiness->group)
+                                           : ERR_NOT_LEADER);
+    readiness->probed_ns = io_now_ns(io);
+    return check_step(io, task);
 }
 
-static void probe_fiber(struct io *io, void *argument)
-{
-    struct readiness *readiness = argument;
-    enum err err = OK;
-    while (pause_ns(io, readiness, err == OK ? PROBE_INTERVAL_NS : CHECK_MS * IO_NS_PER_MS)) {
-        if (readiness->group == NULL)
-            continue;
-        (void)io_set_deadline(io, io_now_ns(io) + NOT_READY_NS);
-        err = meta_group_ready(readiness->group) ? meta_group_probe(io, readiness->group)
-                                                 : ERR_NOT_LEADER;
-        (void)io_set_deadline(io, 0);
-        if (err != OK)
-            continue;
-        readiness->probed_ns = io_now_ns(io);
-        check(io, readiness);
-    }
-}
+static const struct task_type CHECK_TASK =
+    TASK("readiness", check_step, CHECK_MS, .delay_ms = CHECK_MS);
+static const struct task_type PROBE_TASK =
+    TASK("metadata-probe", probe, PROBE_MS, .delay_ms = PROBE_MS, .retry_ms = CHECK_MS,
+         .timeout_ms = NOT_READY_NS / IO_NS_PER_MS, .completes_step = true);
 
 /* --- life cycle --- */
 
@@ -286,8 +272,6 @@ struct readiness *readiness_new(const struct node_cluster *cluster, struct readi
     readiness->cluster = cluster;
     readiness->report = report != NULL ? report : &readiness->own_report;
     readiness->admits_requests = true;
-    fiber_group_init(&readiness->fibers);
-    signal_init(&readiness->stop);
     return readiness;
 }
 
@@ -311,10 +295,10 @@ void readiness_require_register(struct readiness *readiness, const struct node_r
 enum err readiness_watch(struct io *io, struct readiness *readiness)
 {
     assert(readiness->step != NULL);
-    TRY(fiber_group_spawn(io, &readiness->fibers, check_fiber, readiness));
+    TRY(task_start(io, &CHECK_TASK, readiness, NULL));
     if (readiness->cluster->cluster == NULL)
         return OK; /* a single host reads without the network */
-    return fiber_group_spawn(io, &readiness->fibers, probe_fiber, readiness);
+    return task_start(io, &PROBE_TASK, readiness, NULL);
 }
 
 void readiness_end_start(struct io *io, struct readiness *readiness, struct storage *storage,
@@ -328,9 +312,7 @@ void readiness_end_start(struct io *io, struct readiness *readiness, struct stor
 
 void readiness_stop(struct io *io, struct readiness *readiness)
 {
-    readiness->stopping = true;
-    signal_wake_all(io, &readiness->stop);
-    fiber_group_wait(io, &readiness->fibers);
+    task_stop(io, NULL, readiness);
     (void)snprintf(readiness->report->reason, READINESS_REASON_BYTES, "stopping"); /* it fits */
 }
 

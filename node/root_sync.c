@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "meta/settings.h"
 #include "node/credentials.h"
+#include "runtime/task.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -134,8 +135,7 @@ static enum err record_fingerprint(struct io *io, const struct root_sync *sync)
     return OK;
 }
 
-/* Returns whether the root identity has changed. */
-static bool refresh_root(struct io *io, struct root_sync *sync)
+static enum err refresh_root(struct io *io, struct root_sync *sync)
 {
     struct identity *current = OPENSSL_secure_zalloc(sizeof *current);
     enum err err = current != NULL ? meta_identity_root(io, sync->meta, current) : ERR_BUSY;
@@ -149,24 +149,26 @@ static bool refresh_root(struct io *io, struct root_sync *sync)
                  current->access_key);
     }
     OPENSSL_secure_clear_free(current, sizeof *current);
-    return changed;
+    sync->must_notify |= changed;
+    return err;
 }
 
-static void watch(struct io *io, void *argument)
+static enum err watch(struct io *io, struct task *task)
 {
-    struct root_sync *sync = argument;
-    bool recorded = sync->only_follows;
-    bool notifies = false;
-    sync->watcher = io_self(io);
-    while (io_sleep_ms(io, WATCH_INTERVAL_MS) == OK) {
-        (void)io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS); /* it has no other */
-        notifies = refresh_root(io, sync) || notifies;
-        recorded = recorded || record_fingerprint(io, sync) == OK;
-        (void)io_set_deadline(io, 0); /* as above */
-        notifies = notifies && sync->changed(io, sync->context) != OK;
-    }
-    sync->watcher = NULL;
+    struct root_sync *sync = task->owner;
+    enum err err = refresh_root(io, sync);
+    sync->is_recorded =
+        sync->is_recorded || sync->only_follows || record_fingerprint(io, sync) == OK;
+    (void)io_set_deadline(io, 0); /* it was for the metadata */
+    if (sync->must_notify)
+        TRY(sync->changed(io, sync->context));
+    sync->must_notify = false;
+    return err;
 }
+
+static const struct task_type WATCH_TASK =
+    TASK("root-credentials", watch, WATCH_INTERVAL_MS, .delay_ms = WATCH_INTERVAL_MS,
+         .timeout_ms = METADATA_TIMEOUT_NS / IO_NS_PER_MS);
 
 enum err root_sync_start(struct io *io, struct root_sync *sync)
 {
@@ -179,8 +181,7 @@ enum err root_sync_start(struct io *io, struct root_sync *sync)
             "different root credentials, and these values were revoked, are unchanged on this "
             "host, or the host is new; set the current credentials access_key=%s",
             sync->root->access_key);
-    fiber_group_init(&sync->watching);
-    TRY(fiber_group_spawn(io, &sync->watching, watch, sync));
+    TRY(task_start(io, &WATCH_TASK, sync, NULL));
     if (!sync->replaces)
         return OK;
     log_info(
@@ -198,14 +199,5 @@ enum err root_sync_follow(struct io *io, struct root_sync *sync, const char *use
                  "a host with drives access_key=%s",
                  sync->root->access_key);
     sync->only_follows = true;
-    fiber_group_init(&sync->watching);
-    return fiber_group_spawn(io, &sync->watching, watch, sync);
-}
-
-void root_sync_stop(struct io *io, struct root_sync *sync)
-{
-    if (sync->watcher == NULL)
-        return;
-    io_cancel(io, sync->watcher);
-    fiber_group_wait(io, &sync->watching);
+    return task_start(io, &WATCH_TASK, sync, NULL);
 }

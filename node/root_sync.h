@@ -7,11 +7,10 @@
  * change to them from the ones in force. */
 #pragma once
 #include "meta/client.h"
-#include "runtime/sync.h"
 
 enum { ROOT_SYNC_FINGERPRINT_BYTES = 32 };
 
-/* Starts all zero. Used on one reactor. */
+/* Starts all zero. Used on one reactor. It owns a task (runtime/task.h). */
 struct root_sync {
     /* Set by the owner. */
     struct meta_client *meta;
@@ -26,11 +25,9 @@ struct root_sync {
     bool outdated; /* the variables must not be applied */
     bool replaces; /* applying them revokes other credentials */
 
-    bool only_follows;
+    bool only_follows, is_recorded, must_notify;
     _Atomic bool key_is_outdated; /* a gateway's seal key no longer decrypts the root identity */
     uint8_t fingerprint[ROOT_SYNC_FINGERPRINT_BYTES];
-    struct fiber_group watching;
-    struct fiber *watcher;
 };
 
 /* Decide what the variables mean; `user` and `password` are NULL if they are not set. Can be
@@ -51,5 +48,3 @@ enum err root_sync_start(struct io *io, struct root_sync *sync);
  * never applies or records them. `root` is the current identity. */
 enum err root_sync_follow(struct io *io, struct root_sync *sync, const char *user,
                           const char *password);
-/* Also accepts one that was never started. */
-void root_sync_stop(struct io *io, struct root_sync *sync);

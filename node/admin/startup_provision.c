@@ -6,6 +6,7 @@
 #include "plan_files.h"
 #include "provision_apply.h"
 #include "runtime/metrics.h"
+#include "runtime/task.h"
 #include "s3/body.h"
 
 enum { RETRY_MS = 250, WARNING_INTERVAL_S = 10, RECORD_INTERVAL_MS = 1000 };
@@ -81,20 +82,17 @@ static enum err apply_until_done(struct io *io, struct admin *admin,
 }
 
 /* The last host of an upgrade also starts below the new level, so none can record at its start. */
-static void record_when_possible(struct io *io, void *argument)
+static enum err record(struct io *io, struct task *task)
 {
-    struct startup_provision *startup = argument;
-    enum err err = ERR_UNSUPPORTED;
-    startup->recorder = io_self(io);
-    while (err != OK && !startup->stops && io_sleep_ms(io, RECORD_INTERVAL_MS) == OK) {
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-        err = provision_history_flush(io, startup->meta, &startup->history);
-        (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    }
-    if (err == OK)
-        log_info("provision: recorded the fingerprints of the provisioned secrets");
-    startup->recorder = NULL;
+    struct startup_provision *startup = task->owner;
+    TRY(provision_history_flush(io, startup->meta, &startup->history));
+    log_info("provision: recorded the fingerprints of the provisioned secrets");
+    return task_done(task);
 }
+
+static const struct task_type RECORD_TASK =
+    TASK("provision-history", record, RECORD_INTERVAL_MS, .delay_ms = RECORD_INTERVAL_MS,
+         .timeout_ms = METADATA_TIMEOUT_NS / IO_NS_PER_MS);
 
 struct gauge *startup_provision_gauge(struct metrics *metrics)
 {
@@ -129,17 +127,12 @@ enum err startup_provision_apply(struct io *io, struct startup_provision *startu
     startup->meta = node_meta_client(admin->node);
     startup->history = report.history;
     report.history = (struct provision_history){0};
-    fiber_group_init(&startup->recording);
-    return fiber_group_spawn(io, &startup->recording, record_when_possible, startup);
+    return task_start(io, &RECORD_TASK, startup, NULL);
 }
 
 void startup_provision_stop(struct io *io, struct startup_provision *startup)
 {
-    startup->stops = true;
-    if (startup->recorder != NULL)
-        io_cancel(io, startup->recorder);
-    if (startup->meta != NULL)
-        fiber_group_wait(io, &startup->recording);
+    task_stop(io, NULL, startup);
     provision_history_deinit(&startup->history);
     *startup = (struct startup_provision){0};
 }

@@ -14,9 +14,6 @@ enum err startup_provision_read(const char *path, const char *buckets,
 struct startup_provision {
     struct meta_client *meta;
     struct provision_history history;
-    struct fiber_group recording;
-    struct fiber *recorder; /* NULL before it runs and after it has ended */
-    bool stops;
 };
 
 /* The gauge of skipped items. The first call registers it. */

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "cluster/clock_agreement.h"
 #include "monitor_wire.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "runtime/wall_clock.h"
 
 #include <assert.h>
@@ -43,10 +43,8 @@ struct cluster_clock {
     _Atomic int64_t offset_ms;
     _Atomic bool needs_peer, sees_outlier; /* at the last poll */
     struct gauge *offset_gauge, *set_gauge;
-    struct fiber_group fibers;
-    struct signal wake, polled;
+    struct signal polled;
     uint64_t polls_begun, polls_ended;
-    bool stopping;
 };
 
 /* One round of questions to all other hosts. */
@@ -252,13 +250,13 @@ static enum err ask_summary(struct io *io, const struct cluster_clock *clock, ui
 
 /* In a large cluster only the monitors read all clocks regularly. Their time can confirm the one
  * that this host has, but only a poll of its own changes it (I32). False: that poll is needed. */
-static bool confirm_time(struct io *io, struct cluster_clock *clock)
+static bool confirm_time(struct io *io, struct cluster_clock *clock, const struct task *task)
 {
     uint64_t ids[MONITORS_MAX];
     uint32_t count = connections_list_monitors(io, clock->connections, ids);
     for (uint32_t i = 0; i < count && atomic_load(&clock->state) == CLOCK_AGREED; i++) {
         struct clock_summary summary = {0};
-        if (clock->stopping)
+        if (task->is_stopping)
             return true;
         if (ask_summary(io, clock, ids[i], &summary) != OK ||
             llabs((int64_t)summary.agreed_ms - (int64_t)io_wall_ms(io)) > CLOCK_NOISE_MS)
@@ -270,21 +268,20 @@ static bool confirm_time(struct io *io, struct cluster_clock *clock)
     return false;
 }
 
-static void poll_fiber(struct io *io, void *argument)
+static enum err poll_step(struct io *io, struct task *task)
 {
-    struct cluster_clock *clock = argument;
-    while (!clock->stopping) {
-        clock->polls_begun++;
-        if (!confirm_time(io, clock))
-            poll_hosts(io, clock);
-        clock->polls_ended++;
-        signal_wake_all(io, &clock->polled);
-        uint64_t pause_ms = atomic_load(&clock->state) == CLOCK_AGREED ? POLL_MS : POLL_UNSET_MS;
-        if (!clock->stopping &&
-            signal_wait(io, &clock->wake, io_now_ns(io) + pause_ms * IO_NS_PER_MS) == ERR_CANCELED)
-            return;
-    }
+    struct cluster_clock *clock = task->owner;
+    clock->polls_begun++;
+    if (!confirm_time(io, clock, task))
+        poll_hosts(io, clock);
+    clock->polls_ended++;
+    signal_wake_all(io, &clock->polled);
+    task->pause_ms = atomic_load(&clock->state) == CLOCK_AGREED ? POLL_MS : POLL_UNSET_MS;
+    return OK;
 }
+
+static const struct task_type POLL_TASK =
+    TASK("cluster-clock", poll_step, POLL_MS, .completes_step = true);
 
 /* --- life cycle --- */
 
@@ -299,8 +296,6 @@ struct cluster_clock *cluster_clock_new(struct io *io, struct rpc *rpc,
     clock->set_gauge =
         metrics_gauge(metrics, "shale_clock_agreed", NULL,
                       "1 if the hosts' clocks agree on a cluster time, otherwise 0.");
-    fiber_group_init(&clock->fibers);
-    signal_init(&clock->wake);
     signal_init(&clock->polled);
     wall_clock_anchor(io, 0);
     rpc_handle(rpc, KIND_CLOCK, handle_clock, clock);
@@ -313,7 +308,7 @@ enum err cluster_clock_start(struct io *io, struct cluster_clock *clock, clock_q
 {
     clock->quorum = quorum;
     clock->context = context;
-    return fiber_group_spawn(io, &clock->fibers, poll_fiber, clock);
+    return task_start(io, &POLL_TASK, clock, NULL);
 }
 
 enum err cluster_clock_follow(struct io *io, struct cluster_clock *clock, clock_quorum_fn *quorum,
@@ -326,8 +321,9 @@ enum err cluster_clock_follow(struct io *io, struct cluster_clock *clock, clock_
 enum err cluster_clock_settle(struct io *io, struct cluster_clock *clock)
 {
     uint64_t wanted = clock->polls_begun + 1;
+    if (atomic_load(&clock->state) != CLOCK_AGREED)
+        task_wake(io, NULL, clock);
     while (atomic_load(&clock->state) != CLOCK_AGREED && clock->polls_ended < wanted) {
-        signal_wake_all(io, &clock->wake);
         if (signal_wait(io, &clock->polled, io_now_ns(io) + 2 * CALL_NS) == ERR_CANCELED)
             return ERR_CANCELED;
     }
@@ -338,9 +334,7 @@ void cluster_clock_stop(struct io *io, struct cluster_clock *clock)
 {
     if (clock == NULL)
         return;
-    clock->stopping = true;
-    signal_wake_all(io, &clock->wake);
-    fiber_group_wait(io, &clock->fibers);
+    task_stop(io, NULL, clock);
     atomic_store(&clock->state, CLOCK_UNSET);
     wall_clock_anchor(io, 0);
 }

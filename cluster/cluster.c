@@ -7,7 +7,7 @@
 #include "hello.h"
 #include "kept.h"
 #include "key_wrap.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -68,7 +68,6 @@ struct cluster {
     struct seed seeds[CLUSTER_HOSTS_MAX]; /* the others of the list */
     uint32_t seed_count;
     struct fiber_group fibers;
-    struct fiber *exchanger; /* NULL: it has ended */
     struct signal changed;
     struct signal refreshed;
     uint64_t refreshes_asked, refreshes_done;
@@ -320,7 +319,7 @@ static enum err take_members(struct cluster *cluster, struct slice text, uint64_
     }
     mem_free(members);
     if (cluster->table_changed)
-        signal_wake_all(cluster->home, &cluster->changed);
+        task_wake(cluster->home, NULL, cluster);
     return err == OK && is_deferred ? ERR_BUSY : err;
 }
 
@@ -401,7 +400,7 @@ void cluster_set_tombstones(struct cluster *cluster, const struct tombstones *to
     if (!tombstones_prune(tombstones, &cluster->members, cluster->hello.node_id))
         return;
     cluster->table_changed = true;
-    signal_wake_all(cluster->home, &cluster->changed);
+    task_wake(cluster->home, NULL, cluster);
 }
 
 bool cluster_was_removed(const struct cluster *cluster)
@@ -657,30 +656,26 @@ static void follow_table(struct io *io, struct cluster *cluster)
     }
 }
 
-static void exchange_fiber(struct io *io, void *argument)
+static enum err exchange_step(struct io *io, struct task *task)
 {
-    struct cluster *cluster = argument;
-    cluster->exchanger = io_self(io);
-    while (!cluster->stopping) {
-        uint64_t asked = cluster->refreshes_asked;
-        follow_table(io, cluster);
-        exchange_with_all(io, cluster);
-        if (!cluster->table_changed) { /* otherwise the next round follows at once */
-            cluster->refreshes_done = asked;
-            signal_wake_all(io, &cluster->refreshed);
-        }
-        uint64_t next_ns = io_now_ns(io) + EXCHANGE_MS * IO_NS_PER_MS;
-        if (!cluster->table_changed && !cluster->stopping && asked == cluster->refreshes_asked &&
-            signal_wait(io, &cluster->changed, next_ns) == ERR_CANCELED)
-            break;
+    struct cluster *cluster = task->owner;
+    uint64_t asked = cluster->refreshes_asked;
+    follow_table(io, cluster);
+    exchange_with_all(io, cluster);
+    task->pause_ms = cluster->table_changed ? 0 : EXCHANGE_MS;
+    if (!cluster->table_changed) {
+        cluster->refreshes_done = asked;
+        signal_wake_all(io, &cluster->refreshed);
     }
-    cluster->exchanger = NULL;
+    return OK;
 }
+
+static const struct task_type EXCHANGE_TASK = TASK("member-exchange", exchange_step, EXCHANGE_MS);
 
 enum err cluster_refresh(struct io *io, struct cluster *cluster, uint64_t until_ns)
 {
     uint64_t asked = ++cluster->refreshes_asked;
-    signal_wake_all(io, &cluster->changed);
+    task_wake(io, NULL, cluster);
     while (cluster->refreshes_done < asked)
         TRY(signal_wait(io, &cluster->refreshed, until_ns));
     return OK;
@@ -762,7 +757,7 @@ enum err cluster_join(struct io *io, struct cluster *cluster,
     TRY(keep(io, cluster));
     cluster->is_entry_pending = false;
     connections_follow(io, cluster->connections, &cluster->members, node_id);
-    return fiber_group_spawn(io, &cluster->fibers, exchange_fiber, cluster);
+    return task_start(io, &EXCHANGE_TASK, cluster, NULL);
 }
 
 void cluster_settle(struct cluster *cluster)
@@ -958,8 +953,7 @@ void cluster_rest(struct io *io, struct cluster *cluster)
 {
     cluster->stopping = true;
     signal_wake_all(io, &cluster->changed);
-    if (cluster->exchanger != NULL)
-        io_cancel(io, cluster->exchanger);
+    task_stop(io, NULL, cluster);
     fiber_group_wait(io, &cluster->fibers);
 }
 

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "monitors.h"
 #include "rpc/idle.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include <assert.h>
 #include <pthread.h>
 
@@ -44,8 +44,6 @@ struct connections {
     uint64_t own_node_id; /* 0: this process is no member */
     uint64_t members_hash;
     bool following;
-    struct fiber *watcher; /* NULL: it ended */
-    struct fiber_group group;
     pthread_mutex_t mutex; /* guards what follows; only the home changes it */
     uint32_t watched_count;
     struct watched watched[CLUSTER_HOSTS_MAX];
@@ -197,16 +195,14 @@ static void look_at_all(struct io *io, struct connections *connections)
     send_heartbeats(io, connections);
 }
 
-static void watch(struct io *io, void *argument)
+static enum err watch(struct io *io, struct task *task)
 {
-    struct connections *connections = argument;
-    connections->watcher = io_self(io);
-    io_set_request(io, 0);
-    do
-        look_at_all(io, connections);
-    while (io_sleep_ms(io, is_large(connections) ? LOOK_LARGE_MS : LOOK_MS) == OK);
-    connections->watcher = NULL;
+    look_at_all(io, task->owner);
+    task->pause_ms = is_large(task->owner) ? LOOK_LARGE_MS : LOOK_MS;
+    return OK;
 }
+
+static const struct task_type WATCH_TASK = TASK("connections", watch, LOOK_MS);
 
 uint32_t connections_show(struct connections *connections, struct host_state out[CLUSTER_HOSTS_MAX])
 {
@@ -384,12 +380,11 @@ enum err connections_new(struct io *io, struct rpc *rpc, struct metrics *metrics
     connections->rpc = rpc;
     connections->metrics = metrics;
     connections->home = io;
-    fiber_group_init(&connections->group);
     int result = pthread_mutex_init(&connections->mutex, NULL);
     assert(result == 0);
     connections->monitors = monitors_new(io, rpc, connections);
     put_in_force(io, connections, mem_new(struct routes));
-    enum err err = fiber_group_spawn(io, &connections->group, watch, connections);
+    enum err err = task_start(io, &WATCH_TASK, connections, NULL);
     if (err == OK)
         *out_connections = connections;
     else
@@ -400,9 +395,7 @@ enum err connections_new(struct io *io, struct rpc *rpc, struct metrics *metrics
 void connections_free(struct io *io, struct connections *connections)
 {
     assert(io == connections->home);
-    if (connections->watcher != NULL)
-        io_cancel(io, connections->watcher);
-    fiber_group_wait(io, &connections->group);
+    task_stop(io, NULL, connections);
     put_in_force(io, connections, mem_new(struct routes));
     monitors_stop(io, connections->monitors);
     monitors_free(connections->monitors);

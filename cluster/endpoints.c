@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "rpc/gateway_id.h"
 #include "rpc/hint.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include <assert.h>
 #include <stdio.h>
 
@@ -47,8 +47,6 @@ struct endpoints {
     uint64_t save_ns, call_ns; /* not before */
     struct host_state hosts[CLUSTER_HOSTS_MAX];
     uint32_t host_count;
-    struct fiber *fiber; /* NULL: not running */
-    struct fiber_group group;
 };
 
 /* --- the table --- */
@@ -247,28 +245,21 @@ static bool uses_names(const struct endpoints *endpoints)
     return any;
 }
 
-static void tick(struct io *io, struct endpoints *endpoints)
+static enum err tick(struct io *io, struct task *task)
 {
+    struct endpoints *endpoints = task->owner;
     endpoints->host_count = connections_show(endpoints->connections, endpoints->hosts);
     if (!uses_names(endpoints))
-        return;
+        return task_idle(task);
     set_hints(io, endpoints);
     if (io_now_ns(io) >= endpoints->call_ns && call_hosts(io, endpoints))
         endpoints->call_ns = io_now_ns(io) + CALL_EVERY_NS;
     if (endpoints->unsaved && io_now_ns(io) >= endpoints->save_ns)
         save_table(io, endpoints);
+    return OK;
 }
 
-static void run(struct io *io, void *argument)
-{
-    struct endpoints *endpoints = argument;
-    endpoints->fiber = io_self(io);
-    io_set_request(io, 0);
-    do
-        tick(io, endpoints);
-    while (io_sleep_ms(io, TICK_MS) == OK);
-    endpoints->fiber = NULL;
-}
+static const struct task_type TICK_TASK = TASK("endpoints", tick, TICK_MS);
 
 /* --- life cycle --- */
 
@@ -280,7 +271,6 @@ struct endpoints *endpoints_new(struct io *io, const struct endpoints_options *o
     endpoints->save = options->save;
     endpoints->context = options->context;
     endpoints->has_name = !host_address_is_number(options->own_address);
-    fiber_group_init(&endpoints->group);
     restore_table(endpoints, options->saved);
     rpc_handle(options->rpc, KIND_ENDPOINTS, handle_call, endpoints);
     return endpoints;
@@ -289,16 +279,7 @@ struct endpoints *endpoints_new(struct io *io, const struct endpoints_options *o
 enum err endpoints_start(struct io *io, struct endpoints *endpoints)
 {
     assert(io == endpoints->home);
-    return fiber_group_spawn(io, &endpoints->group, run, endpoints);
-}
-
-void endpoints_stop(struct io *io, struct endpoints *endpoints)
-{
-    if (endpoints == NULL)
-        return;
-    if (endpoints->fiber != NULL)
-        io_cancel(io, endpoints->fiber);
-    fiber_group_wait(io, &endpoints->group);
+    return task_start(io, &TICK_TASK, endpoints, NULL);
 }
 
 void endpoints_free(struct endpoints *endpoints)

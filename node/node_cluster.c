@@ -7,6 +7,7 @@
 #include "node_roles.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
+#include "runtime/task.h"
 #include "seal_key.h"
 #include "storaged/drive_file.h"
 
@@ -365,7 +366,7 @@ enum err node_cluster_join(struct io *io, struct node_cluster *cluster, struct s
 
 void node_cluster_leave_storage(struct io *io, struct node_cluster *cluster)
 {
-    endpoints_stop(io, cluster->endpoints);
+    task_stop(io, NULL, cluster->endpoints);
     if (cluster->cluster != NULL)
         cluster_rest(io, cluster->cluster);
     cluster->storage = NULL;
@@ -375,7 +376,7 @@ void node_cluster_stop(struct io *io, struct node_cluster *cluster)
 {
     cluster->seal_key = NULL;
     cluster_clock_stop(io, cluster->clock);
-    endpoints_stop(io, cluster->endpoints);
+    task_stop(io, NULL, cluster->endpoints);
     rpc_relay_stop(io, cluster->relay);
     cluster_free(io, TAKE(cluster->cluster));
     rpc_relay_free(TAKE(cluster->relay));

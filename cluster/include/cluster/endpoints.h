@@ -28,9 +28,7 @@ struct endpoints_options {
 /* Restore the table and serve calls. `io` is the home of the connections; all functions are called
  * there. */
 struct endpoints *endpoints_new(struct io *io, const struct endpoints_options *options);
-/* Begin to call the other hosts and to set hints. ERR_BUSY. */
+/* Start the task that calls the other hosts and sets hints; `endpoints` owns it. ERR_BUSY. */
 enum err endpoints_start(struct io *io, struct endpoints *endpoints);
-/* Wait until it no longer calls or saves. May be repeated; accepts NULL. */
-void endpoints_stop(struct io *io, struct endpoints *endpoints);
-/* After endpoints_stop and rpc_stop. Accepts NULL. */
+/* After task_stop and rpc_stop. Accepts NULL. */
 void endpoints_free(struct endpoints *endpoints);

@@ -8,16 +8,16 @@
 #include "register_drives.h"
 #include "rpc/gateway_id.h"
 #include "runtime/boot_clock.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 
 enum {
     KIND_SUBLEASE = 0x043, /* struct sublease_request -> struct sublease_response */
     POLL_MS = 10,
+    RETRY_MS_MIN = 10,
+    RETRY_MS_MAX = 250,
     STEPS_MAX = 8, /* of maintenance in a row */
 };
 #define RENEW_NS (2 * IO_NS_PER_S)
-#define RETRY_NS_MIN (10 * IO_NS_PER_MS)
-#define RETRY_NS_MAX (250 * IO_NS_PER_MS)
 #define CALL_NS (2 * IO_NS_PER_S)
 #define RESPOND_NS IO_NS_PER_S          /* the leader delays its response for a pass */
 #define PLACEMENT_NS (10 * IO_NS_PER_S) /* a host insists on a pass */
@@ -39,10 +39,9 @@ struct host_lease {
     uint64_t host;
     struct meta_group *group; /* NULL: not started, or stopped */
     struct storage *storage;  /* likewise, and on a gateway */
-    struct fiber_group storage_users, fibers;
-    struct fiber *fiber;
-    struct signal wake, progressed;
-    bool is_due;
+    struct fiber_group storage_users;
+    struct fiber *fiber; /* of the task, during its step */
+    struct signal progressed;
 
     uint64_t stored_id;  /* the register that the drives name */
     uint64_t rewrite_ns; /* when the file is to be written again; 0: it is current */
@@ -122,12 +121,6 @@ struct meta_lease_hook host_lease_hook(struct host_lease *lease)
     return (struct meta_lease_hook){.await = await_lease, .context = lease};
 }
 
-static void wake(struct host_lease *lease)
-{
-    lease->is_due = true;
-    signal_wake_all(lease->home, &lease->wake);
-}
-
 static bool leads(const struct host_lease *lease)
 {
     return lease->group != NULL && meta_group_leading_host(lease->group) == lease->host;
@@ -180,7 +173,8 @@ static void remember(struct io *io, struct host_lease *lease, bool was_reset)
         lease->rewrite_ns = io_now_ns(io) + REWRITE_NS;
         return;
     }
-    lease->is_due |= lease->stored_id != file->info.id; /* the leader is to hear of it */
+    if (lease->stored_id != file->info.id) /* the leader is to hear of it */
+        task_wake(io, NULL, lease);
     lease->stored_id = file->info.id;
 }
 
@@ -314,7 +308,7 @@ static void respond_at_home(struct io *io, void *argument)
     if ((lease->maintenance != NULL &&
          acceptor_maintenance_note(io, lease->maintenance, served->host, request)) ||
         needs_pass || is_new_leader)
-        wake(lease);
+        task_wake(lease->home, NULL, lease);
     while (lease->pass_ended < pass && (needs_pass || !host_lease_is_held(io, lease)) &&
            lease->group != NULL && signal_wait(io, &lease->progressed, until_ns) == OK)
         ;
@@ -396,37 +390,32 @@ static bool follow(struct io *io, struct host_lease *lease)
     return response.is_settled;
 }
 
-/* --- the fiber --- */
+/* --- the task --- */
 
-static void run(struct io *io, void *argument)
+static enum err keep_lease(struct io *io, struct task *task)
 {
-    struct host_lease *lease = argument;
-    uint64_t retry_ns = RETRY_NS_MIN;
+    struct host_lease *lease = task->owner;
+    uint64_t change_count = lease->change_count;
     lease->fiber = io_self(io);
     io_set_urgent(io, true);
-    while (!io_canceled(io)) {
-        uint64_t next_ns = io_now_ns(io) + RENEW_NS;
-        uint64_t change_count = lease->change_count;
-        lease->is_due = false;
-        bool is_settled = leads(lease) ? lead(io, lease) : follow(io, lease);
-        if (is_settled && change_count == lease->change_count)
-            lease->change_until_ns = 0;
-        signal_wake_all(io, &lease->progressed);
-        if (lease->status.obstacle == LEASE_OBSTACLE_NONE && lease->change_until_ns == 0 &&
-            remainder_ns(io, lease) > 2 * RENEW_NS) {
-            retry_ns = RETRY_NS_MIN;
-            lease->yield_count = 0;
-        } else {
-            next_ns = io_now_ns(io) + retry_ns;
-            retry_ns = 2 * retry_ns < RETRY_NS_MAX ? 2 * retry_ns : RETRY_NS_MAX;
-        }
-        if (lease->is_due)
-            (void)io_sleep_until(io, io_now_ns(io) + RETRY_NS_MIN); /* the loop sees a cancel */
-        else
-            (void)signal_wait(io, &lease->wake, next_ns); /* likewise */
-    }
+    bool is_settled = leads(lease) ? lead(io, lease) : follow(io, lease);
     lease->fiber = NULL;
+    if (is_settled && change_count == lease->change_count)
+        lease->change_until_ns = 0;
+    signal_wake_all(io, &lease->progressed);
+    bool is_steady = lease->status.obstacle == LEASE_OBSTACLE_NONE && lease->change_until_ns == 0 &&
+                     remainder_ns(io, lease) > 2 * RENEW_NS;
+    if (is_steady)
+        lease->yield_count = 0;
+    task->is_idle = !is_steady && may_serve(io, lease); /* a retry, but no failure yet */
+    task->next_ns = task->run_ns + RENEW_NS;
+    if (task->is_woken) /* bounds the rate of passes */
+        TRY(io_sleep_ms(io, RETRY_MS_MIN));
+    return is_steady ? OK : ERR_TIMEOUT;
 }
+
+static const struct task_type LEASE_TASK =
+    TASK("metadata-lease", keep_lease, 0, .retry_ms = RETRY_MS_MIN, .retry_ms_max = RETRY_MS_MAX);
 
 void host_lease_note_change(struct host_lease *lease)
 {
@@ -436,7 +425,7 @@ void host_lease_note_change(struct host_lease *lease)
     lease->change_until_ns = io_now_ns(lease->home) + PLACEMENT_NS;
     if (lease->with.file->serial > 0) /* a new drive lacks the file */
         lease->rewrite_ns = io_now_ns(lease->home);
-    wake(lease);
+    task_wake(lease->home, NULL, lease);
 }
 
 enum err host_lease_await_placement(struct io *io, struct host_lease *lease)
@@ -457,10 +446,8 @@ struct host_lease *host_lease_new(struct io *io, const struct host_lease_options
     lease->with = *options;
     lease->status.obstacle = LEASE_OBSTACLE_NO_LEADER;
     lease->stored_id = options->file->info.id;
-    signal_init(&lease->wake);
     signal_init(&lease->progressed);
     fiber_group_init(&lease->storage_users);
-    fiber_group_init(&lease->fibers);
     rpc_handle(cluster_rpc(options->cluster), KIND_SUBLEASE, handle_sublease, lease);
     return lease;
 }
@@ -477,7 +464,7 @@ enum err host_lease_start(struct io *io, struct host_lease *lease, struct storag
                                       .proposer = proposer_new(io, transport),
                                       .incarnation = lease->with.incarnation->lineage[0].id,
                                       .succession = succession_of(lease->with.incarnation)};
-    return fiber_group_spawn(io, &lease->fibers, run, lease);
+    return task_start(io, &LEASE_TASK, lease, NULL);
 }
 
 void host_lease_allow_maintenance(struct host_lease *lease)
@@ -488,7 +475,7 @@ void host_lease_allow_maintenance(struct host_lease *lease)
                                                .cluster = lease->with.cluster,
                                                .storage = lease->storage,
                                                .group = lease->group});
-    wake(lease);
+    task_wake(lease->home, NULL, lease);
 }
 
 void host_lease_begin_stop(struct host_lease *lease)
@@ -504,9 +491,7 @@ void host_lease_leave_storage(struct io *io, struct host_lease *lease)
 
 void host_lease_stop(struct io *io, struct host_lease *lease)
 {
-    if (lease->fiber != NULL)
-        io_cancel(io, lease->fiber);
-    fiber_group_wait(io, &lease->fibers);
+    task_stop(io, NULL, lease);
     lease->group = NULL;
     signal_wake_all(io, &lease->progressed);
     proposer_free(io, TAKE(lease->root.proposer));

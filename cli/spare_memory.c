@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "runtime/lane.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 
 #include <malloc.h>
 #include <time.h>
@@ -22,9 +22,10 @@ enum { BUSY_PAUSE_FACTOR = 200 };
 struct spare_memory {
     struct gateway *gateway;
     struct lane *lane;
-    uint64_t trim_ns; /* of processor time, the last one */
-    struct fiber *fiber;
-    struct fiber_group running;
+    uint64_t trim_ns;            /* of processor time, the last one */
+    uint64_t seen_ns, worked_ns; /* the processor time at the last look, and after the last work */
+    uint64_t pause_until_ns;
+    unsigned trims; /* that are owed */
 };
 
 /* Not through `io`, which knows no processor time; the simulator does not run this file. */
@@ -51,40 +52,37 @@ static void trim_heap(struct lane *lane, void *argument)
     spare->trim_ns = used_ns(CLOCK_THREAD_CPUTIME_ID) - begun_ns;
 }
 
-static void watch(struct io *io, void *argument)
+static enum err watch(struct io *io, struct task *task)
 {
-    struct spare_memory *spare = argument;
-    spare->fiber = io_self(io);
-    uint64_t seen_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
-    uint64_t worked_ns = seen_ns;
-    uint64_t pause_until_ns = 0;
-    unsigned trims = 0;
-    while (io_sleep_ms(io, LOOK_NS / IO_NS_PER_MS) == OK) {
-        uint64_t now_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
-        bool busy = now_ns - seen_ns > BUSY_NS;
-        seen_ns = now_ns;
-        for (unsigned i = 0; i < io_reactor_count(io); i++)
-            io_call(io, io_reactor(io, i), trim_stacks, NULL);
-        if (now_ns - worked_ns >= WORK_NS) {
-            worked_ns = now_ns;
-            trims = TRIMS_AFTER_WORK;
-        }
-        if ((busy && io_now_ns(io) < pause_until_ns) || trims == 0)
-            continue;
-        trims--;
-        (void)lane_run(io, spare->lane, trim_heap, spare); /* a canceled one ends the loop */
-        pause_until_ns = io_now_ns(io) + BUSY_PAUSE_FACTOR * spare->trim_ns;
+    struct spare_memory *spare = task->owner;
+    uint64_t now_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
+    bool busy = now_ns - spare->seen_ns > BUSY_NS;
+    spare->seen_ns = now_ns;
+    for (unsigned i = 0; i < io_reactor_count(io); i++)
+        io_call(io, io_reactor(io, i), trim_stacks, NULL);
+    if (now_ns - spare->worked_ns >= WORK_NS) {
+        spare->worked_ns = now_ns;
+        spare->trims = TRIMS_AFTER_WORK;
     }
+    if ((busy && io_now_ns(io) < spare->pause_until_ns) || spare->trims == 0)
+        return OK;
+    spare->trims--;
+    TRY(lane_run(io, spare->lane, trim_heap, spare));
+    spare->pause_until_ns = io_now_ns(io) + BUSY_PAUSE_FACTOR * spare->trim_ns;
+    return OK;
 }
+
+static const struct task_type TRIM_TASK =
+    TASK("memory-trim", watch, LOOK_NS / IO_NS_PER_MS, .delay_ms = LOOK_NS / IO_NS_PER_MS);
 
 enum err spare_memory_start(struct io *io, struct gateway *gateway, struct spare_memory **out_spare)
 {
     struct spare_memory *spare = mem_new(struct spare_memory);
     spare->gateway = gateway;
-    fiber_group_init(&spare->running);
+    spare->seen_ns = spare->worked_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
     enum err result = lane_new(io, "memory", 1, &spare->lane);
     if (result == OK)
-        result = fiber_group_spawn(io, &spare->running, watch, spare);
+        result = task_start(io, &TRIM_TASK, spare, NULL);
     if (result == OK) {
         *out_spare = spare;
         return OK;
@@ -98,9 +96,7 @@ void spare_memory_stop(struct io *io, struct spare_memory *spare)
 {
     if (spare == NULL)
         return;
-    if (spare->running.running > 0)
-        io_cancel(io, spare->fiber);
-    fiber_group_wait(io, &spare->running);
+    task_stop(io, NULL, spare);
     lane_free(spare->lane);
     mem_free(spare);
 }

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "certificate.h"
+#include "runtime/task.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,9 +15,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define LOOK_NS IO_NS_PER_S
-
 enum {
+    LOOK_MS = 1000,
     DIGEST_BYTES = 32,
     UNREADABLE_LOOKS_MAX = 2, /* a file may be away for a moment while it is replaced */
 };
@@ -37,9 +37,6 @@ struct http_tls {
     struct digests refused; /* reported already */
     uint32_t unreadable_looks;
     bool asked; /* to look now */
-    bool stopping;
-    struct signal wake;
-    struct fiber_group watcher;
     struct gauge *expiry;
     struct counter *reloads;
     struct counter *reloads_refused;
@@ -265,22 +262,16 @@ static void look(struct io *io, struct http_server *server)
     explicit_bzero(tls->key_pem->data, CERTIFICATE_FILE_BYTES_MAX + 1);
 }
 
-static void watch(struct io *io, void *argument)
+static enum err watch(struct io *io, struct task *task)
 {
-    struct http_server *server = argument;
-    struct http_tls *tls = server->tls;
-    while (!tls->stopping) {
-        /* Nothing cancels the watcher. */
-        if (!tls->asked)
-            (void)signal_wait(io, &tls->wake, io_now_ns(io) + LOOK_NS);
-        if (tls->stopping)
-            break;
-        bool asked = tls->asked;
-        look(io, server);
-        if (asked)
-            tls->asked = false;
-    }
+    struct http_server *server = task->owner;
+    look(io, server);
+    server->tls->asked = task->is_woken; /* a request during the look gets one of its own */
+    return OK;
 }
+
+static const struct task_type WATCH_TASK =
+    TASK("certificate", watch, LOOK_MS, .delay_ms = LOOK_MS, .completes_step = true);
 
 /* --- start and stop --- */
 
@@ -293,8 +284,6 @@ static struct http_tls *tls_new(const struct http_options *options)
     tls->key_pem = buf_new(CERTIFICATE_FILE_BYTES_MAX + 1);
     /* Where the kernel has larger pages only clearing it keeps the key out of core dumps. */
     (void)madvise(tls->key_pem->data, tls->key_pem->capacity, MADV_DONTDUMP);
-    signal_init(&tls->wake);
-    fiber_group_init(&tls->watcher);
     AUTO_STRING labels = mem_format("server=\"%s\"", options->name);
     AUTO_STRING taken = mem_format("server=\"%s\",result=\"taken\"", options->name);
     AUTO_STRING refused = mem_format("server=\"%s\",result=\"refused\"", options->name);
@@ -326,15 +315,13 @@ enum err http_tls_start(struct io *io, struct http_server *server)
     tls->asked = false;
     if (err != OK)
         return ERR_INVALID;
-    return fiber_group_spawn(io, &tls->watcher, watch, server);
+    return task_start(io, &WATCH_TASK, server, NULL);
 }
 
 void http_tls_stop(struct io *io, struct http_server *server)
 {
     struct http_tls *tls = server->tls;
-    tls->stopping = true;
-    signal_wake_all(io, &tls->wake);
-    fiber_group_wait(io, &tls->watcher);
+    task_stop(io, NULL, server);
     for (unsigned i = 0; i < server->reactor_count; i++)
         certificate_unref(server->reactors[i].certificate);
     buf_unref(tls->chain_pem);
@@ -349,5 +336,5 @@ void http_tls_stop(struct io *io, struct http_server *server)
 void http_tls_reload(struct io *io, struct http_server *server)
 {
     server->tls->asked = true;
-    signal_wake_all(io, &server->tls->wake);
+    task_wake(io, NULL, server);
 }

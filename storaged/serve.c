@@ -15,6 +15,7 @@
 #include "progress.h"
 #include "readers.h"
 #include "record_list.h"
+#include "runtime/task.h"
 #include "shard_probe.h"
 #include "wire.h"
 #include "worker.h"
@@ -344,19 +345,20 @@ static const struct target *reported_drive(const struct storage *storage, uint32
                : NULL;
 }
 
-void service_announce_fiber(struct io *io, void *argument)
+static enum err announce(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
+    (void)io;
+    struct storage *storage = task->owner;
     const struct storage_peers *peers = &storage->peers;
-    bool is_read = false;
-    do {
-        uint64_t digest = 1;
-        for (uint32_t i = 0; i < storage->known_count && !peers->service->leaving; i++)
-            digest += hosts_digest_term(reported_drive(storage, i));
-        is_read = peers->announce(peers->context, digest);
-    } while (storage_sleep(io, storage, is_read ? HOSTS_DIGEST_MS : 1000));
-    (void)peers->announce(peers->context, 1); /* no drive is online any more */
+    uint64_t digest = 1;
+    for (uint32_t i = 0; i < storage->known_count && !peers->service->leaving; i++)
+        digest += hosts_digest_term(reported_drive(storage, i));
+    if (peers->announce(peers->context, digest))
+        task->pause_ms = HOSTS_DIGEST_MS;
+    return OK;
 }
+
+const struct task_type ANNOUNCE_TASK = TASK("drive-digest", announce, 1000);
 
 static enum err list_drives(struct io *io, const struct request *request)
 {

@@ -9,5 +9,5 @@ void service_keep_pool(struct storage_service *service, struct buf_pool *pool);
 /* Before a stop: report the drives offline, and keep serving until hosts that stream shards here
  * have noticed and secured their blocks, for ten seconds at most. On the home reactor. */
 void service_leave(struct io *io, struct storage_service *service);
-/* Announce the digest of this host's drives (placement/hosts.h) until the storage stops. */
-void service_announce_fiber(struct io *io, void *storage);
+/* Announce the digest of this host's drives (placement/hosts.h). Its owner is the storage. */
+extern const struct task_type ANNOUNCE_TASK;

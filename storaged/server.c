@@ -14,6 +14,7 @@
 #include "placement.h"
 #include "repair.h"
 #include "room.h"
+#include "runtime/task.h"
 #include "scrub.h"
 #include "serve.h"
 #include "topology_state.h"
@@ -24,7 +25,7 @@
 enum {
     ORPHANS_EVERY_S = 600,
     ORPHANS_SOON_S = 30,
-    TICK_S = 1,
+    TICK_MS = 1000,
     TIGHT_POLL_MS = 100,
     LATENCY_AGE_TICKS = 5,
     STOP_DRAIN_S = 2,
@@ -132,15 +133,10 @@ enum err storage_open(struct io *io, const struct storage_options *options,
 
 /* --- running --- */
 
-static bool sleep_until_tick(struct io *io, struct storage *storage, uint64_t seconds)
-{
-    return storage_sleep(io, storage, seconds * 1000);
-}
-
 /* One for each drive, so that one that hangs does not hold up the others. */
 struct tick {
-    struct storage *storage;
     struct drive *drive;
+    uint64_t due_ns;
 };
 
 static void poll_space(struct io *io, struct drive *drive)
@@ -149,57 +145,48 @@ static void poll_space(struct io *io, struct drive *drive)
         (void)budget_poll(io, drive->health.space); /* the next tick handles errors */
 }
 
-/* Inline objects take space without asking the drive. Close to the reserve it is therefore polled
- * between ticks as well, or a second of such writes would come out of the reserve. */
-static bool poll_until_tick(struct io *io, const struct tick *tick)
+static enum err tick_drive(struct io *io, struct task *task)
 {
+    struct storage *storage = task->owner;
+    struct tick *tick = task->state;
     const struct drive_health *health = &tick->drive->health;
-    uint64_t tick_ns = io_now_ns(io) + TICK_S * IO_NS_PER_S;
-    while (budget_available_bytes(health->space, BUDGET_DATA) < health->space->reserve_bytes &&
-           io_now_ns(io) + TIGHT_POLL_MS * IO_NS_PER_MS < tick_ns) {
-        if (!storage_sleep(io, tick->storage, TIGHT_POLL_MS))
-            return false;
-        poll_space(io, tick->drive);
-    }
-    return storage_sleep_until(io, tick->storage, tick_ns);
-}
-
-static void tick_fiber(struct io *io, void *argument)
-{
-    struct tick tick = *(struct tick *)argument;
-    mem_free(argument);
-    while (poll_until_tick(io, &tick) && !atomic_load(&tick.drive->health.fenced)) {
+    task->subject = tick->drive->directory;
+    if (atomic_load(&health->fenced))
+        return task_done(task);
+    if (task->run_ns >= tick->due_ns) {
         /* Of what is given up here, a sync above all, nobody would know the end. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
-        drive_tick(io, tick.drive, tick.storage->options.checks_mounts);
-        (void)io_set_deadline(io, 0);
+        drive_tick(io, tick->drive, storage->options.checks_mounts);
+        tick->due_ns = io_now_ns(io) + TICK_MS * IO_NS_PER_MS;
+    } else if (task->steps > 1) {
+        poll_space(io, tick->drive);
     }
-}
-
-/* For the drives from `*ticking` on. */
-static enum err start_ticks(struct io *io, struct storage *storage, uint32_t *ticking)
-{
-    for (; *ticking < atomic_load(&storage->drive_count); (*ticking)++) {
-        struct tick *tick = mem_new(struct tick);
-        *tick = (struct tick){storage, storage->drives[*ticking]};
-        enum err err = fiber_group_spawn(io, &storage->background, tick_fiber, tick);
-        if (err != OK)
-            mem_free(tick);
-        TRY(err);
-    }
+    /* Inline objects take space without asking the drive. Close to the reserve it is therefore
+     * polled between ticks as well, or a second of such writes would come out of the reserve. */
+    if (budget_available_bytes(health->space, BUDGET_DATA) >= health->space->reserve_bytes ||
+        io_now_ns(io) + TIGHT_POLL_MS * IO_NS_PER_MS >= tick->due_ns)
+        task->next_ns = tick->due_ns;
     return OK;
 }
 
-static enum err start_fibers(struct io *io, struct storage *storage, uint32_t *ticking,
-                             uint32_t *scrubbing, uint32_t *compacting)
+static enum err tick_start(struct io *io, struct storage *storage, struct drive *drive)
 {
-    TRY(start_ticks(io, storage, ticking));
-    for (; *scrubbing < atomic_load(&storage->drive_count); (*scrubbing)++) {
-        TRY(inventory_start(io, storage, storage->drives[*scrubbing]));
-        TRY(scrub_start(io, storage, storage->drives[*scrubbing]));
-    }
-    for (; *compacting < atomic_load(&storage->drive_count); (*compacting)++)
-        TRY(compaction_start(io, storage, storage->drives[*compacting]));
+    static const struct task_type type =
+        TASK("drive-check", tick_drive, TIGHT_POLL_MS, .completes_step = true);
+    struct tick *tick = mem_new(struct tick);
+    *tick = (struct tick){drive, io_now_ns(io) + TICK_MS * IO_NS_PER_MS};
+    return task_start(io, &type, storage, tick);
+}
+
+/* For the drives that have joined. After an error, the next call continues. */
+static enum err start_drive_tasks(struct io *io, struct storage *storage)
+{
+    static enum err (*const starts[])(struct io *, struct storage *, struct drive *) = {
+        tick_start, inventory_start, scrub_start, compaction_start};
+    const uint32_t kinds = sizeof starts / sizeof starts[0];
+    for (uint32_t *at = &storage->drive_task_count;
+         *at < kinds * atomic_load(&storage->drive_count); (*at)++)
+        TRY(starts[*at % kinds](io, storage, storage->drives[*at / kinds]));
     return OK;
 }
 
@@ -210,42 +197,27 @@ static void announce_drives(const struct storage *storage)
 }
 
 /* Drives that leave and join. */
-static void watch_fiber(struct io *io, void *argument)
+static enum err watch_drives(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    uint32_t ticking = 0;
-    uint32_t scrubbing = 0;
-    uint32_t compacting = 0;
-    for (uint64_t ticks = 1;; ticks++) {
-        /* After an error the next tick tries again. */
-        (void)start_fibers(io, storage, &ticking, &scrubbing, &compacting);
-        if (!sleep_until_tick(io, storage, TICK_S))
-            return;
-        /* A loss is announced before a replacement is formatted. Otherwise the status would show
-         * the new drive and still count the metadata replica of the old one. */
-        bool changed = drives_watch(io, storage);
-        if (changed)
-            announce_drives(storage);
-        if (drives_look_for_absent(io, storage)) {
-            announce_drives(storage);
-            changed = true;
-        }
-        drives_judge_latency(storage, ticks % LATENCY_AGE_TICKS == 0);
-        drives_show(storage);
-        room_tell(storage);
-        if (!changed)
-            continue;
+    struct storage *storage = task->owner;
+    /* A loss is announced before a replacement is formatted. Otherwise the status would show
+     * the new drive and still count the metadata replica of the old one. */
+    bool changed = drives_watch(io, storage);
+    if (changed)
+        announce_drives(storage);
+    if (drives_look_for_absent(io, storage)) {
+        announce_drives(storage);
+        changed = true;
+    }
+    drives_judge_latency(storage, task->steps % LATENCY_AGE_TICKS == 0);
+    drives_show(storage);
+    room_tell(storage);
+    if (changed) {
         storage->collects_orphans = true;       /* what was given up while a drive was away */
         (void)placement_reconcile(io, storage); /* the next tick tries again */
         repair_wake(io, storage);
     }
-}
-
-static void place_fiber(struct io *io, void *argument)
-{
-    struct storage *storage = argument;
-    for (uint64_t ticks = 1; sleep_until_tick(io, storage, TICK_S); ticks++)
-        placement_tick(io, storage, ticks);
+    return task->is_stopping ? OK : start_drive_tasks(io, storage);
 }
 
 static enum err collect(struct io *io, struct storage *storage, bool orphans)
@@ -262,24 +234,22 @@ static enum err collect(struct io *io, struct storage *storage, bool orphans)
     return err;
 }
 
-static void collect_fiber(struct io *io, void *argument)
+static enum err collect_step(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    uint64_t orphans_ns = io_now_ns(io);
-    do {
-        uint64_t now_ns = io_now_ns(io);
-        bool orphans = now_ns >= orphans_ns ||
-                       (storage->collects_orphans &&
-                        now_ns + (ORPHANS_EVERY_S - ORPHANS_SOON_S) * IO_NS_PER_S >= orphans_ns);
-        if (orphans)
-            storage->collects_orphans = false;
-        enum err err = collect(io, storage, orphans);
-        if (err == OK && orphans)
-            orphans_ns = io_now_ns(io) + ORPHANS_EVERY_S * IO_NS_PER_S;
-        if (err != OK && err != ERR_CANCELED)
-            log_debug("collector: pass ended early cause=%s", err_text(err));
-    } while (sleep_until_tick(io, storage, TICK_S));
+    struct storage *storage = task->owner;
+    uint64_t early_s = storage->collects_orphans ? ORPHANS_EVERY_S - ORPHANS_SOON_S : 0;
+    bool orphans = task->run_ns + early_s * IO_NS_PER_S >= storage->orphans_ns;
+    storage->collects_orphans &= !orphans;
+    TRY(collect(io, storage, orphans));
+    if (orphans)
+        storage->orphans_ns = io_now_ns(io) + ORPHANS_EVERY_S * IO_NS_PER_S;
+    return OK;
 }
+
+static const struct task_type WATCH_TASK =
+    TASK("drive-watch", watch_drives, TICK_MS, .delay_ms = TICK_MS, .completes_step = true);
+static const struct task_type COLLECT_TASK =
+    TASK("garbage-collection", collect_step, TICK_MS, .completes_step = true);
 
 /* Among several hosts the leader may just have gone, and another one comes. */
 static enum err place(struct io *io, struct storage *storage)
@@ -303,17 +273,18 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     room_tell(storage);
     if (storage->peers.find != NULL) {
         service_attach(io, storage->peers.service, storage);
-        TRY(fiber_group_spawn(io, &storage->background, hosts_fiber, storage));
-        TRY(fiber_group_spawn(io, &storage->background, host_load_fiber, storage));
+        TRY(hosts_start(io, storage));
+        TRY(task_start(io, &HOST_LOAD_TASK, storage, NULL));
     }
     if (storage->peers.announce != NULL)
-        TRY(fiber_group_spawn(io, &storage->background, service_announce_fiber, storage));
-    TRY(fiber_group_spawn(io, &storage->background, watch_fiber, storage));
-    TRY(fiber_group_spawn(io, &storage->background, place_fiber, storage));
+        TRY(task_start(io, &ANNOUNCE_TASK, storage, NULL));
+    TRY(start_drive_tasks(io, storage));
+    TRY(task_start(io, &WATCH_TASK, storage, NULL));
+    TRY(task_start(io, &PLACEMENT_TASK, storage, NULL));
     if (!is_gateway(storage))
-        TRY(fiber_group_spawn(io, &storage->background, catalog_fiber, storage));
+        TRY(task_start(io, &CATALOG_TASK, storage, NULL));
     TRY(repair_start(io, storage));
-    return fiber_group_spawn(io, &storage->background, collect_fiber, storage);
+    return task_start(io, &COLLECT_TASK, storage, NULL);
 }
 
 enum err storage_start_reading(struct io *io, struct storage *storage, struct meta_client *meta)
@@ -397,10 +368,14 @@ void storage_stop(struct io *io, struct storage *storage)
         atomic_store(&storage->drives[i]->drain_until_ns,
                      io_now_ns(io) + STOP_DRAIN_S * IO_NS_PER_S);
     signal_wake_all(io, &storage->stop);
+    task_cancel(io, NULL, storage);
+    if (storage->peers.announce != NULL && storage->meta != NULL)
+        (void)storage->peers.announce(storage->peers.context, 1); /* no drive is online any more */
     if (storage->peers.find != NULL)
         service_attach(io, storage->peers.service, NULL);
     repair_wake(io, storage);
     scrub_wake(io, storage);
+    task_stop(io, NULL, storage);
     fiber_group_wait(io, &storage->background);
     for (unsigned i = 0; i < storage->reactor_count; i++)
         io_call(io, storage->reactors[i].io, stop_reactor, &storage->reactors[i]);

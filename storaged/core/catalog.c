@@ -9,6 +9,7 @@
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "runtime/task.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -473,10 +474,11 @@ enum err catalog_await(struct io *io, struct storage *storage, const struct driv
                 drive->directory);
 }
 
-void catalog_fiber(struct io *io, void *argument)
+static enum err refresh_step(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    do
-        (void)rest_and_refresh(io, storage, NULL); /* tried again in the next round */
-    while (storage_sleep(io, storage, REFRESH_MS));
+    enum err err = rest_and_refresh(io, task->owner, NULL);
+    return err == ERR_PRECONDITION ? task_idle(task) : err;
 }
+
+const struct task_type CATALOG_TASK =
+    TASK("catalog", refresh_step, REFRESH_MS, .completes_step = true);

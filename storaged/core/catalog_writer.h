@@ -17,5 +17,5 @@ enum err catalog_await(struct io *io, struct storage *storage, const struct driv
  * not been accepted. */
 enum err catalog_secure(struct io *io, struct storage *storage, struct drive *drive);
 
-/* A fiber_fn whose argument is the storage; returns when that stops. */
-void catalog_fiber(struct io *io, void *argument);
+/* Keeps the catalogs current. Its owner is the storage. */
+extern const struct task_type CATALOG_TASK;

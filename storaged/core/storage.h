@@ -203,10 +203,12 @@ struct storage {
     _Atomic uint64_t guard_epoch;
     _Atomic bool stopping;
     struct signal stop;            /* home reactor */
-    struct fiber_group background; /* home reactor: ticks, watch, placement, collector */
+    struct fiber_group background; /* home reactor: what a stop waits for, besides the tasks */
+    uint32_t drive_task_count;     /* that were started */
     struct fiber_mutex collecting;
     struct catalog_progress catalog;
     bool collects_orphans; /* soon, not only when it is time; home reactor */
+    uint64_t orphans_ns;   /* when it is time */
     struct pinned_orphans pinned_orphans;
 
     struct counter *written_bytes, *read_bytes, *corrupt_cells, *blocks_punched;

@@ -7,6 +7,7 @@
 #include "meta/features.h"
 #include "peer.h"
 #include "placement.h"
+#include "runtime/task.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -194,29 +195,23 @@ static bool apply_penalties(struct storage *storage, const struct load_penalties
     return log_difference(storage, before, &load->penalties, false) || has_grown;
 }
 
-static void tick(struct io *io, struct storage *storage, bool polls)
+static enum err tick(struct io *io, struct task *task)
 {
+    struct storage *storage = task->owner;
+    bool polls = task->steps % IDLE_TICKS == 1;
     struct host_load *load = storage->load;
     uint32_t level = 0;
-    (void)io_set_deadline(io, io_now_ns(io) + CALL_S * IO_NS_PER_S);
     if (!load->is_enabled && polls && meta_feature_level(io, storage->meta, &level) == OK)
         load->is_enabled = level >= FEATURE_LEVEL_9;
     collect_samples(storage, &load->report);
     if (!load->is_enabled)
-        return;
+        return task_idle(task);
     struct load_penalties before = load->penalties;
     update_penalties(io, storage, polls);
     (void)io_set_deadline(io, io_now_ns(io) + RECONCILE_S * IO_NS_PER_S);
-    if (apply_penalties(storage, &before))
-        (void)placement_reconcile(io, storage); /* placement_tick repeats it */
+    /* After a failure, placement_tick repeats it. */
+    return apply_penalties(storage, &before) ? placement_reconcile(io, storage) : OK;
 }
 
-void host_load_fiber(struct io *io, void *argument)
-{
-    struct storage *storage = argument;
-    for (uint64_t ticks = 0; storage_sleep(io, storage, TICK_MS); ticks++) {
-        uint64_t deadline_ns = io_deadline(io);
-        tick(io, storage, ticks % IDLE_TICKS == 0);
-        (void)io_set_deadline(io, deadline_ns);
-    }
-}
+const struct task_type HOST_LOAD_TASK = TASK("host-load", tick, TICK_MS, .delay_ms = TICK_MS,
+                                             .timeout_ms = CALL_S * 1000, .completes_step = true);

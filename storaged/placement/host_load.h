@@ -16,9 +16,8 @@ struct host_load *host_load_new(struct metrics *metrics);
 void host_load_record(struct target *const *targets, const struct shard_timing *shards,
                       uint32_t count);
 
-/* Reports and applies the penalties until the storage stops. On the home reactor of a cluster
- * host. */
-void host_load_fiber(struct io *io, void *storage);
+/* Reports and applies the penalties on a cluster host. Its owner is the storage. */
+extern const struct task_type HOST_LOAD_TASK;
 
 /* Serve WIRE_LOAD_REPORT on the home reactor. ERR_NOT_LEADER: this host is not the coordinator. */
 enum err host_load_serve(struct io *io, struct storage *storage, struct slice request,

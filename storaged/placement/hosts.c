@@ -6,6 +6,7 @@
 #include "peer.h"
 #include "peer_inventory.h"
 #include "placement.h"
+#include "runtime/task.h"
 #include <inttypes.h>
 
 enum { LOOK_MS = 1000, RESTART_POLL_MS = 50, DIGEST_SPACE_BITS = 8 };
@@ -256,21 +257,11 @@ static void look_at_all(struct io *io, struct storage *storage, struct host_ids 
     fiber_group_wait(io, &group);
 }
 
-/* For LOOK_MS, or until the digest of a skipped host changes. False: the storage stops. */
-static bool await_change(struct io *io, struct storage *storage, const struct host_ids *skipped)
-{
-    if (skipped->count == 0)
-        return storage_sleep(io, storage, LOOK_MS);
-    for (unsigned waited_ms = 0; waited_ms < LOOK_MS; waited_ms += HOSTS_DIGEST_MS) {
-        for (uint32_t i = 0; waited_ms > 0 && i < skipped->count; i++) {
-            if (compare_digest(io, storage, skipped->of[i]) != DIGEST_MATCHES)
-                return true;
-        }
-        if (!storage_sleep(io, storage, HOSTS_DIGEST_MS))
-            return false;
-    }
-    return true;
-}
+struct watch {
+    struct host_ids skipped;
+    uint64_t due_ns;
+    uint32_t served; /* drives of other hosts */
+};
 
 enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_page *page)
 {
@@ -290,21 +281,33 @@ enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_
     return OK;
 }
 
-/* What is possible changes with who is there. */
-void hosts_fiber(struct io *io, void *argument)
+/* Looks every LOOK_MS, and when the digest of a skipped host changes. */
+static enum err watch_hosts(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    uint32_t served = 0;
-    struct host_ids skipped = {.count = 0};
-    do {
-        look_at_all(io, storage, &skipped);
-        uint32_t serves = 0;
-        for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++)
-            serves += storage->targets[i]->host != 0 && target_is_ok(storage->targets[i]);
-        if (serves != served)
-            (void)placement_reconcile(io, storage); /* tried again with the next tick */
-        served = serves;
-    } while (await_change(io, storage, &skipped));
+    struct storage *storage = task->owner;
+    struct watch *watch = task->state;
+    bool is_due = io_now_ns(io) >= watch->due_ns;
+    for (uint32_t i = 0; !is_due && i < watch->skipped.count; i++)
+        is_due = compare_digest(io, storage, watch->skipped.of[i]) != DIGEST_MATCHES;
+    if (!is_due)
+        return task_skip(task);
+    look_at_all(io, storage, &watch->skipped);
+    uint32_t serves = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++)
+        serves += storage->targets[i]->host != 0 && target_is_ok(storage->targets[i]);
+    /* What is possible changes with who is there. After a failure, placement_tick repeats it. */
+    enum err err = serves != watch->served ? placement_reconcile(io, storage) : OK;
+    watch->served = serves;
+    watch->due_ns = io_now_ns(io) + LOOK_MS * IO_NS_PER_MS;
+    task->next_ns = watch->skipped.count == 0 ? watch->due_ns : 0;
+    return err;
+}
+
+enum err hosts_start(struct io *io, struct storage *storage)
+{
+    static const struct task_type type =
+        TASK("remote-drives", watch_hosts, HOSTS_DIGEST_MS, .completes_step = true);
+    return task_start(io, &type, storage, mem_new(struct watch));
 }
 
 /* --- readers --- */

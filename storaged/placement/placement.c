@@ -10,6 +10,7 @@
 #include "meta/features.h"
 #include "provision.h"
 #include "room.h"
+#include "runtime/task.h"
 #include "saturation.h"
 #include "topology_state.h"
 #include "upkeep.h"
@@ -407,11 +408,13 @@ static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, b
     return upkeep_measure(io, storage, out_changed);
 }
 
-void placement_tick(struct io *io, struct storage *storage, uint64_t tick)
+static enum err placement_tick(struct io *io, struct task *task)
 {
+    struct storage *storage = task->owner;
+    uint64_t tick = task->steps;
     for (unsigned i = 0; i < storage->reactor_count; i++)
         io_call(io, storage->reactors[i].io, tend_reactor, storage);
-    uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + META_TIMEOUT_S * IO_NS_PER_S);
+    (void)io_set_deadline(io, io_now_ns(io) + META_TIMEOUT_S * IO_NS_PER_S);
     bool changed = false;
     enum err err = volumes_refresh(io, storage);
     if (err == OK)
@@ -422,12 +425,11 @@ void placement_tick(struct io *io, struct storage *storage, uint64_t tick)
         err = placement_reconcile(io, storage);
     if (err == OK && tick % REFRESH_TICKS == 0)
         err = drop_forgotten(io, storage);
-    if (err == OK)
-        err = forget_drives(io, storage);
-    (void)io_set_deadline(io, deadline_ns);
-    if (err != OK && err != ERR_CANCELED)
-        log_debug("placement: pass ended early cause=%s", err_text(err));
+    return err == OK ? forget_drives(io, storage) : err;
 }
+
+const struct task_type PLACEMENT_TASK =
+    TASK("placement", placement_tick, 1000, .delay_ms = 1000, .completes_step = true);
 
 enum err placement_start(struct io *io, struct storage *storage)
 {

@@ -25,8 +25,8 @@ enum err placement_volume(struct io *io, struct storage *storage, uint64_t volum
 /* The set of drives changed: register new ones, tell lost ones, make volumes of the best rung. On
  * the home reactor. */
 enum err placement_reconcile(struct io *io, struct storage *storage);
-/* Once a second on the home reactor: what the metadata knows, leases, volumes. */
-void placement_tick(struct io *io, struct storage *storage, uint64_t tick);
+/* Once a second: what the metadata knows, leases, volumes. Its owner is the storage. */
+extern const struct task_type PLACEMENT_TASK;
 /* No new block begins on the volume, and when this returns OK no lease of this process on it is
  * open. ERR_TIMEOUT: blocks under way did not end by `deadline_ns`; the volume is used again. On
  * the home reactor. */

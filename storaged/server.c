@@ -6,6 +6,7 @@
 #include "catalog_writer.h"
 #include "collector.h"
 #include "compaction.h"
+#include "coordinator.h"
 #include "drives.h"
 #include "host_load.h"
 #include "hosts.h"
@@ -19,6 +20,7 @@
 #include "serve.h"
 #include "topology_state.h"
 #include "volumes.h"
+#include "worker.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -215,7 +217,7 @@ static enum err watch_drives(struct io *io, struct task *task)
     if (changed) {
         storage->collects_orphans = true;       /* what was given up while a drive was away */
         (void)placement_reconcile(io, storage); /* the next tick tries again */
-        repair_wake(io, storage);
+        task_wake(io, &COORDINATOR_TASK, storage);
     }
     return task->is_stopping ? OK : start_drive_tasks(io, storage);
 }
@@ -283,7 +285,10 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     TRY(task_start(io, &PLACEMENT_TASK, storage, NULL));
     if (!is_gateway(storage))
         TRY(task_start(io, &CATALOG_TASK, storage, NULL));
-    TRY(repair_start(io, storage));
+    TRY(task_start(io, &WORKER_TASK, storage, NULL));
+    TRY(task_start(io, &JOB_REPORT_TASK, storage, NULL));
+    TRY(task_start(io, &COORDINATOR_TASK, storage, NULL));
+    TRY(task_start(io, &MEND_TASK, storage, NULL));
     return task_start(io, &COLLECT_TASK, storage, NULL);
 }
 
@@ -373,7 +378,6 @@ void storage_stop(struct io *io, struct storage *storage)
         (void)storage->peers.announce(storage->peers.context, 1); /* no drive is online any more */
     if (storage->peers.find != NULL)
         service_attach(io, storage->peers.service, NULL);
-    repair_wake(io, storage);
     scrub_wake(io, storage);
     task_stop(io, NULL, storage);
     fiber_group_wait(io, &storage->background);
@@ -544,7 +548,7 @@ static enum err drain(struct io *io, struct storage *storage, const struct drive
     TRY(meta_drive_set_standing(io, storage->meta, drive,
                                 drains ? DRIVE_DRAINING : DRIVE_IN_SERVICE));
     TRY(placement_reconcile(io, storage));
-    repair_wake(io, storage);
+    task_wake(io, &COORDINATOR_TASK, storage);
     return OK;
 }
 

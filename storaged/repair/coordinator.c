@@ -7,6 +7,7 @@
 #include "dispatch.h"
 #include "placement.h"
 #include "repair.h"
+#include "runtime/task.h"
 #include "timeouts.h"
 #include <string.h>
 
@@ -257,39 +258,29 @@ static void resign(struct storage *storage)
     size_cache_deinit(&repair->coordinator->sizes);
 }
 
-/* True: there is more to do at once. */
-static bool step(struct io *io, struct storage *storage)
+static enum err step(struct io *io, struct task *task)
 {
+    struct storage *storage = task->owner;
+    struct coordinator *coordinator = storage->repair->coordinator;
     bool again = false;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
+    watch_drives(io, storage, coordinator);
+    if (!storage_is_steward(storage)) {
+        resign(storage);
+        return task_idle(task);
+    }
     enum err err = tick(io, storage, &again);
-    (void)io_set_deadline(io, former_ns);
-    if (err != OK && err != ERR_CANCELED)
-        log_debug("repair: ended early cause=%s", err_text(err));
-    return err == OK && again;
+    uint64_t now_ns = io_now_ns(io);
+    if (err == OK && again)
+        task->pause_ms = 0;
+    else if (coordinator->was_deferred && coordinator->rested_ns > now_ns &&
+             coordinator->rested_ns < now_ns + TICK_MS * IO_NS_PER_MS)
+        task->next_ns = coordinator->rested_ns;
+    return err;
 }
 
-void repair_fiber(struct io *io, void *argument)
-{
-    struct storage *storage = argument;
-    struct repair *repair = storage->repair;
-    while (!atomic_load(&storage->stopping) && !io_canceled(io)) {
-        uint64_t wakes = repair->wakes;
-        watch_drives(io, storage, repair->coordinator);
-        if (!storage_is_steward(storage))
-            resign(storage);
-        else if (step(io, storage) || repair->wakes != wakes)
-            continue;
-        uint64_t now_ns = io_now_ns(io);
-        uint64_t until_ns = now_ns + TICK_MS * IO_NS_PER_MS;
-        uint64_t rested_ns = repair->coordinator->rested_ns;
-        if (rested_ns > now_ns && rested_ns < until_ns && repair->coordinator->was_deferred)
-            until_ns = rested_ns;
-        enum err err = signal_wait(io, &repair->changed, until_ns);
-        if (err != OK && err != ERR_TIMEOUT)
-            return;
-    }
-}
+const struct task_type COORDINATOR_TASK =
+    TASK("repair-coordinator", step, TICK_MS, .timeout_ms = REPAIR_META_TIMEOUT_S * 1000,
+         .completes_step = true);
 
 /* --- storaged/backlog.h --- */
 
@@ -307,7 +298,7 @@ enum err storage_backlog_refresh(struct io *io, struct storage *storage,
 {
     struct coordinator *coordinator = storage->repair->coordinator;
     uint64_t request = ++coordinator->requests;
-    repair_wake(io, storage);
+    task_wake(io, &COORDINATOR_TASK, storage);
     while (coordinator->requests_served < request || !storage_backlog(storage, out_backlog)) {
         if (!storage_is_steward(storage) || atomic_load(&storage->stopping))
             return FAIL(ERR_FENCED, "this host is not the coordinator");

@@ -13,5 +13,5 @@ struct coordinator *coordinator_new(void);
 /* Accepts NULL. */
 void coordinator_free(struct coordinator *coordinator);
 
-/* Runs on the home reactor until the storage stops. */
-void repair_fiber(struct io *io, void *storage);
+/* Its owner is the storage. Wake it when the drives change or a job ends. */
+extern const struct task_type COORDINATOR_TASK;

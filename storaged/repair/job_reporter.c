@@ -5,14 +5,13 @@
 #include "jobs.h"
 #include "peer.h"
 #include "repair.h"
+#include "runtime/task.h"
 #include "worker.h"
 
-#define TICK_NS IO_NS_PER_S
 #define SEND_NS (2 * IO_NS_PER_S)
 
 void job_reporter_init(struct job_reporter *reporter)
 {
-    signal_init(&reporter->wake);
     fiber_mutex_init(&reporter->sending);
 }
 
@@ -139,18 +138,15 @@ enum err job_reporter_flush(struct io *io, struct storage *storage)
 void job_reporter_wake(struct io *io, struct storage *storage)
 {
     storage->repair->reporter.changed = true;
-    signal_wake_all(io, &storage->repair->reporter.wake);
+    task_wake(io, &JOB_REPORT_TASK, storage);
 }
 
-void job_reporter_fiber(struct io *io, void *argument)
+static enum err report_step(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    struct job_reporter *reporter = &storage->repair->reporter;
-    while (!atomic_load(&storage->stopping)) {
-        if (!reporter->changed &&
-            signal_wait(io, &reporter->wake, io_now_ns(io) + TICK_NS) == ERR_CANCELED)
-            return;
-        if (!atomic_load(&storage->stopping) && send_report(io, storage) == ERR_CANCELED)
-            return;
-    }
+    struct storage *storage = task->owner;
+    task->is_idle = !storage->repair->has_workers;
+    return send_report(io, storage);
 }
+
+const struct task_type JOB_REPORT_TASK =
+    TASK("repair-report", report_step, 1000, .delay_ms = 1000, .completes_step = true);

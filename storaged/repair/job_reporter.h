@@ -4,7 +4,6 @@
 #include "storage.h"
 
 struct job_reporter {
-    struct signal wake;
     struct fiber_mutex sending; /* keeps findings in order */
     bool changed;               /* a job ended or failed since the last report */
     uint64_t bytes, blocks;     /* totals that the coordinator has heard of */
@@ -17,8 +16,8 @@ struct job_reporter {
 
 /* With nothing to report. */
 void job_reporter_init(struct job_reporter *reporter);
-/* Reports every second, until the storage stops. */
-void job_reporter_fiber(struct io *io, void *storage);
+/* Reports every second. Its owner is the storage. */
+extern const struct task_type JOB_REPORT_TASK;
 /* A job ended or failed: report now. Does not wait. */
 void job_reporter_wake(struct io *io, struct storage *storage);
 /* repair_note_unreadable, on a host that is not the coordinator. */

@@ -2,8 +2,10 @@
 #include "jobs.h"
 
 #include "base/mem.h"
+#include "coordinator.h"
 #include "job_news.h"
 #include "repair.h"
+#include "runtime/task.h"
 #include "volumes.h"
 #include <assert.h>
 
@@ -201,7 +203,7 @@ enum err jobs_take_report(struct io *io, struct storage *storage, uint64_t host,
     if (report->finding_count > 0)
         repair_show(storage);
     if (report->changed)
-        repair_wake(io, storage);
+        task_wake(io, &COORDINATOR_TASK, storage);
     *out_reply = sum_others(jobs, host, now_ns);
     return OK;
 }

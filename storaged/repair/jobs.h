@@ -3,7 +3,7 @@
  * A job is a fact in the volume map: a volume in repair, or a FILLING volume. Its worker (worker.h)
  * finds it there, runs it and commits its end under the job's id, so a job that was cancelled can
  * never complete (I56). Workers report to the coordinator every second, and at once when a job ends
- * or fails; such a report wakes the coordinator (repair_wake).
+ * or fails; such a report wakes the coordinator.
  *
  * All functions run on the home reactor, and none of them waits. */
 #pragma once

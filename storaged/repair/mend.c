@@ -10,6 +10,7 @@
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
+#include "runtime/task.h"
 #include <inttypes.h>
 
 enum {
@@ -234,7 +235,7 @@ static void account_for_writes(struct storage *storage)
 }
 
 /* All of the list once; counts what is left of it. */
-static bool mend_list(struct io *io, struct storage *storage)
+static enum err mend_list(struct io *io, struct storage *storage)
 {
     struct list_pass pass = {.repaired = mem_alloc_array(LIST_PAGE, sizeof(struct block_ref))};
     struct block_id from = {0, 0};
@@ -266,7 +267,7 @@ static bool mend_list(struct io *io, struct storage *storage)
         account_for_writes(storage);
     }
     mem_free(pass.repaired);
-    return goes_on;
+    return goes_on ? err : ERR_CANCELED;
 }
 
 /* --- blocks that could not be read --- */
@@ -306,27 +307,27 @@ static bool drives_have_returned(const struct storage *storage, uint32_t *online
     return *online > before;
 }
 
-void mend_fiber(struct io *io, void *argument)
+static enum err step(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    uint32_t online = 0;
-    for (uint64_t ticks = 1; storage_sleep(io, storage, TICK_MS); ticks++) {
-        if (!storage_is_steward(storage)) {
-            online = 0;
-            pass_reports_on(io, storage);
-            if (ticks % LIST_EVERY_TICKS == 0)
-                account_for_writes(storage); /* the coordinator's gauge has them by now */
-            repair_show(storage);
-            continue;
-        }
-        bool goes_on = mend_reports(io, storage);
-        if (goes_on && ticks % LIST_EVERY_TICKS == 0)
-            goes_on = mend_list(io, storage);
-        if (goes_on &&
-            (drives_have_returned(storage, &online) || ticks % UNREADABLE_EVERY_TICKS == 0))
-            look_again(io, storage);
+    struct storage *storage = task->owner;
+    bool lists = task->steps % LIST_EVERY_TICKS == 0;
+    if (!storage_is_steward(storage)) {
+        storage->repair->mend_online = 0;
+        pass_reports_on(io, storage);
+        if (lists)
+            account_for_writes(storage); /* the coordinator's gauge has them by now */
         repair_show(storage);
-        if (!goes_on)
-            return;
+        return task_idle(task);
     }
+    enum err err = !mend_reports(io, storage) ? ERR_CANCELED
+                   : lists                    ? mend_list(io, storage)
+                                              : task_skip(task);
+    if (err != ERR_CANCELED && (drives_have_returned(storage, &storage->repair->mend_online) ||
+                                task->steps % UNREADABLE_EVERY_TICKS == 0))
+        look_again(io, storage);
+    repair_show(storage);
+    return err;
 }
+
+const struct task_type MEND_TASK =
+    TASK("shard-repair", step, TICK_MS, .delay_ms = TICK_MS, .completes_step = true);

@@ -6,6 +6,7 @@
 #include "coordinator.h"
 #include "drives.h"
 #include "jobs.h"
+#include "runtime/task.h"
 #include "worker.h"
 #include <inttypes.h>
 
@@ -15,7 +16,6 @@ struct repair *repair_new(struct metrics *metrics)
 {
     struct repair *repair = mem_new(struct repair);
     repair->pool = buf_pool_new(REPAIR_BUFFER_BYTES);
-    signal_init(&repair->changed);
     repair->bytes = metrics_counter(metrics, "shale_repair_bytes_total", NULL,
                                     "Bytes of shards written by repair.");
     repair->blocks = metrics_counter(metrics, "shale_repair_blocks_total", NULL,
@@ -57,16 +57,6 @@ void repair_free(struct repair *repair)
     coordinator_free(repair->coordinator);
     buf_pool_free(repair->pool);
     mem_free(repair);
-}
-
-void repair_wake(struct io *io, struct storage *storage)
-{
-    storage->repair->wakes++;
-    signal_wake_all(io, &storage->repair->changed);
-    if (atomic_load(&storage->stopping)) {
-        worker_refresh(io, storage);
-        job_reporter_wake(io, storage);
-    }
 }
 
 /* --- when to work, and how much --- */
@@ -167,12 +157,4 @@ bool repair_drive_is_gone(const struct storage *storage, const struct drive_id *
             return storage->known[i].state == ROSTER_LOST;
     }
     return true; /* it left the table */
-}
-
-enum err repair_start(struct io *io, struct storage *storage)
-{
-    TRY(fiber_group_spawn(io, &storage->background, worker_fiber, storage));
-    TRY(fiber_group_spawn(io, &storage->background, job_reporter_fiber, storage));
-    TRY(fiber_group_spawn(io, &storage->background, repair_fiber, storage));
-    return fiber_group_spawn(io, &storage->background, mend_fiber, storage);
 }

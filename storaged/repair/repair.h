@@ -60,10 +60,10 @@ struct repair {
      * for, and how many it will after the next pass over the list. */
     uint64_t written_listed, written_listed_next;
     uint64_t degraded_listed; /* blocks on the metadata's repair list, when last looked */
-    struct signal changed;    /* drives, or a report */
     struct pace pace;         /* beside clients */
     struct counter *bytes, *blocks, *scrub_repairs;
     bool mends_reported;        /* a shard that was reported and is no more in the queue */
+    uint32_t mend_online;       /* drives, when mend.c last counted them */
     uint64_t degraded_since_ns; /* 0: nothing is */
     uint64_t blocks_then;       /* repair_blocks_done in that moment */
     struct gauge *degraded_gauge, *unreadable_gauge, *volumes_gauge, *queue_gauge;
@@ -71,7 +71,6 @@ struct repair {
     bool has_workers; /* feature level 7: every host runs jobs, not only the coordinator */
     struct rebalance_settings settings; /* as last read */
     struct coordinator *coordinator;
-    uint64_t wakes; /* calls of repair_wake */
     struct jobs *jobs;
     struct worker *worker;
     struct job_reporter reporter;
@@ -85,10 +84,6 @@ struct repair {
 struct repair *repair_new(struct metrics *metrics);
 /* Nothing that was written from its pool is under way any more. */
 void repair_free(struct repair *repair);
-/* Start the fibers in the background of the storage. */
-enum err repair_start(struct io *io, struct storage *storage);
-/* The drives changed: look now. On the home reactor. */
-void repair_wake(struct io *io, struct storage *storage);
 
 /* --- shared by the fibers --- */
 
@@ -108,5 +103,5 @@ bool repair_drive_is_gone(const struct storage *storage, const struct drive_id *
 
 /* --- mend.c --- */
 
-/* Repairs single shards, until the storage stops. */
-void mend_fiber(struct io *io, void *storage);
+/* Repairs single shards. Its owner is the storage. */
+extern const struct task_type MEND_TASK;

@@ -11,15 +11,15 @@
 #include "rebalance_settings.h"
 #include "reencode.h"
 #include "repair.h"
+#include "runtime/task.h"
 #include <inttypes.h>
 
 enum {
     BACKOFF_S_MAX = 60,
     RETRYING_MAX = 64, /* more are given back, or they would leave no room for new jobs */
 };
-#define TICK_NS IO_NS_PER_S
 
-struct task {
+struct worker_job {
     struct job_run run;
     struct volume source; /* the row that is read; for a move, the job's own */
     enum task_state { TASK_WAITING, TASK_RUNNING, TASK_FAILED, TASK_DONE } state;
@@ -31,11 +31,9 @@ struct task {
 };
 
 struct worker {
-    struct task *tasks[JOB_REPORT_JOBS_MAX]; /* oldest first */
+    struct worker_job *tasks[JOB_REPORT_JOBS_MAX]; /* oldest first */
     uint32_t task_count;
     struct fiber_group running;
-    struct signal wake;
-    bool due;   /* look again without waiting */
     bool stale; /* the map is known to have changed */
 };
 
@@ -43,7 +41,6 @@ struct worker *worker_new(void)
 {
     struct worker *worker = mem_new(struct worker);
     fiber_group_init(&worker->running);
-    signal_init(&worker->wake);
     return worker;
 }
 
@@ -57,13 +54,13 @@ void worker_free(struct worker *worker)
 void worker_refresh(struct io *io, struct storage *storage)
 {
     struct worker *worker = storage->repair->worker;
-    worker->due = worker->stale = true;
-    signal_wake_all(io, &worker->wake);
+    worker->stale = true;
+    task_wake(io, &WORKER_TASK, storage);
 }
 
 /* --- one attempt --- */
 
-static bool knows_sources(const struct task *task)
+static bool knows_sources(const struct worker_job *task)
 {
     const struct volume *source = &task->source;
     for (unsigned slot = 0; slot < (unsigned)source->data_shards + source->parity_shards; slot++) {
@@ -73,7 +70,7 @@ static bool knows_sources(const struct task *task)
     return true;
 }
 
-static enum err attempt(struct io *io, struct task *task)
+static enum err attempt(struct io *io, struct worker_job *task)
 {
     struct job_run *run = &task->run;
     run->target_failed = false;
@@ -87,12 +84,12 @@ static enum err attempt(struct io *io, struct task *task)
 }
 
 /* Attempts that failed since the job last wrote anything. */
-static uint32_t failures_of(const struct task *task)
+static uint32_t failures_of(const struct worker_job *task)
 {
     return task->run.bytes == task->failed_bytes ? task->failures : 0;
 }
 
-static void back_off(struct io *io, struct task *task, enum err err)
+static void back_off(struct io *io, struct worker_job *task, enum err err)
 {
     task->failures = failures_of(task);
     task->failed_bytes = task->run.bytes;
@@ -115,7 +112,7 @@ static uint32_t count_retrying(const struct worker *worker)
 
 static void task_fiber(struct io *io, void *argument)
 {
-    struct task *task = argument;
+    struct worker_job *task = argument;
     struct job_run *run = &task->run;
     struct storage *storage = run->storage;
     run->failures = failures_of(task);
@@ -134,7 +131,7 @@ static void task_fiber(struct io *io, void *argument)
 
 /* --- the list of tasks --- */
 
-static struct task *find_task(const struct worker *worker, const struct volume *row)
+static struct worker_job *find_task(const struct worker *worker, const struct volume *row)
 {
     for (uint32_t i = 0; i < worker->task_count; i++) {
         const struct volume *own = &worker->tasks[i]->run.volume;
@@ -147,18 +144,18 @@ static struct task *find_task(const struct worker *worker, const struct volume *
 static void take_job(struct storage *storage, const struct volume *row)
 {
     struct worker *worker = storage->repair->worker;
-    struct task *task = find_task(worker, row);
+    struct worker_job *task = find_task(worker, row);
     if (task == NULL && worker->task_count == JOB_REPORT_JOBS_MAX)
         return; /* the coordinator finds it silent */
     if (task == NULL) {
-        task = worker->tasks[worker->task_count++] = mem_new(struct task);
-        *task = (struct task){.run = {.storage = storage, .volume = *row}, .source = *row};
+        task = worker->tasks[worker->task_count++] = mem_new(struct worker_job);
+        *task = (struct worker_job){.run = {.storage = storage, .volume = *row}, .source = *row};
     }
     task->listed = true;
 }
 
 /* Whether the job was completed or cancelled, one of its two copies is garbage now. */
-static void release(struct io *io, struct task *task)
+static void release(struct io *io, struct worker_job *task)
 {
     job_news_send_all(io, task->run.storage, &task->run.volume);
     if (task->source.id != task->run.volume.id)
@@ -177,7 +174,7 @@ static void take_jobs(struct io *io, struct storage *storage, const struct volum
     }
     uint32_t kept = 0;
     for (uint32_t i = 0; i < worker->task_count; i++) {
-        struct task *task = worker->tasks[i];
+        struct worker_job *task = worker->tasks[i];
         if (!task->listed)
             task->run.stopped = true;
         if (task->listed || task->state == TASK_RUNNING)
@@ -201,7 +198,7 @@ static bool is_abandoned(const struct drive_page *drives, const struct drive_id 
 
 /* An offline drive makes a job urgent only if it is lost or draining, because hosts are restarted
  * during a pause. The list of drives is read into *drives when it is first needed. */
-static enum err assess(struct io *io, struct task *task, struct drive_page **drives)
+static enum err assess(struct io *io, struct worker_job *task, struct drive_page **drives)
 {
     struct storage *storage = task->run.storage;
     AUTO(volume_entry) found = NULL;
@@ -228,12 +225,12 @@ static enum err assess(struct io *io, struct task *task, struct drive_page **dri
 /* --- scheduling --- */
 
 /* The most urgent task that could start; NULL: none. */
-static struct task *next_task(const struct storage *storage, uint64_t now_ns)
+static struct worker_job *next_task(const struct storage *storage, uint64_t now_ns)
 {
     const struct worker *worker = storage->repair->worker;
-    struct task *best = NULL;
+    struct worker_job *best = NULL;
     for (uint32_t i = 0; i < worker->task_count; i++) {
-        struct task *task = worker->tasks[i];
+        struct worker_job *task = worker->tasks[i];
         if (task->state != TASK_WAITING || !task->listed || task->again_ns > now_ns ||
             (!task->run.urgent && jobs_are_paused(storage)))
             continue;
@@ -247,9 +244,9 @@ static struct task *next_task(const struct storage *storage, uint64_t now_ns)
 /* The youngest throttled job gives way. It keeps what it has written. */
 static void make_room(struct worker *worker)
 {
-    struct task *youngest = NULL;
+    struct worker_job *youngest = NULL;
     for (uint32_t i = 0; i < worker->task_count; i++) {
-        struct task *task = worker->tasks[i];
+        struct worker_job *task = worker->tasks[i];
         if (task->state == TASK_RUNNING && task->run.stopped)
             return;
         if (task->state == TASK_RUNNING && !task->run.urgent)
@@ -263,7 +260,7 @@ static enum err start_tasks(struct io *io, struct storage *storage)
 {
     struct worker *worker = storage->repair->worker;
     while (!atomic_load(&storage->stopping)) {
-        struct task *task = next_task(storage, io_now_ns(io));
+        struct worker_job *task = next_task(storage, io_now_ns(io));
         if (task == NULL)
             break;
         if (worker->running.running >= JOBS_PER_WORKER) {
@@ -306,29 +303,29 @@ static enum err run_round(struct io *io, struct storage *storage)
     return start_tasks(io, storage);
 }
 
-void worker_fiber(struct io *io, void *argument)
+static enum err step(struct io *io, struct task *task)
 {
-    struct storage *storage = argument;
-    struct worker *worker = storage->repair->worker;
-    while (!atomic_load(&storage->stopping) && !io_canceled(io)) {
-        worker->due = false;
-        (void)io_set_deadline(io, io_now_ns(io) + REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
-        enum err err = run_round(io, storage);
-        (void)io_set_deadline(io, 0);
-        if (err != OK && err != ERR_CANCELED)
-            log_debug("repair: worker round ended early cause=%s", err_text(err));
-        progress_show(io, storage);
-        if (!worker->due)
-            (void)signal_wait(io, &worker->wake, io_now_ns(io) + TICK_NS); /* the loop checks */
-    }
+    enum err err = run_round(io, task->owner);
+    (void)io_set_deadline(io, 0); /* it was for the round */
+    progress_show(io, task->owner);
+    return err;
+}
+
+static void stop_jobs(struct io *io, struct task *task)
+{
+    struct worker *worker = ((struct storage *)task->owner)->repair->worker;
     for (uint32_t i = 0; i < worker->task_count; i++)
         worker->tasks[i]->run.stopped = true;
     fiber_group_wait(io, &worker->running);
 }
 
+const struct task_type WORKER_TASK =
+    TASK("repair-worker", step, 1000, .finish = stop_jobs,
+         .timeout_ms = REPAIR_META_TIMEOUT_S * 1000, .completes_step = true);
+
 /* --- reports --- */
 
-static enum job_state state_of(const struct task *task)
+static enum job_state state_of(const struct worker_job *task)
 {
     if (task->state == TASK_FAILED)
         return JOB_FAILED;
@@ -343,7 +340,7 @@ void worker_describe(const struct storage *storage, struct job_report *report)
 {
     const struct worker *worker = storage->repair->worker;
     for (uint32_t i = 0; i < worker->task_count; i++) {
-        const struct task *task = worker->tasks[i];
+        const struct worker_job *task = worker->tasks[i];
         if (!task->listed)
             continue;
         report->throttled = report->throttled || (task->state == TASK_RUNNING && !task->run.urgent);

@@ -11,12 +11,12 @@
 struct worker;
 /* With no jobs. */
 struct worker *worker_new(void);
-/* After worker_fiber has returned. */
+/* After its task has ended. */
 void worker_free(struct worker *worker);
 
-/* Runs until the storage stops. */
-void worker_fiber(struct io *io, void *storage);
-/* The map or the settings changed, or the storage stops: look now. Does not wait. */
+/* Its owner is the storage. */
+extern const struct task_type WORKER_TASK;
+/* The map or the settings changed: look now. Does not wait. */
 void worker_refresh(struct io *io, struct storage *storage);
 /* Fill in the report's jobs, and whether one of them is throttled. */
 void worker_describe(const struct storage *storage, struct job_report *report);

@@ -378,7 +378,6 @@ void storage_stop(struct io *io, struct storage *storage)
         (void)storage->peers.announce(storage->peers.context, 1); /* no drive is online any more */
     if (storage->peers.find != NULL)
         service_attach(io, storage->peers.service, NULL);
-    scrub_wake(io, storage);
     task_stop(io, NULL, storage);
     fiber_group_wait(io, &storage->background);
     for (unsigned i = 0; i < storage->reactor_count; i++)

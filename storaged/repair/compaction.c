@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "collector.h"
+#include "runtime/task.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -331,13 +332,15 @@ static enum err probe(struct io *io, struct compaction *compaction, uint64_t id)
     return err;
 }
 
-/* Compact one segment, if any is worth it. *out_wait_ms: until the next look. */
-static enum err step(struct io *io, struct compaction *compaction, uint64_t *out_wait_ms)
+/* Compact one segment, if any is worth it. */
+static enum err step(struct io *io, struct task *task)
 {
+    struct compaction *compaction = task->state;
     struct drive *drive = compaction->drive;
-    *out_wait_ms = LOOK_MS;
+    task->subject = drive->directory;
+    task->is_done = atomic_load(&drive->health.fenced);
     if (drive_check(drive) != OK || (compaction->probed && !is_needed(drive)))
-        return OK;
+        return task_idle(task);
     struct sparse sparse = choose(io, drive);
     if (sparse.segment == 0) {
         compaction->moved_bytes = 0; /* clients change the figures before the next segment */
@@ -365,28 +368,18 @@ static enum err step(struct io *io, struct compaction *compaction, uint64_t *out
         TRY(refresh_space(io, drive));
         judge_gain(compaction, err == ERR_NO_SPACE);
     }
-    *out_wait_ms = 1 + compaction->pause_s * 1000;
+    task->pause_ms = 1 + compaction->pause_s * 1000;
     return compaction->pause_s > 0 ? OK : err;
 }
 
-static void compaction_fiber(struct io *io, void *argument)
-{
-    struct compaction compaction = *(const struct compaction *)argument; /* the spawner's */
-    struct drive *drive = compaction.drive;
-    uint64_t wait_ms = LOOK_MS;
-    while (!atomic_load(&compaction.storage->stopping) &&
-           storage_sleep(io, compaction.storage, wait_ms) && !atomic_load(&drive->health.fenced)) {
-        enum err err = step(io, &compaction, &wait_ms);
-        if (err == OK || err == ERR_CANCELED)
-            continue;
-        log_debug("compaction: interrupted directory=%s cause=%s", drive->directory, err_text(err));
-        wait_ms = PAUSE_S_MIN * UINT64_C(1000);
-    }
-}
+static const struct task_type COMPACTION_TASK =
+    TASK("compaction", step, LOOK_MS, .delay_ms = LOOK_MS, .retry_ms = PAUSE_S_MIN * 1000,
+         .completes_step = true);
 
 enum err compaction_start(struct io *io, struct storage *storage, struct drive *drive)
 {
-    struct compaction compaction = {
+    struct compaction *compaction = mem_new(struct compaction);
+    *compaction = (struct compaction){
         .storage = storage,
         .drive = drive,
         .target = targets_find(storage, &drive->superblock->drive),
@@ -394,5 +387,5 @@ enum err compaction_start(struct io *io, struct storage *storage, struct drive *
             metrics_counter(storage->metrics, "shale_storage_compacted_bytes_total", NULL,
                             "Bytes of live records copied out of sparse segments."),
     };
-    return fiber_group_spawn(io, &storage->background, compaction_fiber, &compaction);
+    return task_start(io, &COMPACTION_TASK, storage, compaction);
 }

@@ -10,5 +10,5 @@
 #pragma once
 #include "storage.h"
 
-/* Start the fiber that compacts this drive until the storage stops. On the home reactor. */
+/* Start the task that compacts this drive until the storage stops. On the home reactor. */
 enum err compaction_start(struct io *io, struct storage *storage, struct drive *drive);

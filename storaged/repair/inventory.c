@@ -7,6 +7,7 @@
 #include "drives.h"
 #include "needed.h"
 #include "placement.h"
+#include "runtime/task.h"
 #include <inttypes.h>
 
 enum {
@@ -20,6 +21,8 @@ enum {
 struct inventory {
     struct storage *storage;
     struct drive *drive;
+    bool has_logged;
+    uint64_t base_ms; /* of the pause */
     /* Of this comparison: */
     uint64_t missing; /* shards */
     bool has_gaps;    /* a metadata range was unavailable */
@@ -92,45 +95,43 @@ static enum err compare(struct io *io, struct inventory *inventory)
     return OK;
 }
 
-static void inventory_fiber(struct io *io, void *argument)
+static enum err step(struct io *io, struct task *task)
 {
-    struct inventory *inventory = argument;
+    struct inventory *inventory = task->state;
     struct drive *drive = inventory->drive;
-    bool logged = false;
-    uint64_t base_ms = PAUSE_MS;
-    while (!atomic_load(&drive->health.fenced)) {
-        uint64_t begun_ns = io_now_ns(io);
-        enum err err = compare(io, inventory);
-        if (err == OK && inventory->missing == 0 && !inventory->has_gaps) {
-            inventory_note_complete(io, drive);
-            break;
-        }
-        bool has_lost = err == OK && inventory->missing > 0;
-        if (has_lost && !logged)
-            log_error("repair: a drive has lost shards, rebuilding them from the other drives "
-                      "directory=%s shards=%" PRIu64,
-                      drive->directory, inventory->missing);
-        logged = logged || has_lost;
-        uint64_t took_ms = err == OK ? (io_now_ns(io) - begun_ns) / IO_NS_PER_MS : 0;
-        bool awaits_range = err == OK && inventory->missing == 0;
-        base_ms = awaits_range ? base_ms + (base_ms < RANGE_PAUSE_MS ? base_ms : 0) : PAUSE_MS;
-        uint64_t pause_ms = base_ms + PAUSE_FACTOR * took_ms;
-        if (!storage_sleep(io, inventory->storage,
-                           pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX))
-            break;
+    uint64_t base_ms = inventory->base_ms;
+    task->subject = drive->directory;
+    if (atomic_load(&drive->health.fenced))
+        return task_done(task);
+    inventory->base_ms = PAUSE_MS;
+    TRY(compare(io, inventory));
+    if (inventory->missing == 0 && !inventory->has_gaps) {
+        inventory_note_complete(io, drive);
+        return task_done(task);
     }
-    mem_free(inventory);
+    if (inventory->missing > 0 && !inventory->has_logged)
+        log_error("repair: a drive has lost shards, rebuilding them from the other drives "
+                  "directory=%s shards=%" PRIu64,
+                  drive->directory, inventory->missing);
+    inventory->has_logged |= inventory->missing > 0;
+    if (inventory->missing == 0)
+        inventory->base_ms = base_ms + (base_ms < RANGE_PAUSE_MS ? base_ms : 0);
+    uint64_t pause_ms =
+        inventory->base_ms + PAUSE_FACTOR * (io_now_ns(io) - task->run_ns) / IO_NS_PER_MS;
+    task->pause_ms = pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+    return OK;
 }
+
+static const struct task_type INVENTORY_TASK =
+    TASK("inventory", step, PAUSE_MS, .completes_step = true);
 
 enum err inventory_start(struct io *io, struct storage *storage, struct drive *drive)
 {
     if (!drive->needs_inventory)
         return OK;
     struct inventory *inventory = mem_new(struct inventory);
-    *inventory = (struct inventory){.storage = storage, .drive = drive};
-    enum err err = fiber_group_spawn(io, &storage->background, inventory_fiber, inventory);
-    if (err != OK)
-        mem_free(inventory);
+    *inventory = (struct inventory){.storage = storage, .drive = drive, .base_ms = PAUSE_MS};
+    enum err err = task_start(io, &INVENTORY_TASK, storage, inventory);
     drive->needs_inventory = err != OK;
     return err;
 }

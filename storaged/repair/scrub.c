@@ -9,6 +9,7 @@
 #include "needed.h"
 #include "placement.h"
 #include "record_check.h"
+#include "runtime/task.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -29,12 +30,12 @@ struct scrubbing {
     struct drive *drive;
     const struct target *target; /* the same */
     struct drive_scrub *state;
+    bool has_ended; /* the pass; its results stay visible until the next begins */
 };
 
 struct scrub *scrub_new(struct metrics *metrics)
 {
     struct scrub *scrub = mem_new(struct scrub);
-    signal_init(&scrub->wake);
     scrub->bytes = metrics_counter(metrics, "shale_scrub_bytes_total", NULL,
                                    "Bytes of records read by the scrub.");
     scrub->errors = metrics_counter(metrics, "shale_scrub_errors_total", NULL,
@@ -47,11 +48,6 @@ void scrub_free(struct scrub *scrub)
     mem_free(scrub);
 }
 
-void scrub_wake(struct io *io, struct storage *storage)
-{
-    signal_wake_all(io, &storage->scrub->wake);
-}
-
 static bool was_asked(const struct scrubbing *scrubbing)
 {
     return scrubbing->state->served != scrubbing->storage->scrub->requests;
@@ -61,17 +57,6 @@ static bool goes_on(struct io *io, const struct scrubbing *scrubbing)
 {
     return !atomic_load(&scrubbing->storage->stopping) &&
            !atomic_load(&scrubbing->drive->health.fenced) && !io_canceled(io);
-}
-
-/* Until then, a request or the end. */
-static void pause_for(struct io *io, const struct scrubbing *scrubbing, uint64_t ms)
-{
-    uint64_t until_ns = io_now_ns(io) + ms * IO_NS_PER_MS;
-    while (goes_on(io, scrubbing) && !was_asked(scrubbing) && io_now_ns(io) < until_ns) {
-        enum err err = signal_wait(io, &scrubbing->storage->scrub->wake, until_ns);
-        if (err != OK)
-            return;
-    }
 }
 
 /* --- the position, over restarts --- */
@@ -190,30 +175,22 @@ static uint64_t pause_ms(const struct scrubbing *scrubbing, uint64_t bytes)
     return ms < PAUSE_S_MAX * UINT64_C(1000) ? ms : PAUSE_S_MAX * UINT64_C(1000);
 }
 
-/* From the position to the end. False: cut off by a request or the end. */
-static enum err scrub_records(struct io *io, const struct scrubbing *scrubbing, bool *out_ended)
+/* One page from the position on, unless a request or the end cuts it off. */
+static enum err scrub_records(struct io *io, const struct scrubbing *scrubbing, uint32_t *out_count,
+                              uint64_t *out_bytes)
 {
     struct index_record records[PAGE_RECORDS];
     struct drive_scrub *state = scrubbing->state;
-    *out_ended = false;
-    while (goes_on(io, scrubbing) && !was_asked(scrubbing)) {
-        uint32_t count = 0;
-        uint64_t bytes = 0;
-        TRY(drive_index_records(io, scrubbing->drive, state->segment, state->offset, records,
-                                PAGE_RECORDS, &count));
-        if (count == 0) {
-            *out_ended = true;
-            return OK;
-        }
-        for (uint32_t i = 0; i < count && goes_on(io, scrubbing) && !was_asked(scrubbing); i++) {
-            TRY(scrub_record(io, scrubbing, &records[i]));
-            bytes += records[i].bytes;
-        }
-        TRY(collector_sweep(io, scrubbing->storage, scrubbing->drive, records, count));
-        save(io, scrubbing);
-        if (!state->running)
-            pause_for(io, scrubbing, pause_ms(scrubbing, bytes));
+    TRY(drive_index_records(io, scrubbing->drive, state->segment, state->offset, records,
+                            PAGE_RECORDS, out_count));
+    if (*out_count == 0)
+        return OK;
+    for (uint32_t i = 0; i < *out_count && goes_on(io, scrubbing) && !was_asked(scrubbing); i++) {
+        TRY(scrub_record(io, scrubbing, &records[i]));
+        *out_bytes += records[i].bytes;
     }
+    TRY(collector_sweep(io, scrubbing->storage, scrubbing->drive, records, *out_count));
+    save(io, scrubbing);
     return OK;
 }
 
@@ -261,8 +238,8 @@ static enum err compare_slot(struct io *io, const struct scrubbing *scrubbing,
             continue;
         if (entry->targets[slot] == scrubbing->target)
             TRY(compare_page(io, scrubbing, entry, slot, page));
-        if (!scrubbing->state->running)
-            pause_for(io, scrubbing, COMPARE_PAUSE_MS);
+        if (!scrubbing->state->running && goes_on(io, scrubbing))
+            (void)storage_sleep(io, scrubbing->storage, COMPARE_PAUSE_MS); /* the loop checks */
     }
     return OK;
 }
@@ -306,60 +283,57 @@ static void begin_pass(struct scrubbing *scrubbing)
     state->bytes = state->errors = 0;
 }
 
-static enum err pass(struct io *io, struct scrubbing *scrubbing)
+static enum err step(struct io *io, struct task *task)
 {
+    struct scrubbing *scrubbing = task->state;
     struct drive_scrub *state = scrubbing->state;
-    bool ended = false;
-    if (was_asked(scrubbing)) {
-        begin_pass(scrubbing);
-        state->running = true;
-        TRY(verify_index(io, scrubbing));
-    }
-    TRY(scrub_records(io, scrubbing, &ended));
-    if (!ended)
-        return OK;
-    TRY(compare(io, scrubbing));
-    if (!was_asked(scrubbing)) {
-        if (state->running || state->bytes > 0)
-            log_info("scrub: pass completed directory=%s bytes=%" PRIu64 " errors=%" PRIu64,
-                     scrubbing->drive->directory, state->bytes, state->errors);
+    uint32_t count = 0;
+    uint64_t bytes = 0;
+    task->subject = scrubbing->drive->directory;
+    if (task->steps == 1)
+        load(io, scrubbing);
+    if (!goes_on(io, scrubbing)) {
         state->running = false;
-        /* The next one begins anew, a while later when there was nothing to read. */
-        pause_for(io, scrubbing, pause_ms(scrubbing, RECORD_ALIGN_BYTES) + RETRY_MS);
-        if (!was_asked(scrubbing) && goes_on(io, scrubbing))
-            begin_pass(scrubbing);
-        save(io, scrubbing);
+        return task_done(task);
     }
+    bool is_asked = was_asked(scrubbing);
+    if (is_asked || scrubbing->has_ended)
+        begin_pass(scrubbing);
+    scrubbing->has_ended = false;
+    state->running |= is_asked;
+    if (is_asked)
+        TRY(verify_index(io, scrubbing));
+    TRY(scrub_records(io, scrubbing, &count, &bytes));
+    if (count > 0) {
+        task->pause_ms = state->running ? 0 : pause_ms(scrubbing, bytes);
+        return OK;
+    }
+    TRY(compare(io, scrubbing));
+    if (was_asked(scrubbing))
+        return OK;
+    if (state->running || state->bytes > 0)
+        log_info("scrub: pass completed directory=%s bytes=%" PRIu64 " errors=%" PRIu64,
+                 scrubbing->drive->directory, state->bytes, state->errors);
+    state->running = false;
+    scrubbing->has_ended = true;
+    save(io, scrubbing);
+    /* The next one begins anew, a while later when there was nothing to read. */
+    task->pause_ms = pause_ms(scrubbing, RECORD_ALIGN_BYTES) + RETRY_MS;
     return OK;
 }
 
-static void scrub_fiber(struct io *io, void *argument)
-{
-    struct scrubbing *scrubbing = argument;
-    load(io, scrubbing);
-    while (goes_on(io, scrubbing)) {
-        enum err err = pass(io, scrubbing);
-        if (err != OK && err != ERR_CANCELED) {
-            log_debug("scrub: ended early cause=%s", err_text(err));
-            if (!storage_sleep(io, scrubbing->storage, RETRY_MS))
-                break;
-        }
-    }
-    scrubbing->state->running = false;
-    mem_free(scrubbing);
-}
+static const struct task_type SCRUB_TASK =
+    TASK("scrub", step, 0, .retry_ms = RETRY_MS, .completes_step = true);
 
 enum err scrub_start(struct io *io, struct storage *storage, struct drive *drive)
 {
     struct scrubbing *scrubbing = mem_new(struct scrubbing);
-    *scrubbing =
-        (struct scrubbing){storage, drive, targets_find(storage, &drive->superblock->drive),
-                           &storage->scrub->drives[drive->index]};
+    *scrubbing = (struct scrubbing){.storage = storage,
+                                    .drive = drive,
+                                    .target = targets_find(storage, &drive->superblock->drive),
+                                    .state = &storage->scrub->drives[drive->index]};
     scrubbing->state->served = storage->scrub->requests;
-    enum err err = fiber_group_spawn(io, &storage->background, scrub_fiber, scrubbing);
-    if (err != OK)
-        mem_free(scrubbing);
-    return err;
+    return task_start(io, &SCRUB_TASK, storage, scrubbing);
 }
 
 /* --- asking --- */
@@ -370,7 +344,7 @@ enum err storage_scrub(struct io *io, struct storage *storage)
     if (storage->reads_only)
         return FAIL(ERR_NOT_LEADER, "metadata is read-only");
     storage->scrub->requests++;
-    scrub_wake(io, storage);
+    task_wake(io, &SCRUB_TASK, storage);
     return OK;
 }
 

@@ -20,7 +20,6 @@ struct drive_scrub {
 struct scrub {
     struct drive_scrub drives[STORAGE_DRIVES_LIFE_MAX]; /* by index */
     uint64_t requests;
-    struct signal wake;
     struct counter *bytes, *errors;
 };
 
@@ -28,5 +27,3 @@ struct scrub *scrub_new(struct metrics *metrics);
 void scrub_free(struct scrub *scrub);
 /* The drive joined. */
 enum err scrub_start(struct io *io, struct storage *storage, struct drive *drive);
-/* The storage stops: look at it. */
-void scrub_wake(struct io *io, struct storage *storage);

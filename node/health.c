@@ -7,6 +7,7 @@
 #include "meta/voters.h"
 #include "node/fencing.h"
 #include "node_register.h"
+#include "runtime/task.h"
 #include "storaged/audit.h"
 #include "storaged/topology.h"
 
@@ -244,30 +245,39 @@ static void set_fencing_gauge(struct io *io, struct node *node, struct metrics *
               node_fencing(io, node).is_fenced);
 }
 
-static void record_losses(struct io *io, struct node *node)
-{
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
-    (void)audit_record_losses(io, node_storage(node)); /* tried again with the next round */
-    (void)io_set_deadline(io, former_ns);
-}
+struct publisher {
+    struct metrics *metrics;
+    struct tolerance target; /* of the data, when it was last known */
+};
 
-void node_health_publish(struct io *io, struct node *node, struct metrics *metrics)
+static enum err publish(struct io *io, struct task *task)
 {
-    struct node_health health = {.metadata = node_metadata_health(io, node)};
+    struct node *node = task->owner;
+    struct publisher *publisher = task->state;
+    struct metrics *metrics = publisher->metrics;
+    if (task->steps == 1) { /* the audit of the data may take long */
+        struct assessment metadata = node_metadata_health(io, node);
+        set_gauges(metrics, "data", &(struct assessment){0});
+        set_gauges(metrics, "metadata", &metadata);
+    }
+    struct node_health health = node_health(io, node);
+    publisher->target = health.data.target =
+        health.data.known ? health.data.target : publisher->target;
     set_gauges(metrics, "data", &health.data);
     set_gauges(metrics, "metadata", &health.metadata);
-    (void)io_set_deadline(io, 0);
-    do {
-        struct tolerance target = health.data.target;
-        health = node_health(io, node);
-        if (!health.data.known)
-            health.data.target = target; /* the last one that was known */
-        set_gauges(metrics, "data", &health.data);
-        set_gauges(metrics, "metadata", &health.metadata);
-        set_fencing_gauge(io, node, metrics);
-        gauge_set(metrics_gauge(metrics, "shale_voters_full", NULL,
-                                "Metadata voters, of all key ranges, that lack space for writes."),
-                  health.parts.full_voters);
-        record_losses(io, node);
-    } while (io_sleep_ms(io, PUBLISH_MS) == OK);
+    set_fencing_gauge(io, node, metrics);
+    gauge_set(metrics_gauge(metrics, "shale_voters_full", NULL,
+                            "Metadata voters, of all key ranges, that lack space for writes."),
+              health.parts.full_voters);
+    (void)io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
+    return audit_record_losses(io, node_storage(node));
+}
+
+const struct task_type HEALTH_TASK = TASK("health", publish, PUBLISH_MS);
+
+enum err node_health_start(struct io *io, struct node *node, struct metrics *metrics)
+{
+    struct publisher *publisher = mem_new(struct publisher);
+    publisher->metrics = metrics;
+    return task_start(io, &HEALTH_TASK, node, publisher);
 }

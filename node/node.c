@@ -77,8 +77,6 @@ struct node {
     struct fiber_group spreading; /* the seal key, to drives that joined */
     struct expiry_options expiry;
     struct event_dispatcher_options events;
-    struct fiber_group auditing;
-    struct fiber *auditor;
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };
@@ -411,14 +409,6 @@ static enum err start_events(struct io *io, const struct node_options *options, 
     return event_dispatcher_start(io, &node->events);
 }
 
-static void audit(struct io *io, void *argument)
-{
-    struct node *node = argument;
-    node->auditor = io_self(io);
-    node_health_publish(io, node, node->metrics);
-    node->auditor = NULL;
-}
-
 /* While a recovery awaits consent, the operator may still choose another history. */
 static bool runs_packer(void *context)
 {
@@ -568,7 +558,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     TRY(start_events(io, options, node));
     TRY(start_packer(io, options, node));
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
-    TRY(fiber_group_spawn(io, &node->auditing, audit, node));
+    TRY(node_health_start(io, node, node->metrics));
     node->serves_since_ns = io_now_ns(io);
     recover_agent_note_serving(node->agent, node->upgrade);
     return OK;
@@ -681,7 +671,6 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     node->secrets = OPENSSL_secure_zalloc(sizeof *node->secrets);
     assert(node->secrets != NULL); /* its size is reckoned with */
     node->readiness = readiness_new(&node->cluster, options->readiness_report);
-    fiber_group_init(&node->auditing);
     fiber_group_init(&node->spreading);
     fiber_group_init(&node->metadata.asking);
     return node;
@@ -733,9 +722,7 @@ void node_stop(struct io *io, struct node *node)
     node_register_begin_stop(&node->reg);
     recover_agent_stop(io, node->agent);
     decommission_stop(io, TAKE(node->decommission));
-    if (node->auditor != NULL)
-        io_cancel(io, node->auditor);
-    fiber_group_wait(io, &node->auditing);
+    task_stop(io, &HEALTH_TASK, node);
     backup_runner_stop(io, TAKE(node->backup));
     lost_found_stop(io, TAKE(node->lost_found));
     checker_stop(io, node->checker);

@@ -25,5 +25,6 @@ struct assessment node_metadata_health(struct io *io, struct node *node);
 /* The worse of both, in the order unavailable, unknown, below target. */
 enum redundancy_state node_health_state(const struct node_health *health);
 
-/* Keep the gauges of tolerated failures up to date until the fiber is canceled. */
-void node_health_publish(struct io *io, struct node *node, struct metrics *metrics);
+/* Keeps the gauges of tolerated failures up to date. Its owner is the node. */
+extern const struct task_type HEALTH_TASK;
+enum err node_health_start(struct io *io, struct node *node, struct metrics *metrics);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "host.h"
 #include "relay_message.h"
+#include "runtime/task.h"
 
 #include <assert.h>
 
@@ -39,8 +40,7 @@ struct rpc_relay {
     struct rpc_relay_options options;
     struct list calls, polls;
     uint64_t next_ticket;
-    struct fiber_group fibers; /* the poller, and the handlers that it started */
-    struct fiber *poller;
+    struct fiber_group fibers; /* the handlers */
     bool stopping;
 };
 
@@ -275,8 +275,9 @@ static void handler_fiber(struct io *io, void *argument)
     (void)ask_current_hub(io, delivery.relay, RELAY_KIND_RESULT, &result, NULL);
 }
 
-static enum err poll_once(struct io *io, struct rpc_relay *relay)
+static enum err poll_once(struct io *io, struct task *task)
 {
+    struct rpc_relay *relay = task->owner;
     AUTO_VALUE(rpc_answer) answer = {0};
     struct delivery delivery = {.relay = relay};
     if (relay->fibers.running > HANDLERS_MAX)
@@ -289,14 +290,7 @@ static enum err poll_once(struct io *io, struct rpc_relay *relay)
     return fiber_group_spawn(io, &relay->fibers, handler_fiber, &delivery);
 }
 
-static void poll_fiber(struct io *io, void *argument)
-{
-    struct rpc_relay *relay = argument;
-    relay->poller = io_self(io);
-    while (!relay->stopping && (poll_once(io, relay) == OK || io_sleep_ms(io, RETRY_MS) == OK))
-        ;
-    relay->poller = NULL;
-}
+static const struct task_type POLL_TASK = TASK("relay", poll_once, 0, .retry_ms = RETRY_MS);
 
 /* --- life cycle --- */
 
@@ -318,8 +312,7 @@ struct rpc_relay *rpc_relay_new(struct io *io, const struct rpc_relay_options *o
 enum err rpc_relay_listen(struct io *io, struct rpc_relay *relay)
 {
     assert(io == relay->home);
-    assert(relay->poller == NULL);
-    return fiber_group_spawn(io, &relay->fibers, poll_fiber, relay);
+    return task_start(io, &POLL_TASK, relay, NULL);
 }
 
 void rpc_relay_stop(struct io *io, struct rpc_relay *relay)
@@ -335,8 +328,7 @@ void rpc_relay_stop(struct io *io, struct rpc_relay *relay)
     {
         signal_wake_all(io, &poll->has_call);
     }
-    if (relay->poller != NULL)
-        io_cancel(io, relay->poller);
+    task_stop(io, NULL, relay);
     fiber_group_wait(io, &relay->fibers);
 }
 

@@ -5,6 +5,7 @@
 #include "admin_backup_command.h"
 #include "admin_bucket_class_command.h"
 #include "admin_connect.h"
+#include "admin_fields.h"
 #include "admin_holds_command.h"
 #include "admin_kms_command.h"
 #include "admin_people.h"
@@ -25,6 +26,7 @@
 #include "base/text.h"
 #include "runtime/runtime.h"
 #include "s3/uri.h"
+#include "table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -89,6 +91,34 @@ static int run_hosts(struct admin_run *run)
 static int run_repair(struct admin_run *run)
 {
     return admin_get(run, "/cluster", admin_show_repair);
+}
+
+static int show_tasks(const json_t *answer, FILE *out)
+{
+    static const char *const titles[] = {"TASK",         "STATE",    "LAST RUN",
+                                         "LAST SUCCESS", "FAILURES", "LAST ERROR"};
+    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
+    const json_t *tasks = json_object_get(answer, "tasks");
+    int status = 0;
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", titles[i]);
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const json_t *task = json_array_get(tasks, i);
+        status = strcmp(text_of(task, "state"), "failing") == 0 ? ADMIN_CARE : status;
+        table_add(&table, "%s %s", text_of(task, "name"), text_of(task, "subject"));
+        table_add(&table, "%s", text_of(task, "state"));
+        table_add(&table, "%s", text_of(task, "last_run"));
+        table_add(&table, "%s", text_of(task, "last_success"));
+        table_add(&table, "%" PRIu64, number_of(task, "consecutive_failures"));
+        table_add(&table, "%s %s", text_of(task, "last_failure"), text_of(task, "last_error"));
+    }
+    table_print(&table, out);
+    return status;
+}
+
+static int run_tasks(struct admin_run *run)
+{
+    return admin_get(run, "/tasks", show_tasks);
 }
 
 static int run_log_level(struct admin_run *run)
@@ -268,6 +298,10 @@ static const struct action actions[] = {
      RUN(run_repair, .ends = true),
      .scope = JSON | WATCH,
      .help = "Show repair progress."},
+    {.name = "tasks",
+     RUN(run_tasks),
+     .scope = JSON | WATCH,
+     .help = "List this host's background tasks, with their last success and error."},
 
     {.heading = "Maintenance commands"},
     {.name = "drives",

@@ -213,6 +213,13 @@ groups:
         annotations:
           summary: "Events for the notification target {{ $labels.target }} were dropped"
           description: Its queue was full, too long for the events of reads, or purged. The receiver has to list the buckets to catch up.
+      - alert: ShaleTaskFailing
+        expr: shale_task_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the background task {{ $labels.task }} keeps failing"
+          description: "`shale admin tasks` on that host shows the cause. Resolve alerts about hosts, drives and the metadata first."
       - alert: ShaleClockOffset
         expr: abs(shale_clock_offset_seconds) > 30
         for: 5m

@@ -63,6 +63,7 @@ void admin_show_metrics(struct io *io, const struct admin *admin, struct exchang
 {
     AUTO_VALUE(bytes) text = {.max = METRICS_TEXT_BYTES_MAX};
     metrics_render(admin->metrics, &text);
+    admin_render_task_metrics(io, &text);
     target_status_render_metrics(io, admin->node, &text);
     respond(io, exchange, 200, bytes_slice(&text));
 }

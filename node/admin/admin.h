@@ -56,6 +56,11 @@ admin_route_fn admin_show_cluster;
 
 admin_route_fn admin_list_drives, admin_drain, admin_undrain, admin_show_scrub, admin_begin_scrub;
 
+/* --- admin_tasks.c --- */
+
+admin_route_fn admin_list_tasks;
+void admin_render_task_metrics(struct io *io, struct bytes *out);
+
 /* --- admin_access.c --- */
 
 admin_route_fn admin_list_access, admin_change_user, admin_set_group, admin_show_policy,

@@ -79,6 +79,7 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({TEXT("id"), REQUIRED})},
     {GET("/scrub", admin_show_scrub), STATUS},
     {POST("/scrub", admin_begin_scrub), .needs = NEEDS(HEAL)},
+    {GET("/tasks", admin_list_tasks), STATUS},
 
     {GET("/redundancy", admin_show_redundancy), STATUS, .timeout_s = 15},
     {POST("/redundancy", admin_set_redundancy), .needs = NEEDS(CONFIG_UPDATE), .timeout_s = 15,

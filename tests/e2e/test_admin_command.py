@@ -74,6 +74,22 @@ def test_a_drive_is_drained_from_any_host(cluster):
     assert " ok " in admin(cluster.hosts[0], "drives", "undrain", str(drive))
 
 
+def test_tasks_of_a_healthy_cluster_succeed_or_are_idle(cluster):
+    def tasks(host):
+        return json.loads(admin(host, "tasks", "--json"))["tasks"]
+
+    def states(name):
+        return sorted(task["state"] for host in cluster.hosts for task in tasks(host) if task["name"] == name)
+
+    assert eventually(lambda: states("repair-coordinator") == ["idle"] * (len(cluster.hosts) - 1) + ["ok"])
+    for host in cluster.hosts:
+        assert eventually(lambda host=host: not any(task["consecutive_failures"] for task in tasks(host)))
+        scrubbed = {task["subject"] for task in tasks(host) if task["name"] == "scrub"}
+        assert scrubbed == {str(directory) for directory in host.directories}
+        assert host.metrics()['shale_task_last_success_seconds{task="readiness"}'] > 0
+        assert "garbage-collection" in admin(host, "tasks")
+
+
 def test_scrub_and_log_level(cluster):
     host = cluster.hosts[1]
     assert "full speed" in admin(host, "scrub", "start")
@@ -106,6 +122,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/drives/drain": f"drives drain {32 * '0'}",
         "/drives/undrain": f"drives undrain {32 * '0'}",
         "/scrub": "scrub",
+        "/tasks": "tasks",
         "/redundancy": "redundancy",
         "/classes": "classes",
         "/rebalance": "rebalance wait",
@@ -245,6 +262,7 @@ def test_the_description_has_every_route(cluster):
         ("get", "/drives", 200),
         ("get", "/scrub", 200),
         ("post", "/scrub", 202),
+        ("get", "/tasks", 200),
         ("get", "/redundancy", 200),
         ("post", "/redundancy?profile=2+2&dry-run=true", 200),
         ("post", "/redundancy?profile=16%2B8", 409),

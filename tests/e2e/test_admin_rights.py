@@ -30,6 +30,7 @@ ROUTES = {
     "POST upgrade/finalize": "ConfigUpdate",
     "GET scrub": "ServerInfo",
     "POST scrub": "Heal",
+    "GET tasks": "ServerInfo",
     "GET redundancy": "ServerInfo",
     "POST redundancy?profile=auto&dry-run=true": "ConfigUpdate",
     "GET classes": "ServerInfo",

@@ -139,7 +139,7 @@ def test_only_status_is_public_and_it_names_nothing(site, unchanged):
     # A route must not join these without a review of what it reveals.
     assert " ".join(public) == (
         "/health/live /health/ready /metrics /log /cluster /hosts/removals /hosts/versions /upgrade /drives /scrub "
-        "/redundancy /classes /rebalance /recovery /kms"
+        "/tasks /redundancy /classes /rebalance /recovery /kms"
     )
 
 

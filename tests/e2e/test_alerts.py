@@ -14,6 +14,7 @@ import time
 
 import pytest
 from server import ROOT
+from test_admin_command import admin
 from test_https import Authority
 from test_space import fill
 from wire import eventually, request
@@ -126,6 +127,16 @@ def test_hosts_that_fail(new_cluster, tmp_path):
     await_metrics(leader, **{'shale_http_answers_total{server="s3",class="5xx"}': 1})
     alerts = ["ShaleNobodyLeads", "ShaleRedundancyUnknown", "ShaleWritesRefused", "ShaleErrors"]
     assert_fire(alerts, healthy, scrape(cluster.hosts), tmp_path)
+
+    await_metrics(leader, **{'shale_task_failing{task="metadata-probe"}': 1})
+    assert_fire(["ShaleTaskFailing"], healthy, scrape(cluster.hosts), tmp_path)
+    assert "task: keeps failing; retrying name=metadata-probe" in leader.log()
+    assert re.search(r"^metadata-probe +failing ", admin(leader, "tasks", status=1), re.M)
+    for host in followers:
+        host.start()
+    assert eventually(
+        lambda: all(task["state"] in ("ok", "idle") for task in json.loads(leader.admin("/tasks")[1])["tasks"]), SECONDS
+    )
 
 
 @pytest.mark.full

@@ -13,7 +13,7 @@
 #include "meta/superseded.h"
 #include "node/catalog_merge.h"
 #include "range_survey.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/stray_records.h"
 
 #include <inttypes.h>
@@ -32,8 +32,6 @@ enum {
 struct checker {
     struct node *node;
     bool (*is_coordinator)(void *node);
-    struct fiber_group fibers;
-    struct fiber *worker;
     struct check_record unshared[CHECK_ROWS];
     uint64_t repeat_ns;
 };
@@ -359,15 +357,16 @@ static enum err run_pass(struct io *io, struct situation *now)
     return OK;
 }
 
-static enum err tick(struct io *io, struct checker *checker)
+static enum err tick(struct io *io, struct task *task)
 {
+    struct checker *checker = task->owner;
     struct situation now;
     uint32_t level = 0;
     TRY(meta_feature_level(io, node_meta_client(checker->node), &level));
     now.checker = checker;
     now.is_shared = level_has(level, FEATURE_VERSION_CHECK);
     if (!runs_here(&now))
-        return OK;
+        return task_idle(task);
     TRY(look(io, checker->node, &now));
     uint64_t begun_ns = io_now_ns(io);
     bool is_due =
@@ -397,18 +396,15 @@ static void report_superseded(struct io *io, struct node *node)
     mem_free(drives);
 }
 
-static void work(struct io *io, void *argument)
+static enum err check_step(struct io *io, struct task *task)
 {
-    struct checker *checker = argument;
-    checker->worker = io_self(io);
-    uint64_t ticks = 0;
-    do {
-        if (++ticks % REPORT_TICKS == 0 || node_has_recovery_hold(checker->node))
-            report_superseded(io, checker->node);
-        (void)tick(io, checker); /* the next one continues */
-    } while (io_sleep_ms(io, TICK_MS) == OK);
-    checker->worker = NULL;
+    const struct checker *checker = task->owner;
+    if (task->steps % REPORT_TICKS == 0 || node_has_recovery_hold(checker->node))
+        report_superseded(io, checker->node);
+    return tick(io, task);
 }
+
+static const struct task_type CHECK_TASK = TASK("recovery-check", check_step, TICK_MS);
 
 enum err checker_start(struct io *io, struct node *node, bool (*is_coordinator)(void *node),
                        struct checker **out_checker)
@@ -416,18 +412,8 @@ enum err checker_start(struct io *io, struct node *node, bool (*is_coordinator)(
     struct checker *checker = mem_new(struct checker);
     checker->node = node;
     checker->is_coordinator = is_coordinator;
-    fiber_group_init(&checker->fibers);
     *out_checker = checker;
-    return fiber_group_spawn(io, &checker->fibers, work, checker);
-}
-
-void checker_stop(struct io *io, struct checker *checker)
-{
-    if (checker == NULL)
-        return;
-    if (checker->worker != NULL)
-        io_cancel(io, checker->worker);
-    fiber_group_wait(io, &checker->fibers);
+    return task_start(io, &CHECK_TASK, checker, NULL);
 }
 
 void checker_free(struct checker *checker)

@@ -725,7 +725,7 @@ void node_stop(struct io *io, struct node *node)
     task_stop(io, &HEALTH_TASK, node);
     backup_runner_stop(io, TAKE(node->backup));
     lost_found_stop(io, TAKE(node->lost_found));
-    checker_stop(io, node->checker);
+    task_stop(io, NULL, node->checker);
     task_stop(io, NULL, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));
     catalog_merger_stop(io, TAKE(node->merger));

@@ -16,7 +16,7 @@
 #include "node/catalog_merge.h"
 #include "rescue.h"
 #include "rpc/gateway_id.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/topology.h"
 
 #include <inttypes.h>
@@ -294,9 +294,6 @@ struct lost_found_task {
     struct node *node;
     struct kv_provider *kv;
     bool (*is_coordinator)(void *node);
-    struct fiber_group fibers;
-    struct fiber *worker;
-    bool is_stopping;
     uint64_t idle_until_ns;      /* unless there is a hold */
     uint64_t set_aside_until_ns; /* 0: not waiting */
     uint64_t replicas_retry_ns, records_retry_ns;
@@ -432,48 +429,32 @@ static enum err step_after_hold(struct io *io, struct lost_found_task *task)
     return OK;
 }
 
-static enum err step(struct io *io, struct lost_found_task *task)
+static enum err step(struct io *io, struct task *self)
 {
+    struct lost_found_task *task = self->state;
     const struct meta_group *group = node_meta(task->node);
     if (node_has_recovery_hold(task->node)) {
         task->idle_until_ns = 0;
-        return step_during_hold(io, task);
+        enum err err = step_during_hold(io, task);
+        self->is_idle = err == ERR_BUSY; /* it waits for other hosts */
+        self->pause_ms = self->is_idle ? PENDING_MS : IDLE_MS;
+        return err;
     }
-    if (io_now_ns(io) < task->idle_until_ns ||
-        (meta_group_incarnation(group)->number == 0 && !meta_group_has_ranges(group)))
-        return OK;
+    if (meta_group_incarnation(group)->number == 0 && !meta_group_has_ranges(group))
+        return task_idle(self);
+    if (io_now_ns(io) < task->idle_until_ns)
+        return task_skip(self);
     task->idle_until_ns = io_now_ns(io) + RETRY_NS;
     return step_after_hold(io, task);
 }
 
-static void work(struct io *io, void *argument)
-{
-    struct lost_found_task *task = argument;
-    task->worker = io_self(io);
-    (void)io_set_deadline(io, 0); /* that of the start does not apply */
-    for (enum err err = ERR_BUSY;
-         !task->is_stopping && io_sleep_ms(io, err == ERR_BUSY ? PENDING_MS : IDLE_MS) == OK;)
-        err = step(io, task);
-    task->worker = NULL;
-}
+const struct task_type LOST_FOUND_TASK =
+    TASK("lost-and-found", step, IDLE_MS, .delay_ms = PENDING_MS);
 
 enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv,
-                          bool (*is_coordinator)(void *node), struct lost_found_task **out_task)
+                          bool (*is_coordinator)(void *node))
 {
     struct lost_found_task *task = mem_new(struct lost_found_task);
     *task = (struct lost_found_task){.node = node, .kv = kv, .is_coordinator = is_coordinator};
-    *out_task = task;
-    fiber_group_init(&task->fibers);
-    return fiber_group_spawn(io, &task->fibers, work, task);
-}
-
-void lost_found_stop(struct io *io, struct lost_found_task *task)
-{
-    if (task == NULL)
-        return;
-    task->is_stopping = true;
-    if (task->worker != NULL)
-        io_cancel(io, task->worker);
-    fiber_group_wait(io, &task->fibers);
-    mem_free(task);
+    return task_start(io, &LOST_FOUND_TASK, node, task);
 }

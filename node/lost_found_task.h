@@ -4,13 +4,11 @@
 #include "base/codec.h"
 #include "node/node.h"
 
-struct lost_found_task;
-
-/* `is_coordinator` is called with the node. *out_task is set in any case. */
+/* Its owner is the node. */
+extern const struct task_type LOST_FOUND_TASK;
+/* `is_coordinator` is called with the node. */
 enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv,
-                          bool (*is_coordinator)(void *node), struct lost_found_task **out_task);
-/* Frees it; accepts NULL. */
-void lost_found_stop(struct io *io, struct lost_found_task *task);
+                          bool (*is_coordinator)(void *node));
 
 /* Defined in node.c. Whether another host has confirmed the time, so that retention may end. */
 bool node_time_is_confirmed(const struct node *node);

@@ -59,7 +59,6 @@ struct node {
     struct backup_runner *backup;
     struct packer *packer;
     struct checker *checker;
-    struct lost_found_task *lost_found;
     struct range_coordinator *ranges;
     struct meta_client *meta_client;
     struct storage_client *storage_client;
@@ -553,7 +552,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (!node->reads_only)
         TRY(start_backups(io, node));
     if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
-        TRY(lost_found_start(io, node, options->kv, is_steward, &node->lost_found));
+        TRY(lost_found_start(io, node, options->kv, is_steward));
     TRY(checker_start(io, node, is_steward, &node->checker));
     TRY(start_events(io, options, node));
     TRY(start_packer(io, options, node));
@@ -724,7 +723,7 @@ void node_stop(struct io *io, struct node *node)
     decommission_stop(io, TAKE(node->decommission));
     task_stop(io, &HEALTH_TASK, node);
     backup_runner_stop(io, TAKE(node->backup));
-    lost_found_stop(io, TAKE(node->lost_found));
+    task_stop(io, &LOST_FOUND_TASK, node);
     task_stop(io, NULL, node->checker);
     task_stop(io, NULL, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));

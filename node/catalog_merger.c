@@ -14,7 +14,7 @@
 #include "meta/recovery.h"
 #include "node/catalog_merge.h"
 #include "rpc/gateway_id.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/catalog.h"
 
 #include <inttypes.h>
@@ -27,8 +27,6 @@ enum { MARK_RANGES_AT = 8, MARK_CATALOGS_AT = 16, MARK_BYTES = 24 };
 
 struct catalog_merger {
     struct node *node;
-    struct fiber_group fibers;
-    struct fiber *worker;
     struct signal round_ended;
     uint8_t mark[MARK_BYTES]; /* of the last merge of this process */
     uint32_t drive_count;     /* that were online then */
@@ -206,32 +204,31 @@ static enum err run_round(struct io *io, struct catalog_merger *merger)
     return OK;
 }
 
-static void work(struct io *io, void *argument)
+static enum err step(struct io *io, struct task *task)
 {
-    struct catalog_merger *merger = argument;
-    merger->worker = io_self(io);
-    enum err err = io_yield(io); /* until the starter waits for the signal */
-    while (err == OK) {
-        err = run_round(io, merger);
-        if (err != OK && err != ERR_NOT_FOUND && err != merger->logged && !io_canceled(io))
-            log_warn("catalog: cannot merge this host's catalog yet cause=%s", err_text(err));
-        merger->logged = err;
-        signal_wake_all(io, &merger->round_ended);
-        err = io_sleep_ms(io, err == OK || err == ERR_PRECONDITION ? ROUND_MS : IDLE_MS);
-    }
-    merger->worker = NULL;
+    struct catalog_merger *merger = task->owner;
+    enum err err = run_round(io, merger);
+    if (err != OK && err != ERR_NOT_FOUND && err != merger->logged && !io_canceled(io))
+        log_warn("catalog: cannot merge this host's catalog yet cause=%s", err_text(err));
+    merger->logged = err;
+    signal_wake_all(io, &merger->round_ended);
+    task->is_idle = err == ERR_NOT_FOUND;
+    task->pause_ms = err == OK || err == ERR_PRECONDITION ? ROUND_MS : IDLE_MS;
+    return err;
 }
+
+/* The delay lets the starter wait for the signal. */
+static const struct task_type MERGE_TASK = TASK("catalog-merge", step, IDLE_MS, .delay_ms = 1);
 
 enum err catalog_merger_start(struct io *io, struct node *node, struct catalog_merger **out_merger)
 {
     struct catalog_merger *merger = mem_new(struct catalog_merger);
     merger->node = node;
-    fiber_group_init(&merger->fibers);
     signal_init(&merger->round_ended);
     *out_merger = merger;
     if (!was_recovered(node))
         return OK;
-    TRY(fiber_group_spawn(io, &merger->fibers, work, merger));
+    TRY(task_start(io, &MERGE_TASK, merger, NULL));
     /* A range that is down must not keep the host from serving. */
     (void)signal_wait(io, &merger->round_ended, io_now_ns(io) + FIRST_ROUND_MS * IO_NS_PER_MS);
     return OK;
@@ -239,11 +236,7 @@ enum err catalog_merger_start(struct io *io, struct node *node, struct catalog_m
 
 void catalog_merger_stop(struct io *io, struct catalog_merger *merger)
 {
-    if (merger == NULL)
-        return;
-    if (merger->worker != NULL)
-        io_cancel(io, merger->worker);
-    fiber_group_wait(io, &merger->fibers);
+    task_stop(io, NULL, merger);
     mem_free(merger);
 }
 

@@ -6,6 +6,7 @@
 #include "meta/features.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
+#include "runtime/task.h"
 #include "storaged/catalog.h"
 
 #include <inttypes.h>
@@ -17,8 +18,6 @@ struct node_recovery {
     struct storage *storage;
     struct meta_group *group;
     struct meta_client *meta;
-    struct fiber_group fibers;
-    struct fiber *worker, *settler;
     bool may_collect;
     bool holds;
     bool has_reported, has_reinstalled;
@@ -130,44 +129,38 @@ static enum err reinstall(struct io *io, struct node_recovery *recovery)
     return OK;
 }
 
-/* Whatever fails is tried again in the next round. */
-static void look(struct io *io, struct node_recovery *recovery)
+/* Each part runs even if another fails. */
+static enum err look(struct io *io, struct task *task)
 {
+    struct node_recovery *recovery = task->owner;
     bool was_recovered = meta_group_incarnation(recovery->group)->number > 0;
+    enum err errs[3] = {OK};
     if (was_recovered) {
         gauge_set(recovery->conflict, io_now_ns(io) < recovery->fence->conflict_until_ns);
-        (void)report(io, recovery);
-        (void)reinstall(io, recovery);
+        errs[0] = report(io, recovery);
+        errs[1] = reinstall(io, recovery);
     }
     if (was_recovered || meta_group_has_ranges(recovery->group))
-        (void)refresh(io, recovery);
-    (void)meta_ranges_reconcile(io, recovery->meta, recovery->group);
+        errs[2] = refresh(io, recovery);
+    TRY(meta_ranges_reconcile(io, recovery->meta, recovery->group));
+    return errs[0] != OK ? errs[0] : errs[1] != OK ? errs[1] : errs[2];
 }
 
-static void work(struct io *io, void *argument)
+/* A task of its own, because it counts whole buckets. */
+static enum err settle(struct io *io, struct task *task)
 {
-    struct node_recovery *recovery = argument;
-    recovery->worker = io_self(io);
-    do
-        look(io, recovery);
-    while (io_sleep_ms(io, REFRESH_MS) == OK);
-    recovery->worker = NULL;
+    struct node_recovery *recovery = task->owner;
+    return meta_ranges_settle(io, recovery->meta, recovery->group);
 }
 
-/* On a fiber of its own, because it counts whole buckets. */
-static void settle(struct io *io, void *argument)
-{
-    struct node_recovery *recovery = argument;
-    recovery->settler = io_self(io);
-    while (io_sleep_ms(io, REFRESH_MS) == OK)
-        (void)meta_ranges_settle(io, recovery->meta, recovery->group); /* or in the next round */
-    recovery->settler = NULL;
-}
+static const struct task_type LOOK_TASK = TASK("recovery", look, REFRESH_MS);
+static const struct task_type SETTLE_TASK =
+    TASK("recovery-settle", settle, REFRESH_MS, .delay_ms = REFRESH_MS);
 
-static enum err start_fibers(struct io *io, struct node_recovery *recovery)
+static enum err start_tasks(struct io *io, struct node_recovery *recovery)
 {
-    TRY(fiber_group_spawn(io, &recovery->fibers, settle, recovery));
-    return fiber_group_spawn(io, &recovery->fibers, work, recovery);
+    TRY(task_start(io, &SETTLE_TASK, recovery, NULL));
+    return task_start(io, &LOOK_TASK, recovery, NULL);
 }
 
 static void register_metrics(struct node_recovery *recovery, struct metrics *metrics,
@@ -194,11 +187,10 @@ enum err node_recovery_start(struct io *io, const struct node_fence *fence,
     *recovery = (struct node_recovery){
         .fence = fence, .storage = fence->storage, .group = fence->group, .meta = meta};
     *out_recovery = recovery;
-    fiber_group_init(&recovery->fibers);
     uint64_t incarnation = meta_group_incarnation(recovery->group)->number;
     register_metrics(recovery, metrics, incarnation);
     if (incarnation == 0)
-        return start_fibers(io, recovery);
+        return start_tasks(io, recovery);
     TRY(adopt_ranges(io, recovery));
     enum err err = report(io, recovery);
     while (meta_err_passes(err) && io_sleep_ms(io, LEADER_MS) == OK)
@@ -208,7 +200,7 @@ enum err node_recovery_start(struct io *io, const struct node_fence *fence,
         return ERR_CANCELED;
     if (err != OK)
         log_warn("node: cannot report superseded replicas yet cause=%s", err_text(err));
-    return start_fibers(io, recovery);
+    return start_tasks(io, recovery);
 }
 
 void node_recovery_allow_collection(struct node_recovery *recovery)
@@ -223,12 +215,6 @@ bool node_recovery_holds(const struct node_recovery *recovery)
 
 void node_recovery_stop(struct io *io, struct node_recovery *recovery)
 {
-    if (recovery == NULL)
-        return;
-    if (recovery->worker != NULL)
-        io_cancel(io, recovery->worker);
-    if (recovery->settler != NULL)
-        io_cancel(io, recovery->settler);
-    fiber_group_wait(io, &recovery->fibers);
+    task_stop(io, NULL, recovery);
     mem_free(recovery);
 }

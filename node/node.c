@@ -728,7 +728,7 @@ void node_stop(struct io *io, struct node *node)
     task_stop(io, NULL, node->packer);
     range_coordinator_stop(io, TAKE(node->ranges));
     catalog_merger_stop(io, TAKE(node->merger));
-    kms_stop(io, node->kms);
+    task_stop(io, NULL, node->kms);
     readiness_stop(io, node->readiness);
     task_stop(io, NULL, &node->root_sync);
     task_cancel(io, NULL, &node->events);

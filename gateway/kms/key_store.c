@@ -5,6 +5,7 @@
 #include "meta/catalog.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "runtime/task.h"
 #include "service.h"
 
 enum { UPDATE_ATTEMPTS_MAX = 16, INCARNATION_VERSIONS = 1000 };
@@ -162,7 +163,7 @@ enum err key_store_update(struct io *io, struct kms *kms, struct slice name,
                                bytes_slice(&value));
     }
     key_cache_invalidate(kms->cache, name);
-    kms_wake(io, kms);
+    task_wake(io, NULL, kms);
     return err == ERR_PRECONDITION ? ERR_BUSY : err;
 }
 

@@ -48,8 +48,6 @@ struct kms *kms_new(struct io *io, const struct kms_options *options)
     for (uint32_t i = 0; i < options->former_key_count; i++)
         master_keys_add_former(kms->masters, &options->former_keys[i]);
     master_keys_report(kms->masters, &kms->report);
-    fiber_group_init(&kms->fibers);
-    signal_init(&kms->woken);
     register_metrics(kms, options->metrics);
     return kms;
 }

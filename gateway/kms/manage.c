@@ -1,6 +1,8 @@
 /* Changing keys; see kms/manage.h. */
 #include "service.h"
 
+#include "runtime/task.h"
+
 enum err kms_key_rotate(struct io *io, struct kms *kms, struct slice name, bool force,
                         struct kms_failure *failure)
 {
@@ -57,6 +59,6 @@ enum err kms_rewrap_all(struct io *io, struct kms *kms, bool force, struct kms_f
     }
     master.epoch = inventory.master.epoch + 1;
     TRY(agreement_replace(io, kms, &inventory.master, &master));
-    kms_wake(io, kms);
+    task_wake(io, NULL, kms);
     return force ? rotate_unusable_keys(io, kms, &inventory, failure) : OK;
 }

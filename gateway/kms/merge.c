@@ -2,6 +2,7 @@
 #include "kms/merge.h"
 
 #include "base/log.h"
+#include "runtime/task.h"
 #include "service.h"
 
 /* Appends the record that replaces `own`, which may be empty, or nothing if that stays.
@@ -111,7 +112,7 @@ enum err kms_merge_catalog(struct io *io, struct kms *kms, const struct meta_cat
     TRY(merge_kind(io, kms, catalog, SETTING_KMS_MASTER, merge_master, conflict));
     TRY(merge_kind(io, kms, catalog, SETTING_KMS_KEY_VERSION, merge_version, conflict));
     TRY(merge_kind(io, kms, catalog, SETTING_KMS_KEY, merge_key, conflict));
-    kms_wake(io, kms);
+    task_wake(io, NULL, kms);
     return OK;
 }
 

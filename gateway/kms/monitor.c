@@ -1,9 +1,10 @@
-/* The background fiber of the key service. Every host checks its master keys against what the
+/* The background task of the key service. Every host checks its master keys against what the
  * metadata needs and publishes the result; the coordinator also rewraps. */
 #include "base/hash.h"
 #include "base/log.h"
 #include "key_cache.h"
 #include "kms/master_keys.h"
+#include "runtime/task.h"
 #include "service.h"
 
 #include <stdio.h>
@@ -152,44 +153,32 @@ static enum err examine(struct io *io, struct kms *kms, struct kms_inventory *in
     return agreement_publish(io, kms);
 }
 
-/* --- the fiber --- */
+/* --- the task --- */
 
-/* True if more work is waiting. */
-static bool step(struct io *io, struct kms *kms)
+static enum err step(struct io *io, struct task *task)
 {
+    struct kms *kms = task->owner;
     AUTO_VALUE(kms_inventory) inventory = {0};
     master_keys_refresh(io, kms->masters);
     key_cache_refresh(io, kms);
-    if (io_canceled(io) || examine(io, kms, &inventory) != OK ||
-        inventory.master.provider == KMS_PROVIDER_NONE)
-        return false;
+    TRY(io_canceled(io) ? ERR_CANCELED : examine(io, kms, &inventory));
+    if (inventory.master.provider == KMS_PROVIDER_NONE)
+        return OK;
     const struct kms_cluster *cluster = &kms->cluster;
     if (cluster->is_coordinator != NULL && !cluster->is_coordinator(cluster->context)) {
         kms->sweep = (struct version_sweep){0};
-        return false;
+        return OK;
     }
-    if (agreement_follow(io, kms, &inventory) != OK)
-        return false;
+    TRY(agreement_follow(io, kms, &inventory));
     uint64_t end_ns = io_now_ns(io) + SLICE_MS * IO_NS_PER_MS;
-    return rewrap_versions(io, kms, &inventory, end_ns) ||
-           rewrap_envelopes(io, kms, &inventory, end_ns);
+    if (rewrap_versions(io, kms, &inventory, end_ns) ||
+        rewrap_envelopes(io, kms, &inventory, end_ns))
+        task->pause_ms = 0; /* more work is waiting */
+    task->is_woken = false; /* by its own changes of keys, which may have failed */
+    return OK;
 }
 
-static void monitor(struct io *io, void *argument)
-{
-    struct kms *kms = argument;
-    kms->monitor = io_self(io);
-    while (!io_canceled(io)) {
-        if (!step(io, kms)) /* a timeout is the usual result */
-            (void)signal_wait(io, &kms->woken, io_now_ns(io) + INTERVAL_MS * IO_NS_PER_MS);
-    }
-    kms->monitor = NULL;
-}
-
-void kms_wake(struct io *io, struct kms *kms)
-{
-    signal_wake_all(io, &kms->woken);
-}
+static const struct task_type MONITOR_TASK = TASK("key-service", step, INTERVAL_MS);
 
 enum err kms_start(struct io *io, struct kms *kms)
 {
@@ -201,14 +190,5 @@ enum err kms_start(struct io *io, struct kms *kms)
     master_keys_refresh(io, kms->masters);
     master_keys_report(kms->masters, &report);
     set_report(kms, &report);
-    return fiber_group_spawn(io, &kms->fibers, monitor, kms);
-}
-
-void kms_stop(struct io *io, struct kms *kms)
-{
-    if (kms == NULL)
-        return;
-    if (kms->monitor != NULL)
-        io_cancel(io, kms->monitor);
-    fiber_group_wait(io, &kms->fibers);
+    return task_start(io, &MONITOR_TASK, kms, NULL);
 }

@@ -37,9 +37,6 @@ struct kms {
     struct unwrap_check check;
     uint64_t held_digest; /* of the master keys that this host had at the last look */
     bool is_retry_due;    /* a pass that had failures is to be repeated without delay */
-    struct fiber_group fibers;
-    struct fiber *monitor;
-    struct signal woken;
     struct gauge *problem, *pending, *change_pending, *token_expiry;
     struct counter *unwrapped, *unwrap_failures, *rewrapped;
 };
@@ -53,8 +50,6 @@ enum err kms_require_enabled(const struct kms_key *key, struct kms_failure *fail
 
 /* ERR_UNSUPPORTED below FEATURE_LEVEL_8. */
 enum err kms_require_level(struct io *io, struct kms *kms, struct kms_failure *failure);
-/* Let the background fiber look for work now. */
-void kms_wake(struct io *io, struct kms *kms);
 /* False if the last pass found no envelope that uses this version or an earlier one. */
 bool kms_version_is_needed(const struct kms_inventory_version *version);
 

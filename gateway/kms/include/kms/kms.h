@@ -45,9 +45,7 @@ struct kms *kms_new(struct io *io, const struct kms_options *options);
  * that is missing or wrong is logged and is no error. Without this call, only the generated key
  * works. On the home reactor. */
 enum err kms_start(struct io *io, struct kms *kms);
-/* End the background work. Accepts NULL. On the home reactor. */
-void kms_stop(struct io *io, struct kms *kms);
-/* Accepts NULL. */
+/* After task_stop, since `kms` owns the task. Accepts NULL. */
 void kms_free(struct kms *kms);
 
 /* The following calls work from every reactor. Their errors, beside those of meta/client.h:

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "meta/features.h"
+#include "runtime/task.h"
 
 #include <stdio.h>
 
@@ -163,7 +164,7 @@ enum err backup_runner_configure(struct io *io, struct backup_runner *runner,
     TRY(backup_config_put(io, runner->options.meta, &config));
     log_info("backup: schedule set destination=%s interval_s=%u keep=%u", config.location,
              config.interval_s, config.keep);
-    backup_runner_wake(io, runner);
+    task_wake(io, NULL, runner);
     return OK;
 }
 
@@ -175,7 +176,7 @@ enum err backup_runner_disable(struct io *io, struct backup_runner *runner)
         return OK;
     TRY(backup_config_publish(io, runner->options.meta, ""));
     TRY(backup_config_put(io, runner->options.meta, NULL));
-    backup_runner_wake(io, runner);
+    task_wake(io, NULL, runner);
     return meta_holds_disable(io, runner->options.meta);
 }
 
@@ -198,7 +199,7 @@ enum err backup_runner_request(struct io *io, struct backup_runner *runner, uint
     struct backup_config config;
     TRY(find_config(io, runner, &config));
     TRY(backup_status_update(io, runner->options.meta, config.id, edit_request, out_request));
-    backup_runner_wake(io, runner);
+    task_wake(io, NULL, runner);
     return OK;
 }
 

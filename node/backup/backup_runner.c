@@ -9,6 +9,7 @@
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "rpc/gateway_id.h"
+#include "runtime/task.h"
 #include "storaged/space.h"
 
 #include <inttypes.h>
@@ -366,7 +367,7 @@ static void work(struct io *io, void *argument)
         runner->unreachable_since_ns = 0;
         if (update(io, run, edit_claim) == OK) {
             execute(io, run);
-            backup_runner_wake(io, runner);
+            task_wake(io, NULL, runner);
         }
     }
     meta_census_deinit(&run->census);
@@ -460,15 +461,15 @@ static void publish_once(struct io *io, struct backup_runner *runner,
                             backup_config_publish(io, meta, view->config.location) == OK;
 }
 
-/* Returns how long to wait for the next look. */
-static uint64_t look(struct io *io, struct backup_runner *runner)
+static enum err look(struct io *io, struct task *task)
 {
+    struct backup_runner *runner = task->owner;
     struct backup_view view;
     bool was_idle = runner->worker == NULL; /* otherwise the view may predate the end of its run */
-    if (read_view(io, runner, &runner->ranges, &view) != OK)
-        return POLL_NS;
+    TRY(read_view(io, runner, &runner->ranges, &view));
+    task->pause_ms = IDLE_POLL_NS / IO_NS_PER_MS;
     if (node_id_is_gateway(runner->identity->node_id))
-        return IDLE_POLL_NS; /* what it wrote to a directory would vanish with it (I82) */
+        return task_idle(task); /* what it wrote to a directory would vanish with it (I82) */
     keep_lease(io, runner, &view);
     publish_once(io, runner, &view);
     enum backup_space space = view.holds.blocks > 0 ? find_space(io, runner) : BACKUP_SPACE_AMPLE;
@@ -484,30 +485,22 @@ static uint64_t look(struct io *io, struct backup_runner *runner)
     }
     backup_check_step(io, runner, &view, space);
     if (maintain_holds(io, runner, &view, space) == OK)
-        return RELEASE_REST_MS * IO_NS_PER_MS;
-    return view.config.id != 0 ? POLL_NS : IDLE_POLL_NS;
+        task->pause_ms = RELEASE_REST_MS;
+    else if (view.config.id != 0)
+        task->pause_ms = task->type->interval_ms;
+    return OK;
 }
 
-static void watch(struct io *io, void *argument)
+static enum err watch(struct io *io, struct task *task)
 {
-    struct backup_runner *runner = argument;
-    runner->watcher = io_self(io);
-    while (!io_canceled(io)) {
-        runner->woken = false;
-        uint64_t wait_ns = look(io, runner);
-        if (maintain_replica_holds(io, runner))
-            wait_ns = RELEASE_REST_MS * IO_NS_PER_MS;
-        if (!runner->woken)
-            (void)signal_wait(io, &runner->wake, io_now_ns(io) + wait_ns); /* either way, look */
-    }
-    runner->watcher = NULL;
+    enum err err = look(io, task);
+    if (maintain_replica_holds(io, task->owner))
+        task->pause_ms = RELEASE_REST_MS;
+    return err;
 }
 
-void backup_runner_wake(struct io *io, struct backup_runner *runner)
-{
-    runner->woken = true;
-    signal_wake_all(io, &runner->wake);
-}
+static const struct task_type SCHEDULE_TASK =
+    TASK("backup-schedule", watch, POLL_NS / IO_NS_PER_MS);
 
 /* --- start and stop --- */
 
@@ -561,18 +554,16 @@ enum err backup_runner_start(struct io *io, const struct backup_runner_options *
     runner->options = *options;
     runner->identity = storage_identity_of(options->storage);
     fiber_group_init(&runner->fibers);
-    signal_init(&runner->wake);
     register_metrics(runner, options->metrics);
     *out_runner = runner;
-    return fiber_group_spawn(io, &runner->fibers, watch, runner);
+    return task_start(io, &SCHEDULE_TASK, runner, NULL);
 }
 
 void backup_runner_stop(struct io *io, struct backup_runner *runner)
 {
     if (runner == NULL)
         return;
-    if (runner->watcher != NULL)
-        io_cancel(io, runner->watcher);
+    task_stop(io, NULL, runner);
     if (runner->worker != NULL)
         io_cancel(io, runner->worker);
     fiber_group_wait(io, &runner->fibers);

@@ -16,13 +16,12 @@ struct backup_runner {
     const struct storage_identity *identity;
     struct lane *lane; /* created on first use */
     struct fiber_group fibers;
-    struct fiber *watcher, *worker;
-    struct signal wake;
-    bool woken, has_published;
+    struct fiber *worker;
+    bool has_published;
     uint64_t run_id;               /* that the worker has claimed last */
     uint64_t written_bytes;        /* by its last attempt, even if that failed */
     uint64_t unreachable_since_ns; /* a backup is due, but the directory is not here; 0: not so */
-    struct range_holds ranges;     /* of the watcher */
+    struct range_holds ranges;     /* of the task */
     struct backup_check check;
     const char *problem;
     struct replica_holds replica_holds;
@@ -31,8 +30,6 @@ struct backup_runner {
     struct gauge *configured, *last_success, *overdue, *failures, *unprotected, *held_bytes;
 };
 
-/* Look at the schedule now. */
-void backup_runner_wake(struct io *io, struct backup_runner *runner);
 /* A store for the destination. Does not touch it. */
 enum err backup_runner_store(struct io *io, struct backup_runner *runner,
                              const struct backup_destination *destination,

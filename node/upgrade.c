@@ -8,7 +8,7 @@
 #include "meta/gateways.h"
 #include "meta/quota.h"
 #include "rpc/gateway_id.h"
-#include "runtime/sync.h"
+#include "runtime/task.h"
 #include "storaged/format.h"
 #include "upgrade_decision.h"
 
@@ -43,8 +43,7 @@ struct upgrade {
     struct host_release release; /* of this process; never changes */
     atomic_bool wants_hold;      /* --hold-upgrade, until the metadata records it */
     uint64_t reminder_ns;        /* when to log the hold again */
-    struct fiber_group users;    /* of the storage: the worker and RPC handlers */
-    struct fiber *worker;
+    struct fiber_group users;    /* of the storage: RPC handlers */
     bool stopping;
     bool is_counting;    /* and has logged that */
     uint64_t blocker_id; /* the last one logged, with its reason */
@@ -350,19 +349,19 @@ static enum err attempt(struct io *io, struct upgrade *upgrade)
     return done ? OK : ERR_WOULD_BLOCK;
 }
 
-static void work(struct io *io, void *argument)
+static enum err step(struct io *io, struct task *task)
 {
-    struct upgrade *upgrade = argument;
-    upgrade->worker = io_self(io);
-    uint32_t pause_ms = COUNT_PAUSE_MS * (upgrade->cluster != NULL ? upgrade->hosts.count : 1);
-    while (!upgrade->stopping) {
-        enum err err = attempt(io, upgrade);
-        if (err == OK || upgrade->stopping ||
-            io_sleep_ms(io, err == ERR_WOULD_BLOCK ? pause_ms : RETRY_MS) != OK)
-            break;
-    }
-    upgrade->worker = NULL;
+    struct upgrade *upgrade = task->owner;
+    enum err err = attempt(io, upgrade);
+    if (err == ERR_WOULD_BLOCK)
+        task->pause_ms =
+            (uint64_t)COUNT_PAUSE_MS * (upgrade->cluster != NULL ? upgrade->hosts.count : 1);
+    task->is_done = err == OK;
+    task->is_idle = !upgrade->is_counting; /* it waits for other hosts, and has logged which */
+    return err == ERR_WOULD_BLOCK ? OK : err;
 }
+
+static const struct task_type UPGRADE_TASK = TASK("upgrade", step, RETRY_MS);
 
 /* --- the operator's commands --- */
 
@@ -509,7 +508,7 @@ enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group
     bool is_alone = upgrade->cluster == NULL || cluster_founds(upgrade->cluster);
     if (is_alone && attempt(io, upgrade) == OK)
         return OK;
-    return fiber_group_spawn(io, &upgrade->users, work, upgrade);
+    return task_start(io, &UPGRADE_TASK, upgrade, NULL);
 }
 
 void upgrade_stop(struct io *io, struct upgrade *upgrade)
@@ -517,8 +516,7 @@ void upgrade_stop(struct io *io, struct upgrade *upgrade)
     if (upgrade == NULL)
         return;
     upgrade->stopping = true;
-    if (upgrade->worker != NULL)
-        io_cancel(io, upgrade->worker);
+    task_stop(io, NULL, upgrade);
     fiber_group_wait(io, &upgrade->users);
 }
 

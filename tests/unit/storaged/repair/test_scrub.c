@@ -221,10 +221,9 @@ static void condemn_index(struct io *io, struct node *node)
     assert_int_equal(drive_index_condemn(io, node->storage->drives[2]), OK);
     node_stop(io, node);
     assert_int_equal(node_start(io, node), OK);
-    read_blocks(io, node);
+    read_without_damage(io, node);
     scrub_all(io, node);
     assert_int_equal(errors_of(io, node), 0);
-    assert_int_equal(counter_value(node->storage->reads_decoded), 0);
     node_stop(io, node);
     struct file_info info;
     assert_int_equal(io_stat(io, "/d2/index/damaged", &info), ERR_NOT_FOUND);

@@ -41,7 +41,8 @@ static enum err replace(struct io *io, struct meta_client *client, enum access_k
     uint32_t level = 0;
     TRY(meta_feature_level(io, client, &level));
     struct command command = {
-        .type = level >= FEATURE_LEVEL_5 ? COMMAND_ACCESS_REPLACE : COMMAND_ACCESS_PUT,
+        .type = level_has(level, FEATURE_CONDITIONAL_ACCESS) ? COMMAND_ACCESS_REPLACE
+                                                             : COMMAND_ACCESS_PUT,
         .access = {.kind = kind, .name = name, .value = value, .expected = expected},
     };
     return client_command(io, client, &command);
@@ -88,7 +89,7 @@ enum err meta_key_replace(struct io *io, struct meta_client *client, const struc
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     if (options.bytes > 0)
-        TRY(client_require_level(io, client, FEATURE_LEVEL_8));
+        TRY(client_require_level(io, client, FEATURE_KEY_OPTIONS));
     TRY(encode_key(io, client, key, options, &value));
     return replace(io, client, ACCESS_KEY, slice_of_text(key->access_key), expected,
                    bytes_slice(&value));

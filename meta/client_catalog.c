@@ -41,7 +41,7 @@ static void merge_deinit(struct merge *merge)
 
 static enum err read_current(struct io *io, struct merge *merge)
 {
-    TRY(client_require_level(io, merge->batch.client, FEATURE_LEVEL_11));
+    TRY(client_require_level(io, merge->batch.client, FEATURE_CATALOG_MERGE));
     return meta_catalog_read(io, merge->batch.client, 0, true, &merge->current);
 }
 
@@ -267,10 +267,10 @@ enum err meta_catalog_merge_access(struct io *io, struct meta_client *client,
                                    const struct meta_catalog *catalog,
                                    meta_user_check_fn *check_user)
 {
-    if (meta_catalog_level(catalog) < FEATURE_LEVEL_11)
+    if (!level_has(meta_catalog_level(catalog), FEATURE_CATALOG_MERGE))
         return OK;
     AUTO_VALUE(merge) merge = merge_of(client, catalog, COMMAND_ACCESS_MERGE);
-    TRY(client_require_level(io, client, FEATURE_LEVEL_11));
+    TRY(client_require_level(io, client, FEATURE_CATALOG_MERGE));
     enum err err = merge_access(io, &merge, check_user);
     return err == ERR_STALE ? OK : err;
 }
@@ -305,7 +305,7 @@ enum err meta_catalog_visit_ranges(struct io *io, struct meta_client *client,
                                    meta_catalog_visit_fn *visit, void *context, bool *out_skipped)
 {
     struct range_visit sweep = {.visit = visit, .context = context};
-    TRY(client_require_level(io, client, FEATURE_LEVEL_11));
+    TRY(client_require_level(io, client, FEATURE_CATALOG_MERGE));
     TRY(client_sweep_available(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, visit_range,
                                skip_range, &sweep));
     *out_skipped = sweep.has_skipped;

@@ -353,7 +353,7 @@ static enum err run_pass(struct io *io, struct packer *packer)
     AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
     uint32_t level = 0;
     TRY(meta_feature_level(io, packer->meta, &level));
-    if (level < FEATURE_LEVEL_9)
+    if (!level_has(level, FEATURE_PACKS))
         return OK;
     TRY(decide(io, packer));
     if (packer->state == PACKING_ACTIVE)

@@ -347,7 +347,8 @@ static enum err restore_to(struct io *io, struct restore *restore, const char *c
                  "saved with `shale extract --no-metadata` until you accept the recovery",
                  restore->header.snapshot.position.index, time);
     (void)REPORT(restore->options, OK, "users, access keys, policies and bucket configurations: %s",
-                 with.catalog != NULL && meta_catalog_level(with.catalog) >= FEATURE_LEVEL_11
+                 with.catalog != NULL &&
+                         level_has(meta_catalog_level(with.catalog), FEATURE_CATALOG_MERGE)
                      ? "as in the newest catalog, so revoked ones stay revoked"
                      : "as in the backup, unless another host has a newer catalog of format "
                        "version 11; repeat later revocations");

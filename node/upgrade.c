@@ -219,7 +219,7 @@ static void note_level(struct upgrade *upgrade, uint32_t level)
 {
     gauge_set(upgrade->level_gauge, level);
     meta_group_note_feature_level(upgrade->root, level);
-    if (upgrade->cluster != NULL && level >= FEATURE_LEVEL_9)
+    if (upgrade->cluster != NULL && level_has(level, FEATURE_LARGE_CLUSTERS))
         cluster_allow_growth(upgrade->cluster);
 }
 
@@ -273,8 +273,8 @@ static enum err check_hold(struct io *io, struct upgrade *upgrade, uint32_t leve
     }
     if (!decision.is_held && !atomic_load(&upgrade->wants_hold))
         return OK;
-    if (level_has(level,
-                  FEATURE_UPGRADE_HOLD)) { /* level 4 has no settings, so only the flag holds it */
+    /* Level 4 has no settings, so only the flag holds it. */
+    if (level_has(level, FEATURE_UPGRADE_HOLD)) {
         if (!decision.is_held)
             TRY(upgrade_decision_replace(io, upgrade->meta, decision, HELD));
         atomic_store(&upgrade->wants_hold, false);

@@ -121,7 +121,7 @@ enum err storage_open(struct io *io, const struct storage_options *options,
     enum err err = OK;
     if (is_gateway(storage)) {
         storage->identity = options->identity;
-        storage->format_version = FEATURE_LEVEL_9; /* that it requires of the hosts */
+        storage->format_version = FEATURE_GATEWAYS; /* that it requires of the hosts */
     } else {
         err = drives_open(io, storage);
     }

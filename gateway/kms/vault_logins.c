@@ -134,7 +134,7 @@ static enum err update_once(struct io *io, struct meta_client *meta,
     struct vault_logins logins = {0};
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
-    if (level < FEATURE_LEVEL_11) /* I30 */
+    if (!level_has(level, FEATURE_VAULT_LOGINS)) /* I30 */
         return ERR_UNSUPPORTED;
     enum err err = meta_setting_find(io, meta, SETTING_KMS_HOST, SETTING_ID, &before);
     struct slice expected = bytes_slice(&before);

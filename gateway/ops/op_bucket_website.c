@@ -50,8 +50,8 @@ enum s3_error op_delete_bucket_website(struct io *io, struct context *context)
     TRY(context_bucket(io, context));
     uint32_t level = 0;
     TRY(find_feature_level(io, context, &level));
-    if (level_has(level,
-                  FEATURE_WEBSITES)) /* below it none exists, and older hosts reject the command */
+    /* Below that level none exists, and older hosts reject the command. */
+    if (level_has(level, FEATURE_WEBSITES))
         TRY(bucket_config_put(io, context, BUCKET_CONFIG_WEBSITE, slice_of(NULL, 0)));
     return context_respond_empty(io, context, 204);
 }

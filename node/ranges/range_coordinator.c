@@ -247,7 +247,7 @@ static enum err run_round(struct io *io, struct range_coordinator *coordinator)
     AUTO(range_survey) survey = NULL;
     uint32_t level = 0;
     TRY(meta_feature_level(io, coordinator->options.meta, &level));
-    if (level < FEATURE_LEVEL_10)
+    if (!level_has(level, FEATURE_RANGES))
         return ERR_UNSUPPORTED;
     TRY(range_survey_take(io, coordinator->options.meta, &survey));
     (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);

@@ -179,7 +179,7 @@ static enum err check_level(struct io *io, struct storage *storage)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
-    if (level >= FEATURE_LEVEL_11)
+    if (level_has(level, FEATURE_CATALOG_MERGE))
         return OK;
     struct meta_restored restored;
     enum err err = meta_restored_find(io, storage->meta, &restored);
@@ -439,7 +439,8 @@ static enum err await_drive(struct io *io, const struct awaited *awaited)
     uint32_t level = 0;
     TRY(meta_feature_level(io, awaited->storage->meta, &level));
     /* In the first round, the drive may still be busy with an earlier catalog. */
-    for (unsigned round = 0; level >= FEATURE_LEVEL_11 && !is_stored(awaited); round++) {
+    for (unsigned round = 0; level_has(level, FEATURE_CATALOG_MERGE) && !is_stored(awaited);
+         round++) {
         if (round == 2)
             return FAIL(ERR_IO, "the drive does not take the catalog");
         TRY(catalog_catch_up(io, awaited->storage));

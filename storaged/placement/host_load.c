@@ -202,7 +202,7 @@ static enum err tick(struct io *io, struct task *task)
     struct host_load *load = storage->load;
     uint32_t level = 0;
     if (!load->is_enabled && polls && meta_feature_level(io, storage->meta, &level) == OK)
-        load->is_enabled = level >= FEATURE_LEVEL_9;
+        load->is_enabled = level_has(level, FEATURE_LOAD_REPORTS);
     collect_samples(storage, &load->report);
     if (!load->is_enabled)
         return task_idle(task);

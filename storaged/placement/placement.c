@@ -400,9 +400,9 @@ static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, b
     uint32_t level = 0;
     if (storage_is_steward(storage))
         TRY(meta_feature_level(io, storage->meta, &level));
-    if (level < FEATURE_LEVEL_7)
+    if (!level_has(level, FEATURE_SEALED_VOLUMES))
         return OK;
-    if (level >= FEATURE_LEVEL_10)
+    if (level_has(level, FEATURE_RANGES))
         (void)meta_leases_finish(io, storage->meta); /* the next tick tries again */
     TRY(upkeep_sweep(io, storage, tick));
     return upkeep_measure(io, storage, out_changed);

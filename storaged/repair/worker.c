@@ -286,7 +286,7 @@ static enum err run_round(struct io *io, struct storage *storage)
     struct worker *worker = repair->worker;
     uint32_t level = 0;
     TRY(meta_feature_level(io, storage->meta, &level));
-    repair->has_workers = level >= FEATURE_LEVEL_7;
+    repair->has_workers = level_has(level, FEATURE_REBALANCING);
     /* An idle worker relies on news, and on the periodic refresh if news is lost. */
     bool refreshes = worker->stale || worker->task_count > 0;
     worker->stale = false;

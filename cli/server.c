@@ -12,6 +12,7 @@
 #include "mc_api.h"
 #include "minio_health.h"
 #include "node/node.h"
+#include "node/traffic.h"
 #include "places.h"
 #include "preflight.h"
 #include "process_metrics.h"
@@ -109,7 +110,7 @@ static void register_metrics(struct server *server)
                                 "1 if this process has the role, otherwise 0."),
                   host_roles_include(server->options->roles, role));
     }
-    gauge_set(startup_provision_gauge(server->metrics), 0);
+    gauge_set(node_provision_gauge(server->metrics), 0);
     metrics_on_collect(server->metrics, collect, server);
     process_metrics_register(server->metrics);
 }

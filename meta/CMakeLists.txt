@@ -7,7 +7,7 @@ shale_headers(meta_headers
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
             meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h
             meta/lost_found_bucket.h meta/witness.h
-            meta/event_streams.h meta/install.h meta/claim.h meta/key_copies.h
+            meta/event_streams.h meta/install.h meta/key_copies.h
             meta/log_tail.h meta/superseded.h
     EXPORTS runtime kv)
 

@@ -334,12 +334,6 @@ static void drives_changed(void *context)
     spread_key(node);
 }
 
-static struct metadata_claim metadata_claim(void *context, const struct drive_id *drive)
-{
-    const struct node *node = context;
-    return node_metadata_claim(&node->metadata, drive);
-}
-
 /* Among several hosts the leader may just have gone, and another one comes. */
 static enum err establish_root_in_time(struct io *io, const struct node_options *options,
                                        struct node *node)
@@ -583,7 +577,6 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .out_no_spare_s = options->out_no_spare_s,
         .accepts_loss = options->accepts_loss,
         .drives_changed = drives_changed,
-        .metadata_claim = metadata_claim,
         .context = node,
     };
     TRY(credentials_check(options->root_user, options->root_password));

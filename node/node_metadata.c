@@ -75,13 +75,6 @@ void node_metadata_drives_changed(void *context)
     mem_free(list);
 }
 
-struct metadata_claim node_metadata_claim(const struct node_metadata *metadata,
-                                          const struct drive_id *drive)
-{
-    (void)metadata, (void)drive;
-    return (struct metadata_claim){0};
-}
-
 static bool drive_is_here(struct io *io, void *context, const uint8_t drive[16])
 {
     struct node_metadata *metadata = context;

@@ -29,9 +29,6 @@ enum err node_metadata_start(struct io *io, const struct node_options *options,
 enum err node_metadata_settle(struct io *io, struct node_metadata *metadata);
 /* The drives are others now: a storage_options.drives_changed; `context` is the metadata. */
 void node_metadata_drives_changed(void *context);
-/* For storage_options.metadata_claim. */
-struct metadata_claim node_metadata_claim(const struct node_metadata *metadata,
-                                          const struct drive_id *drive);
 /* Before the storage stops: the group, which stops after it, asks it nothing more. */
 void node_metadata_leave_storage(struct io *io, struct node_metadata *metadata);
 /* True when there is no quorum: reads go on, writes do not. */

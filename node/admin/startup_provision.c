@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/traffic.h"
 #include "plan_files.h"
 #include "provision_apply.h"
 #include "runtime/metrics.h"
@@ -94,12 +95,6 @@ static const struct task_type RECORD_TASK =
     TASK("provision-history", record, RECORD_INTERVAL_MS, .delay_ms = RECORD_INTERVAL_MS,
          .timeout_ms = METADATA_TIMEOUT_NS / IO_NS_PER_MS);
 
-struct gauge *startup_provision_gauge(struct metrics *metrics)
-{
-    return metrics_gauge(metrics, "shale_provision_skipped_items", NULL,
-                         "Items of the provisioning file that this process skipped at its start.");
-}
-
 enum err startup_provision_apply(struct io *io, struct startup_provision *startup,
                                  struct admin *admin, const struct provision_plan *plan)
 {
@@ -116,7 +111,7 @@ enum err startup_provision_apply(struct io *io, struct startup_provision *startu
         log_error("provision: %s", report.error);
     TRY(err);
     admin->provision_skipped = (uint32_t)json_object_size(report.skipped);
-    gauge_set(startup_provision_gauge(admin->metrics), admin->provision_skipped);
+    gauge_set(node_provision_gauge(admin->metrics), admin->provision_skipped);
     if (report.change_count == 0 && admin->provision_skipped == 0)
         log_info("provision: nothing to change");
     else

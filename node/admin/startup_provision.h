@@ -16,9 +16,6 @@ struct startup_provision {
     struct provision_history history;
 };
 
-/* The gauge of skipped items. The first call registers it. */
-struct gauge *startup_provision_gauge(struct metrics *metrics);
-
 /* Apply the plan, and wait as long as the metadata is unavailable or an upgrade is incomplete. A
  * cluster that has a bucket or a user must start, so there conflicting items are skipped (I141).
  * ERR_INVALID, with a log line: the plan cannot be applied to a cluster without either.

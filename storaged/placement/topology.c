@@ -492,11 +492,6 @@ uint64_t topology_signature(const struct storage *storage)
     return mix(hash, hash64_of(slice_of(rules, sizeof rules)));
 }
 
-struct spread_rule topology_rule(const struct storage *storage)
-{
-    return policy_rule(storage_policy(storage));
-}
-
 struct spread_drive topology_drive(const struct storage *storage, const struct target *target)
 {
     return (struct spread_drive){.site = site_of(storage, target->host),

@@ -41,9 +41,6 @@ struct redundancy topology_wanted_profile(const struct storage *storage, uint8_t
  * reactor. */
 uint64_t topology_signature(const struct storage *storage);
 
-/* The rule for volumes; the empty rule on a single host. From any reactor. */
-struct spread_rule topology_rule(const struct storage *storage);
-
 /* A drive as placement sees it. From any reactor. */
 struct spread_drive topology_drive(const struct storage *storage, const struct target *target);
 

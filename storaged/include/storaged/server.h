@@ -7,7 +7,6 @@
 #pragma once
 #include "base/host_role.h"
 #include "kv/kv.h"
-#include "meta/claim.h"
 #include "meta/client.h"
 #include "meta/types.h"
 #include "runtime/io.h"
@@ -80,8 +79,6 @@ struct storage_options {
     /* A drive joined, was fenced or came to be missing: storage_drives tells. On reactor 0; does
      * not wait. May be NULL. */
     void (*drives_changed)(void *context);
-    /* On reactor 0; does not wait. May be NULL. */
-    struct metadata_claim (*metadata_claim)(void *context, const struct drive_id *drive);
     void *context;
 };
 

@@ -3,6 +3,7 @@
 #include "gateway/expiry.h"
 
 #include "base/log.h"
+#include "meta/backup.h"
 #include "meta/best_effort_list.h"
 #include "meta/events.h"
 #include "meta/expire.h"
@@ -392,6 +393,10 @@ enum err expiry_preview(struct io *io, struct meta_client *meta, const struct bu
 static enum err pass(struct io *io, const struct expiry_options *options,
                      struct transitioner *transitioner)
 {
+    /* A restore keeps the newest rules (I149), which may have deleted what it brings back. */
+    enum err restored = meta_restored_find(io, options->meta, &(struct meta_restored){0});
+    if (restored != ERR_NOT_FOUND)
+        return restored;
     AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
     enum err result = OK;
     for (bool more = true; more;) {

@@ -421,6 +421,40 @@ static void a_restore_returns_deleted_objects_but_no_revoked_key(struct world *w
     CHECK(world, has(host, "/bucket/large", 2, LARGE));
 }
 
+static enum err expire_everything(struct io *io, struct host *host, void *argument)
+{
+    struct requester requester = {.sim = host->world->sim, .node = host->node, .at_once = true};
+    struct request request = {
+        .method = "PUT",
+        .target = "/bucket?lifecycle",
+        .body = SLICE_LITERAL("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"
+                              "<Expiration><Date>1971-01-01T00:00:00Z</Date></Expiration></Rule>"
+                              "</LifecycleConfiguration>")};
+    struct memory_exchange memory;
+    unsigned status = 0;
+    (void)argument;
+    request_perform(io, &requester, &request, &memory, &status);
+    memory_exchange_deinit(&memory);
+    return status == 200 ? OK : ERR_IO;
+}
+
+/* The catalog brings back the rule whose work the operator wants to undo. */
+static void lifecycle_rules_wait_until_a_restore_is_accepted(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    enable_backups(world, 0);
+    CHECK(world, on(host, expire_everything, NULL) == OK);
+    pass_time(world, 10 * SECOND_NS);
+    destroy_all_replicas(world);
+    world->day_ms = 1000;
+    restore_cluster(world);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, has(host, "/bucket?lifecycle", 0, 0) && has(host, "/bucket/small", 1, SMALL));
+    accept_restore(host);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, lacks(host, "/bucket/small"));
+}
+
 /* The power fails ever later, until a restore completes; one more cut must not undo it. */
 static void restore_with_power_cuts(struct host *host, uint64_t step_events_max)
 {
@@ -877,6 +911,7 @@ static const struct story stories[] = {
     STORY(scheduled_backups_survive_power_cuts, 3, 1),
     STORY(an_old_replica_is_fenced_after_a_restore, 3, 1),
     STORY(a_restore_returns_deleted_objects_but_no_revoked_key, 1, 1),
+    STORY(lifecycle_rules_wait_until_a_restore_is_accepted, 1, 1),
     STORY(an_interrupted_restore_can_be_repeated, 1, 2),
     STORY(the_backups_of_a_repeated_restore_are_the_newest, 1, 1),
     STORY(backups_of_an_abandoned_recovery_displace_no_others, 1, 1),

@@ -25,15 +25,11 @@ static enum err move_in(struct io *io, const char *directory)
     return io_sync_parent(io, directory);
 }
 
-/* Until its last rename, the outgoing replica shows that the built one is complete. */
-static enum err finish(struct io *io, const char *directory, const char *word)
+static enum err complete(struct io *io, const char *directory, const char *word)
 {
     AUTO_STRING outgoing = outgoing_path(directory, word);
     struct file_info info;
-    enum err err = io_stat(io, outgoing, &info);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    err = io_stat(io, directory, &info);
+    enum err err = io_stat(io, directory, &info);
     if (err == ERR_NOT_FOUND)
         err = move_in(io, directory);
     if (err == ERR_NOT_FOUND) /* an operator has deleted the new replica */
@@ -46,6 +42,21 @@ static enum err finish(struct io *io, const char *directory, const char *word)
     return io_rename(io, outgoing, aside);
 }
 
+/* Until its last rename, the outgoing replica shows that the built one is complete. */
+static enum err finish(struct io *io, const char *directory, const char *word)
+{
+    AUTO_STRING outgoing = outgoing_path(directory, word);
+    struct file_info info;
+    enum err err = io_stat(io, outgoing, &info);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    err = complete(io, directory, word);
+    if (err != OK && err != ERR_CANCELED)
+        log_warn("meta: cannot put the recovered replica in place: %s directory=%s", err_text(err),
+                 directory);
+    return err;
+}
+
 enum err meta_replacement_finish(struct io *io, const char *directory)
 {
     TRY(finish(io, directory, ASIDE_OLD));
@@ -56,10 +67,8 @@ void meta_replacement_finish_drives(struct io *io, const char *const *drives, ui
 {
     for (uint32_t i = 0; i < count; i++) {
         AUTO_STRING directory = mem_format("%s/meta", drives[i]);
-        enum err err = meta_replacement_finish(io, directory);
-        if (err != OK && err != ERR_CANCELED)
-            log_warn("meta: cannot look for or complete an interrupted recovery: %s directory=%s",
-                     err_text(err), directory);
+        /* Opening the drive reports a directory that cannot be read, and names the cause. */
+        (void)meta_replacement_finish(io, directory);
     }
 }
 

@@ -10,5 +10,5 @@
 /* Complete a replacement that a crash has interrupted; OK if there is none. Call this before
  * looking for a replica in `directory`, which is DIR/meta. Errors are those of the drive. */
 enum err meta_replacement_finish(struct io *io, const char *directory);
-/* The same for the drives DIR of a host. A drive that fails is logged and skipped. */
+/* The same for the drives DIR of a host. A drive that fails is skipped. */
 void meta_replacement_finish_drives(struct io *io, const char *const *drives, uint32_t count);

@@ -87,7 +87,9 @@ def test_a_webhook_gets_events_with_secrets_that_are_never_shown(node, hook, tmp
     shown += targets(node, "add", url, "swapped", status=2)
     for secret in (TOKEN, "query-5d4c3b2a", "b%20c"):
         assert secret not in shown + node.log()
-        assert subprocess.run(["grep", "-rqF", secret, node.directories[0]], check=False).returncode == 1
+        search = ["grep", "-rqF", secret, node.directories[0]]
+        statuses = (subprocess.run(search, check=False).returncode for _ in range(20))
+        assert next(status for status in statuses if status != 2) == 1  # 2: the server deleted a file meanwhile
 
 
 def test_an_update_changes_what_is_given_and_never_redirects_a_secret(node, hook):

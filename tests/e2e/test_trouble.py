@@ -66,10 +66,9 @@ def test_a_drive_that_hangs_holds_up_only_itself(loop_disk, new_server):
     time.sleep(1)
     run("fsfreeze", "--freeze", disks[0].mount_point)
     try:
-        time.sleep(15)  # more than it takes to notice
+        assert eventually(lambda: "not responding, continuing without it" in server.log(), 60)
         before = crowd.acknowledged
-        time.sleep(10)
-        assert crowd.acknowledged > before + 100, "the node does not go on without the drive"
+        assert eventually(lambda: crowd.acknowledged > before + 100, 45), "the node does not go on without the drive"
     finally:
         run("fsfreeze", "--unfreeze", disks[0].mount_point)
     crowd.end()

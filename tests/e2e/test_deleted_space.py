@@ -92,9 +92,8 @@ def delete(server, keys):
 
 
 # In the metadata, with its larger and its smaller values, and in segments.
-@pytest.mark.parametrize(
-    "size", [IN_BLOB_FILES, *(pytest.param(size, marks=pytest.mark.full) for size in (3000, 40000))]
-)
+@pytest.mark.full
+@pytest.mark.parametrize("size", [IN_BLOB_FILES, 3000, 40000])
 def test_deleted_small_objects_make_room_at_once(loop_disk, new_server, size):
     disk = loop_disk(DISK_MIB)
     drive = disk.mount_point / "drive"

@@ -19,7 +19,7 @@ from wire import eventually
 
 SECRET = "a-secret-of-the-cluster-for-tests"
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs namespaces")
+pytestmark = [pytest.mark.full, pytest.mark.skipif(os.geteuid() != 0, reason="needs namespaces")]
 
 
 class Image:

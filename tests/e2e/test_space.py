@@ -79,7 +79,8 @@ def delete_many(server, numbers):
         assert not answer.get("Errors"), answer["Errors"][0]
 
 
-@pytest.mark.parametrize("kind", ["ext4", pytest.param("btrfs", marks=pytest.mark.full)])
+@pytest.mark.full
+@pytest.mark.parametrize("kind", ["ext4", "btrfs"])
 def test_a_disk_that_somebody_else_fills(loop_disk, tmp_path, kind):
     disk = loop_disk(2048, kind)
     drive = disk.mount_point / "drive"
@@ -147,7 +148,7 @@ def put_until(server, body, ends):
     return count
 
 
-@pytest.mark.parametrize(("kind", "stops"), [("ext4", True), ("btrfs", False)])
+@pytest.mark.parametrize(("kind", "stops"), [("ext4", True), pytest.param("btrfs", False, marks=pytest.mark.full)])
 def test_a_disk_that_is_filled_in_the_middle_of_a_flush(loop_disk, new_server, kind, stops):
     disk = loop_disk(1536, kind)
     drive = disk.mount_point / "drive"

@@ -26,49 +26,38 @@ target_link_libraries(sim_backup_check PRIVATE node cluster gateway s3 meta stor
 add_executable(sim_catalog sim_catalog.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_catalog PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_catalog)
 add_executable(sim_range_recovery sim_range_recovery.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_range_recovery PRIVATE node cluster gateway s3 meta storaged kv
                       runtime_sim base)
-add_dependencies(seeded sim_range_recovery)
 add_executable(sim_sources sim_sources.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_sources PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_sources)
 add_executable(sim_availability sim_availability.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_availability PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_dependencies(seeded sim_availability)
 add_executable(sim_space sim_space.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_space PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_space)
 add_executable(sim_holds sim_holds.c sim_story.c sim_story_ranges.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_holds PRIVATE node cluster gateway s3 kms meta storaged kv runtime_sim
                       base)
-add_dependencies(seeded sim_holds)
 add_executable(sim_range_repair sim_range_repair.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_range_repair PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_dependencies(seeded sim_range_repair)
 add_executable(sim_check sim_check.c sim_story.c sim_story_ranges.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_check PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_check)
 add_executable(sim_rescue sim_rescue.c sim_story.c sim_story_ranges.c sim_request.c
                sim_encryption.c)
 target_link_libraries(sim_rescue PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 shale_see_private(sim_rescue node)
-add_dependencies(seeded sim_rescue)
 add_executable(sim_first_start sim_first_start.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_first_start PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_dependencies(seeded sim_first_start)
 add_executable(sim_shutdown sim_shutdown.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_shutdown PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_dependencies(seeded sim_shutdown)
 add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
@@ -76,22 +65,20 @@ target_link_libraries(sim_gateways PRIVATE node cluster gateway s3 meta storaged
                       base)
 add_executable(sim_scale sim_scale.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_scale PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_dependencies(seeded sim_register sim_gateways sim_scale)
-add_dependencies(seeded sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
 
 # `./dev test` runs the tests labelled `quick` in the release build, and also under the sanitizers
 # unless they are labelled `full`. `./dev full` runs the others in the release build, and
 # `./dev soak` under the sanitizers. They run at the lowest priority on a virtual clock, so their
 # limit is processor time.
 add_custom_target(quick)
-add_dependencies(quick sim_register sim_holds sim_availability)
-add_dependencies(quick sim_range_repair sim_range_recovery)
-add_dependencies(quick sim_scale sim_load sim_backup sim_node sim_slow sim_cluster sim_fencing)
-add_dependencies(quick sim_catalog)
 function(shale_sim_test name labels program)
     add_test(NAME sim.${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/tools/with_fast_malloc.sh
              prlimit --cpu=300 $<TARGET_FILE:${program}> ${ARGN})
     set_tests_properties(sim.${name} PROPERTIES TIMEOUT 3600 COST 300 LABELS "sim;seeds;${labels}")
+    add_dependencies(seeded ${program})
+    if("quick" IN_LIST labels)
+        add_dependencies(quick ${program})
+    endif()
 endfunction()
 
 # One fixed seed of a randomized simulation. The stages sim-* of `./dev full` run fresh ones.
@@ -135,18 +122,13 @@ shale_sim_test(space "quick;full" sim_space 1 2)
 shale_sim_test(gateways full sim_gateways 1 2)
 shale_sim_test(backup_reencoded "quick;full" sim_backup 1 1 reencoded)
 shale_sim_test(backup_split "quick;full" sim_backup 1 1 a_split_cluster)
-add_dependencies(quick sim_check)
 shale_sim_test(checked "quick;full" sim_check 1 1)
 shale_sim_test(check full sim_check 2 4)
-add_dependencies(quick sim_rescue)
 shale_sim_test(rescue "quick;full" sim_rescue 1 1)
-add_dependencies(quick sim_first_start)
 shale_sim_test(first_start "quick;full" sim_first_start 1 6)
-add_dependencies(quick sim_shutdown)
 shale_sim_test(shutdown quick sim_shutdown 1 1)
 shale_sim_test(range_recovered "quick;full" sim_range_recovery 1 1 the_last_host)
 shale_sim_test(range_recovery full sim_range_recovery 1 4)
-add_dependencies(quick sim_sources)
 shale_sim_test(sources_combined "quick;full" sim_sources 1 1 logs_that_are_damaged)
 shale_sim_test(sources full sim_sources 1 2)
 shale_sim_test(range_down "quick;full" sim_range_repair 1 1 hosts_are_replaced)
@@ -154,8 +136,6 @@ shale_sim_test(range_repair full sim_range_repair 1 2)
 shale_sim_test(catalog_1 "quick;full" sim_catalog 1 1)
 shale_sim_test(catalog full sim_catalog 2 3)
 shale_sim_test(backup full sim_backup 1 4)
-add_dependencies(quick sim_backup_check)
-add_dependencies(seeded sim_backup_check)
 shale_sim_test(backup_check "quick;full" sim_backup_check 1 1)
 shale_sim_test(holds_0 quick sim_holds 1 1 a_lagging_survivor)
 shale_sim_test(holds full sim_holds 1 2)

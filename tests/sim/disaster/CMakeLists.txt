@@ -8,8 +8,6 @@ target_include_directories(sim_disaster PRIVATE ..)
 target_link_libraries(sim_disaster PRIVATE node_admin node cluster gateway s3 meta storaged
                       meta_format storaged_format kv runtime_sim base)
 shale_see_private(sim_disaster runtime_sim)
-add_dependencies(seeded sim_disaster)
-add_dependencies(quick sim_disaster)
 
 shale_sim_test(disaster_0 "quick;full" sim_disaster --seeds 4 --base 1)
 shale_sim_test(disaster_1 full sim_disaster --seeds 4 --base 5)

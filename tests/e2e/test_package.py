@@ -84,6 +84,7 @@ def test_the_life_of_the_debian_package(tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak  # it compiles everything without a cache
 @pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user")
 def test_a_plain_user_installs_it_from_a_repository(open_folder):
     steps = f"""

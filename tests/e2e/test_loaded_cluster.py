@@ -40,7 +40,7 @@ def write_versions(host, stopping):
 def watch(hosts, stopping):
     while not stopping.wait(0.3):
         for host, path in itertools.product(
-            hosts, ["/metrics", "/status", "/drives", "/ranges", "/cluster", "/repair"]
+            hosts, ["/metrics", "/tasks", "/drives", "/ranges", "/cluster", "/rebalance"]
         ):
             assert host.admin(path)[0] in (200, 503), path
 

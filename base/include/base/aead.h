@@ -26,12 +26,17 @@ bool aead_open(enum aead_cipher cipher, const uint8_t key[AEAD_KEY_BYTES],
 struct aead {
     struct evp_cipher_ctx_st *context;
 };
+/* The cipher must be available. The context either encrypts or decrypts. */
 void aead_init(struct aead *aead, enum aead_cipher cipher, bool encrypts);
+/* Frees the context, which erases its key. */
 void aead_deinit(struct aead *aead);
+/* The key applies to all following messages. Call it before the first aead_begin. */
 void aead_set_key(struct aead *aead, const uint8_t key[AEAD_KEY_BYTES]);
+/* Start a message. `associated` is authenticated but not encrypted, and may be empty. */
 void aead_begin(struct aead *aead, const uint8_t nonce[AEAD_NONCE_BYTES], struct slice associated);
 /* `out` gets in.bytes bytes, and may be in.data. Plaintext is untrusted until aead_verify. */
 void aead_update(struct aead *aead, struct slice in, uint8_t *out);
-/* End a message that was encrypted, or decrypted. */
+/* End a message that was encrypted, and return its tag. */
 void aead_finish(struct aead *aead, uint8_t out_tag[AEAD_TAG_BYTES]);
+/* End a message that was decrypted. False: it is not authentic; discard its plaintext. */
 bool aead_verify(struct aead *aead, const uint8_t tag[AEAD_TAG_BYTES]);

@@ -45,6 +45,7 @@ def test_eight_crashes_in_a_row(new_server):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_two_hundred_crashes_in_a_row(new_server):
     crash_many_times(new_server(), 200)
 

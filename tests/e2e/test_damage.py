@@ -213,6 +213,7 @@ def test_flips_in_every_kind_of_file(original, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_many_flips_in_every_kind_of_file(original, tmp_path):
     damage_all(original, tmp_path, FLIPS_PER_KIND["full"], 11)
 

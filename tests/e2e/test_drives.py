@@ -121,7 +121,16 @@ def test_drives_emptied_while_stopped(new_server, tmp_path, count, gone):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("count, gone", [(count, gone) for count in SETS for gone in SETS[count] if count > 2])
+@pytest.mark.parametrize(
+    "count, gone",
+    [
+        # The full suite tries the first and the last drives of each layout, and the soak all others.
+        pytest.param(count, gone, marks=() if gone in (sets[0], sets[-1]) else pytest.mark.soak)
+        for count, sets in SETS.items()
+        for gone in sets
+        if count > 2
+    ],
+)
 def test_any_drives_emptied_while_stopped(new_server, tmp_path, count, gone):
     emptied_while_stopped(new_server(directories_of(tmp_path, count), ["--auto-recover"]), gone)
 

@@ -85,6 +85,7 @@ def test_three_power_cuts(standing):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_fifty_power_cuts(standing):
     cut_many_times(*standing, 50)
 

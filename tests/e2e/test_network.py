@@ -223,5 +223,6 @@ def test_hosts_that_are_cut_off_or_stand_still_never_answer_wrongly(world):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_minute_of_trouble(world):
     live(*world, 60)

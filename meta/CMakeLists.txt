@@ -24,7 +24,7 @@ add_subdirectory(group)
 # The client of the metadata service.
 shale_library(meta
     SOURCES client.c client_access.c client_backup.c client_snapshot.c
-            client_range_recovery.c client_reconcile.c client_adoption.c fan_out.c
+            client_range_recovery.c client_reconcile.c client_adoption.c
             client_calls.c client_catalog.c client_class_names.c client_replica_holds.c
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c

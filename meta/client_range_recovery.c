@@ -9,7 +9,6 @@
  *
  * Only the last step makes a successor reachable, so an attempt may stop anywhere. */
 #include "base/log.h"
-#include "fan_out.h"
 #include "group_aside.h"
 #include "group_retire.h"
 #include "group_sources.h"
@@ -20,6 +19,7 @@
 #include "query_install.h"
 #include "query_refused.h"
 #include "range_recovery_calls.h"
+#include "runtime/fan_out.h"
 #include "split_rows.h"
 
 #include <inttypes.h>

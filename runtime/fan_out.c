@@ -1,5 +1,5 @@
-/* See fan_out.h. */
-#include "fan_out.h"
+/* See runtime/fan_out.h. */
+#include "runtime/fan_out.h"
 
 #include "base/mem.h"
 #include "runtime/sync.h"

@@ -7,7 +7,7 @@
 #include "meta/gateways.h"
 #include "node_cluster.h"
 #include "rpc/gateway_id.h"
-#include "runtime/sync.h"
+#include "runtime/fan_out.h"
 
 /* Request: empty, or any byte to ask for the last field of code_traffic too. Hosts before format
  * version 11 ignore the request, and refuse a response with that field. */
@@ -62,14 +62,12 @@ void node_traffic_serve(struct cluster *cluster, struct gateway *gateway)
 }
 
 struct call {
-    struct node *node;
     struct host_traffic host;
     bool succeeded;
 };
 
 struct round {
     struct node *node;
-    struct fiber_group calling;
     uint32_t count;
     struct call calls[NODE_TRAFFIC_HOSTS_MAX - 1];
 };
@@ -84,39 +82,37 @@ static enum err ask(struct io *io, struct node *node, uint64_t id, struct rpc_an
     return peer != NULL ? rpc_call(io, peer, &request, out_answer) : ERR_CLOSED;
 }
 
-static void call_host(struct io *io, void *argument)
+static void call_host(struct io *io, uint32_t index, void *context)
 {
-    struct call *call = argument;
+    struct round *round = context;
+    struct call *call = &round->calls[index];
     AUTO_VALUE(rpc_answer) answer = {0};
-    (void)io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX); /* the fiber ends with the call */
-    if (ask(io, call->node, call->host.node_id, &answer) != OK)
+    (void)io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX); /* fan_out resets it */
+    if (ask(io, round->node, call->host.node_id, &answer) != OK)
         return;
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     code_traffic(&codec, &call->host, true);
     call->succeeded = codec_finish(&codec, "traffic report") == OK;
 }
 
-static void begin_call(struct io *io, struct round *round, uint64_t id)
+static void add_host(struct round *round, uint64_t id)
 {
-    if (round->count == NODE_TRAFFIC_HOSTS_MAX - 1)
-        return;
-    struct call *call = &round->calls[round->count++];
-    *call = (struct call){.node = round->node, .host.node_id = id};
-    (void)fiber_group_spawn(io, &round->calling, call_host, call); /* else it is left out */
+    if (round->count < NODE_TRAFFIC_HOSTS_MAX - 1)
+        round->calls[round->count++].host.node_id = id;
 }
 
-static void call_members(struct io *io, struct round *round)
+static void add_members(struct round *round)
 {
     struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
     uint32_t count = connections_show(cluster_connections(node_cluster(round->node)), hosts);
     for (uint32_t i = 0; i < count; i++) {
         if (hosts[i].here)
-            begin_call(io, round, hosts[i].node_id);
+            add_host(round, hosts[i].node_id);
     }
     mem_free(hosts);
 }
 
-static void call_gateways(struct io *io, struct round *round, uint64_t own_id)
+static void add_gateways(struct io *io, struct round *round, uint64_t own_id)
 {
     AUTO(gateway_list) gateways = NULL;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX);
@@ -124,7 +120,7 @@ static void call_gateways(struct io *io, struct round *round, uint64_t own_id)
     (void)io_set_deadline(io, former_ns);
     for (uint32_t i = 0; err == OK && i < gateways->count; i++) {
         if (!gateways->of[i].expired && gateways->of[i].id != own_id)
-            begin_call(io, round, gateways->of[i].id);
+            add_host(round, gateways->of[i].id);
     }
 }
 
@@ -137,10 +133,9 @@ uint32_t node_traffic_collect(struct io *io, struct node *node,
         return 1;
     struct round *round = mem_new(struct round);
     round->node = node;
-    fiber_group_init(&round->calling);
-    call_members(io, round);
-    call_gateways(io, round, out_hosts[0].node_id);
-    fiber_group_wait(io, &round->calling);
+    add_members(round);
+    add_gateways(io, round, out_hosts[0].node_id);
+    (void)fan_out(io, round->count, NODE_TRAFFIC_HOSTS_MAX, call_host, round); /* or fewer report */
     uint32_t count = 1;
     for (uint32_t i = 0; i < round->count; i++)
         if (round->calls[i].succeeded)

@@ -8,6 +8,7 @@
 #include "meta/gateways.h"
 #include "meta/quota.h"
 #include "rpc/gateway_id.h"
+#include "runtime/fan_out.h"
 #include "runtime/task.h"
 #include "storaged/format.h"
 #include "upgrade_decision.h"
@@ -432,13 +433,12 @@ enum err upgrade_finalize(struct io *io, struct upgrade *upgrade)
 struct survey {
     struct upgrade *upgrade;
     struct host_release *hosts;
-    uint32_t next; /* the first host that no fiber has taken */
 };
 
-static void survey_member(struct io *io, void *argument)
+static void survey_member(struct io *io, uint32_t index, void *context)
 {
-    struct survey *survey = argument;
-    struct host_release *host = &survey->hosts[survey->next++];
+    const struct survey *survey = context;
+    struct host_release *host = &survey->hosts[index];
     struct member_report report;
     if (call_member(io, survey->upgrade, host->node_id, 0, SURVEY_NS, &report) != OK)
         return;
@@ -458,11 +458,7 @@ uint32_t upgrade_list_releases(struct io *io, struct upgrade *upgrade,
         out_hosts[i] = (struct host_release){.node_id = ids[i]};
 
     struct survey survey = {.upgrade = upgrade, .hosts = out_hosts};
-    struct fiber_group asking;
-    fiber_group_init(&asking);
-    for (uint32_t i = 0; i < count; i++)
-        (void)fiber_group_spawn(io, &asking, survey_member, &survey); /* that host stays unknown */
-    fiber_group_wait(io, &asking);
+    (void)fan_out(io, count, CLUSTER_HOSTS_MAX, survey_member, &survey); /* or some stay unknown */
     if (!node_id_is_gateway(upgrade->release.node_id))
         out_hosts[count++] = upgrade->release;
     return count;

@@ -741,20 +741,60 @@ static struct key_position position_of_pack(const struct command *command)
                                  .key = pack->count > 0 ? pack->members[0].key : slice_of(NULL, 0)};
 }
 
+/* Only the gateway interprets access records, so every change counts, except a new user or key. */
+static bool changes_access(const struct command *command)
+{
+    const struct command_access *access = &command->access;
+    return access->expected.bytes > 0 ||
+           (access->kind != ACCESS_USER && access->kind != ACCESS_KEY);
+}
+
+/* Likewise for policies and ACLs. Lifecycle rules lead to deletions. */
+static bool may_restrict_bucket(const struct command *command)
+{
+    enum bucket_config_kind kind = command->config.kind;
+    return command->config.value.bytes == 0 || kind == BUCKET_CONFIG_POLICY ||
+           kind == BUCKET_CONFIG_PUBLIC_ACCESS || kind == BUCKET_CONFIG_OWNERSHIP ||
+           kind == BUCKET_CONFIG_ACL || kind == BUCKET_CONFIG_CORS ||
+           kind == BUCKET_CONFIG_LIFECYCLE;
+}
+
+static bool clears_tags(const struct command *command)
+{
+    return command->tag.tags.bytes == 0;
+}
+
+static bool may_end_lock(const struct command *command)
+{
+    const struct command_lock *lock = &command->lock;
+    return lock->sets_hold ? !lock->lock.hold : lock->bypass || lock->lock.mode == LOCK_NONE;
+}
+
+static bool clears_quota(const struct command *command)
+{
+    return command->quota.quota.bytes == 0 && command->quota.quota.objects == 0;
+}
+
 struct descriptor {
     void (*walk)(struct codec *codec, struct command *command); /* NULL: an unused number */
     enum command_scope scope;
     struct key_position (*position)(const struct command *command); /* with SCOPE_KEY */
     uint32_t level;
     enum command_space space;
+    bool (*is_deletion)(const struct command *command); /* if set, may override `space` */
 };
 
 #define IN_KEY(name) SCOPE_KEY, position_of_##name
 #define IN_GROUP SCOPE_GROUP, NULL
 #define IN_ROOT SCOPE_ROOT, NULL
 #define IN_WHOLE SCOPE_WHOLE, NULL
+#define AS_RECLAIM COMMAND_SPACE_RECLAIM, NULL
+#define AS_DELETE COMMAND_SPACE_DELETE, NULL
+#define AS_DELETE_IF(condition) COMMAND_SPACE_METADATA, condition
+#define AS_METADATA COMMAND_SPACE_METADATA, NULL
+#define AS_DATA COMMAND_SPACE_DATA, NULL
 #define DESCRIPTOR(name, number, codec, scope, level, space)                                       \
-    [number] = {walk_##codec, IN_##scope, FEATURE_LEVEL_##level, COMMAND_SPACE_##space},
+    [number] = {walk_##codec, IN_##scope, FEATURE_LEVEL_##level, AS_##space},
 static const struct descriptor descriptors[UINT8_MAX + 1] = {COMMANDS(DESCRIPTOR)};
 
 static const struct descriptor *descriptor_of(enum command_type type)
@@ -784,43 +824,17 @@ uint32_t command_level(const struct command *command)
     return descriptor_of(command->type)->level;
 }
 
-/* Only the gateway interprets policies, ACLs and access records, so every change of one counts,
- * except a new user or key. Lifecycle rules and the end of a lock lead to deletions. */
-static bool fields_delete_or_revoke(const struct command *command)
-{
-    const struct command_access *access = &command->access;
-    const struct command_lock *lock = &command->lock;
-    const struct quota_change *quota = &command->quota;
-    if (command->type == COMMAND_ACCESS_REPLACE)
-        return access->expected.bytes > 0 ||
-               (access->kind != ACCESS_USER && access->kind != ACCESS_KEY);
-    if (command->type == COMMAND_BUCKET_CONFIG) {
-        enum bucket_config_kind kind = command->config.kind;
-        return command->config.value.bytes == 0 || kind == BUCKET_CONFIG_POLICY ||
-               kind == BUCKET_CONFIG_PUBLIC_ACCESS || kind == BUCKET_CONFIG_OWNERSHIP ||
-               kind == BUCKET_CONFIG_ACL || kind == BUCKET_CONFIG_CORS ||
-               kind == BUCKET_CONFIG_LIFECYCLE;
-    }
-    if (command->type == COMMAND_OBJECT_TAG || command->type == COMMAND_VERSION_TAG)
-        return command->tag.tags.bytes == 0;
-    if (command->type == COMMAND_VERSION_LOCK)
-        return lock->sets_hold ? !lock->lock.hold : lock->bypass || lock->lock.mode == LOCK_NONE;
-    return command->type == COMMAND_QUOTA_PUT && quota->quota.bytes == 0 &&
-           quota->quota.objects == 0;
-}
-
 enum command_space command_space_class(const struct command *command)
 {
-    enum command_space space = descriptor_of(command->type)->space;
-    return space == COMMAND_SPACE_METADATA && fields_delete_or_revoke(command)
-               ? COMMAND_SPACE_DELETE
-               : space;
+    const struct descriptor *descriptor = descriptor_of(command->type);
+    bool is_deletion = descriptor->is_deletion != NULL && descriptor->is_deletion(command);
+    return is_deletion ? COMMAND_SPACE_DELETE : descriptor->space;
 }
 
 enum command_space command_peek_space_class(struct slice bytes)
 {
     const struct descriptor *descriptor = &descriptors[command_peek_type(bytes)];
-    if (descriptor->walk != NULL && descriptor->space != COMMAND_SPACE_METADATA)
+    if (descriptor->walk != NULL && descriptor->is_deletion == NULL)
         return descriptor->space;
     struct command command;
     if (command_decode(bytes, &command) != OK)

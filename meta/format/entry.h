@@ -53,7 +53,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
  * codec   walk_CODEC in entry.c
  * scope   enum command_scope; KEY(x) has the position that position_of_x in entry.c returns
  * level   the feature level from which the client proposes it (I30)
- * space   enum command_space
+ * space   enum command_space; DELETE_IF(x) is DELETE if x in entry.c holds, and otherwise METADATA
  * Its effect is the DEFINE_APPLY of that name in meta/state. */
 /* clang-format off */
 #define COMMANDS(X)                                                                                \
@@ -76,7 +76,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(REPAIR_CANCEL, 30, repair, ROOT, 4, RECLAIM)                                                 \
     X(ACCESS_PUT, 31, access, ROOT, 4, DELETE)                                                     \
     X(SETTING_PUT, 32, setting, ROOT, 5, DELETE)                                                   \
-    X(ACCESS_REPLACE, 33, access_replace, ROOT, 5, METADATA) /* if it is unchanged */              \
+    X(ACCESS_REPLACE, 33, access_replace, ROOT, 5, DELETE_IF(changes_access)) /* if unchanged */   \
     X(RECOVERED, 34, recovered, GROUP, 5, RECLAIM) /* of no session; raises the level */           \
     X(VOLUME_SEAL, 35, volume_id, ROOT, 7, METADATA)                                               \
     X(VOLUME_RETIRE, 36, volume_id, WHOLE, 7, RECLAIM)                                             \
@@ -120,12 +120,12 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(EXPAND, 77, nothing, GROUP, 4, RECLAIM) /* a step of the first job */                        \
     X(INTENT_RENEW, 78, intent, WHOLE, 4, METADATA)                                                \
     X(BLOCKS_REPAIRED, 79, repaired, GROUP, 4, METADATA)                                           \
-    X(OBJECT_TAG, 80, tag, KEY(tag), 4, METADATA) /* of the current version */                     \
-    X(BUCKET_CONFIG, 81, config, ROOT, 4, METADATA)                                                \
+    X(OBJECT_TAG, 80, tag, KEY(tag), 4, DELETE_IF(clears_tags)) /* of the current version */       \
+    X(BUCKET_CONFIG, 81, config, ROOT, 4, DELETE_IF(may_restrict_bucket))                          \
     X(OBJECT_COPY_ETAG, 82, copy_etag, KEY(copy), 4, DATA)                                         \
     X(VERSION_DELETE, 83, version_delete, KEY(delete), 4, DELETE)                                  \
-    X(VERSION_TAG, 84, version_tag, KEY(tag), 4, METADATA)                                         \
-    X(VERSION_LOCK, 85, lock, KEY(lock), 4, METADATA) /* retention or legal hold */                \
+    X(VERSION_TAG, 84, version_tag, KEY(tag), 4, DELETE_IF(clears_tags))                           \
+    X(VERSION_LOCK, 85, lock, KEY(lock), 4, DELETE_IF(may_end_lock)) /* retention or legal hold */ \
     X(UPLOAD_CREATE_LOCK, 86, upload_lock, KEY(upload), 4, DATA) /* no longer written */           \
     X(OBJECT_PUT_PROTECTED, 87, put_protected, KEY(put), 4, DATA)                                  \
     X(OBJECT_COPY_PROTECTED, 88, copy_protected, KEY(copy), 4, DATA)                               \
@@ -133,7 +133,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(VERSION_ACL, 90, acl, KEY(acl), 4, DELETE)                                                   \
     X(EXPIRE, 91, expire, KEY(expire), 5, DELETE)                                                  \
     X(USAGE_COUNT, 92, nothing, WHOLE, 6, METADATA)                                                \
-    X(QUOTA_PUT, 93, quota, ROOT, 6, METADATA)                                                     \
+    X(QUOTA_PUT, 93, quota, ROOT, 6, DELETE_IF(clears_quota))                                      \
     X(OBJECT_PUT_CLASS, 94, put_protected, KEY(put), 7, DATA)                                      \
     X(OBJECT_COPY_CLASS, 95, copy_protected, KEY(copy), 7, DATA)                                   \
     X(HOLDS, 96, holds, GROUP, 7, RECLAIM)                                                         \
@@ -472,7 +472,6 @@ enum command_scope command_scope(enum command_type type);
 bool command_position(const struct command *command, struct key_position *out_position);
 /* The feature level that the cluster must have reached before the command is proposed. */
 uint32_t command_level(const struct command *command);
-/* That of its row, unless its fields make a COMMAND_SPACE_METADATA a COMMAND_SPACE_DELETE. */
 enum command_space command_space_class(const struct command *command);
 /* The same for an encoded command, which is decoded only if its fields can matter. Bytes that are
  * no command have the lowest priority. */

@@ -277,7 +277,7 @@ static enum err poll_step(struct io *io, struct task *task)
     clock->polls_ended++;
     signal_wake_all(io, &clock->polled);
     task->pause_ms = atomic_load(&clock->state) == CLOCK_AGREED ? POLL_MS : POLL_UNSET_MS;
-    return OK;
+    return atomic_load(&clock->state) == CLOCK_UNSET ? ERR_TIMEOUT : OK;
 }
 
 static const struct task_type POLL_TASK =

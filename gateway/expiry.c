@@ -393,10 +393,6 @@ enum err expiry_preview(struct io *io, struct meta_client *meta, const struct bu
 static enum err pass(struct io *io, const struct expiry_options *options,
                      struct transitioner *transitioner)
 {
-    /* A restore keeps the newest rules (I149), which may have deleted what it brings back. */
-    enum err restored = meta_restored_find(io, options->meta, &(struct meta_restored){0});
-    if (restored != ERR_NOT_FOUND)
-        return restored;
     AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
     enum err result = OK;
     for (bool more = true; more;) {
@@ -429,7 +425,12 @@ static enum err step(struct io *io, struct task *task)
     task->pause_ms = pause_ms < PASS_MS_MIN ? PASS_MS_MIN : pause_ms;
     if (task->steps == 1 || !options->is_ours(options->context)) /* the first pass waits too */
         return task_idle(task);
-    enum err err = pass(io, options, task->state);
+    /* A restore keeps the newest rules (I149), which may have deleted what it brings back. */
+    enum err err = meta_restored_find(io, options->meta, &(struct meta_restored){0});
+    if (err == OK)
+        return task_idle(task);
+    if (err == ERR_NOT_FOUND)
+        err = pass(io, options, task->state);
     if (err == ERR_UNSUPPORTED)
         log_warn("lifecycle: expiration is paused until all hosts are upgraded");
     return err;

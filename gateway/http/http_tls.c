@@ -240,13 +240,15 @@ static enum err take_pair(struct io *io, struct http_server *server, struct slic
     return OK;
 }
 
-static void look(struct io *io, struct http_server *server)
+/* Fails for as long as the files cannot be read, or hold a pair that was refused. */
+static enum err look(struct io *io, struct http_server *server)
 {
     struct http_tls *tls = server->tls;
     struct digests found;
     struct slice chain;
     struct slice key;
-    if (read_pair(io, tls, &chain, &key, &found) == OK) {
+    enum err err = read_pair(io, tls, &chain, &key, &found);
+    if (err == OK) {
         bool settled = digests_equal(&found, &tls->seen) && !digests_equal(&found, &tls->refused);
         tls->seen = found;
         if (digests_equal(&found, &tls->used)) {
@@ -258,16 +260,18 @@ static void look(struct io *io, struct http_server *server)
             else
                 log_error("tls: reload failed; keeping the current certificate");
         }
+        err = digests_equal(&found, &tls->refused) ? ERR_INVALID : OK;
     }
     explicit_bzero(tls->key_pem->data, CERTIFICATE_FILE_BYTES_MAX + 1);
+    return err;
 }
 
 static enum err watch(struct io *io, struct task *task)
 {
     struct http_server *server = task->owner;
-    look(io, server);
+    enum err err = look(io, server);
     server->tls->asked = task->is_woken; /* a request during the look gets one of its own */
-    return OK;
+    return err;
 }
 
 static const struct task_type WATCH_TASK =

@@ -16,6 +16,7 @@ import urllib3
 
 from server import NotStarted, Server
 from test_clients import Aws, Boto3, Rclone, S3cmd, curl, sha256_of
+from wire import eventually
 
 HEAD_SECONDS = 10  # the deadline of a handshake and the head behind it
 RELOAD_SECONDS_MAX = 10
@@ -279,8 +280,14 @@ def test_a_bad_pair_keeps_the_old_one(new_https, authority):
     log = server.log()
     for reason in ("does not match the certificate", "is encrypted", "no PEM certificate chain", "no PEM private key"):
         assert reason in log
+    failures = 'shale_task_consecutive_failures{task="certificate"}'
+    assert eventually(lambda: server.metrics()[failures] > 0, 30)
+    server.replace((garbage, two[1]))
+    server.wait_for_refusals(len(bad) + 2)
+    assert eventually(lambda: server.metrics()[failures] >= 3, 30)  # while the pair stays in place
     server.replace(three)
     server.wait_for_serial(23)
+    assert eventually(lambda: server.metrics()[failures] == 0, 30)
     expiry = server.metrics()['shale_tls_certificate_expiry_seconds{server="s3"}']
     assert 0 < expiry - time.time() <= 24 * 3600
     server.stop()

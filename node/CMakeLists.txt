@@ -9,7 +9,7 @@ shale_library(node
             health.c health_advice.c node.c node_cluster.c node_fence.c node_metadata.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c upgrade.c
-            upgrade_decision.c
+            upgrade_control.c upgrade_decision.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c

@@ -8,10 +8,9 @@
 #include "meta/gateways.h"
 #include "meta/quota.h"
 #include "rpc/gateway_id.h"
-#include "runtime/fan_out.h"
 #include "runtime/task.h"
 #include "storaged/format.h"
-#include "upgrade_decision.h"
+#include "upgrade_core.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -21,42 +20,12 @@ enum {
     /* Request: the level to prepare for u8, or 0. Response: struct member_report. */
     KIND_FEATURE_LEVEL = 0x011,
     RETRY_MS = 500,
-    POLL_MS = 100,
-    FINALIZE_MS = 15000,
-    RACES_MAX = 4,      /* lost updates of the decision before a command gives up */
     COUNT_PAUSE_MS = 5, /* between steps of the count, on average over all hosts */
 };
 #define CALL_NS (5 * IO_NS_PER_S)
-#define SURVEY_NS (2 * IO_NS_PER_S)
 #define REMINDER_NS (UINT64_C(3600) * IO_NS_PER_S)
 
-static const struct upgrade_decision HELD = {.is_held = true};
-static const struct upgrade_decision FINALIZED = {.finalized_level = FEATURE_LEVEL_LATEST};
-
-struct upgrade {
-    struct io *home;
-    struct storage *storage;
-    struct cluster *cluster;
-    struct host_list hosts;
-    struct meta_group *root;
-    struct meta_client *meta;
-    struct gauge *level_gauge;
-    struct host_release release; /* of this process; never changes */
-    atomic_bool wants_hold;      /* --hold-upgrade, until the metadata records it */
-    uint64_t reminder_ns;        /* when to log the hold again */
-    struct fiber_group users;    /* of the storage: RPC handlers */
-    bool stopping;
-    bool is_counting;    /* and has logged that */
-    uint64_t blocker_id; /* the last one logged, with its reason */
-    enum err blocker_err;
-};
-
 /* --- requests of other hosts --- */
-
-struct member_report {
-    struct host_release release;
-    bool wants_hold;
-};
 
 /* Before format version 11, a report is only its first byte, and no other is accepted. */
 static void encode_report(struct upgrade *upgrade, const struct rpc_identity *peer,
@@ -120,8 +89,8 @@ static enum err handle_level(struct io *io, void *context, const struct rpc_arri
 
 /* --- raising the level --- */
 
-static enum err call_member(struct io *io, struct upgrade *upgrade, uint64_t node_id,
-                            uint8_t prepare, uint64_t timeout_ns, struct member_report *out_report)
+enum err upgrade_call_member(struct io *io, struct upgrade *upgrade, uint64_t node_id,
+                             uint8_t prepare, uint64_t timeout_ns, struct member_report *out_report)
 {
     struct rpc_peer *peer = connections_find(io, cluster_connections(upgrade->cluster), node_id);
     if (peer == NULL)
@@ -135,19 +104,12 @@ static enum err call_member(struct io *io, struct upgrade *upgrade, uint64_t nod
     return decode_report(bytes_slice(&answer.head), out_report);
 }
 
-/* Who raises the level. */
-enum initiator {
-    BY_ITSELF,   /* respects a hold */
-    BY_OPERATOR, /* ends it */
-    BY_RECOVERY, /* ends it, and does not wait for offline hosts */
-};
-
 /* ERR_UNSUPPORTED: the host runs an older release. ERR_PRECONDITION: it holds the upgrade. */
 static enum err ask_member(struct io *io, struct upgrade *upgrade, uint64_t node_id,
                            uint8_t prepare, enum initiator initiator)
 {
     struct member_report report;
-    TRY(call_member(io, upgrade, node_id, prepare, CALL_NS, &report));
+    TRY(upgrade_call_member(io, upgrade, node_id, prepare, CALL_NS, &report));
     if (report.release.format_version < FEATURE_LEVEL_LATEST)
         return ERR_UNSUPPORTED;
     return report.wants_hold && prepare == 0 && initiator == BY_ITSELF ? ERR_PRECONDITION : OK;
@@ -242,8 +204,7 @@ static enum err check_gateways(struct io *io, struct upgrade *upgrade)
     return OK;
 }
 
-/* OK: every member and gateway supports the latest level. */
-static enum err check_support(struct io *io, struct upgrade *upgrade, enum initiator initiator)
+enum err upgrade_check_support(struct io *io, struct upgrade *upgrade, enum initiator initiator)
 {
     TRY(ask_members(io, upgrade, 0, initiator));
     return upgrade->cluster != NULL ? check_gateways(io, upgrade) : OK;
@@ -277,7 +238,7 @@ static enum err check_hold(struct io *io, struct upgrade *upgrade, uint32_t leve
     /* Level 4 has no settings, so only the flag holds it. */
     if (level_has(level, FEATURE_UPGRADE_HOLD)) {
         if (!decision.is_held)
-            TRY(upgrade_decision_replace(io, upgrade->meta, decision, HELD));
+            TRY(upgrade_decision_replace(io, upgrade->meta, decision, UPGRADE_HELD));
         atomic_store(&upgrade->wants_hold, false);
     }
     remind_of_hold(io, upgrade, level);
@@ -302,9 +263,9 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade, enum initiat
         TRY(upgrade_decision_find(io, upgrade->meta, &decision));
     if (initiator == BY_ITSELF)
         TRY(check_hold(io, upgrade, level, decision));
-    TRY(check_support(io, upgrade, initiator));
+    TRY(upgrade_check_support(io, upgrade, initiator));
     if (level_has(level, FEATURE_UPGRADE_HOLD) && decision.finalized_level < FEATURE_LEVEL_LATEST)
-        TRY(upgrade_decision_replace(io, upgrade->meta, decision, FINALIZED));
+        TRY(upgrade_decision_replace(io, upgrade->meta, decision, UPGRADE_FINALIZED));
 
     TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST, initiator));
     TRY(storage_raise_format_version(io, upgrade->storage, FEATURE_LEVEL_LATEST));
@@ -319,13 +280,12 @@ enum err upgrade_without_offline_hosts(struct io *io, struct upgrade *upgrade)
     if (upgrade->meta == NULL)
         return ERR_NOT_LEADER;
     enum err err = ERR_PRECONDITION; /* another host has changed the decision meanwhile */
-    for (unsigned tries = 0; err == ERR_PRECONDITION && tries < RACES_MAX; tries++)
+    for (unsigned tries = 0; err == ERR_PRECONDITION && tries < UPGRADE_RACES_MAX; tries++)
         err = raise_level(io, upgrade, BY_RECOVERY);
     return err;
 }
 
-/* A gateway only reports the level. OK: it is the latest. */
-static enum err follow_level(struct io *io, struct upgrade *upgrade)
+enum err upgrade_follow_level(struct io *io, struct upgrade *upgrade)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, upgrade->meta, &level));
@@ -338,7 +298,7 @@ static enum err attempt(struct io *io, struct upgrade *upgrade)
 {
     bool done = false;
     if (node_id_is_gateway(storage_identity_of(upgrade->storage)->node_id))
-        return follow_level(io, upgrade);
+        return upgrade_follow_level(io, upgrade);
     if (!upgrade->is_counting)
         TRY(raise_level(io, upgrade, BY_ITSELF));
     TRY(meta_bucket_usage_count(io, upgrade->meta, &done));
@@ -363,106 +323,6 @@ static enum err step(struct io *io, struct task *task)
 }
 
 static const struct task_type UPGRADE_TASK = TASK("upgrade", step, RETRY_MS);
-
-/* --- the operator's commands --- */
-
-static enum err read_state(struct io *io, struct upgrade *upgrade, uint32_t *out_level,
-                           struct upgrade_decision *out_decision)
-{
-    if (upgrade->meta == NULL)
-        return ERR_NOT_LEADER; /* the node started without a quorum */
-    TRY(upgrade_decision_find(io, upgrade->meta, out_decision));
-    return meta_feature_level(io, upgrade->meta, out_level);
-}
-
-enum err upgrade_find_status(struct io *io, struct upgrade *upgrade,
-                             struct upgrade_status *out_status)
-{
-    uint32_t level = 0;
-    struct upgrade_decision decision;
-    TRY(read_state(io, upgrade, &level, &decision));
-    *out_status = (struct upgrade_status){.feature_level = level,
-                                          .is_held = level_has(level, FEATURE_UPGRADE_HOLD)
-                                                         ? decision.is_held
-                                                         : atomic_load(&upgrade->wants_hold)};
-    return OK;
-}
-
-static enum err decide(struct io *io, struct upgrade *upgrade, bool holds)
-{
-    uint32_t level = 0;
-    struct upgrade_decision decision;
-    TRY(read_state(io, upgrade, &level, &decision));
-    if (!level_has(level, FEATURE_UPGRADE_HOLD))
-        return ERR_UNSUPPORTED;
-    if (holds && decision.finalized_level > level)
-        return ERR_STALE;
-    if (holds ? decision.is_held : decision.finalized_level >= FEATURE_LEVEL_LATEST)
-        return OK;
-    if (!holds && level < FEATURE_LEVEL_LATEST && check_support(io, upgrade, BY_OPERATOR) != OK)
-        return io_canceled(io) ? ERR_CANCELED : ERR_MISMATCH;
-    return upgrade_decision_replace(io, upgrade->meta, decision, holds ? HELD : FINALIZED);
-}
-
-static enum err decide_despite_races(struct io *io, struct upgrade *upgrade, bool holds)
-{
-    enum err err = ERR_PRECONDITION;
-    for (unsigned tries = 0; err == ERR_PRECONDITION && tries < RACES_MAX; tries++)
-        err = decide(io, upgrade, holds);
-    return err;
-}
-
-enum err upgrade_hold(struct io *io, struct upgrade *upgrade)
-{
-    return decide_despite_races(io, upgrade, true);
-}
-
-/* The members' workers raise the level, so this works on a gateway too. */
-enum err upgrade_finalize(struct io *io, struct upgrade *upgrade)
-{
-    TRY(decide_despite_races(io, upgrade, false));
-    for (unsigned polls = 0; polls < FINALIZE_MS / POLL_MS; polls++) {
-        enum err err = follow_level(io, upgrade);
-        if (err != ERR_UNSUPPORTED)
-            return err;
-        TRY(io_sleep_ms(io, POLL_MS));
-    }
-    return ERR_TIMEOUT;
-}
-
-struct survey {
-    struct upgrade *upgrade;
-    struct host_release *hosts;
-};
-
-static void survey_member(struct io *io, uint32_t index, void *context)
-{
-    const struct survey *survey = context;
-    struct host_release *host = &survey->hosts[index];
-    struct member_report report;
-    if (call_member(io, survey->upgrade, host->node_id, 0, SURVEY_NS, &report) != OK)
-        return;
-    report.release.node_id = host->node_id;
-    *host = report.release;
-}
-
-uint32_t upgrade_list_releases(struct io *io, struct upgrade *upgrade,
-                               struct host_release out_hosts[UPGRADE_HOSTS_MAX])
-{
-    static_assert(UPGRADE_HOSTS_MAX == CLUSTER_HOSTS_MAX + 1);
-    uint64_t ids[CLUSTER_HOSTS_MAX];
-    uint32_t count = 0;
-    if (upgrade->cluster != NULL)
-        count = connections_list(io, cluster_connections(upgrade->cluster), ids);
-    for (uint32_t i = 0; i < count; i++)
-        out_hosts[i] = (struct host_release){.node_id = ids[i]};
-
-    struct survey survey = {.upgrade = upgrade, .hosts = out_hosts};
-    (void)fan_out(io, count, CLUSTER_HOSTS_MAX, survey_member, &survey); /* or some stay unknown */
-    if (!node_id_is_gateway(upgrade->release.node_id))
-        out_hosts[count++] = upgrade->release;
-    return count;
-}
 
 /* --- life cycle --- */
 

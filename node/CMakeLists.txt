@@ -8,7 +8,7 @@ shale_library(node
     SOURCES catalog_merger.c credentials.c decommission.c gateway_registry.c gateway_start.c
             health.c health_advice.c node.c node_cluster.c node_fence.c node_metadata.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
-            traffic.c node_kms.c node_register.c node_roles.c upgrade.c
+            traffic.c node_kms.c node_register.c node_roles.c node_state.c upgrade.c
             upgrade_control.c upgrade_decision.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c rescue.c rescue_records.c rescue_replicas.c

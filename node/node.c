@@ -1,7 +1,6 @@
 /* See node/node.h. */
 #include "node/node.h"
 
-#include "abandoned_key.h"
 #include "backup_runner.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -9,27 +8,22 @@
 #include "catalog_merger.h"
 #include "checker.h"
 #include "decommission.h"
-#include "gateway/event_dispatcher.h"
-#include "gateway/expiry.h"
 #include "gateway_start.h"
 #include "lost_found_task.h"
 #include "meta/catalog.h"
 #include "meta/replacement.h"
-#include "node/credentials.h"
 #include "node/health.h"
 #include "node/removal.h"
 #include "node/traffic.h"
+#include "node_core.h"
 #include "node_kms.h"
-#include "node_metadata.h"
 #include "node_ranges.h"
 #include "node_recovery.h"
-#include "node_register.h"
 #include "packer.h"
 #include "range_coordinator.h"
 #include "readiness.h"
 #include "recover_agent.h"
 #include "removal_files.h"
-#include "root_sync.h"
 #include "runtime/task.h"
 #include "seal_key.h"
 #include "seal_key_search.h"
@@ -40,173 +34,15 @@
 
 enum { LEADER_MS = 100 };
 
-/* In memory that core dumps leave out. */
-struct node_secrets {
-    struct identity root;
-    uint8_t seal_key[META_SEAL_KEY_BYTES];
-};
-
-struct node {
-    struct metrics *metrics;
-    struct node_cluster cluster; /* `cluster` NULL: this host alone */
-    struct storage *storage;
-    struct node_metadata metadata;
-    struct node_fence fence;
-    struct node_register reg;
-    struct node_recovery *recovery;
-    struct recover_agent *agent; /* on a member of a cluster */
-    struct catalog_merger *merger;
-    struct backup_runner *backup;
-    struct packer *packer;
-    struct checker *checker;
-    struct range_coordinator *ranges;
-    struct meta_client *meta_client;
-    struct storage_client *storage_client;
-    struct kms *kms;
-    struct gateway *gateway;
-    struct upgrade *upgrade;
-    struct decommission *decommission; /* in a cluster */
-    struct gateway_lease *lease;       /* on a gateway */
-    struct readiness *readiness;
-    bool reads_only; /* the metadata has no quorum */
-    struct node_secrets *secrets;
-    struct root_sync root_sync; /* in a cluster */
-    struct io *home;
-    uint64_t serves_since_ns;
-    struct fiber_group spreading; /* the seal key, to drives that joined */
-    struct expiry_options expiry;
-    struct event_dispatcher_options events;
-    bool has_seal_key, spreads_again;
-    char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
-};
-
-struct gateway *node_gateway(struct node *node)
-{
-    return node->gateway;
-}
-
-struct checker *node_checker(struct node *node)
-{
-    return node->checker;
-}
-
-struct kms *node_kms(struct node *node)
-{
-    return node->kms;
-}
-
-struct upgrade *node_upgrade(struct node *node)
-{
-    return node->upgrade;
-}
-
-struct storage *node_storage(struct node *node)
-{
-    return node->storage;
-}
-
-struct meta_group *node_meta(struct node *node)
-{
-    return node->metadata.group;
-}
-
-struct meta_client *node_meta_client(struct node *node)
-{
-    return node->meta_client;
-}
-
-struct backup_runner *node_backup(struct node *node)
-{
-    return node->backup;
-}
-
-struct cluster *node_cluster(const struct node *node)
-{
-    return node->cluster.cluster;
-}
-
-const struct node_register *node_register_of(const struct node *node)
-{
-    return &node->reg;
-}
-
-struct rpc_relay *node_relay(const struct node *node)
-{
-    return node->cluster.relay;
-}
-
-uint64_t node_seconds(struct io *io, const struct node *node)
-{
-    return (io_now_ns(io) - node->serves_since_ns) / IO_NS_PER_S;
-}
-
-bool node_ready(const struct node *node)
-{
-    return meta_group_ready(node->metadata.group) && storage_ready(node->storage) &&
-           readiness_checks_pass(node->readiness);
-}
-
-bool node_reads_only(const struct node *node)
-{
-    return node->reads_only;
-}
-
 bool node_must_restart(const struct node *node)
 {
     return atomic_load(&node->fence.superseded) || recover_agent_must_restart(node->agent) ||
            gateway_lease_is_lost(node->lease) || atomic_load(&node->root_sync.key_is_outdated);
 }
 
-bool node_was_removed(const struct node *node)
-{
-    return atomic_load(&node->cluster.was_removed);
-}
-
 const struct host_removals *node_removals(const struct node *node)
 {
     return decommission_removals(node->decommission);
-}
-
-bool node_has_recovery_conflict(struct io *io, const struct node *node)
-{
-    return io_now_ns(io) < node->fence.conflict_until_ns;
-}
-
-bool node_has_recovery_hold(const struct node *node)
-{
-    return node_recovery_holds(node->recovery);
-}
-
-bool node_sees_wrong_clock(const struct node *node)
-{
-    return node->cluster.clock != NULL && cluster_clock_sees_outlier(node->cluster.clock);
-}
-
-char *node_seal_key_problem(struct io *io, struct node *node)
-{
-    return node_ready(node) ? abandoned_key_problem(io, node->meta_client, node->secrets->seal_key)
-                            : NULL;
-}
-
-const char *node_root_user(const struct node *node)
-{
-    return node->secrets->root.access_key;
-}
-
-const char *node_root_password(const struct node *node)
-{
-    return node->secrets->root.secret_key;
-}
-
-const char *node_credentials_path(const struct node *node)
-{
-    return node->credentials_path;
-}
-
-void node_derive_key(const struct node *node, const char *purpose, uint8_t out_key[32])
-{
-    assert(node->has_seal_key);
-    seal_key_derive(node->secrets->seal_key, purpose, out_key);
 }
 
 /* Without a quorum reads go on; writes are refused by the metadata itself. In a cluster, requests
@@ -218,11 +54,6 @@ static bool gateway_is_ready(void *context)
     return (node->reads_only || node->cluster.cluster != NULL || meta_group_ready(group) ||
             meta_group_may_wait(group)) &&
            readiness_admits_requests(node->readiness);
-}
-
-bool node_time_is_confirmed(const struct node *node)
-{
-    return node->cluster.clock == NULL || cluster_clock_is_confirmed(node->cluster.clock);
 }
 
 static bool time_is_confirmed(void *context)

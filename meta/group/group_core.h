@@ -289,18 +289,13 @@ void group_foreign_give_up(struct meta_group *group);
 /* Look now at what the drives and replicas need. */
 void group_reconcile_wake(struct meta_group *group);
 
-/* --- group_owner.c, group_single.c: starting a replica --- */
-/* With a group of several it returns when the replica runs, which may be before there is a
- * leader. */
-enum err meta_server_start_group(struct io *io, const struct meta_server_options *options,
-                                 const struct server_seams *seams, struct meta_server **out_server);
+/* --- group_owner.c: starting a replica --- */
 /* One replica of `group`: opened and attached to it, and what it opened is left to the caller:
- * server_stop_replica after group_detach. */
+ * server_stop_replica after group_detach. ERR_CORRUPT, ERR_MISMATCH (another cluster or replica),
+ * ERR_UNSUPPORTED (version), ERR_LOCKED, each with a log line that says what and where. */
 enum err server_start_in(struct io *io, const struct meta_server_options *options,
                          const struct server_seams *seams, struct meta_group *group,
                          struct meta_server **out_server);
-/* The group that takes the calls of this replica. */
-struct meta_group *meta_server_group(struct meta_server *server);
 /* The log of a replica that was made as a copy begins with the copy. A replica whose log has what
  * the follower lacks is to lead, if there is one that keeps up. */
 void server_leave_to_longer_log(struct meta_server *server, uint64_t follower);

@@ -52,7 +52,6 @@ struct meta_server {
     struct io *home;
     const struct server_owner *owner;
     struct meta_group *group; /* for the owner; opaque here */
-    bool owns_group;          /* a replica without others in this process */
     struct file *identity;    /* holds the lock */
     struct meta_log *log;
     struct kv *kv;

@@ -36,16 +36,6 @@ enum err meta_server_identify(struct io *io, const char *directory,
                               struct meta_replica_identity *out_identity);
 /* Whether a replica was made whole in the directory. */
 enum err meta_server_probe(struct io *io, const char *directory, bool *out_made);
-/* `io` is the home reactor. ERR_CORRUPT, ERR_MISMATCH (another cluster or replica),
- * ERR_UNSUPPORTED (version), ERR_LOCKED, each with a log line that says what and where. Returns
- * when the replica serves or cannot. */
-enum err meta_server_start(struct io *io, const struct meta_server_options *options,
-                           struct meta_server **out_server);
-/* Refuse new work, let running calls end, flush the store, close. From the home reactor. Frees
- * the server. */
-void meta_server_stop(struct io *io, struct meta_server *server);
-/* True while it can serve: leader with its no-op applied, not fenced. */
-bool meta_server_ready(const struct meta_server *server);
 
 struct meta_server_status {
     uint64_t term, commit, applied;

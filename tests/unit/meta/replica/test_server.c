@@ -43,6 +43,67 @@ enum {
 };
 #define SECOND_NS IO_NS_PER_S
 
+/* --- a replica with a group of its own, without drives or a planner --- */
+
+static bool meta_server_ready(const struct meta_server *server)
+{
+    return atomic_load(&server->group->ready);
+}
+
+static void free_own_group(struct meta_group *group)
+{
+    group_deinit(group);
+    mem_free(group);
+}
+
+static void meta_server_stop(struct io *io, struct meta_server *server)
+{
+    struct meta_group *group = server->group;
+    group_end_calls(io, group);
+    group_detach(group, server);
+    server_stop_replica(io, server);
+    free_own_group(group);
+}
+
+static enum err wait_until_serving(struct io *io, struct meta_server *server)
+{
+    const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
+    if (membership->voter_count != 1 || membership->old_voter_count != 0)
+        return server->failed ? ERR_FENCED : OK;
+    while (!meta_server_ready(server)) {
+        if (server->failed)
+            return FAIL(ERR_FENCED, "replica stopped during startup");
+        TRY(signal_wait(io, &server->group->changed, 0));
+    }
+    return OK;
+}
+
+/* With several voters, it may return before there is a leader. */
+static enum err meta_server_start_group(struct io *io, const struct meta_server_options *options,
+                                        const struct server_seams *seams,
+                                        struct meta_server **out_server)
+{
+    struct meta_group *group = mem_new(struct meta_group);
+    group_init(io, group, options->metrics);
+    group->confirm = seams->confirm;
+    group->context = seams->context;
+    struct meta_server *server = NULL;
+    enum err err = server_start_in(io, options, seams, group, &server);
+    if (err != OK) {
+        free_own_group(group);
+        return err;
+    }
+    err = wait_until_serving(io, server);
+    if (err != OK) {
+        meta_server_stop(io, server);
+        return err;
+    }
+    *out_server = server;
+    return OK;
+}
+
+/* --- the simulation --- */
+
 struct world;
 
 struct packet {
@@ -212,7 +273,7 @@ static void node_fiber(struct io *io, void *argument)
     node->started = node_start(io, node);
     if (node->started == OK) {
         node->made = true;
-        node->client = meta_client_new(meta_server_group(node->server));
+        node->client = meta_client_new(node->server->group);
         while (!node->world->ended && io_sleep_ms(io, 20) == OK)
             ;
         struct meta_server *server = node->server;
@@ -644,7 +705,7 @@ static enum err single_start(struct io *io, struct single *single, bool create, 
                                           .log_segment_bytes = META_LOG_SEGMENT_BYTES_MIN,
                                           .flush_log_bytes = 100000};
     TRY(meta_server_start_group(io, &options, &group, &single->server));
-    single->client = meta_client_new(meta_server_group(single->server));
+    single->client = meta_client_new(single->server->group);
     struct bucket bucket = {0};
     enum err err = meta_bucket_create(io, single->client, SLICE_LITERAL("bucket"),
                                       SLICE_LITERAL("owner"), SLICE_LITERAL(""), &bucket);
@@ -1027,8 +1088,8 @@ static void limit_story(struct io *io, void *argument)
     static uint8_t large[META_LOG_SEGMENT_BYTES_MIN];
     AUTO_VALUE(bytes) result = {.max = RESULT_BYTES_MAX};
     CHECK(single_start(io, single, true, 'a') == OK);
-    CHECK(meta_group_propose(io, meta_server_group(single->server), slice_of(large, sizeof large),
-                             &result) == ERR_LIMIT);
+    CHECK(meta_group_propose(io, single->server->group, slice_of(large, sizeof large), &result) ==
+          ERR_LIMIT);
     CHECK(put_one(io, single, 16384) == OK);
     single_stop(io, single);
     single->ended = true;
@@ -1142,14 +1203,14 @@ static void real_fiber(struct io *io, void *argument)
                                           .kv = kv_provider_rocks(),
                                           .metrics = run->metrics,
                                           .log_segment_bytes = 1 << 20};
-    enum err err = meta_server_start(io, &options, &server);
+    enum err err = meta_server_start_group(io, &options, &(struct server_seams){0}, &server);
     if (err != OK || !meta_server_ready(server))
         abort();
     struct meta_server *second = NULL;
     options.create = false;
-    if (meta_server_start(io, &options, &second) != ERR_LOCKED)
+    if (meta_server_start_group(io, &options, &(struct server_seams){0}, &second) != ERR_LOCKED)
         abort();
-    run->client = meta_client_new(meta_server_group(server));
+    run->client = meta_client_new(server->group);
     struct bucket bucket;
     err = meta_bucket_create(io, run->client, SLICE_LITERAL("bucket"), SLICE_LITERAL("me"),
                              SLICE_LITERAL(""), &bucket);

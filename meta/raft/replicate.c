@@ -295,6 +295,11 @@ static void append_entry(struct raft *raft, enum raft_entry_type type, void *pay
 
 static enum err append_membership(struct raft *raft, const struct raft_membership *membership)
 {
+    const struct raft_membership_at *last = raft_log_membership(&raft->log);
+    if (!raft_membership_same_voters(&last->membership, membership)) {
+        assert(last->index <= raft->commit || MUTANT(SECOND_CHANGE_ALLOWED)); /* I8 */
+        assert(membership->old_voter_count == last->membership.voter_count);  /* I8 */
+    }
     AUTO_VALUE(bytes) encoded = {.max = MEMBERSHIP_ENCODED_MAX};
     raft_membership_encode(&encoded, membership);
     assert(!encoded.overflow);

@@ -1,6 +1,8 @@
 /* See acceptor_placement.h. */
 #include "acceptor_placement.h"
 
+#include <assert.h>
+
 enum { ACCEPTORS_MIN = 3, RANK_COUNT = 8 };
 
 uint32_t acceptor_layout_voter_hosts(const struct acceptor_layout *layout)
@@ -94,6 +96,7 @@ static int margin_of(const struct acceptor_layout *layout, const struct acceptor
 struct acceptor_set acceptors_place(const struct acceptor_layout *layout)
 {
     struct acceptor_set best = take_storage_hosts(layout, acceptors_count(layout), rank_of);
+    assert(best.count == acceptors_count(layout)); /* I89: the ranking changes only who is chosen */
     uint32_t voter_hosts = acceptor_layout_voter_hosts(layout);
     for (uint32_t count = best.count; count > ACCEPTORS_MIN && count > voter_hosts; count -= 2) {
         struct acceptor_set set = take_storage_hosts(layout, count - 2, rank_of);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "runtime/sync.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 /* A vote that has begun is not abandoned just because its proposer has given up. */
@@ -187,6 +188,7 @@ static enum err vote(struct io *io, struct acceptor_store *store, struct slot *s
         return ERR_NOT_FOUND;
     struct acceptor_file next = slot->file;
     struct register_response response = acceptor_apply(&next.state, request);
+    assert(!ballot_is_lower(response.state.promised, next.state.promised)); /* I88 */
     next.state = response.state;
     if (response.is_granted) {
         uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + WRITE_NS);

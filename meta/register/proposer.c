@@ -196,7 +196,7 @@ enum err proposer_change(struct io *io, struct proposer *proposer, struct regist
 enum err proposer_renew(struct io *io, struct proposer *proposer,
                         const struct register_value *value, uint64_t *out_end_ns)
 {
-    assert(value->state == REGISTER_OPEN);
+    assert(value->state == REGISTER_OPEN); /* I87 */
     uint64_t sent_ns = boot_clock_ns(io);
     broadcast(io, proposer, (struct register_request){.type = REGISTER_RENEW, .value = *value});
     while (!register_has_quorum(value, proposer->granted, proposer->granted_count))

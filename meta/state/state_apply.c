@@ -42,7 +42,10 @@ static struct change change_begin(struct lane *lane, struct state *state, uint64
  * counters and every row (I10). */
 static enum err change_commit(struct state *state, struct change *change)
 {
-    assert(change->applied.stamp >= state->applied.stamp); /* I14, I35 */
+    assert(change->applied.stamp >= state->applied.stamp);         /* I14, I35 */
+    assert(change->applied.volume_id >= state->applied.volume_id); /* I18, I35 */
+    assert(change->applied.bucket_id >= state->applied.bucket_id); /* I35 */
+    assert(change->drop_mode == DROP_OWN);                         /* I91, I93 */
     AUTO(hasher) hasher = hasher_new();
     AUTO_VALUE(bytes) counters = {.max = ROW_VALUE_BYTES_MAX};
     applied_row_encode(&counters, &change->applied);

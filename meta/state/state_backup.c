@@ -133,6 +133,7 @@ enum err apply_holds(struct change *change, const struct command_holds *command,
         through = command->through < change->index ? command->through : change->index;
         break;
     }
+    assert(through <= change->index); /* I62: later entries still hold their blocks */
     if (holds.released_through < through)
         holds.released_through = through;
     TRY(release_some(change, &holds));

@@ -17,6 +17,8 @@
 #include "state_split.h"
 #include "state_usage.h"
 
+#include <assert.h>
+
 enum err bucket_name_read(struct change *change, struct slice name, struct bucket_row *out_row)
 {
     struct row_key key = row_key_bytes(TABLE_BUCKET_NAME, name);
@@ -312,6 +314,8 @@ enum err bucket_check_versioning(struct slice value)
 enum err bucket_config_write(struct change *change, uint64_t bucket_id,
                              enum bucket_config_kind kind, struct slice value)
 {
+    assert(kind != BUCKET_CONFIG_VERSIONING || value.bytes > 0);  /* I19 */
+    assert(kind != BUCKET_CONFIG_OBJECT_LOCK || value.bytes > 0); /* I29 */
     struct row_key key = row_key_bucket_config(bucket_id, kind);
     *open_slot(change, bucket_id) = 0;
     if (value.bytes > 0) {

@@ -258,6 +258,7 @@ static enum err apply_repair_start(struct change *change, const struct command_r
 
 static void repair_end(struct change *change, struct volume_row *row, struct result *result)
 {
+    assert(row->volume.repair.id != 0); /* I56 */
     row->volume.epoch++;
     row->volume.state = row->volume.sealed ? VOLUME_SEALED : VOLUME_OPEN;
     row->volume.repair = (struct volume_repair){.id = 0};

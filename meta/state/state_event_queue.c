@@ -137,7 +137,7 @@ enum err events_commit(struct change *change, const struct command *command, str
 static void remove_event(struct change *change, struct event_backlog *backlog, struct slice key,
                          size_t bytes)
 {
-    assert(backlog->events > 0);
+    assert(backlog->events > 0); /* I69 */
     assert(backlog->bytes >= bytes);
     backlog->events--;
     backlog->bytes -= bytes;

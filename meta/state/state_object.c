@@ -108,6 +108,7 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
                          struct version_row *row, struct result *result)
 {
     assert(change_owns(change, bucket_id, key)); /* I90 */
+    assert(row->stamp == change->applied.stamp); /* I14 */
     bool is_import = conditions->kind == CONDITION_IMPORT;
     row->modified_ms = time_of_successor(change, old, conditions);
     row->origin_session = change->session;
@@ -118,6 +119,7 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
         TRY(import_admit(change, bucket_id, key, old, &conditions->import, &versioning));
     TRY(version_make_way(change, bucket_id, key, old, versioning));
     row->has_id = versioning == VERSIONING_ENABLED;
+    assert(!is_import || row->has_id != conditions->import.is_null); /* I73 */
     struct lock_default lock = {.mode = LOCK_NONE};
     if (versioning == VERSIONING_ENABLED && !is_import)
         TRY(bucket_lock_default(change, bucket_id, &lock));
@@ -152,6 +154,7 @@ static enum err put_contents(struct change *change, const struct command_put *co
         /* An object may turn out empty or short after an intent was made for it. */
         return blocks_claim(change, command, (struct referrer){0});
     }
+    assert(command->inline_bytes.bytes == 0); /* I21 */
     row->layout = LAYOUT_BLOCKS;
     row->write_id = command->uses[0].ref.id;
     blocks_encode(blocks, command);
@@ -198,6 +201,7 @@ static enum err apply_object_put(struct change *change, const struct command_put
 static enum err copy_contents(struct change *change, const struct command_copy *command,
                               const struct version_row *source, const struct version_row *row)
 {
+    assert(change_owns(change, command->source_bucket_id, command->source_key)); /* I92 */
     switch (row->layout) {
     case LAYOUT_INLINE: {
         if (row->bytes == 0)
@@ -304,6 +308,7 @@ static enum err apply_version_acl(struct change *change, const struct command_ac
 static enum err delete_version(struct change *change, const struct command_delete *command,
                                const struct version *old, struct result *result)
 {
+    assert(change_owns(change, command->bucket_id, command->key)); /* I90 */
     struct row_key key = row_key_current(command->bucket_id, command->key);
     enum bucket_versioning versioning = VERSIONING_NEVER;
     TRY(version_judge(old, &command->conditions));

@@ -194,7 +194,7 @@ static enum err enqueue_members(struct change *change, struct block_id id)
 static enum err pack_write(struct change *change, const struct block_ref *block,
                            struct pack_row pack)
 {
-    assert(pack.live_bytes > 0);
+    assert(pack.live_bytes > 0); /* I85 */
     if (pack.state == PACK_DENSE && 2 * pack.live_bytes < block->bytes) {
         pack.state = PACK_SPARSE;
         TRY(enqueue_members(change, block->id));
@@ -284,6 +284,8 @@ static enum err crc_of_version(struct change *change, uint64_t bucket_id,
 static enum err move_member(struct change *change, uint64_t bucket_id, struct slice blocks,
                             const struct pack_member *member)
 {
+    assert(row_block(blocks, 0).missing == 0);           /* I84 */
+    assert(change_owns(change, bucket_id, member->key)); /* I90, I92 */
     AUTO_VALUE(version) version = {.exists = false};
     struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = member->stamp};
     struct row_key at;

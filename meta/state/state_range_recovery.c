@@ -10,6 +10,7 @@
 #include "state_recovery.h"
 #include "state_split.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 /* All splits together skip at most a quarter of an epoch's stamps. */
@@ -191,6 +192,7 @@ static enum err apply_range_adopt(struct change *change, const struct command_sp
 /* The root gives its keys from `at` on to `child`, like the parent of a split. */
 static void yield_keys(struct change *change, const struct command_split *command)
 {
+    assert(change->bounds->range.group == META_ROOT_GROUP); /* I122 */
     struct bounds bounds = *change->bounds;
     int from_end = compare_to_bound(command->at, &bounds.range.end);
     if (from_end > 0)

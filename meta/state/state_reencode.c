@@ -7,6 +7,7 @@
 #include "state_recovery.h"
 #include "state_split.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum { DATA_SHARDS_MAX = 16, PARITY_SHARDS_MAX = 8 }; /* of the erasure code */
@@ -47,6 +48,9 @@ static enum err standing_read(struct change *change, const struct drive_id *driv
 
 static enum err retire(struct change *change, struct volume *volume)
 {
+    assert(volume->state != VOLUME_OPEN); /* I51 */
+    assert(volume->state == VOLUME_FILLING ||
+           key_range_is_whole(&change->bounds->range)); /* I104 */
     volume->state = VOLUME_RETIRED;
     volume->repair = (struct volume_repair){.id = 0};
     return volume_range_forget(change, volume);
@@ -236,6 +240,8 @@ static enum err source_shrink(struct change *change, struct volume_row *source, 
 {
     struct volume *volume = &source->volume;
     volume->range = volume_range(volume);
+    assert(volume->state == VOLUME_SEALED || volume->state == VOLUME_REPAIRING); /* I53 */
+    assert(from <= volume->range.to);                                            /* I54 */
     volume->range.from = from;
     /* Held records keep the source's drives in use until the loss is accepted (I51). */
     bool holds = false;

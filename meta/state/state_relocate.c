@@ -7,6 +7,8 @@
 #include "state_events.h"
 #include "state_replaced.h"
 
+#include <assert.h>
+
 /* Take the staged copies of `originals` for `owner`, and append their encoded list. */
 static enum err adopt_copies(struct change *change, const struct relocation *command,
                              struct slice originals, struct referrer owner, struct bytes *out)
@@ -122,6 +124,7 @@ static enum err relocate_version(struct change *change, const struct relocation 
             struct referrer owner = {.kind = REFERRER_VERSION, .id = row.stamp};
             TRY(adopt_copies(change, command, old->blocks, owner, &blocks));
             row.blocks = bytes_slice(&blocks);
+            assert(row_block_count(row.blocks) == row_block_count(old->blocks)); /* I61 */
             row.write_id = row_block(row.blocks, 0).id;
         }
         TRY(apply_intent_drop(change, command->intent));

@@ -38,7 +38,7 @@ static struct row_key queue_key(uint64_t index, struct block_id id)
 
 static void subtract(struct replica_holds_row *holds, uint64_t bytes)
 {
-    assert(holds->count > 0);
+    assert(holds->count > 0); /* I115 */
     assert(holds->bytes >= bytes);
     holds->count--;
     holds->bytes -= bytes;

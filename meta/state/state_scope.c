@@ -8,6 +8,8 @@
 #include "state_split.h"
 #include "state_usage.h"
 
+#include <assert.h>
+
 enum err scope_read(struct change *change, uint64_t scope, struct scope_row *out_row)
 {
     struct row_key key = row_key_1(TABLE_SCOPE, scope);
@@ -134,6 +136,7 @@ static enum err overtake(struct change *change, const struct scope_version *foun
     if (epoch >= UINT64_MAX >> EPOCH_STAMP_BITS >> 1)
         return FAIL(ERR_INVALID, "invalid version of a scope");
     row.version = (epoch + 1) << EPOCH_STAMP_BITS;
+    assert(row.version > found->version); /* I98 */
     scope_write(change, found->scope, &row);
     return mark(change, found->scope);
 }

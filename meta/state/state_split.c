@@ -80,6 +80,8 @@ static enum err split_check_ready(struct change *change)
 
 static enum err split_parent_rows(struct change *change, const struct command_split *command)
 {
+    assert(key_range_contains(&change->bounds->range, command->at)); /* I90, I97 */
+    assert(change->bounds->splitting == 0);                          /* I95 */
     struct bounds bounds = *change->bounds;
     key_bound_set(&bounds.range.end, command->at);
     bounds.range.next_group = command->child;

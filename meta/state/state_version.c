@@ -125,6 +125,7 @@ void version_mark_deleted(struct change *change, uint64_t bucket_id, struct slic
                           enum bucket_versioning versioning, uint64_t modified_ms,
                           struct slice attributes, struct version_deleted *out_deleted)
 {
+    assert(versioning != VERSIONING_NEVER); /* I19 */
     struct version_row marker = {
         .stamp = change_stamp(change),
         .modified_ms = modified_ms,

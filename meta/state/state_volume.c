@@ -7,6 +7,7 @@
 #include "state_recovery.h"
 #include "state_references.h"
 #include "volume_feed.h"
+#include <assert.h>
 #include <inttypes.h>
 
 /* A longer free list postpones retiring until the collector has caught up. */
@@ -21,6 +22,7 @@ static enum err read_volume(struct change *change, uint64_t id, struct volume_ro
 
 static void write_next_epoch(struct change *change, struct volume_row *row)
 {
+    assert(row->volume.state != VOLUME_OPEN); /* I50 */
     struct row_key key = row_key_1(TABLE_VOLUME, row->volume.id);
     row->volume.epoch++;
     CHANGE_WRITE(change, &key, volume_row, row);

@@ -9,6 +9,8 @@
 #include "apply.h"
 #include "read.h"
 
+#include <assert.h>
+
 struct size_row {
     uint64_t from, to; /* `to` is in the key */
     uint64_t bytes, blocks;
@@ -167,6 +169,8 @@ static enum err count_part(struct change *change, struct volume_range part, stru
     TRY(change_check(
         change, scan_blocks(change->lane, change->kv, NULL, part, VOLUME_COUNT_BLOCKS_MAX, &row)));
     if (donor != NULL) {
+        assert(donor->from == part.from); /* I52 */
+        assert(part.to < donor->to);      /* I52 */
         donor->from = row.to;
         subtract(donor, row.bytes, row.blocks);
         write_size(change, part.origin, *donor);

@@ -112,6 +112,7 @@ enum err server_split_prepare(struct io *io, struct meta_server *server, uint64_
                               const struct raft_entry *entry)
 {
     struct pending pending = {.child = child, .index = server->applied + 1};
+    assert(pending.index <= server->committed); /* I94 */
     struct child_seed seed = {.seed = {.index = pending.index, .term = entry->term, .fill = fill},
                               .parent = server,
                               .entry = entry->payload};

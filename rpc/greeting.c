@@ -2,6 +2,7 @@
 #include "greeting.h"
 #include "base/crc.h"
 #include "base/encode.h"
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -137,6 +138,7 @@ static enum err judge(struct io *io, struct rpc *rpc, const struct link *link,
 static enum err admit(struct io *io, struct rpc *rpc, struct link *link, struct greeting *greeting,
                       struct bytes *out_reason)
 {
+    assert(link_is_secure(link) || rpc->identity == NULL || rpc->prefers_plain); /* I147 */
     enum err result = judge(io, rpc, link, greeting, out_reason);
     if (result != OK && result != ERR_CANCELED)
         refuse(io, link, bytes_slice(out_reason));

@@ -717,6 +717,7 @@ static enum err check_growth(struct io *io, struct cluster *cluster)
 
 static enum err add_own(struct io *io, struct cluster *cluster)
 {
+    assert(!cluster->is_gateway); /* I82 */
     const struct member *known = members_find(&cluster->members, cluster->hello.node_id);
     struct member own = known != NULL ? *known : (struct member){.node_id = cluster->hello.node_id};
     bool changed = false;

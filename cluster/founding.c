@@ -50,6 +50,8 @@ static bool all_agree(const struct founding *founding)
 
 static void decide(struct founding *founding, const uint8_t *cluster_id)
 {
+    assert(founding->own.state != FOUNDING_MEMBER);        /* I28 */
+    assert(cluster_id != NULL || !founding->own.abstains); /* I79 */
     founding->own.state = FOUNDING_DECIDED;
     founding->founds = cluster_id == NULL;
     if (cluster_id != NULL)

@@ -909,7 +909,7 @@ enum err block_writer_finish(struct io *io, struct block_writer *writer, struct 
     pace_meter_end(&writer->storage->clients, io_now_ns(io));
     writer->err = answer_of(writer, err);
     TRY(writer->err);
-    assert(count_slots(writer->stripes, SLOT_DURABLE) >= slots_required(writer->stripes));
+    assert(count_slots(writer->stripes, SLOT_DURABLE) >= slots_required(writer->stripes)); /* I13 */
     describe(writer, out_ref);
     if (writer->storage->peers.find != NULL)
         record_timings(io, writer->stripes);

@@ -136,6 +136,7 @@ enum err shard_reader_open(struct io *io, struct drive *drive, const struct shar
 {
     *out = (struct shard_reader){.drive = drive, .key = wanted->key};
     TRY(shard_find(io, drive, wanted, &out->place));
+    assert(out->place.epoch >= wanted->epoch_min); /* I17 */
     out->segment = drive_segment_acquire(drive, out->place.segment);
     if (out->segment == NULL)
         return FAIL(ERR_CORRUPT, "the shard's segment is missing segment=%" PRIu64,
@@ -210,6 +211,8 @@ enum err shard_reader_read(struct io *io, struct shard_reader *reader, struct ce
 {
     assert(range.to > range.from);
     assert(range.to - range.from <= buf->capacity);
+    assert(range.from % RECORD_CELL_BYTES == 0); /* I16: only whole cells can be verified */
+    assert(range.to % RECORD_CELL_BYTES == 0 || range.to == reader->place.payload_bytes); /* I16 */
     struct file *file = NULL;
     TRY(drive_segment_file(io, reader->drive, reader->segment, false, &file));
     size_t got = 0;

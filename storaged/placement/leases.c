@@ -106,6 +106,7 @@ enum err leases_take(struct io *io, struct storage *storage, struct volume_entry
     /* It was opened on a later epoch than the map that the caller has. */
     if (held->lease.epoch != entry->volume.epoch)
         return FAIL(ERR_STALE_EPOCH, "placement group has changed");
+    assert(held->next < held->lease.to); /* I18 */
     held->uses++;
     held->used_at_ns = io_now_ns(io);
     *out_lease = held;
@@ -192,7 +193,8 @@ void leases_tend(struct io *io, struct storage *storage)
     for (struct held_lease *lease; err == OK && (lease = first_unused(reactor)) != NULL;) {
         lease->closing = true;
         err = meta_lease_close(io, storage->meta, &lease->lease);
-        lease->closing = false; /* when it failed the next tick tries again */
+        assert(lease->uses == 0); /* I50: no write has begun under it meanwhile */
+        lease->closing = false;   /* when it failed the next tick tries again */
         if (err == OK) {
             list_remove(&reactor->retired, &lease->node);
             mem_free(lease);

@@ -177,6 +177,8 @@ static uint32_t assign_all(struct spread_rule rule, struct redundancy profile,
         if (out_drives[slot] == SPREAD_NO_DRIVE)
             break;
     }
+    if (draw.tally.count == width_of(profile))
+        assert(spread_satisfies(rule, profile, draw.tally.sites)); /* I26 */
     return draw.tally.count;
 }
 

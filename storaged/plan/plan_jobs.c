@@ -266,6 +266,9 @@ static enum attempt start_reencoding(struct task *task, const struct demand *dem
     struct planner *planner = task->planner;
     place_refine(planner, demand, job->slots, &job->placement);
     shuffle(planner, &job->placement);
+    struct survival after = place_survival(planner->cluster, &job->placement);
+    assert(survival_satisfies(after, demand->rule));                               /* I26 */
+    assert(survival_covers(after, survival_promised(task->before, task->target))); /* I57 */
     uint64_t room = UINT64_MAX;
     for (unsigned slot = 0; slot < plan_width(job->placement.profile); slot++) {
         uint64_t own = place_room(planner, demand, job->placement.drives[slot]);

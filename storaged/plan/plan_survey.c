@@ -340,8 +340,23 @@ bool planner_is_busy(const struct planner *planner, const struct plan_job *job)
     return false;
 }
 
+static void assert_job_is_safe(const struct plan_cluster *cluster, const struct plan_job *job)
+{
+    const struct plan_placement *source = &cluster->volumes[job->volume].placement;
+    for (uint32_t slots = job->slots; slots != 0; slots &= slots - 1) {
+        uint16_t drive = job->placement.drives[__builtin_ctz(slots)];
+        assert(drive_is_usable(&cluster->drives[drive]));               /* I24, I78 */
+        assert(job->action != PLAN_MOVE || !place_uses(source, drive)); /* I25 */
+    }
+    if (job->reason == WORK_BALANCE) {
+        struct survival after = place_survival(cluster, &job->placement);
+        assert(survival_covers(after, place_survival(cluster, source))); /* I57 */
+    }
+}
+
 enum attempt planner_start(struct planner *planner, const struct plan_job *job)
 {
+    assert_job_is_safe(planner->cluster, job);
     if (planner_is_busy(planner, job))
         return ATTEMPT_BUSY;
     planner->plan->jobs[planner->plan->job_count++] = *job;

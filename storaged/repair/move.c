@@ -11,6 +11,7 @@
 #include "repair.h"
 #include "storaged/tolerance.h"
 #include "topology_state.h"
+#include <assert.h>
 #include <inttypes.h>
 
 enum {
@@ -338,6 +339,8 @@ enum err move_run(struct io *io, struct job_run *run)
     struct pass pass = {.run = run, .storage = storage, .volume = volume, .entry = entry};
     TRY(copy_and_check(io, &pass));
     TRY(job_run_before_commit(io, run));
+    assert(!pass.incomplete);   /* I20 */
+    assert(!pass.awaits_drive); /* I57 */
     struct volume now;
     if (pass.has_leases)
         TRY(meta_repair_done_closing(io, storage->meta, volume->id, volume->repair.id, &now));

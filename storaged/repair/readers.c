@@ -238,6 +238,7 @@ void readers_find_pinned(struct io *io, struct storage *storage, struct readers 
                          const struct block_id *blocks, uint32_t count, bool *out_pinned)
 {
     assert(count <= WIRE_KEYS_MAX);
+    assert(readers->count > 0); /* I27: readers_await has listed the hosts */
     struct wire_pins *question = mem_new(struct wire_pins);
     question->count = count;
     memcpy(question->blocks, blocks, count * sizeof *blocks);

@@ -313,6 +313,7 @@ static enum err commit(struct io *io, struct job *job)
         job->run->target_failed = true;
         return FAIL(ERR_CORRUPT, "no stranded block is readable volume=%" PRIu64, job->source);
     }
+    assert(job->waiting == 0); /* I53 */
     struct volume done;
     struct reencode_outcome outcome = {.job = job->destination->volume.id,
                                        .source = job->source,

@@ -121,6 +121,7 @@ static enum err write_copy(struct io *io, struct transition *transition,
         TRY(copy_piece(io, transition->gateway, original, offset, writer));
     }
     TRY(block_writer_finish(io, writer, &copy, &lease));
+    assert(copy.bytes == original->bytes); /* I61 */
     transition->transitioner->unpaid_bytes +=
         (uint64_t)copy.bytes * (lease.data_shards + lease.parity_shards) / lease.data_shards;
     /* A client's write may go on without some shards; this one can wait for the next pass. */

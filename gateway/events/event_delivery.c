@@ -125,6 +125,7 @@ static void send_chain(struct io *io, struct delivery *delivery, uint16_t head)
     struct round *round = &delivery->round;
     for (uint16_t i = head; i != NO_EVENT && can_send(io, delivery); i = round->successors[i]) {
         const struct event *event = &round->page->events[i];
+        assert(round->successors[i] > i); /* I70: a chain has the order of the queue */
         if (send_event(io, delivery, i) != OK) {
             round->failures += !delivery->is_stopped;
             return; /* I70: the rest of the chain waits for this event */

@@ -158,7 +158,7 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
                             struct read_guard *guard, struct object_reader **out_reader)
 {
     assert(range.offset + range.bytes <= object->bytes);
-    assert(!guard->narrowed);
+    assert(!guard->narrowed); /* I55 */
     AUTO(object_reader) reader = mem_new(struct object_reader);
     reader->context = context;
     reader->object = object;

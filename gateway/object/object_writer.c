@@ -263,6 +263,8 @@ enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
     }
     if (writer->block != NULL)
         TRY(block_finish(io, writer));
+    if (writer->encryption->settings.mode != SSE_NONE)
+        assert(writer->bytes == chunks_stored_bytes(writer->plain_bytes)); /* I64 */
     put->encryption = bytes_slice(&writer->encryption->envelope);
     put->bucket_id = writer->context->bucket.id;
     put->key = writer->key;

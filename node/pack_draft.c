@@ -92,6 +92,7 @@ enum err pack_draft_write(struct io *io, struct pack_draft *draft)
 enum err pack_draft_commit(struct io *io, const struct pack_draft *draft)
 {
     assert(draft->intent != 0);
+    assert(draft->block.missing == 0); /* I84 */
     for (uint32_t first = 0; first < draft->count; first += PACK_COMMIT_MEMBERS_MAX) {
         uint32_t rest = draft->count - first;
         struct pack_commit commit = {

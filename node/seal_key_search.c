@@ -69,6 +69,7 @@ static bool may_abandon(const struct seal_key_search *search)
 
 static enum err abandon(struct io *io, const struct seal_key_search *search)
 {
+    assert(search->options->abandons_seal_key); /* I114 */
     if (search->options->root_user == NULL) {
         log_error("node: cannot abandon the seal key: it encrypts the root credentials; set new "
                   "credentials with SHALE_ROOT_USER and SHALE_ROOT_PASSWORD");

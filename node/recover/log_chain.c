@@ -58,9 +58,11 @@ static struct log_chain trace_back(const struct reached *reached, uint32_t tip)
     for (uint32_t at = tip; at != 0; at = reached[at].parent) {
         struct log_link *link = &chain.links[reached[at].depth - 1];
         *link = reached[at].link;
+        assert(last_index <= link->run.last_index); /* I135: no gap before the next link */
         link->run.last_index = last_index;
         last_index = link->run.first_index - 1;
     }
+    assert(last_index == reached[0].link.run.last_index); /* I135: it follows the store */
     return chain;
 }
 

@@ -163,6 +163,7 @@ static void remember(struct io *io, struct host_lease *lease, bool was_reset)
     update_waiver(lease);
     if (lease->storage == NULL || lease->rewrite_ns == 0 || io_now_ns(io) < lease->rewrite_ns)
         return;
+    assert(file->info.id == 0 || !atomic_load(&lease->is_waived)); /* I87 */
     lease->rewrite_ns = 0;
     fiber_group_enter(&lease->storage_users);
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);

@@ -6,6 +6,7 @@
 #include "meta/features.h"
 #include "meta/settings.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum { RECORD_VERSION = 1 };
@@ -80,6 +81,8 @@ static enum err find_current(struct io *io, struct meta_client *client,
 static enum err swap(struct io *io, struct meta_client *client, uint32_t slot,
                      const struct gateway_record *from, const struct gateway_record *to)
 {
+    if (from != NULL && to != NULL)
+        assert(!from->expired || to->expired); /* I81 */
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
     TRY(client_require_level(io, client, FEATURE_GATEWAYS));

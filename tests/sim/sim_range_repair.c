@@ -499,6 +499,8 @@ static void only_a_host_with_a_replica_of_the_down_range_waits(struct world *wor
         stop(voters[i]);
         CHECK(world, on(voters[i], remove_tree, replica) == OK);
     }
+    /* A leader that heard of the losses before it stepped down would give `other` a replica. */
+    pass_time(world, 5 * SECOND_NS);
     for (uint32_t i = 0; i < 3; i++)
         start(voters[i]);
     wait_until(world, is_united, world);

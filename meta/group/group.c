@@ -424,19 +424,9 @@ void meta_group_stop(struct io *io, struct meta_group *group)
     group_free(group);
 }
 
-bool meta_group_ready(const struct meta_group *group)
-{
-    return atomic_load(&group->ready);
-}
-
 bool meta_group_may_wait(const struct meta_group *group)
 {
     return atomic_load(&group->returning) || atomic_load(&group->has_quorum);
-}
-
-uint64_t meta_group_leading_host(const struct meta_group *group)
-{
-    return atomic_load(&group->leading_host);
 }
 
 /* --- status --- */

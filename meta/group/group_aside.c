@@ -5,7 +5,6 @@
 #include "base/text_list.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
-#include "group_sources.h"
 #include "group_survey.h"
 #include "query_split.h"
 #include "replica_path.h"
@@ -20,6 +19,37 @@ void group_asides_init(struct group_asides *asides)
 {
     list_init(&asides->replicas);
     fiber_mutex_init(&asides->mutex);
+}
+
+struct meta_position group_source_reach(const struct meta_offline_log *log, struct state *state)
+{
+    struct meta_position logged = {log->last_term, log->last_index};
+    struct meta_position stored = {state_position(state).term, state_position(state).index};
+    return meta_position_before(logged, stored) ? stored : logged;
+}
+
+/* Whether the recovery is in the log of the source, but not yet in its store. Its command is the
+ * second entry after the fork. */
+static bool is_unapplied(const struct meta_fork *fork, const struct range_source *source)
+{
+    struct meta_position command = {fork->term, fork->last_index + 2};
+    return fork->term != 0 && fork->term <= source->last.term &&
+           meta_position_before(source->stored, command);
+}
+
+/* No host has served those keys since that recovery (I122, I134). One that the store has yet to
+ * apply may have given keys away too. If the lineage has forgotten it, any other source wins. */
+void group_source_date_kept_rows(const struct meta_group *root, uint64_t kept_term,
+                                 struct range_source *source)
+{
+    const struct meta_fork *lineage = meta_group_incarnation(root)->lineage;
+    if (source->range.group != META_ROOT_GROUP)
+        return;
+    source->kept_at = (struct meta_position){.index = kept_term != 0};
+    for (uint32_t i = 0; i < META_LINEAGE_MAX; i++) {
+        if (kept_term != 0 ? lineage[i].term == kept_term : is_unapplied(&lineage[i], source))
+            source->kept_at = (struct meta_position){lineage[i].last_term, lineage[i].last_index};
+    }
 }
 
 static void forget(struct aside_replica *replica)

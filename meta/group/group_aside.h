@@ -9,6 +9,7 @@
 #include "runtime/sync.h"
 
 struct meta_group;
+struct state;
 
 struct aside_replica {
     struct list_node node;
@@ -55,3 +56,9 @@ enum err group_aside_remove(struct io *io, struct meta_group *group, const char 
                             const char *path);
 /* Delete the removed replicas of all groups in the background, as soon as all ranges serve. */
 void group_aside_sweep(struct io *io, struct meta_group *group);
+
+/* The end of the intact entries of a stopped replica, or the position of its store if later. */
+struct meta_position group_source_reach(const struct meta_offline_log *log, struct state *state);
+/* Set `kept_at` from the other fields and from the state_kept_term of the source's store. */
+void group_source_date_kept_rows(const struct meta_group *root, uint64_t kept_term,
+                                 struct range_source *source);

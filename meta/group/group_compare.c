@@ -57,17 +57,6 @@ enum hash_verdict hash_judge(const struct hash_vote *votes, uint32_t count,
     return HASH_PREVAILS;
 }
 
-void group_replica_diverged(struct meta_group *group, struct meta_server *server, uint64_t index)
-{
-    log_error("meta: a replica has diverged from the others; it will be stopped, set aside and "
-              "replaced. Check this host's memory and drive index=%" PRIu64 " replica=%016" PRIx64
-              " directory=%s",
-              index, server->options.replica_id, server->directory);
-    counter_add(group->hash_mismatches_total, 1);
-    server->diverged = true;
-    server_fail(server, ERR_CORRUPT, "state comparison");
-}
-
 /* --- the votes of one host --- */
 
 struct ballot {

@@ -27,9 +27,6 @@ enum hash_verdict {
 enum hash_verdict hash_judge(const struct hash_vote *votes, uint32_t count,
                              const struct hash_vote *own, bool all_voted);
 
-/* Stop a replica whose state is wrong; closing it sets it aside. */
-void group_replica_diverged(struct meta_group *group, struct meta_server *server, uint64_t index);
-
 /* Runs until the reconciler, its argument, stops. */
 void group_compare_fiber(struct io *io, void *argument);
 /* For REMOTE_HASHES. */

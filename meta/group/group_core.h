@@ -25,6 +25,7 @@ enum {
     GROUP_HASHES_MAX = 8, /* points at which states are compared, the last ones */
 };
 
+struct group_drive;
 struct group_hosts;
 struct group_ranges;
 struct load_meter;
@@ -180,6 +181,27 @@ struct meta_group {
     struct gauge *ready_gauge;
 };
 
+/* --- group_state.c --- */
+bool group_replica_runs(const struct meta_server *server);
+/* `server` may be NULL. */
+bool group_replica_leads(const struct meta_server *server);
+struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id);
+/* The replica here that reads go to while another host leads; NULL. */
+struct meta_server *group_reader(const struct meta_group *group);
+/* A replica of this process leads. */
+bool group_leads(const struct meta_group *group);
+/* Has nearly everything that the leader has. */
+bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id);
+/* The leader's, when it is committed and no other one follows; else NULL. */
+const struct raft_membership *group_settled_membership(const struct meta_group *group);
+/* See `replace_after_s` of the options. */
+uint64_t group_replace_after_ns(const struct reconciler *reconciler);
+/* Look now at what the drives and replicas need. */
+void group_reconcile_wake(struct meta_group *group);
+/* Whether the drive is still in its place. */
+bool group_drive_is_here(struct io *io, const struct reconciler *reconciler,
+                         const struct group_drive *drive);
+
 /* --- group_calls.c --- */
 void group_init(struct io *io, struct meta_group *group, struct metrics *metrics);
 /* After group_end_calls; no replica is attached. */
@@ -218,17 +240,12 @@ static inline struct read_call *read_of(struct call *call)
 /* --- group_lead.c --- */
 void group_attach(struct meta_group *group, struct meta_server *server);
 void group_detach(struct meta_group *group, struct meta_server *server);
-struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id);
 /* Recompute who serves, what other reactors may rely on, and the fate of calls nobody can take. */
 void group_update(struct meta_group *group);
 /* All voters are here and nobody leads: elect somebody now. */
 void group_hurry(struct meta_group *group);
 /* Let the replica that can take calls know of them. */
 void group_wake(struct meta_group *group);
-/* The replica here that reads go to while another host leads; NULL. */
-struct meta_server *group_reader(const struct meta_group *group);
-/* A replica of this process leads. */
-bool group_leads(const struct meta_group *group);
 /* Answer calls whose deadline has passed, and reads that wait for a leader that is long gone. */
 void group_expire(struct meta_group *group, uint64_t now_ns);
 /* A step of the leader's driver: reads to raft, proposals to `waiting`. */
@@ -264,6 +281,8 @@ uint64_t group_slowest(const struct meta_group *group);
 /* The replica's state at an index that all replicas compare (I10). */
 void group_note_hash(struct meta_group *group, struct meta_server *server, uint64_t index,
                      uint64_t hash);
+/* Stop a replica whose state is wrong; closing it sets it aside. */
+void group_replica_diverged(struct meta_group *group, struct meta_server *server, uint64_t index);
 
 /* --- group_forward.c --- */
 void group_forward_init(struct meta_group *group);
@@ -284,10 +303,6 @@ struct foreign {
 void group_foreign_settle(struct meta_group *group, struct foreign *foreign, struct slice result);
 /* No replica here leads any more: who asked asks the next leader. */
 void group_foreign_give_up(struct meta_group *group);
-
-/* --- group_reconcile.c --- */
-/* Look now at what the drives and replicas need. */
-void group_reconcile_wake(struct meta_group *group);
 
 /* --- group_owner.c: starting a replica --- */
 /* One replica of `group`: opened and attached to it, and what it opened is left to the caller:

@@ -26,11 +26,3 @@ bool group_envelope_open(struct slice input, uint64_t *out_group, struct slice *
 
 /* The peers of a range. Zeros if the root has none. */
 struct meta_peers group_envelope_peers(struct range_group *range);
-
-/* As meta_group_receive and meta_group_serve, for the content of an envelope. A group that is not
- * known here gets nothing: ERR_CLOSED. */
-void group_envelope_receive(struct meta_group *root, uint64_t group, struct slice message);
-enum err group_envelope_serve(struct io *io, struct meta_group *root, uint64_t group,
-                              struct slice request, struct bytes *out_reply);
-/* For REMOTE_RANGE_HEARTBEATS. This makes the groups known. */
-remote_serve_fn group_serve_range_heartbeats;

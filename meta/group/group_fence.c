@@ -12,6 +12,15 @@
 #include <assert.h>
 #include <inttypes.h>
 
+static void group_ranges_fence(struct io *io, struct group_ranges *ranges)
+{
+    if (ranges->state == RANGES_STOPPING)
+        return;
+    ranges->state = RANGES_FENCED;
+    for (uint32_t i = 0; i < ranges->count; i++)
+        meta_group_fence(io, ranges->of[i]->group);
+}
+
 void meta_group_fence(struct io *io, struct meta_group *group)
 {
     struct reconciler *r = group->reconciler;
@@ -27,11 +36,6 @@ void meta_group_fence(struct io *io, struct meta_group *group)
     group_update(group);
     if (group->ranges != NULL)
         group_ranges_fence(io, group->ranges);
-}
-
-const struct meta_incarnation *meta_group_incarnation(const struct meta_group *group)
-{
-    return &group->reconciler->incarnation;
 }
 
 uint64_t meta_group_superseded_count(const struct meta_group *group)

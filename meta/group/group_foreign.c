@@ -4,35 +4,10 @@
 #include "group_load.h"
 #include "group_remote.h"
 #include "group_space.h"
-#include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
 
 enum { ENTRY_HEADER_BYTES_MAX = 64 };
-
-void remote_proposals_walk(struct codec *codec, struct remote_proposals *proposals)
-{
-    codec_count(codec, &proposals->count, REMOTE_PROPOSALS_MAX, 5);
-    for (uint32_t i = 0; i < proposals->count; i++) {
-        struct entry_header *header = &proposals->of[i].header;
-        codec_number(codec, &header->wall_ms, UINT64_MAX);
-        codec_number(codec, &header->session, UINT64_MAX);
-        codec_number(codec, &header->sequence, UINT64_MAX);
-        codec_number(codec, &header->done_below, UINT64_MAX);
-        codec_slice(codec, &proposals->of[i].command, ENTRY_BYTES_MAX);
-        if (codec_reading(codec) && proposals->of[i].command.bytes == 0)
-            codec_fail(codec);
-    }
-}
-
-void remote_results_walk(struct codec *codec, struct remote_results *results)
-{
-    codec_count(codec, &results->count, REMOTE_PROPOSALS_MAX, 2);
-    for (uint32_t i = 0; i < results->count; i++) {
-        CODEC_NUMBER(codec, results->of[i].err, UINT8_MAX);
-        codec_slice(codec, &results->of[i].result, RESULT_BYTES_MAX);
-    }
-}
 
 /* --- answers --- */
 

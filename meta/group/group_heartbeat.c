@@ -8,6 +8,7 @@
 #include "group_reconcile.h"
 #include "group_remote.h"
 #include "group_space.h"
+#include "group_voters.h"
 #include "meta/features.h"
 #include "server_core.h"
 

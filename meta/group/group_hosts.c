@@ -1,14 +1,10 @@
 /* See group_hosts.h. */
 #include "group_hosts.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "group_core.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 #include <assert.h>
-#include <inttypes.h>
-
-enum { COMPLAIN_S = 10 };
 
 /* --- who is where --- */
 
@@ -177,36 +173,6 @@ void group_hosts_follow(struct io *io, struct meta_group *group)
 }
 
 /* --- without a leader --- */
-
-static void log_no_leader(const struct meta_group *group)
-{
-    struct meta_voters voters;
-    uint32_t here = 0;
-    meta_group_voters(group, &voters);
-    for (uint32_t i = 0; i < voters.current.count; i++)
-        here += voters.current.of[i].runs;
-    if (voters.current.count == 0)
-        log_warn("meta: no leader: no host with a metadata replica responds%s", group->label);
-    else
-        log_warn("meta: no leader: a majority of the voters must be online here=%" PRIu32
-                 " of=%" PRIu32 "%s",
-                 here, voters.current.count, group->label);
-}
-
-void group_hosts_complain(struct io *io, struct meta_group *group)
-{
-    struct group_hosts *hosts = group->hosts;
-    uint64_t now_ns = io_now_ns(io);
-    const struct group_host *leader = group_leading_host(group);
-    if (group_leads(group) || (leader != NULL && group_host_is_here(group, leader))) {
-        hosts->led_ns = hosts->said_ns = now_ns;
-        return;
-    }
-    if (now_ns - hosts->said_ns < COMPLAIN_S * IO_NS_PER_S)
-        return;
-    hosts->said_ns = now_ns;
-    log_no_leader(group);
-}
 
 bool group_hosts_hope(const struct meta_group *group)
 {

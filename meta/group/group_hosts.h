@@ -80,7 +80,5 @@ struct host_orders *group_host_orders(const struct meta_group *group, struct gro
 /* The leader does not want a replica of another host, which is told so. False: it knows, or is not
  * heard. */
 bool group_refuse_replica(struct meta_group *group, uint64_t replica, bool retired);
-/* Notes whether somebody leads; if not, the log says so now and then. */
-void group_hosts_complain(struct io *io, struct meta_group *group);
 /* Somebody leads, or did a moment ago: calls may wait. */
 bool group_hosts_hope(const struct meta_group *group);

@@ -17,40 +17,15 @@
  * a later read sees. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "group_compare.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_load.h"
 #include "group_space.h"
-#include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
 
 #define RETAIN_NS (1800 * IO_NS_PER_S)
-
-static bool runs(const struct meta_server *server)
-{
-    return !server->failed && !server->stopping && server->driver != NULL;
-}
-
-static bool leads(const struct meta_server *server)
-{
-    return server != NULL && runs(server) && server->role == RAFT_LEADER && !server->reads_only;
-}
-
-bool group_leads(const struct meta_group *group)
-{
-    return leads(group->leader);
-}
-
-struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id)
-{
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        if (group->replicas[i]->options.replica_id == replica_id)
-            return group->replicas[i];
-    return NULL;
-}
 
 /* --- who serves --- */
 
@@ -59,7 +34,7 @@ static uint32_t local_count(const struct meta_group *group, const uint64_t *ids,
     uint32_t local = 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct meta_server *server = group_replica(group, ids[i]);
-        local += server != NULL && runs(server);
+        local += server != NULL && group_replica_runs(server);
     }
     return local;
 }
@@ -76,7 +51,7 @@ static bool holds_quorum(const struct meta_group *group, const struct meta_serve
 static bool knows_no_later_term(const struct meta_group *group, uint64_t term)
 {
     for (uint32_t i = 0; i < group->replica_count; i++)
-        if (runs(group->replicas[i]) && group->replicas[i]->term > term)
+        if (group_replica_runs(group->replicas[i]) && group->replicas[i]->term > term)
             return false;
     return true;
 }
@@ -84,28 +59,16 @@ static bool knows_no_later_term(const struct meta_group *group, uint64_t term)
 static struct meta_server *find_reads_only(const struct meta_group *group)
 {
     for (uint32_t i = 0; i < group->replica_count; i++)
-        if (group->replicas[i]->reads_only && runs(group->replicas[i]) &&
+        if (group->replicas[i]->reads_only && group_replica_runs(group->replicas[i]) &&
             group->replicas[i]->applied == group->replicas[i]->committed)
             return group->replicas[i];
     return NULL;
 }
 
-struct meta_server *group_reader(const struct meta_group *group)
-{
-    struct meta_server *best = NULL;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
-        if (runs(server) && !server->reads_only &&
-            (best == NULL || server->applied > best->applied))
-            best = server;
-    }
-    return best;
-}
-
 static void publish(struct meta_group *group)
 {
     struct meta_server *leader = group->leader;
-    bool has_applied = leads(leader) && leader->applied_term == leader->term;
+    bool has_applied = group_replica_leads(leader) && leader->applied_term == leader->term;
     bool serves =
         has_applied && holds_quorum(group, leader) && knows_no_later_term(group, leader->term);
     atomic_store(&group->serving, serves ? leader : find_reads_only(group));
@@ -141,10 +104,10 @@ static void follow(struct meta_group *group, struct meta_server *leader)
 
 static void choose_leader(struct meta_group *group)
 {
-    struct meta_server *best = leads(group->leader) ? group->leader : NULL;
+    struct meta_server *best = group_replica_leads(group->leader) ? group->leader : NULL;
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
-        if (leads(server) && (best == NULL || server->term > best->term))
+        if (group_replica_leads(server) && (best == NULL || server->term > best->term))
             best = server;
     }
     if (best != NULL)
@@ -171,7 +134,7 @@ static enum err outlook(const struct meta_group *group)
     uint32_t running = 0;
     for (uint32_t i = 0; i < group->replica_count; i++) {
         const struct meta_server *server = group->replicas[i];
-        if (!runs(server))
+        if (!group_replica_runs(server))
             continue;
         running++;
         if (server->reads_only)
@@ -186,7 +149,7 @@ static enum err outlook(const struct meta_group *group)
 
 static void refuse_calls(struct meta_group *group)
 {
-    if (leads(group->leader))
+    if (group_replica_leads(group->leader))
         return;
     enum err err = outlook(group);
     if (err == OK)
@@ -207,11 +170,11 @@ static void take_back_reads(struct meta_group *group)
 {
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
-        if (leads(server))
+        if (group_replica_leads(server))
             continue;
         LIST_EACH(struct call, call, &server->reads, node)
         {
-            if (runs(server) && read_of(call)->index != 0)
+            if (group_replica_runs(server) && read_of(call)->index != 0)
                 continue;
             list_remove(&server->reads, &call->node);
             list_push_back(&group->inbox, &call->node);
@@ -224,7 +187,7 @@ void group_update(struct meta_group *group)
     choose_leader(group);
     publish(group);
     take_back_reads(group);
-    if (!leads(group->leader))
+    if (!group_replica_leads(group->leader))
         group_foreign_give_up(group);
     refuse_calls(group);
     group_wake(group);
@@ -235,12 +198,12 @@ void group_update(struct meta_group *group)
 void group_hurry(struct meta_group *group)
 {
     for (uint32_t i = 0; i < group->replica_count; i++)
-        if (leads(group->replicas[i]))
+        if (group_replica_leads(group->replicas[i]))
             return;
     for (uint32_t tick = 0; tick < 2 * RAFT_ELECTION_TICKS; tick++)
         for (uint32_t i = 0; i < group->replica_count; i++) {
             struct meta_server *server = group->replicas[i];
-            if (!runs(server) || server->reads_only)
+            if (!group_replica_runs(server) || server->reads_only)
                 continue;
             struct raft_status status;
             raft_tick(server->raft);
@@ -255,7 +218,7 @@ void group_wake(struct meta_group *group)
 {
     if (group->hosts == NULL && list_empty(&group->inbox) && list_empty(&group->waiting))
         return;
-    if (leads(group->leader))
+    if (group_replica_leads(group->leader))
         server_wake(group->leader);
     else
         refuse_calls(group);
@@ -456,7 +419,8 @@ static bool hand_over_to_room(const struct meta_group *group, struct meta_server
     for (uint32_t i = 0; i < membership->voter_count; i++) {
         const struct meta_server *other = group_replica(group, membership->voters[i]);
         struct raft_progress_status progress;
-        if (other == NULL || other == server || !runs(other) || !group_has_room(other, command) ||
+        if (other == NULL || other == server || !group_replica_runs(other) ||
+            !group_has_room(other, command) ||
             raft_progress_get(server->raft, membership->voters[i], &progress) != OK ||
             progress.match <= best_match)
             continue;
@@ -524,7 +488,8 @@ void group_take_out(struct meta_group *group, struct proposal *proposal)
 
 void group_propose_waiting(struct meta_group *group, struct meta_server *server)
 {
-    if (server != group->leader || !leads(server) || raft_is_transferring(server->raft))
+    if (server != group->leader || !group_replica_leads(server) ||
+        raft_is_transferring(server->raft))
         return; /* they wait for the leader, or the next one */
     if (server->applied_term == server->term)
         ensure_session(group, server);
@@ -585,7 +550,7 @@ static void take_read(struct meta_group *group, struct meta_server *server, stru
 
 void group_take_calls(struct meta_group *group, struct meta_server *server)
 {
-    if (server != group->leader || !leads(server))
+    if (server != group->leader || !group_replica_leads(server))
         return;
     for (uint32_t left = group->inbox.count; left > 0; left--) {
         struct call *call = CONTAINER_OF(list_pop_front(&group->inbox), struct call, node);
@@ -614,7 +579,7 @@ uint64_t group_retained(const struct meta_group *group)
 uint64_t group_slowest(const struct meta_group *group)
 {
     const struct meta_server *leader = group->leader;
-    if (!leads(leader)) {
+    if (!group_replica_leads(leader)) {
         const struct group_host *host = group_leading_host(group);
         return host == NULL ? 0 : host->word.slowest;
     }
@@ -672,6 +637,17 @@ static bool is_right(const struct meta_group *group, const struct group_hash *sl
     return 2 * same > known || (2 * same == known && leader_has(group, slot, hash));
 }
 
+void group_replica_diverged(struct meta_group *group, struct meta_server *server, uint64_t index)
+{
+    log_error("meta: a replica has diverged from the others; it will be stopped, set aside and "
+              "replaced. Check this host's memory and drive index=%" PRIu64 " replica=%016" PRIx64
+              " directory=%s",
+              index, server->options.replica_id, server->directory);
+    counter_add(group->hash_mismatches_total, 1);
+    server->diverged = true;
+    server_fail(server, ERR_CORRUPT, "state comparison");
+}
+
 static void compare_hashes(struct meta_group *group, struct group_hash *slot)
 {
     bool right[GROUP_REPLICAS_MAX] = {false};
@@ -699,7 +675,7 @@ void group_note_hash(struct meta_group *group, struct meta_server *server, uint6
     /* With three and more, wait for the third: of two nobody knows which one is right. */
     uint32_t running = 0;
     for (uint32_t i = 0; i < group->replica_count; i++)
-        running += runs(group->replicas[i]);
+        running += group_replica_runs(group->replicas[i]);
     if (slot->count >= (running < 3 ? running : 3))
         compare_hashes(group, slot);
 }

@@ -104,13 +104,6 @@ static struct meta_server *choose_source(const struct meta_group *group)
     return source;
 }
 
-bool group_drive_is_here(struct io *io, const struct reconciler *r, const struct group_drive *drive)
-{
-    const struct meta_group_options *options = &r->options;
-    return options->drive_is_here == NULL ||
-           options->drive_is_here(io, options->context, drive->drive);
-}
-
 /* The drive is looked for after its directory is made: when it is emptied later, the directory is
  * gone too and all that follows fails, so nothing but an empty one is left behind. */
 static enum err make_place(struct io *io, const struct reconciler *r, struct group_drive *drive)

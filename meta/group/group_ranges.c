@@ -421,15 +421,6 @@ enum err group_ranges_start(struct io *io, struct group_ranges *ranges)
     return OK;
 }
 
-void group_ranges_fence(struct io *io, struct group_ranges *ranges)
-{
-    if (ranges->state == RANGES_STOPPING)
-        return;
-    ranges->state = RANGES_FENCED;
-    for (uint32_t i = 0; i < ranges->count; i++)
-        meta_group_fence(io, ranges->of[i]->group);
-}
-
 static void stop_fiber(struct io *io, void *argument)
 {
     const struct range_group *range = argument;

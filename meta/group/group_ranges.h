@@ -78,7 +78,6 @@ struct group_ranges {
 struct group_ranges *group_ranges_new(struct meta_group *root);
 /* Groups may be opened from now on, beginning with those on the drives. Does not wait. */
 enum err group_ranges_start(struct io *io, struct group_ranges *ranges);
-void group_ranges_fence(struct io *io, struct group_ranges *ranges);
 /* Stop all groups. They refuse calls until group_ranges_free. */
 void group_ranges_stop(struct io *io, struct group_ranges *ranges);
 /* After the root has ended its calls. */
@@ -95,6 +94,10 @@ enum err group_ranges_get(struct io *io, struct group_ranges *ranges, uint64_t i
 static inline uint32_t group_range_count(const struct meta_group *group)
 {
     return group->ranges == NULL ? 0 : group->ranges->count;
+}
+static inline struct group_ranges *group_ranges_of(const struct meta_group *group)
+{
+    return group->range != NULL ? group->range->ranges : group->ranges;
 }
 
 /* --- what the ranges share --- */

@@ -14,20 +14,6 @@
 #include <assert.h>
 #include <inttypes.h>
 
-void group_reconcile_wake(struct meta_group *group)
-{
-    if (group->reconciler == NULL)
-        return;
-    group->reconciler->settled = group->reconciler->complete = false;
-    signal_wake_all(group->home, &group->reconciler->wake);
-}
-
-uint64_t group_replace_after_ns(const struct reconciler *r)
-{
-    uint32_t replace_s = r->options.replace_after_s;
-    return (replace_s != 0 ? replace_s : META_REPLACE_AFTER_S) * IO_NS_PER_S;
-}
-
 /* --- drives --- */
 
 static void remove_drive(struct reconciler *r, uint32_t at)
@@ -138,28 +124,6 @@ static void note_returning(struct io *io, struct reconciler *r)
 }
 
 /* --- what there is --- */
-
-const struct raft_membership *group_settled_membership(const struct meta_group *group)
-{
-    const struct meta_server *leader = group->leader;
-    if (leader == NULL || leader->failed || leader->role != RAFT_LEADER ||
-        leader->applied_term != leader->term)
-        return NULL;
-    uint64_t index = 0;
-    const struct raft_membership *membership = raft_membership_get(leader->raft, &index);
-    return membership->old_voter_count > 0 || index > leader->applied ? NULL : membership;
-}
-
-bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id)
-{
-    struct raft_progress_status progress;
-    struct raft_status status;
-    raft_status_get(leader->raft, &status);
-    return replica_id == leader->options.replica_id ||
-           (raft_progress_get(leader->raft, replica_id, &progress) == OK &&
-            progress.state == RAFT_REPLICATE &&
-            progress.match + GROUP_LAG_MAX >= status.commit_index);
-}
 
 static void look_at_drive(struct io *io, const struct reconciler *r,
                           const struct group_drive *drive, struct plan_view *view)

@@ -70,12 +70,6 @@ struct reconciler {
 };
 
 void group_reconcile_fiber(struct io *io, void *argument);
-/* See `replace_after_s` of the options. */
-uint64_t group_replace_after_ns(const struct reconciler *reconciler);
-/* Has nearly everything that the leader has. */
-bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id);
-/* The leader's, when it is committed and no other one follows; else NULL. */
-const struct raft_membership *group_settled_membership(const struct meta_group *group);
 
 /* --- group_drive.c --- */
 /* Open the replica of a drive, which must be there. */
@@ -114,8 +108,5 @@ bool group_drive_takes_replica(struct io *io, const struct reconciler *reconcile
 bool group_offers_room(struct io *io, const struct reconciler *reconciler);
 /* This host is to have no replica, so the files of one that failed go. */
 void group_discard_failed(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
-/* Whether it is still in its place. */
-bool group_drive_is_here(struct io *io, const struct reconciler *reconciler,
-                         const struct group_drive *drive);
 /* Make a replica on a drive that takes one. */
 void group_make_replica(struct io *io, struct reconciler *reconciler, struct group_drive *drive);

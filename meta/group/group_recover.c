@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "group_aside.h"
 #include "group_copy.h"
 #include "group_core.h"
 #include "group_replace.h"

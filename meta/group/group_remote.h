@@ -3,13 +3,15 @@
  *     request | version u8 | kind | fields ... |
  *     answer  | version u8 | verdict | fields ... |
  *
- * Each kind is a row of the table in group_remote.c and has fields of its own, which whoever serves
- * it checks like any input: they are a peer's. An answer that came says whether the request was
- * carried out; without one nobody knows. */
+ * Each kind is a row of the table in group_dispatch.c and has fields of its own, which whoever
+ * serves it checks like any input: they are a peer's. An answer that came says whether the request
+ * was carried out; without one nobody knows. */
 #pragma once
 #include "base/codec.h"
 #include "entry.h"
 #include "group_core.h"
+
+enum { REMOTE_VERSION = 1, REMOTE_HEADER_BYTES = 2 };
 
 enum remote_kind {
     /* Nothing -> varint: an index that covers whatever was acknowledged before the question. */

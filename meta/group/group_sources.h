@@ -17,11 +17,6 @@ struct meta_server *group_source_replica(const struct meta_group *root,
                                          const struct range_source *source);
 /* The end of the replica's log. */
 struct meta_position group_source_last(const struct meta_server *server);
-/* The end of the intact entries of a stopped replica, or the position of its store if later. */
-struct meta_position group_source_reach(const struct meta_offline_log *log, struct state *state);
-/* Set `kept_at` from the other fields and from the state_kept_term of the source's store. */
-void group_source_date_kept_rows(const struct meta_group *root, uint64_t kept_term,
-                                 struct range_source *source);
 /* Read the whole store. ERR_CORRUPT, also after a read error. */
 enum err group_source_verify_store(struct io *io, struct lane *lane, struct kv *kv);
 /* The other members of the cluster. Returns their number. */

@@ -4,10 +4,13 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "server_core.h"
+#include "state_split.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
@@ -122,4 +125,35 @@ bool group_transfer_to_host_with_space(struct meta_server *leader)
         return true;
     }
     return false;
+}
+
+static bool is_full(const struct meta_group *group, uint64_t replica)
+{
+    const struct meta_server *server = group_replica(group, replica);
+    if (server != NULL)
+        return !server->failed && (server->lacks_space || !group_replica_has_space(server));
+    const struct group_host *host = group_host_of_replica(group, replica);
+    if (host == NULL || !group_host_is_here(group, host))
+        return false;
+    for (uint32_t i = 0; i < host->word.replica_count; i++) {
+        if (host->word.replicas[i].id == replica)
+            return host->word.replicas[i].full;
+    }
+    return false;
+}
+
+/* A replica cannot pass a Split without space for the child, and so could apply no deletions. */
+enum err group_split_admit(const struct meta_server *leader, struct slice command)
+{
+    if (command_peek_type(command) != COMMAND_SPLIT || state_bounds(leader->state)->splitting != 0)
+        return OK; /* the latter: it is repeated for its result */
+    if (group_ranges_of(leader->group) == NULL)
+        return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot split");
+    const struct raft_membership *membership = raft_membership_get(leader->raft, NULL);
+    for (uint32_t i = 0; i < membership->voter_count; i++) {
+        if (is_full(leader->group, membership->voters[i]))
+            return FAIL(ERR_NO_SPACE, "a voter has no space for a split replica=%016" PRIx64,
+                        membership->voters[i]);
+    }
+    return OK;
 }

@@ -20,3 +20,7 @@ bool group_replica_is_full(const struct meta_group *group, const struct meta_ser
 /* Start a leadership transfer to a voter on another host that has space. False: there is none.
  * True: proposals should wait for the next leader. */
 bool group_transfer_to_host_with_space(struct meta_server *leader);
+
+/* Whether `command` may be appended now. Only a Split is ever refused: ERR_NO_SPACE if a voter
+ * could not create the child, ERR_UNSUPPORTED if the group has no drives. */
+enum err group_split_admit(const struct meta_server *leader, struct slice command);

@@ -15,43 +15,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-static struct group_ranges *ranges_of(const struct meta_group *group)
-{
-    return group->range != NULL ? group->range->ranges : group->ranges;
-}
-
 /* --- the parent's leader --- */
-
-static bool is_full(const struct meta_group *group, uint64_t replica)
-{
-    const struct meta_server *server = group_replica(group, replica);
-    if (server != NULL)
-        return !server->failed && (server->lacks_space || !group_replica_has_space(server));
-    const struct group_host *host = group_host_of_replica(group, replica);
-    if (host == NULL || !group_host_is_here(group, host))
-        return false;
-    for (uint32_t i = 0; i < host->word.replica_count; i++) {
-        if (host->word.replicas[i].id == replica)
-            return host->word.replicas[i].full;
-    }
-    return false;
-}
-
-/* A replica cannot pass a Split without space for the child, and so could apply no deletions. */
-enum err group_split_admit(const struct meta_server *leader, struct slice command)
-{
-    if (command_peek_type(command) != COMMAND_SPLIT || state_bounds(leader->state)->splitting != 0)
-        return OK; /* the latter: it is repeated for its result */
-    if (ranges_of(leader->group) == NULL)
-        return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot split");
-    const struct raft_membership *membership = raft_membership_get(leader->raft, NULL);
-    for (uint32_t i = 0; i < membership->voter_count; i++) {
-        if (is_full(leader->group, membership->voters[i]))
-            return FAIL(ERR_NO_SPACE, "a voter has no space for a split replica=%016" PRIx64,
-                        membership->voters[i]);
-    }
-    return OK;
-}
 
 static bool has_same_voters(const struct raft_membership *a, const struct raft_membership *b)
 {
@@ -66,7 +30,8 @@ static bool has_same_voters(const struct raft_membership *a, const struct raft_m
 static bool is_child_down(const struct meta_group *group)
 {
     uint64_t id = state_bounds(group->leader->state)->splitting;
-    const struct range_group *child = id == 0 ? NULL : group_ranges_find(ranges_of(group), id);
+    const struct range_group *child =
+        id == 0 ? NULL : group_ranges_find(group_ranges_of(group), id);
     if (child == NULL || child->is_set_aside || atomic_load(&child->is_retired))
         return child != NULL;
     const struct group_hosts *hosts = child->group->hosts;
@@ -174,7 +139,7 @@ static void welcome(struct io *io, struct range_group *range, struct group_drive
 enum err group_split_adopt(struct io *io, struct meta_server *parent, uint64_t child,
                            const char *pending)
 {
-    struct group_ranges *ranges = ranges_of(parent->group);
+    struct group_ranges *ranges = group_ranges_of(parent->group);
     struct range_group *range = NULL;
     if (ranges == NULL)
         return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot start a range");
@@ -277,7 +242,7 @@ void group_split_look(struct io *io, struct reconciler *r)
     const struct meta_server *reader = group_reader(group);
     uint64_t link = reader == NULL ? 0 : state_bounds(reader->state)->range.next_group;
     if (link != 0)
-        (void)group_ranges_get(io, ranges_of(group), link, &next); /* or at the next look */
+        (void)group_ranges_get(io, group_ranges_of(group), link, &next); /* or at the next look */
     if (range == NULL)
         return;
     campaign(range);

@@ -9,9 +9,6 @@
 
 /* --- the parent's leader --- */
 
-/* Whether `command` may be appended now. Only a Split is ever refused: ERR_NO_SPACE if a voter
- * could not create the child, ERR_UNSUPPORTED if the group has no drives. */
-enum err group_split_admit(const struct meta_server *leader, struct slice command);
 /* Rule 6 (I95): the step has to wait for SplitEnd, because the child may need the vote or the
  * replica that it takes. */
 bool group_split_forbids(const struct meta_group *group, const struct plan_view *view,

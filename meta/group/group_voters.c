@@ -1,14 +1,18 @@
 /* See meta/voters.h and group_voters.h. */
 #include "group_voters.h"
 
+#include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
+#include "group_ranges.h"
 #include "group_space.h"
 #include "meta/voters.h"
 #include "server_core.h"
 #include <assert.h>
+#include <inttypes.h>
 
+enum { COMPLAIN_S = 10 };
 static_assert((int)RAFT_VOTERS_MAX <= (int)META_VOTER_SET_MAX, "every voter is reported");
 
 /* The newest membership that a running replica of this host has; NULL if none runs. */
@@ -127,4 +131,84 @@ void group_voters_publish(struct reconciler *reconciler)
         running += voters.current.of[i].runs;
     gauge_set(reconciler->voters, running);
     gauge_set(reconciler->voters_missing, voters.wanted > running ? voters.wanted - running : 0);
+}
+
+/* --- without a leader --- */
+
+static void log_no_leader(const struct meta_group *group)
+{
+    struct meta_voters voters;
+    uint32_t here = 0;
+    meta_group_voters(group, &voters);
+    for (uint32_t i = 0; i < voters.current.count; i++)
+        here += voters.current.of[i].runs;
+    if (voters.current.count == 0)
+        log_warn("meta: no leader: no host with a metadata replica responds%s", group->label);
+    else
+        log_warn("meta: no leader: a majority of the voters must be online here=%" PRIu32
+                 " of=%" PRIu32 "%s",
+                 here, voters.current.count, group->label);
+}
+
+void group_hosts_complain(struct io *io, struct meta_group *group)
+{
+    struct group_hosts *hosts = group->hosts;
+    uint64_t now_ns = io_now_ns(io);
+    const struct group_host *leader = group_leading_host(group);
+    if (group_leads(group) || (leader != NULL && group_host_is_here(group, leader))) {
+        hosts->led_ns = hosts->said_ns = now_ns;
+        return;
+    }
+    if (now_ns - hosts->said_ns < COMPLAIN_S * IO_NS_PER_S)
+        return;
+    hosts->said_ns = now_ns;
+    log_no_leader(group);
+}
+
+static bool has_voter_on(const struct meta_voter_set *voters, uint64_t host)
+{
+    for (uint32_t i = 0; i < voters->count; i++) {
+        if (voters->of[i].host == host)
+            return true;
+    }
+    return false;
+}
+
+/* The voters may be out of date, so the host must also have said since the last leader that it has
+ * no replica, or else lack the role to keep one (I133). */
+static bool may_have_replica(const struct meta_group *group, uint64_t id)
+{
+    struct meta_voters voters;
+    const struct group_host *host = group_host_find(group, id);
+    bool is_own = id == group->peers.own_host;
+    meta_group_voters(group, &voters);
+    if (has_voter_on(&voters.current, is_own ? 0 : id) ||
+        has_voter_on(&voters.former, is_own ? 0 : id))
+        return true;
+    if (host == NULL)
+        return is_own ? group->replica_count > 0 : group->hosts == NULL;
+    if (host->word.replica_count > 0)
+        return true;
+    return host->heard_ns <= group->hosts->led_ns && !group_host_is_replicaless(group, host);
+}
+
+bool meta_group_may_need_leaving(const struct meta_group *group)
+{
+    const struct meta_group *root = group->range != NULL ? group->range->ranges->root : group;
+    for (uint32_t i = 0; i < root->reconciler->leaving_count; i++) {
+        if (may_have_replica(group, root->reconciler->leaving[i]))
+            return true;
+    }
+    return false;
+}
+
+bool meta_group_ranges_may_need(const struct meta_group *root, uint64_t host)
+{
+    for (uint32_t i = 0; i < group_range_count(root); i++) {
+        const struct range_group *range = root->ranges->of[i];
+        if (range->is_listed && meta_group_leading_host(range->group) == 0 &&
+            may_have_replica(range->group, host))
+            return true;
+    }
+    return false;
 }

@@ -1,6 +1,8 @@
-/* The gauges that follow from meta/voters.h. */
+/* The gauges and the warning that follow from meta/voters.h. */
 #pragma once
 #include "group_reconcile.h"
 
 /* Set shale_meta_voters and shale_voters_missing, on leaders and followers alike. */
 void group_voters_publish(struct reconciler *reconciler);
+/* Notes whether somebody leads; if not, the log says so now and then. */
+void group_hosts_complain(struct io *io, struct meta_group *group);

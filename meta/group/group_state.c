@@ -1,0 +1,99 @@
+/* Accessors of a group's shared state, for all other files of the folder. They call none of those
+ * files, and do not change any replica. */
+#include "group_core.h"
+#include "group_reconcile.h"
+#include "server_core.h"
+
+bool group_replica_runs(const struct meta_server *server)
+{
+    return !server->failed && !server->stopping && server->driver != NULL;
+}
+
+bool group_replica_leads(const struct meta_server *server)
+{
+    return server != NULL && group_replica_runs(server) && server->role == RAFT_LEADER &&
+           !server->reads_only;
+}
+
+bool group_leads(const struct meta_group *group)
+{
+    return group_replica_leads(group->leader);
+}
+
+struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id)
+{
+    for (uint32_t i = 0; i < group->replica_count; i++)
+        if (group->replicas[i]->options.replica_id == replica_id)
+            return group->replicas[i];
+    return NULL;
+}
+
+struct meta_server *group_reader(const struct meta_group *group)
+{
+    struct meta_server *best = NULL;
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        struct meta_server *server = group->replicas[i];
+        if (group_replica_runs(server) && !server->reads_only &&
+            (best == NULL || server->applied > best->applied))
+            best = server;
+    }
+    return best;
+}
+
+bool meta_group_ready(const struct meta_group *group)
+{
+    return atomic_load(&group->ready);
+}
+
+uint64_t meta_group_leading_host(const struct meta_group *group)
+{
+    return atomic_load(&group->leading_host);
+}
+
+const struct meta_incarnation *meta_group_incarnation(const struct meta_group *group)
+{
+    return &group->reconciler->incarnation;
+}
+
+bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id)
+{
+    struct raft_progress_status progress;
+    struct raft_status status;
+    raft_status_get(leader->raft, &status);
+    return replica_id == leader->options.replica_id ||
+           (raft_progress_get(leader->raft, replica_id, &progress) == OK &&
+            progress.state == RAFT_REPLICATE &&
+            progress.match + GROUP_LAG_MAX >= status.commit_index);
+}
+
+const struct raft_membership *group_settled_membership(const struct meta_group *group)
+{
+    const struct meta_server *leader = group->leader;
+    if (leader == NULL || leader->failed || leader->role != RAFT_LEADER ||
+        leader->applied_term != leader->term)
+        return NULL;
+    uint64_t index = 0;
+    const struct raft_membership *membership = raft_membership_get(leader->raft, &index);
+    return membership->old_voter_count > 0 || index > leader->applied ? NULL : membership;
+}
+
+uint64_t group_replace_after_ns(const struct reconciler *r)
+{
+    uint32_t replace_s = r->options.replace_after_s;
+    return (replace_s != 0 ? replace_s : META_REPLACE_AFTER_S) * IO_NS_PER_S;
+}
+
+void group_reconcile_wake(struct meta_group *group)
+{
+    if (group->reconciler == NULL)
+        return;
+    group->reconciler->settled = group->reconciler->complete = false;
+    signal_wake_all(group->home, &group->reconciler->wake);
+}
+
+bool group_drive_is_here(struct io *io, const struct reconciler *r, const struct group_drive *drive)
+{
+    const struct meta_group_options *options = &r->options;
+    return options->drive_is_here == NULL ||
+           options->drive_is_here(io, options->context, drive->drive);
+}

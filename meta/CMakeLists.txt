@@ -34,7 +34,7 @@ shale_library(meta
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c
             client_available.c client_deletion.c client_event_streams.c client_install.c
-            client_unblock.c catalog_rows.c client_key_copies.c client_key_refresh.c
-            client_superseded.c
+            client_propose.c catalog_rows.c client_key_copies.c client_key_refresh.c
+            client_superseded.c client_setting_put.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

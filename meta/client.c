@@ -152,17 +152,6 @@ enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct sl
     return OK;
 }
 
-enum err meta_bucket_list(struct io *io, struct meta_client *client, struct slice prefix,
-                          struct slice after, uint32_t max, struct bucket_page **out_page)
-{
-    if (max == 0 || max > BUCKET_LIST_MAX)
-        return FAIL(ERR_INVALID, "invalid bucket list max=%u", max);
-    struct bucket_list_query query = {.prefix = prefix, .after = after, .max = max};
-    TRY(client_query(io, client, &bucket_list_query, &query));
-    *out_page = query.page;
-    return OK;
-}
-
 enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name)
 {
     if (!text_is_valid(name, META_BUCKET_NAME_BYTES_MAX))
@@ -223,19 +212,6 @@ enum err meta_identity_find(struct io *io, struct meta_client *client, struct sl
         err = client_access_key(io, client, access_key, &find.identity);
     TRY(err);
     return identity_open(client, &find.identity, out_identity);
-}
-
-void client_seal(struct io *io, struct meta_client *client, const struct identity *identity,
-                 char out_secret[META_SECRET_TEXT_BYTES])
-{
-    uint8_t nonce[SEAL_NONCE_BYTES];
-    if (client_seal_key(client) == NULL || identity->secret_key[0] == '\0') {
-        memcpy(out_secret, identity->secret_key, sizeof identity->secret_key);
-        return;
-    }
-    io_random(io, nonce, sizeof nonce);
-    seal_secret(client_seal_key(client), nonce, identity->access_key, identity->secret_key,
-                out_secret);
 }
 
 enum err meta_identity_root(struct io *io, struct meta_client *client,

@@ -4,6 +4,7 @@
 #include "meta/features.h"
 #include "meta/key_options.h"
 #include "query_access.h"
+#include "seal.h"
 
 /* The record of a key: name of its user, 0, secret as it is stored; and unless both ids are 0 and
  * there are no options: 0, id u64, user id u64, options. */
@@ -53,6 +54,19 @@ enum err meta_access_replace(struct io *io, struct meta_client *client, enum acc
 {
     TRY(check_record(kind, name, value));
     return replace(io, client, kind, name, expected, value);
+}
+
+void client_seal(struct io *io, struct meta_client *client, const struct identity *identity,
+                 char out_secret[META_SECRET_TEXT_BYTES])
+{
+    uint8_t nonce[SEAL_NONCE_BYTES];
+    if (client_seal_key(client) == NULL || identity->secret_key[0] == '\0') {
+        memcpy(out_secret, identity->secret_key, sizeof identity->secret_key);
+        return;
+    }
+    io_random(io, nonce, sizeof nonce);
+    seal_secret(client_seal_key(client), nonce, identity->access_key, identity->secret_key,
+                out_secret);
 }
 
 static enum err encode_key(struct io *io, struct meta_client *client,

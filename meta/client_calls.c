@@ -1,7 +1,6 @@
 /* The client, and the calls that carry its commands and queries to a group; see calls.h. */
 #include "client_core.h"
 
-#include "install_calls.h"
 #include "meta/features.h"
 #include "query_bounded.h"
 
@@ -153,35 +152,7 @@ enum err client_query_in(struct io *io, struct meta_client *client, const struct
                        type->is_scan ? &bounded_scan_query : &bounded_point_query, &bounded, true);
 }
 
-/* --- calls that find their group --- */
-
-/* Only ERR_MOVED proves that a group has not applied the command, and never will (I96). */
-enum err client_propose(struct io *io, struct meta_client *client, const struct command *command,
-                        struct result *out_result)
-{
-    struct key_position position;
-    if (!command_position(command, &position))
-        return client_propose_to(io, client, META_ROOT_GROUP, command, out_result);
-    unsigned blocked = 0;
-    for (unsigned i = 0; i < ROUTE_ATTEMPTS_MAX; i++) {
-        uint64_t group = client_route(io, client, position);
-        out_result->kind = RESULT_NOTHING; /* ERR_BUSY need not be a verdict */
-        enum err err = client_propose_to(io, client, group, command, out_result);
-        if (err == ERR_MOVED)
-            TRY(client_follow(io, client, group, position));
-        else if (err == ERR_BUSY && result_is_blocked(out_result))
-            TRY(client_unblock(io, client, group, out_result, &blocked));
-        else
-            return err;
-    }
-    return FAIL(ERR_BUSY, "cannot find the owner of a key");
-}
-
-enum err client_command(struct io *io, struct meta_client *client, const struct command *command)
-{
-    struct result result;
-    return client_propose(io, client, command, &result);
-}
+/* --- queries that find their group --- */
 
 enum err client_query(struct io *io, struct meta_client *client, const struct query_type *type,
                       void *query)

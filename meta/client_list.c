@@ -1,4 +1,5 @@
-/* Listings of objects, versions and uploads. A page is filled from one key range after the other.
+/* Listings. The root lists buckets. A page of objects, versions or uploads is filled from one key
+ * range after the other.
  *
  * Each range lists only its own keys, so an entry can repeat only if it is a common prefix with
  * keys on both sides of a bound. The listing therefore continues behind such a prefix (I97). */
@@ -6,6 +7,7 @@
 #include "install_calls.h"
 #include "list_prefix.h"
 #include "meta/best_effort_list.h"
+#include "query_bucket.h"
 #include "query_object.h"
 
 /* The first position after all keys that start with `prefix`. */
@@ -163,4 +165,15 @@ enum err meta_version_list_range(struct io *io, struct meta_client *client,
     if (!is_before(out_next, &end))
         out_next->key_bytes = 0;
     return err;
+}
+
+enum err meta_bucket_list(struct io *io, struct meta_client *client, struct slice prefix,
+                          struct slice after, uint32_t max, struct bucket_page **out_page)
+{
+    if (max == 0 || max > BUCKET_LIST_MAX)
+        return FAIL(ERR_INVALID, "invalid bucket list max=%u", max);
+    struct bucket_list_query query = {.prefix = prefix, .after = after, .max = max};
+    TRY(client_query(io, client, &bucket_list_query, &query));
+    *out_page = query.page;
+    return OK;
 }

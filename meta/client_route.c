@@ -61,6 +61,23 @@ bool client_separates(struct meta_client *client, struct key_position a, struct 
     return !key_range_contains(&range, b);
 }
 
+/* Hosts of an earlier release do not know the query, and nothing can have split among them. */
+enum err meta_ranges_list(struct io *io, struct meta_client *client,
+                          struct range_directory **out_directory)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    struct directory_query query = {.known_version = 0};
+    if (level_has(level, FEATURE_RANGES))
+        TRY(client_query(io, client, &directory_query, &query));
+    else
+        query.directory = range_directory_whole();
+    /* Once a host has listed the successor of a recovered range, its calls go there too. */
+    range_cache_load(client->ranges, query.directory);
+    *out_directory = query.directory;
+    return OK;
+}
+
 enum err client_ranges(struct io *io, struct meta_client *client,
                        struct range_directory **out_directory)
 {

@@ -55,7 +55,7 @@ enum err client_renew_allowance(struct io *io, struct meta_client *client, uint6
 /* Give the group its copy of a key version, by meta_key_setting_id. */
 enum err client_copy_key(struct io *io, struct meta_client *client, uint64_t group, uint64_t id);
 
-/* --- client_unblock.c --- */
+/* --- client_propose.c --- */
 
 static inline bool result_is_blocked(const struct result *result)
 {

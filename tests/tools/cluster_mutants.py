@@ -95,7 +95,7 @@ MUTANTS = (
            "TRY(hold_successors(io, reader, range, page));", "(void)hold_successors;", BUCKETS),
     Mutant("target-is-removed-after-a-new-rule", "meta/state/state_scope.c", "row.version != command->version)",
            "row.version < command->version)", BUCKETS),
-    Mutant("unknown-write-is-rerouted", "meta/client_calls.c",
+    Mutant("unknown-write-is-rerouted", "meta/client_propose.c",
            "if (err == ERR_MOVED)\n            TRY(client_follow(",
            "if (err == ERR_MOVED || err == ERR_OUTCOME_UNKNOWN)\n            TRY(client_follow(",
            ("test_client_route",)),

@@ -1,4 +1,6 @@
-/* Writes that a range refuses for the moment; see install_calls.h. */
+/* Commands that find their group (calls.h), and are proposed again if a range refuses them for the
+ * moment (install_calls.h). */
+#include "client_core.h"
 #include "install_calls.h"
 
 #include <assert.h>
@@ -32,4 +34,32 @@ enum err client_unblock(struct io *io, struct meta_client *client, uint64_t grou
         return ERR_BUSY;
     uint64_t pause_ms = (uint64_t)PAUSE_MS_MIN * *attempts * *attempts;
     return io_sleep_ms(io, pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+}
+
+/* Only ERR_MOVED proves that a group has not applied the command, and never will (I96). */
+enum err client_propose(struct io *io, struct meta_client *client, const struct command *command,
+                        struct result *out_result)
+{
+    struct key_position position;
+    if (!command_position(command, &position))
+        return client_propose_to(io, client, META_ROOT_GROUP, command, out_result);
+    unsigned blocked = 0;
+    for (unsigned i = 0; i < ROUTE_ATTEMPTS_MAX; i++) {
+        uint64_t group = client_route(io, client, position);
+        out_result->kind = RESULT_NOTHING; /* ERR_BUSY need not be a verdict */
+        enum err err = client_propose_to(io, client, group, command, out_result);
+        if (err == ERR_MOVED)
+            TRY(client_follow(io, client, group, position));
+        else if (err == ERR_BUSY && result_is_blocked(out_result))
+            TRY(client_unblock(io, client, group, out_result, &blocked));
+        else
+            return err;
+    }
+    return FAIL(ERR_BUSY, "cannot find the owner of a key");
+}
+
+enum err client_command(struct io *io, struct meta_client *client, const struct command *command)
+{
+    struct result result;
+    return client_propose(io, client, command, &result);
 }

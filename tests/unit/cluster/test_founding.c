@@ -314,6 +314,37 @@ static void who_started_anew_is_asked_again(void **state)
     assert_false(first.claims);
 }
 
+/* Its sender may have joined another founder since. */
+static void a_response_to_the_first_question_does_not_answer_the_second(void **state)
+{
+    (void)state;
+    struct host_list list = list_of(2, 0);
+    struct founding first;
+    founding_begin(&first, &list, 7);
+    struct founding_word word = empty_word(&first, 8);
+    uint64_t round = first.round;
+    founding_hear(&first, 1, round, &word);
+    assert_true(first.claims);
+    founding_hear(&first, 1, round, &word);
+    assert_int_equal(first.own.state, FOUNDING_EMPTY);
+    founding_hear(&first, 1, first.round, &word);
+    assert_true(first.founds);
+}
+
+/* The founder would forget it in a crash, and found another. */
+static void a_cluster_that_is_on_no_drive_is_not_joined(void **state)
+{
+    (void)state;
+    struct host_list list = list_of(2, 1);
+    struct founding second;
+    founding_begin(&second, &list, 7);
+    struct founding_word word = empty_word(&second, 8);
+    word.state = FOUNDING_DECIDED;
+    word.cluster_id[0] = 5;
+    founding_hear(&second, 0, second.round, &word);
+    assert_int_equal(second.own.state, FOUNDING_EMPTY);
+}
+
 static void only_the_first_name_founds(void **state)
 {
     (void)state;
@@ -356,11 +387,13 @@ static void a_list_in_which_all_abstain_is_noticed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_cluster_comes_of_any_start),
         cmocka_unit_test(only_who_agrees_lets_found),
         cmocka_unit_test(who_started_anew_is_asked_again),
+        cmocka_unit_test(a_response_to_the_first_question_does_not_answer_the_second),
+        cmocka_unit_test(a_cluster_that_is_on_no_drive_is_not_joined),
         cmocka_unit_test(only_the_first_name_founds),
         cmocka_unit_test(a_list_in_which_all_abstain_is_noticed),
+        cmocka_unit_test(one_cluster_comes_of_any_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

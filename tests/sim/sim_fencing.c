@@ -152,6 +152,14 @@ static enum err load_incarnation(struct io *io, struct host *host, void *argumen
     return meta_incarnation_load(io, replicas, 1, log.cluster_id, argument);
 }
 
+static enum err forget_attempt(struct io *io, struct host *host, void *argument)
+{
+    (void)host, (void)argument;
+    AUTO_STRING pending = mem_format("%s.incarnation-pending", replicas[0]);
+    enum err err = io_unlink(io, pending);
+    return err == OK ? io_sync_parent(io, pending) : err == ERR_NOT_FOUND ? OK : err;
+}
+
 /* The power fails ever later, until the log has changed: then the incarnation has too. */
 static void a_recovery_is_atomic(struct world *world)
 {
@@ -167,6 +175,9 @@ static void a_recovery_is_atomic(struct world *world)
         CHECK(world, !task.done || task.err == OK); /* not "these replicas are a quorum" */
         cut_power(new);
         CHECK(world, on(new, load_incarnation, &incarnation) == OK);
+        /* The file that an earlier attempt has left would stand in for one that is not durable. */
+        if (incarnation.number == 0 && world->seed % 4 != 0)
+            CHECK(world, on(new, forget_attempt, NULL) == OK);
     }
     start(new);
     CHECK(world, put(new, "/bucket/small", 10, SMALL));

@@ -361,6 +361,8 @@ static void a_first_start_may_lose_power_at_any_event(void **state)
 static void write_the_marker_again(struct io *io, struct world *world)
 {
     CHECK(io_unlink(io, "/data/metadata-made") == OK);
+    /* Writing the catalog would sync the directory too, but that can fail, as on a full drive. */
+    CHECK(io_make_directory(io, "/data/catalog.new") == OK);
     CHECK(io_sync_directory(io, "/data") == OK);
     start_first(io, world);
 }

@@ -2,9 +2,11 @@
 #include "node/recover.h"
 
 #include "base/mem.h"
+#include "meta/features.h"
 #include "meta/replacement.h"
 #include "recover_drives.h"
 #include "recover_session.h"
+#include "storaged/format.h"
 #include "storaged/server.h"
 
 /* --- running hosts --- */
@@ -110,6 +112,9 @@ static enum err call_drives(struct io *io, struct recover_session *session, uint
         return recover_drives_read_backup(io, local->drives, request, response);
     TRY(recover_drives_survey(io, local->drives, request, false, response));
     response->phase = HOST_WAITING;
+    response->has_old_format = !level_has(
+        storage_stored_format_version(io, local->drives->directories, local->drives->count),
+        FEATURE_CATALOG_MERGE);
     return OK;
 }
 

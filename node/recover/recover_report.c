@@ -183,8 +183,8 @@ void recover_report_plan(const struct recover_session *session)
     for (uint32_t i = 0; i < session->host_count; i++)
         has_old_format |= session->hosts[i].has_old_format && !session->hosts[i].is_new;
     if (has_old_format && kept < plan->step_count)
-        SAY(session, "upgrade: the recovery completes the upgrade to this release; hosts and "
-                     "gateways of earlier releases are then refused");
+        SAY(session, "upgrade: the recovery completes the upgrade to this release, even if it is "
+                     "held; earlier releases can then neither start nor join");
     if (plan->lacks_seal_key && session->backup.source_count > 0)
         SAY(session, "seal key: no host has it; it is taken from the backup");
     if (kept < plan->step_count || plan->fencing == FENCING_LACKS_ACCEPTORS)

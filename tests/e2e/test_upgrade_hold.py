@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -82,6 +83,15 @@ def test_the_flag_holds_the_drives_of_an_earlier_release(tmp_path, version):
         assert state(server) == COMPLETE
     finally:
         server.kill9()
+
+
+def test_the_plan_of_a_recovery_says_that_it_ends_a_hold(tmp_path):
+    drives, _ = unpack("version-10-three-drives", tmp_path)
+    for drive in drives[1:]:
+        shutil.rmtree(drive / "meta")
+    command = [BINARY, "recover", "--accept-loss", "--dry-run", *drives]
+    plan = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
+    assert re.search(r"upgrade: .* even if it is held", plan)
 
 
 @pytest.mark.full

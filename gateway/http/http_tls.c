@@ -269,6 +269,7 @@ static enum err look(struct io *io, struct http_server *server)
 static enum err watch(struct io *io, struct task *task)
 {
     struct http_server *server = task->owner;
+    task->subject = server->tls->chain_path;
     enum err err = look(io, server);
     server->tls->asked = task->is_woken; /* a request during the look gets one of its own */
     return err;

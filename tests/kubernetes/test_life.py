@@ -2,6 +2,7 @@
 
 import os
 import re
+import socket
 import subprocess
 import sys
 
@@ -88,6 +89,19 @@ def admin(pod, *words):
     return call(KUBECTL, "exec", f"shale-{pod}", "--", "shale", "admin", *words)
 
 
+def routed_service():
+    """kube-proxy routes the service's address some time after the first pod has become ready."""
+    address = call(KUBECTL, "get", "service", "shale", "-o", "jsonpath={.spec.clusterIP}")
+
+    def connects():
+        with socket.socket() as probe:
+            probe.settimeout(5)
+            return probe.connect_ex((address, 9000)) == 0
+
+    assert eventually(connects, 60)
+    return Service(f"http://{address}:9000")
+
+
 def is_whole(replicas):
     """All pods are there and run what was wanted last, and every block has its redundancy."""
     try:
@@ -133,8 +147,7 @@ def test_a_life_under_clients(volumes):
     volumes("shale", "shale-test")
     deploy(1)
     assert eventually(lambda: is_whole(1), 300)
-    address = call(KUBECTL, "get", "service", "shale", "-o", "jsonpath={.spec.clusterIP}")
-    service = Service(f"http://{address}:9000")
+    service = routed_service()
     service.client().create_bucket(Bucket="life")
     cluster = type("Cluster", (), {"hosts": [service]})()
     clients = [Client(cluster, "life", number) for number in range(2)]
@@ -180,8 +193,7 @@ def serving_pods():
 
 
 def start_clients(bucket):
-    address = call(KUBECTL, "get", "service", "shale", "-o", "jsonpath={.spec.clusterIP}")
-    service = Service(f"http://{address}:9000")
+    service = routed_service()
     service.client().create_bucket(Bucket=bucket)
     return service, [Client(type("Cluster", (), {"hosts": [service]})(), bucket, number) for number in range(2)]
 
@@ -264,8 +276,7 @@ def test_one_pod_grows_to_four_shrinks_to_three_and_grows_again(volumes):
     volumes("shale", "shale-test")
     deploy(1)
     assert eventually(lambda: is_whole(1), 300)
-    address = call(KUBECTL, "get", "service", "shale", "-o", "jsonpath={.spec.clusterIP}")
-    service = Service(f"http://{address}:9000")
+    service = routed_service()
     service.client().create_bucket(Bucket="scale")
     original = os.urandom(3_000_000)
     service.client().put_object(Bucket="scale", Key="original", Body=original)

@@ -32,7 +32,7 @@ struct rocks_kv {
      * for reading, and what outlives a call is counted in `pins`. */
     pthread_rwlock_t in_use;
     _Atomic unsigned pins;  /* iterators and snapshots */
-    bool stopped;           /* takes no writes before it was opened again */
+    _Atomic bool stopped;   /* takes no writes before it was opened again */
     struct bytes unflushed; /* all batches since the last flush, as one */
     uint64_t emptied;       /* of the oldest blob files: nothing more can be moved out of them */
 };

@@ -355,11 +355,10 @@ void kv_provider_rocks_free(struct kv_provider *provider)
 
 enum err rocks_note(struct rocks_kv *rocks, enum err err)
 {
-    if (err == ERR_BUSY && rocks->resumes && !rocks->stopped)
+    if (err == ERR_BUSY && rocks->resumes && !atomic_exchange(&rocks->stopped, true))
         log_warn("kv: out of file descriptors, memory or threads; the store is paused until they "
                  "are available path=%s",
                  rocks->path);
-    rocks->stopped = rocks->stopped || (err == ERR_BUSY && rocks->resumes);
     return err;
 }
 

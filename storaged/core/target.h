@@ -18,11 +18,11 @@ struct target {
     char *id_name;       /* stands in for `name` until the member table has that address */
     struct drive *drive; /* NULL: of another host */
     struct drive_health *health;
-    struct drive_health told; /* by the other host */
-    struct budget told_space; /* likewise */
-    uint64_t heard_ns;        /* when it told last; home reactor */
-    char directory[64];       /* its end, as the other host told; home reactor */
-    uint32_t block_bytes_max; /* the largest block it takes a shard of */
+    struct drive_health told;         /* by the other host */
+    struct budget told_space;         /* likewise */
+    uint64_t heard_ns;                /* when it told last; home reactor */
+    char directory[64];               /* its end, as the other host told; home reactor */
+    _Atomic uint32_t block_bytes_max; /* the largest block it takes a shard of */
 
     /* Of another host: when it last reported the drive online, and first after an outage. */
     _Atomic uint64_t served_ns, returned_ns;

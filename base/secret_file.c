@@ -135,6 +135,7 @@ static enum err move_file_to_variable(const char *name, const char *file_variabl
         *out_problem = mem_format("cannot read the file named by %s: %s", file_variable, cause);
         return ERR_INVALID;
     }
+    assert(secret != NULL);
     bool moved = setenv(name, secret, 1) == 0 && unsetenv(file_variable) == 0;
     assert(moved); /* the names are valid, so only memory can run out */
     secret_free(secret);

@@ -135,11 +135,11 @@ class Server:
     def url(self):
         return f"{self.scheme}://{self.address}:{self.port}"
 
-    def admin(self, path, method="GET"):
+    def admin(self, path, method="GET", timeout=10):
         """Status and text of the admin listener."""
         call = urllib.request.Request(f"http://{self.address}:{self.admin_port}{path}", method=method)
         try:
-            with urllib.request.urlopen(call, timeout=10) as response:
+            with urllib.request.urlopen(call, timeout=timeout) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()

@@ -42,7 +42,7 @@ def watch(hosts, stopping):
         for host, path in itertools.product(
             hosts, ["/metrics", "/tasks", "/drives", "/ranges", "/cluster", "/rebalance"]
         ):
-            assert host.admin(path)[0] in (200, 503), path
+            assert host.admin(path, timeout=SECONDS_MAX)[0] in (200, 503), path
 
 
 def test_all_features_at_once(new_cluster, tmp_path):

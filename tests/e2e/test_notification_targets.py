@@ -185,7 +185,9 @@ def test_a_failing_target_is_visible_and_loses_nothing_silently(node, hook, tmp_
 
     hook.status = 200
     await_queue(node, "down", events=0, delivered=3, failure=None)
-    assert sorted(hook.keys()) == ["a", "b", "c"]
+    # The update restarts the delivery, which may repeat an event. A repetition has the same id.
+    assert set(hook.keys()) == {"a", "b", "c"}
+    assert len({(request.headers["X-Shale-Event-Id"], request.body) for request in hook.requests}) == 3
     assert len({request.headers["X-Shale-Event-Id"] for request in hook.requests}) == 3
     assert "down" not in "".join(json.loads(node.admin("/cluster")[1])["actions"])
 

@@ -20,7 +20,15 @@ struct kv_memory_world {
     struct list stores;
     _Atomic bool full;
     _Atomic uint64_t marks_passed;
+    _Atomic uint64_t reads, bytes_written, flushes;
 };
+
+struct kv_memory_totals kv_memory_totals(const struct kv_memory_world *world)
+{
+    return (struct kv_memory_totals){.reads = atomic_load(&world->reads),
+                                     .bytes_written = atomic_load(&world->bytes_written),
+                                     .flushes = atomic_load(&world->flushes)};
+}
 
 uint64_t kv_memory_marks_passed(const struct kv_memory_world *world)
 {
@@ -165,6 +173,7 @@ static enum err memory_get(struct kv *kv, struct slice key, bool memory_only,
                            struct bytes *out_value)
 {
     (void)memory_only;
+    atomic_fetch_add(&memory_of(kv)->world->reads, 1);
     struct treap *root = current_root(kv);
     const struct treap *node = treap_find(root, key);
     enum err err = OK;
@@ -245,6 +254,7 @@ static uint32_t pass_marks(const struct memory_cursor *cursor, bool up, struct s
 static void stand_on(struct memory_cursor *cursor, const struct treap *node, bool up,
                      struct slice start)
 {
+    atomic_fetch_add(&memory_of(cursor->cursor.kv)->world->reads, 1);
     struct slice from = cursor->cursor.from;
     struct slice to = cursor->cursor.to;
     bool within = node != NULL && slice_compare(treap_key(node), from) >= 0 &&
@@ -382,6 +392,7 @@ static enum err memory_write(struct kv *kv, struct kv_batch *base)
     struct treap *root = treap_ref(current(store));
     LIST_EACH(struct change, change, &batch_of(base)->changes, node)
     {
+        atomic_fetch_add(&memory->world->bytes_written, change->key.bytes + change->value.bytes);
         root = apply(root, change);
         store->marks = apply_marks(store->marks, change);
     }
@@ -397,6 +408,7 @@ static enum err memory_flush(struct kv *kv)
     struct memory_kv *memory = memory_of(kv);
     TRY(check_full(memory->world));
     lock(memory->world);
+    atomic_fetch_add(&memory->world->flushes, 1);
     keep_states(memory->store, memory->store->state_count - 1, 1);
     drop_marks(memory->store);
     memory->store->durable = true;

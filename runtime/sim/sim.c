@@ -654,6 +654,11 @@ uint64_t sim_trace_hash(const struct sim *sim)
     return sim->trace_hash;
 }
 
+struct sim_totals sim_totals(const struct sim *sim)
+{
+    return sim->totals;
+}
+
 uint64_t sim_event_count(const struct sim *sim)
 {
     return sim->event_count;

@@ -80,6 +80,7 @@ struct sim {
     const struct sim_machine *active; /* whose fiber or event runs; NULL: none */
     uint64_t trace_hash;
     uint64_t event_count;
+    struct sim_totals totals;
     bool running;
 };
 

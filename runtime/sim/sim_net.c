@@ -177,8 +177,11 @@ void sim_end_send(struct sim_end *end, struct sim_packet *packet)
     if (added_ns > 0)
         count(sim, SIM_FAULT_SLOW_NET);
     uint64_t due_ns = sim->now_ns + sim_net_latency(sim) + added_ns;
-    if (packet->kind == PACKET_DATA)
+    if (packet->kind == PACKET_DATA) {
         due_ns += packet->bytes * NS_PER_KIB / 1024;
+        sim->totals.sends++;
+        sim->totals.bytes_sent += packet->bytes;
+    }
     packet->due_ns = due_ns > end->last_due_ns ? due_ns : end->last_due_ns + 1;
     end->last_due_ns = packet->due_ns;
     list_push_back(&end->queue, &packet->node);

@@ -120,6 +120,8 @@ void sim_operation_submit(struct io *io, struct io_operation *operation)
         operation->backend_value =
             file != NULL ? sim_file_sequence(file) : sim_disk_sequence(machine->disk);
     }
+    for (unsigned i = 0; operation->kind == IO_WRITE && i < operation->part_count; i++)
+        machine->sim->totals.bytes_written += operation->parts[i].bytes;
     list_push_back(&machine->operations, &operation->node);
     sim_push_event(machine, SIM_EVENT_OPERATION, io->index, operation,
                    machine->sim->now_ns + draw_latency(machine, operation));

@@ -148,4 +148,5 @@ shale_sim_test(scale_16_0 "quick;full" sim_scale 1 1 sixteen)
 shale_sim_test(scale_16_1 full sim_scale 2 2 sixteen)
 shale_sim_test(scale_50 full sim_scale 1 1 fifty)
 
+add_subdirectory(costs)
 add_subdirectory(disaster)

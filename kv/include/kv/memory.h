@@ -16,6 +16,13 @@ void kv_memory_set_full(struct kv_memory_world *world, bool full);
 /* Deleted keys that iterators of all stores stepped over so far: what reads cost beyond what they
  * show. A store has them until its next flush. */
 uint64_t kv_memory_marks_passed(const struct kv_memory_world *world);
+/* What all stores of the world have done so far. */
+struct kv_memory_totals {
+    uint64_t reads;         /* gets, seeks and steps of iterators */
+    uint64_t bytes_written; /* keys and values */
+    uint64_t flushes;
+};
+struct kv_memory_totals kv_memory_totals(const struct kv_memory_world *world);
 /* All stores of the world must be closed. `draw(context, bound)` gives a uniform number in [0,
  * bound). */
 void kv_memory_crash(struct kv_memory_world *world, uint64_t (*draw)(void *context, uint64_t bound),

@@ -76,6 +76,12 @@ uint64_t sim_draw(struct sim *sim, uint64_t bound);
 uint64_t sim_trace_hash(const struct sim *sim);
 /* Events run so far; a power cut at a random event count hits every kind of moment. */
 uint64_t sim_event_count(const struct sim *sim);
+/* What all machines have done so far. */
+struct sim_totals {
+    uint64_t sends, bytes_sent; /* on streams */
+    uint64_t bytes_written;     /* to files */
+};
+struct sim_totals sim_totals(const struct sim *sim);
 /* How often a fault class fired, by name ("torn_write", "lost_write", "flip", ...); 0 for unknown
  * names. */
 uint64_t sim_fault_count(const struct sim *sim, const char *name);

@@ -19,6 +19,8 @@ enum {
     /* A drive that owes so many answers hangs. Each holds a buffer until it comes, and new ones
      * would use up the pool that all drives share. */
     OVERDUE_MAX = 8,
+    /* Decoding a unit reads k of them, which for more than this costs as much as a transfer. */
+    LOCAL_PARITY_DATA_SHARDS_MAX = 4,
 };
 
 enum ask_state {
@@ -268,20 +270,32 @@ static bool is_slow(const struct target *target)
            atomic_load(&target->overdue) > OVERDUE_MAX;
 }
 
+enum slot_rank { RANK_HEALTHY, RANK_SLOW, RANK_DOUBTFUL, RANK_COUNT };
+
+static enum slot_rank rank_of(const struct block_reading *reading, unsigned slot)
+{
+    const struct target *target = reading->entry->targets[slot];
+    if (!target_is_ok(target) || (reading->ref->missing >> slot & 1) != 0)
+        return RANK_DOUBTFUL;
+    return is_slow(target) ? RANK_SLOW : RANK_HEALTHY;
+}
+
+/* Whether the slot is healthy and can be read without the network. */
+static bool is_local(const struct block_reading *reading, unsigned slot)
+{
+    return rank_of(reading, slot) == RANK_HEALTHY && reading->entry->targets[slot]->drive != NULL;
+}
+
 /* Slots from the one to ask first on: those whose drive is well, then slow ones, then the rest. */
 static unsigned order_slots(const struct block_reading *reading, unsigned first,
                             unsigned out_order[META_SHARDS_MAX])
 {
     unsigned count = 0;
     unsigned slots = slots_of(reading);
-    for (unsigned rank = 0; rank < 3; rank++) {
+    for (enum slot_rank rank = 0; rank < RANK_COUNT; rank++) {
         for (unsigned i = 0; i < slots; i++) {
             unsigned slot = (first + i) % slots;
-            const struct target *target = reading->entry->targets[slot];
-            unsigned of_slot = !target_is_ok(target) || (reading->ref->missing >> slot & 1) != 0 ? 2
-                               : is_slow(target)                                                 ? 1
-                                                 : 0;
-            if (of_slot == rank)
+            if (rank_of(reading, slot) == rank)
                 out_order[count++] = slot;
         }
     }
@@ -290,17 +304,25 @@ static unsigned order_slots(const struct block_reading *reading, unsigned first,
 
 /* --- k = 1: any slot has the plain bytes --- */
 
-/* The drive with the least to do, so that copies share the reads. */
-static unsigned least_loaded(const struct block_reading *reading)
+static bool is_better_copy(const struct block_reading *reading, unsigned slot, unsigned other)
 {
-    unsigned best = (unsigned)(reading->ref->id.sequence % slots_of(reading));
-    unsigned first = best;
-    for (unsigned i = 0; i < slots_of(reading); i++) {
+    const struct target *target = reading->entry->targets[slot];
+    const struct target *rival = reading->entry->targets[other];
+    if (!target_is_ok(target) || !target_is_ok(rival))
+        return target_is_ok(target);
+    if (is_local(reading, slot) != is_local(reading, other))
+        return is_local(reading, slot);
+    return atomic_load(&target->load) < atomic_load(&rival->load);
+}
+
+/* A drive of this host if there is one, and then the least busy, so that copies share the reads. */
+static unsigned best_copy(const struct block_reading *reading)
+{
+    unsigned first = (unsigned)(reading->ref->id.sequence % slots_of(reading));
+    unsigned best = first;
+    for (unsigned i = 1; i < slots_of(reading); i++) {
         unsigned slot = (first + i) % slots_of(reading);
-        const struct target *target = reading->entry->targets[slot];
-        const struct target *chosen = reading->entry->targets[best];
-        if (target_is_ok(target) &&
-            (!target_is_ok(chosen) || atomic_load(&target->load) < atomic_load(&chosen->load)))
+        if (is_better_copy(reading, slot, best))
             best = slot;
     }
     return best;
@@ -337,7 +359,7 @@ static enum err read_copy(struct io *io, struct block_reading *reading, uint32_t
                           uint32_t bytes, struct buf *out)
 {
     struct ask *ask = NULL;
-    TRY(ask_until_one(io, reading, least_loaded(reading), offset, bytes, &ask));
+    TRY(ask_until_one(io, reading, best_copy(reading), offset, bytes, &ask));
     memcpy(out->data, ask->piece.buf->data + ask->piece.at, bytes);
     return OK;
 }
@@ -543,14 +565,59 @@ static bool is_confirmed(const struct block_reading *reading)
     return false;
 }
 
-/* The data slots of the range; and others where these fail or are late. */
+/* Whether decoding would read no more than the data slots do: the range consists of stripes. */
+static bool needs_whole_stripes(const struct block_reading *reading, const struct need *need)
+{
+    for (unsigned slot = 0; slot < reading->geometry.data_shards; slot++) {
+        if (need->bytes[slot] != decode_bytes(reading, need, slot))
+            return false;
+    }
+    return true;
+}
+
+/* Ask each parity slot of this host in place of a data slot of another host, because decoding is
+ * cheaper than a transfer. Returns the set of the data slots that were replaced. */
+static uint32_t ask_local_parity(struct io *io, struct block_reading *reading,
+                                 const struct need *need)
+{
+    unsigned data_count = reading->geometry.data_shards;
+    uint32_t replaced = 0;
+    if (data_count > LOCAL_PARITY_DATA_SHARDS_MAX || !needs_whole_stripes(reading, need))
+        return 0;
+    for (unsigned parity = data_count; parity < slots_of(reading); parity++) {
+        for (unsigned i = 0; i < data_count && is_local(reading, parity); i++) {
+            unsigned slot = (parity + i) % data_count; /* hosts spare different slots */
+            if (need->bytes[slot] == 0 || (replaced >> slot & 1) != 0 ||
+                rank_of(reading, slot) != RANK_HEALTHY || is_local(reading, slot))
+                continue;
+            replaced |= 1u << slot;
+            ask_slot(io, reading, parity, need->from, decode_bytes(reading, need, parity));
+            break;
+        }
+    }
+    return replaced;
+}
+
+/* Whether a data slot has to be decoded although it was not replaced by choice. */
+static bool is_degraded(const struct block_reading *reading, const struct need *need,
+                        uint32_t replaced)
+{
+    for (unsigned slot = 0; slot < reading->geometry.data_shards; slot++) {
+        if (need->bytes[slot] > 0 && (replaced >> slot & 1) == 0 && !is_good(reading->asks[slot]))
+            return true;
+    }
+    return false;
+}
+
+/* The data slots of the range; and others where these are remote, fail or are late. */
 static enum err gather(struct io *io, struct block_reading *reading, const struct need *need,
                        bool *out_decoded)
 {
     *out_decoded = false;
+    uint32_t replaced = ask_local_parity(io, reading, need);
     for (unsigned slot = 0; slot < reading->geometry.data_shards; slot++) {
         const struct target *target = reading->entry->targets[slot];
-        bool around = need->bytes[slot] > 0 && target_is_ok(target) && is_slow(target);
+        bool around = (replaced >> slot & 1) != 0 || (target_is_ok(target) && is_slow(target));
         if (need->bytes[slot] > 0 && !around)
             ask_slot(io, reading, slot, need->offsets[slot], need->bytes[slot]);
     }
@@ -564,7 +631,7 @@ static enum err gather(struct io *io, struct block_reading *reading, const struc
         if (is_hurt(reading, need) &&
             count_useful(reading, need, false) >= reading->geometry.data_shards) {
             *out_decoded = true;
-            counter_add(reading->storage->reads_decoded, 1);
+            counter_add(reading->storage->reads_decoded, is_degraded(reading, need, replaced));
             return decode(reading, need);
         }
         if (!any_running(reading))

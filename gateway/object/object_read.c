@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "gateway/chunk_cipher.h"
 #include "runtime/sync.h"
+#include "storaged/block_parts.h"
 
 enum {
     EXTENT_PAGE_MAX = 1024,
@@ -19,6 +20,7 @@ enum {
 };
 #define BUSY_WAIT_NS_MAX (5 * IO_NS_PER_S)
 static_assert((int)CONTEXT_PIECE_BYTES_MAX <= (int)BLOCK_READ_BYTES_MAX);
+static_assert(BLOCK_PART_ALIGN_BYTES % CHUNK_BYTES == 0, "a part is decrypted by itself");
 
 struct object_reader {
     struct context *context;
@@ -40,9 +42,8 @@ struct fetch {
     struct object_reader *reader;
     enum s3_error error;
     uint32_t stored_offset, stored_bytes; /* what is read of the block */
-    struct buf *buf;
-    size_t offset;
-    size_t bytes; /* 0: the range has ended */
+    bool is_streamed; /* the response takes several sends anyway, so the piece may have parts */
+    struct block_parts parts; /* none: the range has ended */
 };
 
 static void drop_extents(struct object_reader *reader)
@@ -181,18 +182,25 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
 static enum err decode(const struct object_reader *reader, const struct extent *extent,
                        struct fetch *fetch)
 {
-    uint64_t from = extent->offset + fetch->stored_offset;
-    uint64_t bytes = fetch->stored_bytes;
-    if (reader->decryptor != NULL) {
-        TRY(chunk_decrypt(reader->decryptor, extent, fetch->stored_offset,
-                          fetch->buf->data + fetch->offset, fetch->stored_bytes));
-        from = extent->offset + chunks_plain_bytes(fetch->stored_offset);
-        bytes = chunks_plain_bytes(fetch->stored_bytes);
+    uint32_t stored_offset = fetch->stored_offset;
+    for (unsigned i = 0; i < fetch->parts.count; i++) {
+        struct io_part *part = &fetch->parts.of[i];
+        uint32_t stored_bytes = (uint32_t)part->bytes;
+        uint64_t from = extent->offset + stored_offset;
+        uint64_t bytes = stored_bytes;
+        if (reader->decryptor != NULL) {
+            TRY(chunk_decrypt(reader->decryptor, extent, stored_offset,
+                              part->buf->data + part->offset, stored_bytes));
+            from = extent->offset + chunks_plain_bytes(stored_offset);
+            bytes = chunks_plain_bytes(stored_bytes);
+        }
+        uint64_t start = i == 0 ? reader->offset : from;
+        uint64_t end = from + bytes < reader->end ? from + bytes : reader->end;
+        assert(from <= start && start < end);
+        part->offset += (size_t)(start - from);
+        part->bytes = (size_t)(end - start);
+        stored_offset += stored_bytes;
     }
-    uint64_t end = from + bytes < reader->end ? from + bytes : reader->end;
-    assert(from <= reader->offset && reader->offset < end);
-    fetch->offset += (size_t)(reader->offset - from);
-    fetch->bytes = (size_t)(end - reader->offset);
     return OK;
 }
 
@@ -210,16 +218,30 @@ static void locate(const struct object_reader *reader, const struct extent *exte
     fetch->stored_bytes = (uint32_t)((end < extent->ref.bytes ? end : extent->ref.bytes) - from);
 }
 
+static enum err read_once(struct io *io, const struct gateway *gateway,
+                          const struct block_ref *block, uint32_t offset, struct fetch *fetch)
+{
+    struct storage_client *storage = gateway->options.storage;
+    if (fetch->is_streamed)
+        return block_read_parts(io, storage, block, offset, fetch->stored_bytes, gateway->pool,
+                                &fetch->parts);
+    struct io_part part = {.bytes = fetch->stored_bytes};
+    TRY(block_read(io, storage, block, offset, fetch->stored_bytes, gateway->pool, &part.buf,
+                   &part.offset));
+    fetch->parts.of[fetch->parts.count++] = part;
+    return OK;
+}
+
 /* Read fetch->stored_bytes from `offset` of the block. */
 static enum err read_stored(struct io *io, const struct gateway *gateway,
                             const struct block_ref *block, uint32_t offset, struct fetch *fetch)
 {
     uint64_t until_ns = io_now_ns(io) + BUSY_WAIT_NS_MAX;
     for (;;) {
-        enum err err = block_read(io, gateway->options.storage, block, offset, fetch->stored_bytes,
-                                  gateway->pool, &fetch->buf, &fetch->offset);
+        enum err err = read_once(io, gateway, block, offset, fetch);
         if (err != ERR_BUSY || io_now_ns(io) >= until_ns)
             return err;
+        fetch->is_streamed = false; /* one buffer is easier to get than several */
         TRY(io_sleep_ms(io, BUSY_WAIT_MS));
     }
 }
@@ -264,9 +286,10 @@ static enum s3_error fetch_inline(struct io *io, struct object_reader *reader, s
     struct extent extent = extent_of_small(reader->object);
     assert(reader->end <= extent.bytes);
     locate(reader, &extent, fetch);
-    TRY(context_buf(io, reader->context, fetch->stored_bytes, &fetch->buf));
-    memcpy(fetch->buf->data, reader->object->inline_bytes.data + fetch->stored_offset,
-           fetch->stored_bytes);
+    struct io_part part = {.bytes = fetch->stored_bytes};
+    TRY(context_buf(io, reader->context, part.bytes, &part.buf));
+    memcpy(part.buf->data, reader->object->inline_bytes.data + fetch->stored_offset, part.bytes);
+    fetch->parts.of[fetch->parts.count++] = part;
     return s3_error_from(decode(reader, &extent, fetch), "object read");
 }
 
@@ -278,8 +301,8 @@ static enum err fetch_packed(struct io *io, struct object_reader *reader, struct
     fetch->stored_offset = 0;
     fetch->stored_bytes = extent.ref.bytes;
     TRY(read_stored(io, reader->context->gateway, &object->blocks[0], object->pack.offset, fetch));
-    TRY(packed_bytes_check(&object->pack,
-                           buf_slice(fetch->buf, fetch->offset, fetch->stored_bytes)));
+    const struct io_part *part = &fetch->parts.of[0];
+    TRY(packed_bytes_check(&object->pack, buf_slice(part->buf, part->offset, part->bytes)));
     return decode(reader, &extent, fetch);
 }
 
@@ -293,6 +316,8 @@ static enum err fetch_block(struct io *io, struct object_reader *reader, struct 
     bool shrinks = reader->begun && !reader->context->gateway->options.is_clustered;
     size_t streamed =
         shrinks && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
+    fetch->is_streamed =
+        bytes_max == CONTEXT_PIECE_BYTES_MAX && (reader->begun || fetch->stored_bytes > bytes_max);
     /* Pieces end where cells do, so that the next one starts on one. */
     if (fetch->stored_bytes > bytes_max)
         fetch->stored_bytes = (uint32_t)(streamed - fetch->stored_offset % streamed);
@@ -310,7 +335,8 @@ static enum s3_error fetch_next(struct io *io, struct object_reader *reader, str
     } else {
         TRY(s3_error_from(fetch_block(io, reader, fetch), "object read"));
     }
-    reader->offset += fetch->bytes;
+    for (unsigned i = 0; i < fetch->parts.count; i++)
+        reader->offset += fetch->parts.of[i].bytes;
     reader->begun = true;
     return S3_OK;
 }
@@ -320,13 +346,24 @@ static void fetch_run(struct io *io, void *argument)
     struct fetch *fetch = argument;
     fetch->error = fetch_next(io, fetch->reader, fetch);
     if (fetch->error != S3_OK)
-        buf_unref(TAKE(fetch->buf));
+        block_parts_deinit(&fetch->parts);
+}
+
+/* Releases the parts. */
+static enum s3_error hand_over(struct io *io, struct block_parts *parts, object_piece_fn *piece,
+                               void *argument)
+{
+    enum s3_error error = S3_OK;
+    for (unsigned i = 0; i < parts->count && error == S3_OK; i++)
+        error = piece(io, argument, parts->of[i].buf, parts->of[i].offset, parts->of[i].bytes);
+    block_parts_deinit(parts);
+    return error;
 }
 
 static enum s3_error run_pieces(struct io *io, struct object_reader *reader, struct fetch current,
                                 object_piece_fn *piece, void *argument)
 {
-    while (current.error == S3_OK && current.bytes > 0) {
+    while (current.error == S3_OK && current.parts.count > 0) {
         struct fetch next = {.reader = reader};
         struct fiber_group ahead;
         fiber_group_init(&ahead);
@@ -334,13 +371,12 @@ static enum s3_error run_pieces(struct io *io, struct object_reader *reader, str
         bool started = reader->offset < reader->end &&
                        context_piece_bytes(reader->context) == CONTEXT_PIECE_BYTES_MAX &&
                        fiber_group_spawn(io, &ahead, fetch_run, &next) == OK;
-        enum s3_error error = piece(io, argument, current.buf, current.offset, current.bytes);
-        /* Before the wait: readers that hold one piece while they wait for another would
+        /* Released before the wait: readers that hold one piece while they wait for another would
          * starve each other of memory. */
-        buf_unref(current.buf);
+        enum s3_error error = hand_over(io, &current.parts, piece, argument);
         fiber_group_wait(io, &ahead);
         if (error != S3_OK) {
-            buf_unref(next.buf);
+            block_parts_deinit(&next.parts);
             return error;
         }
         if (!started || next.error == S3_SLOW_DOWN) {

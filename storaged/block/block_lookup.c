@@ -99,22 +99,36 @@ static enum err read_anywhere(struct io *io, struct storage *storage, const stru
     return earlier == ERR_NOT_FOUND ? err : earlier;
 }
 
-enum err block_read(struct io *io, struct storage_client *client, const struct block_ref *ref,
-                    uint32_t offset, uint32_t bytes, struct buf_pool *pool, struct buf **out_buf,
-                    size_t *out_offset)
+static enum err read_for_client(struct io *io, struct storage *storage, const struct block_ref *ref,
+                                struct block_piece *piece)
 {
-    struct storage *storage = client->storage;
-    struct block_piece piece = {.offset = offset, .bytes = bytes, .pool = pool};
     uint64_t since_ns = io_now_ns(io);
     enum err err = OK;
     do {
         pace_meter_begin(&storage->clients, io_now_ns(io));
-        err = read_anywhere(io, storage, ref, &piece);
+        err = read_anywhere(io, storage, ref, piece);
         pace_meter_end(&storage->clients, io_now_ns(io));
     } while (err == ERR_FENCED && hosts_await_restart(io, storage, since_ns));
     TRY(err);
-    counter_add(storage->read_bytes, bytes);
+    counter_add(storage->read_bytes, piece->bytes);
+    return OK;
+}
+
+enum err block_read(struct io *io, struct storage_client *client, const struct block_ref *ref,
+                    uint32_t offset, uint32_t bytes, struct buf_pool *pool, struct buf **out_buf,
+                    size_t *out_offset)
+{
+    struct block_piece piece = {.offset = offset, .bytes = bytes, .pool = pool};
+    TRY(read_for_client(io, client->storage, ref, &piece));
     *out_buf = piece.buf;
     *out_offset = piece.at;
     return OK;
+}
+
+enum err block_read_parts(struct io *io, struct storage_client *client, const struct block_ref *ref,
+                          uint32_t offset, uint32_t bytes, struct buf_pool *pool,
+                          struct block_parts *out_parts)
+{
+    struct block_piece piece = {.offset = offset, .bytes = bytes, .pool = pool, .parts = out_parts};
+    return read_for_client(io, client->storage, ref, &piece);
 }

@@ -2,8 +2,8 @@
  * late.
  *
  * Each shard that is asked gets a fiber, so that all drives work at the same time and the first k
- * good answers win. An answer that comes after that is dropped; its buffer lives until then, and
- * is of the storage's pool, because the reader and the reader's pool may be gone. */
+ * good answers win. An answer that comes after that is dropped; its buffer lives until then. So it
+ * is of the storage's pool, unless the caller takes the buffers themselves (block_parts.h). */
 #include "block_reader.h"
 
 #include "base/hash.h"
@@ -35,6 +35,7 @@ struct ask {
     uint32_t references;           /* the reading's and the fiber's */
     struct block_reading *reading; /* NULL: nobody waits for the answer */
     struct storage *storage;
+    struct buf_pool *pool;
     struct volume_entry *entry; /* referenced */
     struct block_ref ref;
     unsigned slot;
@@ -52,6 +53,7 @@ struct ask {
 
 struct block_reading {
     struct storage *storage;
+    struct buf_pool *pool; /* for the shards */
     struct volume_entry *entry;
     const struct block_ref *ref;
     struct geometry geometry;
@@ -104,7 +106,7 @@ static enum err answer(struct io *io, struct ask *ask)
     if (ask->bytes == 0)
         return target_find(io, target, &wanted, &ask->piece.state);
     uint64_t begun_ns = io_now_ns(io);
-    enum err err = target_read(io, target, &wanted, ask->offset, ask->bytes, ask->storage->pool,
+    enum err err = target_read(io, target, &wanted, ask->offset, ask->bytes, ask->pool,
                                &ask->given_up, &ask->piece);
     note_latency(io, target, begun_ns, err);
     ask->contradicts = ask->predicted && contradicts_prediction(ask, err);
@@ -151,6 +153,7 @@ static void ask_slot(struct io *io, struct block_reading *reading, unsigned slot
     ask->references = 2;
     ask->reading = reading;
     ask->storage = reading->storage;
+    ask->pool = reading->pool;
     ask->entry = volume_ref(reading->entry);
     ask->ref = *reading->ref;
     ask->slot = slot;
@@ -355,33 +358,49 @@ static enum err ask_until_one(struct io *io, struct block_reading *reading, unsi
     }
 }
 
-static enum err read_copy(struct io *io, struct block_reading *reading, uint32_t offset,
-                          uint32_t bytes, struct buf *out)
+/* Takes the reference to the buffer. */
+static void return_whole(struct block_piece *piece, struct buf *buf, size_t at)
+{
+    if (piece->parts != NULL) {
+        piece->parts->count = 1;
+        piece->parts->of[0] = (struct io_part){.buf = buf, .offset = at, .bytes = piece->bytes};
+        return;
+    }
+    piece->buf = buf;
+    piece->at = at;
+}
+
+/* `joined` is NULL if the caller takes the buffers of the shards. */
+static enum err read_copy(struct io *io, struct block_reading *reading, struct block_piece *piece,
+                          struct buf *joined)
 {
     struct ask *ask = NULL;
-    TRY(ask_until_one(io, reading, best_copy(reading), offset, bytes, &ask));
-    memcpy(out->data, ask->piece.buf->data + ask->piece.at, bytes);
+    TRY(ask_until_one(io, reading, best_copy(reading), piece->offset, piece->bytes, &ask));
+    if (joined == NULL) {
+        return_whole(piece, buf_ref(ask->piece.buf), ask->piece.at);
+        return OK;
+    }
+    memcpy(joined->data, ask->piece.buf->data + ask->piece.at, piece->bytes);
+    return_whole(piece, buf_ref(joined), 0);
     return OK;
 }
 
 /* A single copy: nobody else to ask, so the bytes go to the caller's memory at once. */
-static enum err read_single(struct io *io, struct block_reading *reading, uint32_t offset,
-                            uint32_t bytes, struct buf_pool *pool, struct buf **out_buf,
-                            size_t *out_offset)
+static enum err read_single(struct io *io, struct block_reading *reading, struct block_piece *piece)
 {
     struct target *target = reading->entry->targets[0];
     struct shard_wanted wanted = volume_wants(&reading->entry->volume, reading->ref, 0);
-    struct shard_piece piece = {.buf = NULL};
+    struct shard_piece shard = {.buf = NULL};
     if (!target_is_ok(target))
         return ERR_FENCED;
     uint64_t begun_ns = io_now_ns(io);
-    enum err err = target_read(io, target, &wanted, offset, bytes, pool, NULL, &piece);
+    enum err err =
+        target_read(io, target, &wanted, piece->offset, piece->bytes, piece->pool, NULL, &shard);
     note_latency(io, target, begun_ns, err);
     if ((err == ERR_CORRUPT || err == ERR_NOT_FOUND) && target_is_ok(target))
         storage_report_bad(reading->storage, reading->ref, 0);
     TRY(err);
-    *out_buf = piece.buf;
-    *out_offset = piece.at;
+    return_whole(piece, shard.buf, shard.at);
     return OK;
 }
 
@@ -530,7 +549,7 @@ static enum err decode(struct block_reading *reading, const struct need *need)
                                            .offset = need->from,
                                            .bytes = bytes,
                                            .state = ASK_GOOD};
-            err = buf_pool_get(reading->storage->pool, bytes, &computed[slot]->piece.buf);
+            err = buf_pool_get(reading->pool, bytes, &computed[slot]->piece.buf);
             if (err == OK)
                 outputs[slot] = (struct codec_output){computed[slot]->piece.buf->data, bytes};
             wanted |= 1u << slot;
@@ -641,20 +660,62 @@ static enum err gather(struct io *io, struct block_reading *reading, const struc
     return OK;
 }
 
-static void assemble(const struct block_reading *reading, uint32_t offset, uint32_t bytes,
-                     struct buf *out)
+/* The gathered bytes from `offset` to the end of their unit, or to `end`. Borrows the buffer. */
+static struct io_part part_at(const struct block_reading *reading, uint32_t offset, uint32_t end)
 {
-    for (uint32_t done = 0; done < bytes;) {
-        struct geometry_position at =
-            geometry_locate(reading->geometry, reading->ref->bytes, offset + done);
-        const struct ask *ask = reading->asks[at.slot];
-        assert(at.shard_offset >= ask->offset);
-        uint32_t take = at.bytes < bytes - done ? at.bytes : bytes - done;
-        assert(at.shard_offset - ask->offset + take <= ask->bytes);
-        memcpy(out->data + done,
-               ask->piece.buf->data + ask->piece.at + (at.shard_offset - ask->offset), take);
-        done += take;
+    struct geometry_position at = geometry_locate(reading->geometry, reading->ref->bytes, offset);
+    const struct ask *ask = reading->asks[at.slot];
+    assert(at.shard_offset >= ask->offset);
+    uint32_t bytes = at.bytes < end - offset ? at.bytes : end - offset;
+    assert(at.shard_offset - ask->offset + bytes <= ask->bytes);
+    return (struct io_part){.buf = ask->piece.buf,
+                            .offset = ask->piece.at + (at.shard_offset - ask->offset),
+                            .bytes = bytes};
+}
+
+/* False if a unit ends between two multiples of BLOCK_PART_ALIGN_BYTES, as in a short stripe. */
+static bool return_parts(const struct block_reading *reading, struct block_piece *piece)
+{
+    struct block_parts parts = {.count = 0};
+    uint32_t end = piece->offset + piece->bytes;
+    for (uint32_t offset = piece->offset; offset < end;) {
+        if (parts.count > 0 && offset % BLOCK_PART_ALIGN_BYTES != 0)
+            return false;
+        assert(parts.count < BLOCK_PARTS_MAX);
+        parts.of[parts.count] = part_at(reading, offset, end);
+        offset += (uint32_t)parts.of[parts.count++].bytes;
     }
+    for (unsigned i = 0; i < parts.count; i++)
+        (void)buf_ref(parts.of[i].buf);
+    *piece->parts = parts;
+    return true;
+}
+
+static void return_joined(const struct block_reading *reading, struct block_piece *piece,
+                          struct buf *joined)
+{
+    for (uint32_t done = 0; done < piece->bytes;) {
+        struct io_part part = part_at(reading, piece->offset + done, piece->offset + piece->bytes);
+        memcpy(joined->data + done, part.buf->data + part.offset, part.bytes);
+        done += (uint32_t)part.bytes;
+    }
+    return_whole(piece, buf_ref(joined), 0);
+}
+
+static enum err check_hash(const struct block_reading *reading)
+{
+    const struct block_ref *ref = reading->ref;
+    if (hash128_equal(&ref->hash, &(struct hash128){0})) /* stray_read knows none */
+        return OK;
+    AUTO(hasher) hasher = hasher_new();
+    for (uint32_t offset = 0; offset < ref->bytes;) {
+        struct io_part part = part_at(reading, offset, ref->bytes);
+        hasher_update(hasher, buf_slice(part.buf, part.offset, part.bytes));
+        offset += (uint32_t)part.bytes;
+    }
+    struct hash128 hash = hasher_value(hasher);
+    return hash128_equal(&hash, &ref->hash) ? OK
+                                            : FAIL(ERR_CORRUPT, "hash mismatch in a decoded block");
 }
 
 /* A writer's geometry follows from the block's length, so the first attempt saves the round trip
@@ -676,41 +737,43 @@ static enum err gather_range(struct io *io, struct block_reading *reading, uint3
     return gather(io, reading, &need, out_decoded);
 }
 
-static enum err read_striped(struct io *io, struct block_reading *reading, uint32_t offset,
-                             uint32_t bytes, struct buf *out)
+/* `joined` as for read_copy. */
+static enum err read_striped(struct io *io, struct block_reading *reading,
+                             struct block_piece *piece, struct buf *joined)
 {
     bool decoded = false;
-    TRY(gather_range(io, reading, offset, bytes, &decoded));
-    assemble(reading, offset, bytes, out);
-    bool has_hash = !hash128_equal(&reading->ref->hash, &(struct hash128){0}); /* stray_read */
-    if (!decoded || !has_hash || bytes != reading->ref->bytes)
+    TRY(gather_range(io, reading, piece->offset, piece->bytes, &decoded));
+    if (decoded && piece->bytes == reading->ref->bytes)
+        TRY(check_hash(reading));
+    if (joined == NULL && return_parts(reading, piece))
         return OK;
-    struct hash128 hash = hash128_of(buf_slice(out, 0, bytes));
-    return hash128_equal(&hash, &reading->ref->hash)
-               ? OK
-               : FAIL(ERR_CORRUPT, "hash mismatch in a decoded block");
+    AUTO(buf) own = NULL;
+    if (joined == NULL)
+        TRY(buf_pool_get(piece->pool, piece->bytes, &own));
+    return_joined(reading, piece, joined != NULL ? joined : own);
+    return OK;
 }
 
 enum err block_read_from(struct io *io, struct storage *storage, struct volume_entry *entry,
                          const struct block_ref *ref, struct block_piece *piece)
 {
-    uint32_t offset = piece->offset;
-    uint32_t bytes = piece->bytes;
-    assert(bytes > 0);
-    assert(bytes <= BLOCK_READ_BYTES_MAX);
-    assert((uint64_t)offset + bytes <= ref->bytes);
+    assert(piece->bytes > 0);
+    assert(piece->bytes <= BLOCK_READ_BYTES_MAX);
+    assert((uint64_t)piece->offset + piece->bytes <= ref->bytes);
     assert(ref->id.volume == entry->volume.id);
-    struct block_reading reading = {.storage = storage, .entry = entry, .ref = ref};
+    struct block_reading reading = {.storage = storage,
+                                    .pool = piece->parts != NULL ? piece->pool : storage->pool,
+                                    .entry = entry,
+                                    .ref = ref};
     signal_init(&reading.answered);
     if (slots_of(&reading) == 1)
-        return read_single(io, &reading, offset, bytes, piece->pool, &piece->buf, &piece->at);
-    AUTO(buf) buf = NULL;
-    TRY(buf_pool_get(piece->pool, bytes, &buf));
-    enum err err = entry->volume.data_shards == 1 ? read_copy(io, &reading, offset, bytes, buf)
-                                                  : read_striped(io, &reading, offset, bytes, buf);
+        return read_single(io, &reading, piece);
+    /* First, so that no drive is read for a caller that has no memory. */
+    AUTO(buf) joined = NULL;
+    if (piece->parts == NULL)
+        TRY(buf_pool_get(piece->pool, piece->bytes, &joined));
+    enum err err = entry->volume.data_shards == 1 ? read_copy(io, &reading, piece, joined)
+                                                  : read_striped(io, &reading, piece, joined);
     drop_asks(&reading);
-    TRY(err);
-    piece->buf = TAKE(buf);
-    piece->at = 0;
-    return OK;
+    return err;
 }

@@ -1,6 +1,7 @@
 /* Reading a block from one given volume. block_read (block_lookup.c) finds that volume. */
 #pragma once
 #include "storage.h"
+#include "storaged/block_parts.h"
 
 /* Bytes [offset, offset + bytes) of a block, 1..BLOCK_READ_BYTES_MAX of them. */
 struct block_piece {
@@ -9,6 +10,8 @@ struct block_piece {
     /* Set on success: the caller's buffer from `pool`, and where the bytes start in it. */
     struct buf *buf;
     size_t at;
+    /* If not NULL, the result goes here instead, as for block_read_parts. */
+    struct block_parts *parts;
 };
 
 /* Read from the drives that `entry` names; `ref` has the physical id in that volume. Does not count

@@ -16,7 +16,7 @@
 #include "meta/settings.h"
 #include "s3/date.h"
 #include "s3/signer.h"
-#include "storaged/client.h"
+#include "storaged/block_parts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -717,6 +717,24 @@ enum err block_read(struct io *io, struct storage_client *client, const struct b
     TRY(buf_pool_get(pool, bytes + 17, out_buf));
     memcpy((*out_buf)->data + 17, block->data + offset, bytes);
     *out_offset = 17;
+    return OK;
+}
+
+/* As many parts as are allowed. */
+enum err block_read_parts(struct io *io, struct storage_client *client, const struct block_ref *ref,
+                          uint32_t offset, uint32_t bytes, struct buf_pool *pool,
+                          struct block_parts *out_parts)
+{
+    AUTO(buf) buf = NULL;
+    size_t at = 0;
+    TRY(block_read(io, client, ref, offset, bytes, pool, &buf, &at));
+    out_parts->count = 0;
+    for (uint32_t done = 0; done < bytes;) {
+        uint32_t room = BLOCK_PART_ALIGN_BYTES - (offset + done) % BLOCK_PART_ALIGN_BYTES;
+        uint32_t taken = room < bytes - done ? room : bytes - done;
+        out_parts->of[out_parts->count++] = (struct io_part){buf_ref(buf), at + done, taken};
+        done += taken;
+    }
     return OK;
 }
 

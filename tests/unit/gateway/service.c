@@ -13,7 +13,7 @@
 #include "s3/signer.h"
 #include "server_calls.h"
 #include "state.h"
-#include "storaged/client.h"
+#include "storaged/block_parts.h"
 
 #define ACCESS_KEY "AKTEST"
 #define SECRET SERVICE_ROOT_SECRET
@@ -215,6 +215,24 @@ enum err block_read(struct io *io, struct storage_client *client, const struct b
     TRY(buf_pool_get(pool, bytes, out_buf));
     memcpy((*out_buf)->data, block->data + offset, bytes);
     *out_offset = 0;
+    return OK;
+}
+
+/* As many parts as are allowed. */
+enum err block_read_parts(struct io *io, struct storage_client *client, const struct block_ref *ref,
+                          uint32_t offset, uint32_t bytes, struct buf_pool *pool,
+                          struct block_parts *out_parts)
+{
+    AUTO(buf) buf = NULL;
+    size_t at = 0;
+    TRY(block_read(io, client, ref, offset, bytes, pool, &buf, &at));
+    out_parts->count = 0;
+    for (uint32_t done = 0; done < bytes;) {
+        uint32_t room = BLOCK_PART_ALIGN_BYTES - (offset + done) % BLOCK_PART_ALIGN_BYTES;
+        uint32_t taken = room < bytes - done ? room : bytes - done;
+        out_parts->of[out_parts->count++] = (struct io_part){buf_ref(buf), at + done, taken};
+        done += taken;
+    }
     return OK;
 }
 

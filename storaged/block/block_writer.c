@@ -17,6 +17,7 @@
 #include "leases.h"
 #include "placement.h"
 #include "salvage.h"
+#include "stripe_buffer.h"
 #include <assert.h>
 
 enum {
@@ -81,9 +82,8 @@ struct block_writer {
     uint8_t *hint_memory;
     uint32_t bytes_expected;
     uint32_t bytes;
-    struct buf *stripe; /* k > 1: the plain bytes of the stripe being collected */
-    uint32_t stripe_bytes;
-    struct hasher *hasher; /* k > 1; else the shard's hash is the block's */
+    struct stripe_buffer stripe; /* k > 1 */
+    struct hasher *hasher;       /* k > 1; else the shard's hash is the block's */
     struct io_part kept[KEPT_PARTS_MAX];
     unsigned kept_count;
     uint32_t kept_bytes;
@@ -521,10 +521,8 @@ static void end_try(struct block_writer *writer)
 {
     stripes_drop(TAKE(writer->stripes));
     placement_release(&writer->placed);
-    if (writer->stripe != NULL)
-        buf_unref(TAKE(writer->stripe));
+    stripe_buffer_deinit(&writer->stripe);
     hasher_free(TAKE(writer->hasher));
-    writer->stripe_bytes = 0;
     writer->bytes = 0;
 }
 
@@ -630,53 +628,81 @@ static void keep(struct block_writer *writer, struct buf *buf, size_t offset, si
         buf_unref(writer->kept[--writer->kept_count].buf);
 }
 
-/* Hand the collected stripe to the slots; `block_bytes` is the block up to its end. */
-static enum err flush_stripe(struct io *io, struct block_writer *writer, uint32_t block_bytes)
+/* The data units of a stripe. Each that is not empty owns a reference. */
+struct units {
+    struct io_part of[CODEC_DATA_SHARDS_MAX];
+};
+
+static void units_deinit(struct units *units)
 {
-    assert(writer->stripe_bytes > 0);
-    struct block_stripes *stripes = writer->stripes;
-    struct geometry geometry = stripes->geometry;
-    TRY(wait_for_room(io, stripes));
-    uint32_t stripe = geometry_stripe_count(geometry, block_bytes) - 1;
-    AUTO(buf) buf = TAKE(writer->stripe);
-    struct slice units[CODEC_DATA_SHARDS_MAX];
-    hasher_update(writer->hasher, buf_slice(buf, 0, writer->stripe_bytes));
+    for (unsigned i = 0; i < CODEC_DATA_SHARDS_MAX; i++)
+        buf_unref(units->of[i].buf);
+}
+
+static enum err cut_units(const struct block_writer *writer, struct units *units)
+{
+    struct geometry geometry = writer->stripes->geometry;
+    uint32_t stripe = geometry_stripe_count(geometry, writer->bytes) - 1;
     uint32_t offset = 0;
     for (unsigned slot = 0; slot < geometry.data_shards; slot++) {
-        uint32_t bytes = geometry_unit_bytes(geometry, block_bytes, stripe, slot);
-        units[slot] = slice_of(buf->data + offset, bytes);
+        uint32_t bytes = geometry_unit_bytes(geometry, writer->bytes, stripe, slot);
         if (bytes > 0)
-            push_part(io, &stripes->slots[slot], buf, offset, bytes);
+            TRY(stripe_buffer_cut(&writer->stripe, offset, bytes, writer->storage->pool,
+                                  &units->of[slot]));
         offset += bytes;
     }
-    assert(offset == writer->stripe_bytes);
-    writer->stripe_bytes = 0;
-    stripes->pushed_bytes = block_bytes;
-    enum err err =
-        push_parity(io, writer, units, geometry_unit_bytes(geometry, block_bytes, stripe, 0));
+    assert(offset == writer->stripe.bytes);
+    return OK;
+}
+
+/* Hand the collected stripe to the slots. */
+static enum err flush_stripe(struct io *io, struct block_writer *writer)
+{
+    assert(writer->stripe.bytes > 0);
+    struct block_stripes *stripes = writer->stripes;
+    TRY(wait_for_room(io, stripes));
+    AUTO_VALUE(units) units = {0};
+    TRY(cut_units(writer, &units));
+    stripe_buffer_deinit(&writer->stripe);
+    struct slice data[CODEC_DATA_SHARDS_MAX] = {{.bytes = 0}};
+    for (unsigned slot = 0; slot < stripes->geometry.data_shards; slot++) {
+        struct io_part unit = units.of[slot];
+        if (unit.bytes == 0)
+            continue;
+        data[slot] = buf_slice(unit.buf, unit.offset, unit.bytes);
+        hasher_update(writer->hasher, data[slot]);
+        push_part(io, &stripes->slots[slot], unit.buf, unit.offset, unit.bytes);
+    }
+    stripes->pushed_bytes = writer->bytes;
+    enum err err = push_parity(io, writer, data, (uint32_t)data[0].bytes);
     if (err != OK)
         stripes->err = err; /* the shards differ in length now */
     return err;
 }
 
-static enum err collect(struct io *io, struct block_writer *writer, struct slice bytes)
+/* Of the stripe being collected, which is short if the block ends in it. */
+static uint32_t stripe_bytes_max(const struct block_writer *writer)
 {
-    uint32_t stripe_max = geometry_stripe_bytes(writer->stripes->geometry);
-    while (bytes.bytes > 0) {
-        if (writer->stripe_bytes == stripe_max)
-            TRY(flush_stripe(io, writer, writer->bytes));
-        if (writer->stripe == NULL) {
-            uint32_t rest = writer->bytes_expected > writer->bytes
-                                ? writer->bytes_expected - writer->bytes
-                                : stripe_max;
-            TRY(buf_pool_get(writer->storage->pool, rest < stripe_max ? rest : stripe_max,
-                             &writer->stripe));
-        }
-        struct slice piece = slice_first(bytes, stripe_max - writer->stripe_bytes);
-        memcpy(writer->stripe->data + writer->stripe_bytes, piece.data, piece.bytes);
-        writer->stripe_bytes += (uint32_t)piece.bytes;
+    uint32_t whole = geometry_stripe_bytes(writer->stripes->geometry);
+    uint32_t rest = writer->bytes_expected - (writer->bytes - writer->stripe.bytes);
+    return writer->bytes_expected > 0 && rest < whole ? rest : whole;
+}
+
+static enum err collect(struct io *io, struct block_writer *writer, struct io_part rest)
+{
+    struct geometry geometry = writer->stripes->geometry;
+    while (rest.bytes > 0) {
+        if (writer->stripe.bytes == geometry_stripe_bytes(geometry))
+            TRY(flush_stripe(io, writer));
+        uint32_t bytes_max = stripe_bytes_max(writer);
+        struct io_part piece = rest;
+        if (piece.bytes > bytes_max - writer->stripe.bytes)
+            piece.bytes = bytes_max - writer->stripe.bytes;
+        TRY(stripe_buffer_append(&writer->stripe, piece, geometry.unit_bytes, bytes_max,
+                                 writer->storage->pool));
         writer->bytes += (uint32_t)piece.bytes;
-        bytes = slice_skip(bytes, piece.bytes);
+        rest.offset += piece.bytes;
+        rest.bytes -= piece.bytes;
     }
     return OK;
 }
@@ -685,7 +711,7 @@ static enum err append(struct io *io, struct block_writer *writer, struct buf *b
                        size_t bytes)
 {
     if (writer->stripes->geometry.data_shards > 1)
-        return collect(io, writer, buf_slice(buf, offset, bytes));
+        return collect(io, writer, (struct io_part){buf, offset, bytes});
     TRY(wait_for_room(io, writer->stripes));
     for (unsigned slot = 0; slot < slot_count(writer->stripes); slot++)
         push_part(io, &writer->stripes->slots[slot], buf, offset, bytes);
@@ -769,7 +795,7 @@ static enum err append_salvaged(struct io *io, void *writer, struct buf *buf, si
 
 /* Begin the block anew with the salvage (of 0 bytes: none) and the bytes that follow it. */
 static enum err copy_salvage(struct io *io, struct block_writer *writer,
-                             const struct block_ref *salvage, struct buf *tail, uint32_t tail_bytes)
+                             const struct block_ref *salvage, const struct stripe_buffer *tail)
 {
     uint64_t until_ns = io_now_ns(io) + SALVAGE_PATIENCE_NS;
     end_try(writer);
@@ -781,7 +807,9 @@ static enum err copy_salvage(struct io *io, struct block_writer *writer,
     TRY(err);
     if (salvage->bytes > 0)
         TRY(salvage_copy(io, writer->storage, salvage, append_salvaged, writer));
-    return tail_bytes > 0 ? append(io, writer, tail, 0, tail_bytes) : OK;
+    for (const struct io_part *part = tail->parts; part < tail->parts + tail->part_count; part++)
+        TRY(append(io, writer, part->buf, part->offset, part->bytes));
+    return OK;
 }
 
 /* Continue on another volume, under a new block id. On OK the writer has as many bytes as before;
@@ -793,14 +821,14 @@ static enum err move(struct io *io, struct block_writer *writer)
         TRY(make_salvage(io, writer, &salvage));
     log_warn("storage: a block lost too many drives, moving it to another placement group bytes=%u",
              writer->bytes);
-    uint32_t tail_bytes = writer->stripe_bytes;
-    assert(salvage.bytes + tail_bytes == writer->bytes);
-    AUTO(buf) tail = TAKE(writer->stripe);
+    AUTO_VALUE(stripe_buffer) tail = writer->stripe;
+    writer->stripe = (struct stripe_buffer){.bytes = 0};
+    assert(salvage.bytes + tail.bytes == writer->bytes);
     struct placed source = writer->placed; /* its lease keeps the salvage from the collector */
     writer->placed = (struct placed){0};
-    enum err err = copy_salvage(io, writer, &salvage, tail, tail_bytes);
+    enum err err = copy_salvage(io, writer, &salvage, &tail);
     for (unsigned moves = 1; may_move(writer, err, moves); moves++)
-        err = copy_salvage(io, writer, &salvage, tail, tail_bytes);
+        err = copy_salvage(io, writer, &salvage, &tail);
     placement_release(&source);
     return err;
 }
@@ -857,8 +885,8 @@ enum err block_writer_append(struct io *io, struct block_writer *writer, struct 
 static enum err finish(struct io *io, struct block_writer *writer)
 {
     struct block_stripes *stripes = writer->stripes;
-    if (writer->stripe_bytes > 0)
-        TRY(flush_stripe(io, writer, writer->bytes));
+    if (writer->stripe.bytes > 0)
+        TRY(flush_stripe(io, writer));
     assert(stripes->pushed_bytes == writer->bytes);
     seal(io, stripes);
     return wait_durable(io, stripes);

@@ -79,3 +79,15 @@ uint64_t crc64nvme_combine(uint64_t a, uint64_t b, uint64_t b_bytes)
     struct field field = {.polynomial = CRC64_NVME_POLYNOMIAL, .width = 64};
     return field_combine(field, a, b, b_bytes);
 }
+
+uint32_t crc32c_of_chunks(const uint32_t *crcs, uint64_t chunk_bytes, uint64_t bytes)
+{
+    if (bytes <= chunk_bytes)
+        return bytes == 0 ? 0 : crcs[0];
+    struct field field = {.polynomial = CRC32C_POLYNOMIAL, .width = 32};
+    uint64_t shift = field_combine(field, field_one(field), 0, chunk_bytes);
+    uint64_t crc = 0;
+    for (; bytes >= chunk_bytes; bytes -= chunk_bytes)
+        crc = field_multiply(field, crc, shift) ^ *crcs++;
+    return (uint32_t)(bytes == 0 ? crc : field_combine(field, crc, *crcs, bytes));
+}

@@ -72,7 +72,8 @@ enum err receiver_take(struct io *io, struct receiver *receiver, void *out, size
             if (at != NULL)
                 memcpy(at, piece.data, piece.bytes);
         }
-        *crc = crc32c_update(*crc, piece);
+        if (crc != NULL)
+            *crc = crc32c_update(*crc, piece);
         bytes -= piece.bytes;
         if (at != NULL)
             at += piece.bytes;

@@ -17,6 +17,7 @@ enum err receiver_peek(struct io *io, struct receiver *receiver, struct slice *o
 /* Header of the next frame, whose head and body are taken next. ERR_CORRUPT, ERR_UNSUPPORTED, and
  * the errors of link_receive; after each the connection is over. */
 enum err receiver_frame(struct io *io, struct receiver *receiver, struct frame *out_frame);
-/* The next `bytes` of the payload, to `out`, or nowhere when it is NULL. `crc` goes on. */
+/* The next `bytes` of the payload, to `out`, or nowhere when it is NULL. `crc` goes on,
+ * unless it is NULL. */
 enum err receiver_take(struct io *io, struct receiver *receiver, void *out, size_t bytes,
                        uint32_t *crc);

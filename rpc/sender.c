@@ -177,7 +177,10 @@ static enum err add_frame(struct io *io, struct sender *sender, struct link *lin
         body = buf_slice(outgoing->body.buf, outgoing->body.offset, outgoing->body.bytes);
     if (outgoing->deadline_ns != 0)
         frame.budget_ms = budget_ms(io, outgoing->deadline_ns);
-    frame.payload_crc = crc32c_update(crc32c_update(0, head), body);
+    uint32_t head_crc = crc32c_update(0, head);
+    frame.payload_crc = outgoing->has_body_crc
+                            ? crc32c_combine(head_crc, outgoing->body_crc, body.bytes)
+                            : crc32c_update(head_crc, body);
     uint8_t header[FRAME_HEADER_BYTES];
     frame_encode(&frame, header);
     TRY(add(io, sender, link, batch, slice_of(header, sizeof header)));

@@ -4,6 +4,7 @@
  * peer can make grow is bounded by not reading it. The consensus class is always read, since what a
  * handler waits for may come behind its request; there the bounds refuse requests, calls apart from
  * messages. */
+#include "base/crc.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "greeting.h"
@@ -45,7 +46,8 @@ struct request {
     const struct handler *handler;
     struct frame frame;
     uint64_t deadline_ns;
-    struct io_part body; /* owns a reference */
+    struct io_part body;  /* owns a reference */
+    uint32_t *chunk_crcs; /* owned, or NULL */
     uint8_t head[];
 };
 
@@ -53,6 +55,7 @@ static void request_free(struct request *request)
 {
     if (request->body.buf != NULL)
         buf_unref(request->body.buf);
+    mem_free(request->chunk_crcs);
     mem_free(request);
 }
 DEFINE_AUTO(request, request_free)
@@ -70,7 +73,10 @@ static void answer(struct io *io, struct served *served, const struct frame *req
     if (request->type != FRAME_REQUEST)
         return;
     struct frame frame = {.type = type, .call_id = request->call_id, .result = (uint16_t)result};
-    sender_put(io, &served->sender, outgoing_new(&frame, bytes_slice(&answer->head), answer->body));
+    struct outgoing *outgoing = outgoing_new(&frame, bytes_slice(&answer->head), answer->body);
+    outgoing->has_body_crc = answer->has_body_crc;
+    outgoing->body_crc = answer->body_crc;
+    sender_put(io, &served->sender, outgoing);
 }
 
 static void handle(struct io *io, void *argument)
@@ -80,7 +86,8 @@ static void handle(struct io *io, void *argument)
     (void)io_set_deadline(io, request->deadline_ns);
     const struct rpc_arrival arrival = {.peer = &served->greeting.identity,
                                         .head = slice_of(request->head, request->frame.head_bytes),
-                                        .body = request->body};
+                                        .body = request->body,
+                                        .chunk_crcs = request->chunk_crcs};
     AUTO_VALUE(rpc_answer) reply = {.head.max = RPC_HEAD_BYTES_MAX};
     enum err result = request->handler->fn(io, request->handler->context, &arrival, &reply);
     if (reply.head.overflow || reply.body.bytes > RPC_BODY_BYTES_MAX)
@@ -138,14 +145,32 @@ static enum err admit(struct io *io, struct request *request)
     return get_body(io, request);
 }
 
+/* Continues `crc` over the body. A long one is summed in chunks, which its handler may reuse. */
+static uint32_t sum_body(struct request *request, uint32_t crc)
+{
+    struct slice body = buf_slice(request->body.buf, 0, request->body.bytes);
+    if (body.bytes < RPC_CHUNK_BYTES)
+        return crc32c_update(crc, body);
+    size_t count = (body.bytes + RPC_CHUNK_BYTES - 1) / RPC_CHUNK_BYTES;
+    request->chunk_crcs = mem_alloc_array(count, sizeof request->chunk_crcs[0]);
+    for (size_t i = 0; i < count; i++) {
+        struct slice chunk = slice_first(slice_skip(body, i * RPC_CHUNK_BYTES), RPC_CHUNK_BYTES);
+        request->chunk_crcs[i] = crc32c_update(0, chunk);
+    }
+    uint32_t body_crc = crc32c_of_chunks(request->chunk_crcs, RPC_CHUNK_BYTES, body.bytes);
+    return crc32c_combine(crc, body_crc, body.bytes);
+}
+
 static enum err read_payload(struct io *io, struct request *request)
 {
     struct receiver *receiver = &request->served->receiver;
     const struct frame *frame = &request->frame;
     uint32_t crc = 0;
     TRY(receiver_take(io, receiver, request->head, frame->head_bytes, &crc));
-    if (frame->body_bytes > 0)
-        TRY(receiver_take(io, receiver, request->body.buf->data, frame->body_bytes, &crc));
+    if (frame->body_bytes > 0) {
+        TRY(receiver_take(io, receiver, request->body.buf->data, frame->body_bytes, NULL));
+        crc = sum_body(request, crc);
+    }
     return crc == frame->payload_crc ? OK : FAIL(ERR_CORRUPT, "frame checksum mismatch");
 }
 
@@ -184,9 +209,8 @@ static enum err read_request(struct io *io, struct served *served, const struct 
         TRY(read_payload(io, request));
         result = start(io, TAKE(request));
     } else {
-        uint32_t crc = 0;
         size_t bytes = (size_t)frame->head_bytes + frame->body_bytes;
-        TRY(receiver_take(io, &served->receiver, NULL, bytes, &crc));
+        TRY(receiver_take(io, &served->receiver, NULL, bytes, NULL));
     }
     if (result != OK)
         answer(io, served, frame, FRAME_REJECTION, result, &(struct rpc_answer){0});

@@ -189,6 +189,8 @@ static enum err serve_read(const struct request *request)
                     request->storage->pool, NULL, &piece));
     request->answer->body =
         (struct io_part){.buf = piece.buf, .offset = piece.at, .bytes = shard.bytes};
+    request->answer->has_body_crc = piece.has_crc;
+    request->answer->body_crc = piece.crc;
     answer_state(request, &piece.state);
     return OK;
 }
@@ -255,9 +257,11 @@ static enum err find_writer(const struct request *request, const struct wire_wri
 static enum err take_part(const struct request *request, const struct wire_write *write,
                           struct served_writer *writer)
 {
-    const struct io_part *body = &request->arrival->body;
-    if (body->buf != NULL)
-        TRY(shard_writer_append(request->io, writer->shard, body->buf, body->offset, body->bytes));
+    static_assert((int)RPC_CHUNK_BYTES == (int)RECORD_CELL_BYTES);
+    const struct rpc_arrival *arrival = request->arrival;
+    if (arrival->body.buf != NULL)
+        TRY(shard_writer_append_summed(request->io, writer->shard, arrival->body,
+                                       arrival->chunk_crcs));
     if (!write->last)
         return OK;
     TRY(shard_writer_finish(request->io, writer->shard, write->block_bytes));

@@ -112,6 +112,9 @@ static enum err read_piece(struct io *io, struct shard_reader *reader, uint32_t 
     TRY(shard_reader_read(io, reader, range, buf));
     *out = (struct shard_piece){
         .buf = TAKE(buf), .at = offset - range.from, .state = state_of(&reader->place)};
+    out->has_crc = range.from == offset && range.to == offset + bytes;
+    if (out->has_crc)
+        out->crc = shard_reader_crc(reader, range);
     return OK;
 }
 
@@ -172,6 +175,13 @@ enum err shard_writer_append(struct io *io, struct shard_writer *writer, struct 
                ? note_peer_result(io, writer,
                                   peer_writer_append(io, writer->peer, buf, offset, bytes))
                : shard_append(io, writer->shard, buf, offset, bytes);
+}
+
+enum err shard_writer_append_summed(struct io *io, struct shard_writer *writer, struct io_part part,
+                                    const uint32_t *cell_crcs)
+{
+    assert(writer->shard != NULL);
+    return shard_append_summed(io, writer->shard, part, cell_crcs);
 }
 
 enum err shard_writer_keep_open(struct io *io, struct shard_writer *writer)

@@ -82,6 +82,8 @@ struct shard_piece {
     struct buf *buf; /* the caller's to give back */
     size_t at;       /* of the first byte that was asked for */
     struct shard_state state;
+    bool has_crc; /* the bytes are whole cells of a drive here */
+    uint32_t crc; /* their CRC32C, as it was stored */
 };
 /* Payload [offset, offset + bytes) in a buffer of `pool`; every cell of it was checked.
  * `given_up` (or NULL): set when nobody waits any more and the block may be punched, so that damage
@@ -97,6 +99,9 @@ enum err shard_writer_open(struct io *io, struct storage *storage, struct target
                            const struct shard_options *options, struct shard_writer **out_writer);
 enum err shard_writer_append(struct io *io, struct shard_writer *writer, struct buf *buf,
                              size_t offset, size_t bytes);
+/* To a drive here; see shard_append_summed. */
+enum err shard_writer_append_summed(struct io *io, struct shard_writer *writer, struct io_part part,
+                                    const uint32_t *cell_crcs);
 /* Tell the host of the drive that the shard is still being written. ERR_FENCED: it has lost it. */
 enum err shard_writer_keep_open(struct io *io, struct shard_writer *writer);
 enum err shard_writer_finish(struct io *io, struct shard_writer *writer, uint32_t block_bytes);

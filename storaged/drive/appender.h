@@ -57,6 +57,10 @@ enum err shard_open(struct io *io, struct appender *appender, const struct shard
  * else copies. Waits while the window is full. */
 enum err shard_append(struct io *io, struct shard *shard, struct buf *buf, size_t offset,
                       size_t bytes);
+/* The same for bytes whose CRC32C is known for each RECORD_CELL_BYTES (NULL: not known). These are
+ * stored if they fit the cells, so that a later change of the bytes in memory is detected. */
+enum err shard_append_summed(struct io *io, struct shard *shard, struct io_part part,
+                             const uint32_t *cell_crcs);
 /* No more payload: start the last write. */
 enum err shard_finish(struct io *io, struct shard *shard, uint32_t block_bytes);
 /* Wait until the record is durable and can be found. */

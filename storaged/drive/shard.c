@@ -37,6 +37,7 @@ struct shard {
     struct reservation place;
     bool reserved;
     bool streamed;
+    uint32_t summed_bytes;    /* of payload; their cell CRCs came with them */
     uint32_t submitted_bytes; /* of payload */
     uint64_t extent_bytes;
     unsigned writes;
@@ -162,7 +163,8 @@ static void count_payload(struct shard *shard, struct slice bytes)
         uint32_t cell = record->payload_bytes / RECORD_CELL_BYTES;
         uint32_t room = RECORD_CELL_BYTES - record->payload_bytes % RECORD_CELL_BYTES;
         struct slice piece = slice_first(bytes, room);
-        record->cell_crcs[cell] = crc32c_update(record->cell_crcs[cell], piece);
+        if (record->payload_bytes >= shard->summed_bytes)
+            record->cell_crcs[cell] = crc32c_update(record->cell_crcs[cell], piece);
         record->payload_bytes += (uint32_t)piece.bytes;
         bytes = slice_skip(bytes, piece.bytes);
     }
@@ -420,6 +422,22 @@ enum err shard_append(struct io *io, struct shard *shard, struct buf *buf, size_
             TRY(flush_chunk(io, shard));
     }
     return OK;
+}
+
+enum err shard_append_summed(struct io *io, struct shard *shard, struct io_part part,
+                             const uint32_t *cell_crcs)
+{
+    struct record *record = &shard->record;
+    bool fits = record->payload_bytes % RECORD_CELL_BYTES == 0 &&
+                part.bytes <= declared_bytes(shard) - record->payload_bytes;
+    if (cell_crcs != NULL && fits) {
+        uint32_t first = record->payload_bytes / RECORD_CELL_BYTES;
+        uint32_t count = record_cells((uint32_t)part.bytes);
+        assert(first + count <= sizeof record->cell_crcs / sizeof record->cell_crcs[0]);
+        memcpy(record->cell_crcs + first, cell_crcs, count * sizeof cell_crcs[0]);
+        shard->summed_bytes = record->payload_bytes + (uint32_t)part.bytes;
+    }
+    return shard_append(io, shard, part.buf, part.offset, part.bytes);
 }
 
 /* A write of its own, or the last part of the last write of the payload: recovery checks the

@@ -1,6 +1,7 @@
 /* Cells of one shard, checked. */
 #include "shard_reader.h"
 
+#include "base/crc.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drive_inventory.h"
@@ -169,10 +170,21 @@ struct cell_range shard_reader_cover(const struct shard_reader *reader, uint32_t
     };
 }
 
+static const uint32_t *cell_crcs_of(const struct shard_reader *reader)
+{
+    return reader->footer_crcs != NULL ? reader->footer_crcs : reader->place.cell_crcs;
+}
+
+uint32_t shard_reader_crc(const struct shard_reader *reader, struct cell_range range)
+{
+    assert(range.from % RECORD_CELL_BYTES == 0);
+    return crc32c_of_chunks(cell_crcs_of(reader) + range.from / RECORD_CELL_BYTES,
+                            RECORD_CELL_BYTES, range.to - range.from);
+}
+
 static bool cell_is_good(const struct shard_reader *reader, uint32_t offset, const uint8_t *data)
 {
-    const uint32_t *crcs =
-        reader->footer_crcs != NULL ? reader->footer_crcs : reader->place.cell_crcs;
+    const uint32_t *crcs = cell_crcs_of(reader);
     uint32_t index = offset / RECORD_CELL_BYTES;
     uint32_t bytes = record_cell_bytes(reader->place.payload_bytes, index);
     return record_cell_matches(crcs, reader->place.payload_bytes, index, slice_of(data, bytes));

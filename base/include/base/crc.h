@@ -17,3 +17,5 @@ uint64_t crc64nvme_update(uint64_t crc, struct slice data);
 uint32_t crc32c_combine(uint32_t a, uint32_t b, uint64_t b_bytes);
 uint32_t crc32_combine(uint32_t a, uint32_t b, uint64_t b_bytes);
 uint64_t crc64nvme_combine(uint64_t a, uint64_t b, uint64_t b_bytes);
+/* The CRC-32C of `bytes` from those of its chunks, of which all but the last have `chunk_bytes`. */
+uint32_t crc32c_of_chunks(const uint32_t *crcs, uint64_t chunk_bytes, uint64_t bytes);

@@ -35,6 +35,7 @@ enum {
     RPC_CLASS_COUNT = 2,
     RPC_HEAD_BYTES_MAX = 64 << 10,
     RPC_BODY_BYTES_MAX = 16 << 20,
+    RPC_CHUNK_BYTES = 64 << 10, /* see rpc_arrival.chunk_crcs */
     RPC_HELLO_BYTES_MAX = 16 << 10,
     RPC_REASON_BYTES_MAX = 200,
     RPC_KEY_BYTES = 32,
@@ -80,6 +81,10 @@ struct rpc_answer {
     struct bytes head;   /* `max` is set already */
     struct io_part body; /* owns a reference; buf NULL: none */
     bool handled;        /* the error of rpc_call is that of the handler, which ended */
+    /* A handler that knows the CRC32C of the body sets both. The frame's checksum is then derived
+     * from it, which saves a pass and also catches a change since the handler's own check. */
+    bool has_body_crc;
+    uint32_t body_crc;
 };
 void rpc_answer_deinit(struct rpc_answer *answer);
 
@@ -88,6 +93,9 @@ struct rpc_arrival {
     const struct rpc_identity *peer;
     struct slice head;
     struct io_part body; /* buf NULL: none */
+    /* The CRC32C of each RPC_CHUNK_BYTES of the body, with which the frame was verified. NULL if
+     * the body is shorter than one chunk. */
+    const uint32_t *chunk_crcs;
 };
 
 /* Runs on a fiber of its own that has what is left of the caller's deadline. Its error goes to the

@@ -122,14 +122,8 @@ static enum err create_response(struct request *request, struct slice body)
     return ERR_CLOSED;
 }
 
-/* Run the library until it has sent the response, or all that it has of a streamed one. */
-static enum err flush(struct io *io, struct request *request, struct slice body)
+static enum err run_until_sent(struct io *io, struct request *request)
 {
-    if (request->response == NULL) {
-        TRY(create_response(request, body));
-        if (request->phase == REQUEST_HELD)
-            http_library_resume(request->connection);
-    }
     request->starved = false;
     for (;;) {
         enum err err = http_library_run(request->connection);
@@ -139,6 +133,23 @@ static enum err flush(struct io *io, struct request *request, struct slice body)
             err = http_wait_for_room(io, request->connection);
         TRY(err);
     }
+}
+
+/* Run the library until it has sent the response, or all that it has of a streamed one. */
+static enum err flush(struct io *io, struct request *request, struct slice body)
+{
+    if (request->response == NULL) {
+        TRY(create_response(request, body));
+        if (request->phase == REQUEST_HELD)
+            http_library_resume(request->connection);
+    }
+    /* The library writes the head and each 16 KiB of the body as a TLS record of its own. Without
+     * corking, each would also be a packet and wake the client. */
+    struct connection *connection = request->connection;
+    connection->is_corked = connection->secure && body.bytes + request->sending.bytes > 0;
+    enum err err = run_until_sent(io, request);
+    http_socket_uncork(connection);
+    return err;
 }
 
 /* --- past the library --- */

@@ -130,6 +130,7 @@ struct connection {
     gnutls_session_t tls;            /* the library's; NULL: plain HTTP, or the session ended */
     bool tls_established;            /* `tls` has completed its handshake */
     bool tls_blocked;                /* the socket would have blocked in this run */
+    bool is_corked;                  /* more TLS records follow at once */
     bool received;                   /* bytes, below TLS */
     bool speaks_plainly;             /* the client, on the port for HTTPS */
     struct certificate *certificate; /* of its handshake */
@@ -260,6 +261,8 @@ void http_refuse_now(struct connection *connection, enum s3_error error, const c
 /* Bypassing the library, take from the front of `bytes` what the socket takes now.
  * ERR_WOULD_BLOCK: not all of it. ERR_CLOSED. */
 enum err http_socket_send(struct connection *connection, struct slice *bytes);
+/* Send the partial segment that the kernel has held back since `is_corked` was set. */
+void http_socket_uncork(struct connection *connection);
 /* Wait on the connection's fiber for news of the client, until `deadline_ns` or the fiber's own
  * deadline. */
 enum err http_wait(struct io *io, struct connection *connection, uint64_t deadline_ns);

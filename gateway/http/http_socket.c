@@ -44,6 +44,14 @@ enum err http_socket_send(struct connection *connection, struct slice *bytes)
     return OK;
 }
 
+void http_socket_uncork(struct connection *connection)
+{
+    int on = 1;
+    if (connection->is_corked && connection->fd >= 0) /* setting it again flushes: tcp(7) */
+        (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* or closed */
+    connection->is_corked = false;
+}
+
 /* --- waiting --- */
 
 enum err http_wait(struct io *io, struct connection *connection, uint64_t deadline_ns)

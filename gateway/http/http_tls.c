@@ -82,9 +82,10 @@ static ssize_t push(gnutls_transport_ptr_t context, const giovec_t *parts, int p
     struct connection *connection = context;
     struct msghdr message = {.msg_iov = (struct iovec *)(uintptr_t)parts,
                              .msg_iovlen = (size_t)part_count};
+    int flags = MSG_DONTWAIT | MSG_NOSIGNAL | (connection->is_corked ? MSG_MORE : 0);
     ssize_t count = 0;
     do
-        count = sendmsg(connection->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+        count = sendmsg(connection->fd, &message, flags);
     while (count < 0 && errno == EINTR);
     connection->tls_blocked |= count < 0 && errno == EAGAIN;
     return count;

@@ -7,3 +7,7 @@ shale_library(base
             base/report.h base/text_list.h base/aead.h
     USES PkgConfig::ISAL PkgConfig::XXHASH Threads::Threads
     EXPORTS PkgConfig::CRYPTO)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    target_sources(base PRIVATE hash_avx2.c)
+    set_source_files_properties(hash_avx2.c PROPERTIES COMPILE_OPTIONS -mavx2)
+endif()

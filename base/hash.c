@@ -1,10 +1,13 @@
 /* XXH3 behind names of our own. */
-#define XXH_STATIC_LINKING_ONLY /* the size of the state, for an allocation that cannot fail */
+#define XXH_INLINE_ALL /* as in hash_avx2.c, which must agree on the layout of the state */
 #include "base/hash.h"
+#include "hash_avx2.h"
 #include "heap.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
+
+enum { AVX2_BYTES_MIN = 16 << 10 };
 
 struct hasher {
     XXH3_state_t state;
@@ -50,6 +53,12 @@ void hasher_update(struct hasher *hasher, struct slice data)
 {
     if (data.bytes == 0)
         return;
+#if defined(__x86_64__)
+    if (data.bytes >= AVX2_BYTES_MIN && __builtin_cpu_supports("avx2")) {
+        hash_avx2_update(&hasher->state, data);
+        return;
+    }
+#endif
     XXH_errorcode result = XXH3_128bits_update(&hasher->state, data.data, data.bytes);
     assert(result == XXH_OK);
 }

@@ -15,7 +15,7 @@ struct appender *storage_appender(struct io *io, struct storage *storage, struct
     struct appender **slot = &reactor->appenders[drive->index];
     if (*slot == NULL) {
         *slot = mem_new(struct appender);
-        appender_init(*slot, drive, &reactor->group);
+        appender_init(*slot, drive, &reactor->group, storage->peers.find != NULL);
     }
     return *slot;
 }

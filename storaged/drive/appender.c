@@ -8,9 +8,10 @@
 
 enum { DRAIN_DELAY_MS = 5 };
 
-void appender_init(struct appender *appender, struct drive *drive, struct fiber_group *group)
+void appender_init(struct appender *appender, struct drive *drive, struct fiber_group *group,
+                   bool is_clustered)
 {
-    *appender = (struct appender){.drive = drive, .group = group};
+    *appender = (struct appender){.drive = drive, .group = group, .is_clustered = is_clustered};
     fiber_mutex_init(&appender->rotate);
     list_init(&appender->queue);
     list_init(&appender->written);
@@ -21,8 +22,8 @@ void appender_deinit(struct appender *appender)
     assert(appender->writes_in_flight == 0);
     assert(list_empty(&appender->queue));
     assert(list_empty(&appender->written));
-    for (unsigned kind = SEGMENT_ONE_SHOT; kind <= SEGMENT_STREAMED; kind++)
-        drive_segment_release(appender->drive, TAKE(appender->segments[kind]));
+    for (unsigned mode = 0; mode < APPEND_MODE_COUNT; mode++)
+        drive_segment_release(appender->drive, TAKE(appender->open[mode].segment));
 }
 
 /* After a failed write nobody knows what is on the medium, so it is never tried again. No space and
@@ -39,24 +40,23 @@ static bool write_is_undefined(enum err err)
  * btrfs makes one extent of each allocation and frees it only as a whole, so there records must not
  * share one: a long record gets its own, which also keeps writeback from merging it with its
  * neighbours, and a short one gets its extent from its direct write. */
-static enum err allocate_ahead(struct io *io, struct appender *appender, enum segment_kind kind,
+static enum err allocate_ahead(struct io *io, struct appender *appender, enum append_mode mode,
                                uint64_t end)
 {
-    static const uint64_t usual_bytes[] = {
-        [SEGMENT_ONE_SHOT] = 16 << 20, [SEGMENT_STREAMED] = 64 << 20};
+    uint64_t usual_bytes = mode == APPEND_SHORT ? 16 << 20 : 64 << 20;
     const struct drive *drive = appender->drive;
-    uint64_t from = appender->allocated_end[kind];
+    uint64_t from = appender->open[mode].allocated_end;
     bool exact = atomic_load(&drive->health.space->frees_whole_extents);
-    if (end <= from || (exact && kind == SEGMENT_ONE_SHOT))
+    if (end <= from || (exact && mode == APPEND_SHORT))
         return OK;
     uint64_t bytes = atomic_load(&drive->health.space->free_bytes) / 100 / RECORD_ALIGN_BYTES *
                      RECORD_ALIGN_BYTES;
-    uint64_t to = from + (bytes < usual_bytes[kind] ? bytes : usual_bytes[kind]);
+    uint64_t to = from + (bytes < usual_bytes ? bytes : usual_bytes);
     to = to < drive->segment_bytes ? to : drive->segment_bytes;
     to = to > end && !exact ? to : end;
-    enum err err = io_allocate(io, appender->files[kind], from, to - from);
+    enum err err = io_allocate(io, appender->open[mode].file, from, to - from);
     if (err == OK || err == ERR_UNSUPPORTED)
-        appender->allocated_end[kind] = to;
+        appender->open[mode].allocated_end = to;
     else if (err == ERR_IO)
         drive_fence(appender->drive, "allocation", err);
     return err == ERR_UNSUPPORTED ? OK : err;
@@ -64,13 +64,14 @@ static enum err allocate_ahead(struct io *io, struct appender *appender, enum se
 
 /* --- open segments --- */
 
-static enum err rotate(struct io *io, struct appender *appender, enum segment_kind kind)
+static enum err rotate(struct io *io, struct appender *appender, enum append_mode mode)
 {
     struct drive *drive = appender->drive;
     struct segment_file *segment = NULL;
-    TRY(drive_segment_create(io, drive, kind, &segment));
+    TRY(drive_segment_create(io, drive, mode == APPEND_SHORT ? SEGMENT_ONE_SHOT : SEGMENT_STREAMED,
+                             &segment));
     struct file *file = NULL;
-    enum err err = drive_segment_file(io, drive, segment, kind == SEGMENT_ONE_SHOT, &file);
+    enum err err = drive_segment_file(io, drive, segment, mode != APPEND_CACHED, &file);
     /* Others sync the file that is meant for direct writes. */
     if (err == OK && !file_is_direct(file))
         err = drive_segment_file(io, drive, segment, false, &file);
@@ -79,33 +80,31 @@ static enum err rotate(struct io *io, struct appender *appender, enum segment_ki
         drive_segment_release(drive, segment);
         return err;
     }
-    struct segment_file *old = appender->segments[kind];
+    struct segment_file *old = appender->open[mode].segment;
     if (old != NULL) {
         drive_segment_close(drive, old);
         drive_segment_release(drive, old);
     }
-    appender->segments[kind] = segment;
-    appender->files[kind] = file;
-    appender->allocated_end[kind] = segment->end;
+    appender->open[mode] = (struct open_segment){segment, file, segment->end};
     return OK;
 }
 
 /* With the rotate mutex held. */
-static enum err reserve_slowly(struct io *io, struct appender *appender, enum segment_kind kind,
+static enum err reserve_slowly(struct io *io, struct appender *appender, enum append_mode mode,
                                uint64_t bytes, struct reservation *out)
 {
     for (;;) {
-        struct segment_file *segment = appender->segments[kind];
+        struct segment_file *segment = appender->open[mode].segment;
         if (segment != NULL && drive_segment_reserve(appender->drive, segment, bytes, &out->offset,
                                                      &out->durable_offset)) {
             out->segment = segment;
-            out->file = appender->files[kind];
+            out->file = appender->open[mode].file;
             break;
         }
-        TRY(rotate(io, appender, kind));
+        TRY(rotate(io, appender, mode));
     }
     drive_segment_use(appender->drive, out->segment);
-    enum err err = allocate_ahead(io, appender, kind, out->offset + bytes);
+    enum err err = allocate_ahead(io, appender, mode, out->offset + bytes);
     if (err != OK) {
         drive_extent_abandon(appender->drive, out->segment, out->offset, 0);
         drive_segment_release(appender->drive, out->segment);
@@ -113,13 +112,13 @@ static enum err reserve_slowly(struct io *io, struct appender *appender, enum se
     return err;
 }
 
-enum err appender_reserve(struct io *io, struct appender *appender, enum segment_kind kind,
+enum err appender_reserve(struct io *io, struct appender *appender, enum append_mode mode,
                           uint64_t bytes, struct reservation *out)
 {
     if (bytes > appender->drive->segment_bytes - SEGMENT_HEADER_BYTES)
         return FAIL(ERR_LIMIT, "record larger than a segment");
     TRY(fiber_mutex_lock(io, &appender->rotate));
-    enum err err = reserve_slowly(io, appender, kind, bytes, out);
+    enum err err = reserve_slowly(io, appender, mode, bytes, out);
     fiber_mutex_unlock(io, &appender->rotate);
     if (err == ERR_NO_SPACE)
         budget_note_denied(io, appender->drive->health.space);
@@ -128,8 +127,6 @@ enum err appender_reserve(struct io *io, struct appender *appender, enum segment
 
 /* --- writes --- */
 
-/* Long records: what was just written is read soon, and the page cache gives it back at several
- * times the speed of a drive. */
 static bool is_buffered(const struct write_op *op)
 {
     return !file_is_direct(op->file);

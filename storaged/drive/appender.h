@@ -1,15 +1,16 @@
 /* Writing records to one drive from one reactor.
  *
- * Each reactor has two open segments on a drive. Into the first go short one-shot records: header
- * and payload in one write. Into the second go long ones and streamed ones: their whole extent is
- * reserved first, so that streams do not mix; header, payload and footer are written as bytes
- * arrive and what was not needed at the end is given back.
+ * Each reactor has an open segment on a drive for each append mode. A short record is one-shot:
+ * header and payload in one write. Of a streamed one the whole extent is reserved first, so that
+ * streams do not mix; header, payload and footer are written as bytes arrive and what was not
+ * needed at the end is given back.
  *
- * What goes into the first is written O_DIRECT, each write durable by itself (RWF_DSYNC): with
- * several in flight the kernel merges the flushes. What goes into the second is written through the
- * page cache, from which it is read soon, and made durable by a sync for all that was written until
- * then. Neighbours that wait while WRITES_MAX are in flight go out as one write. A write goes on
- * when its writer is gone; a record that gets whole that way is an orphan. */
+ * An O_DIRECT write is durable by itself (RWF_DSYNC): with several in flight the kernel merges the
+ * flushes. What goes through the page cache is made durable by a sync for all that was written
+ * until then. No segment gets both kinds: a direct write that cannot invalidate a dirty folio next
+ * to it makes the file's next sync fail. Neighbours that wait while WRITES_MAX are in flight go out
+ * as one write. A write goes on when its writer is gone; a record that gets whole that way is an
+ * orphan. */
 #pragma once
 #include "drive_index.h"
 #include "erasure/geometry.h"
@@ -20,21 +21,34 @@ enum {
     SHARD_CHUNK_BYTES = 1 << 20, /* of one write of a stream */
 };
 
+enum append_mode {
+    APPEND_SHORT,    /* O_DIRECT */
+    APPEND_CACHED,   /* through the page cache, because new objects are often read soon */
+    APPEND_UNCACHED, /* O_DIRECT: the shards of large blocks in a cluster */
+    APPEND_MODE_COUNT,
+};
+
+struct open_segment {
+    struct segment_file *segment; /* with a use; NULL: none yet */
+    struct file *file;
+    uint64_t allocated_end;
+};
+
 struct appender {
     struct drive *drive;
     struct fiber_group *group; /* of the reactor: what must end before the storage does */
+    bool is_clustered;
     struct fiber_mutex rotate;
-    struct segment_file *segments[SEGMENT_STREAMED + 1]; /* by kind; with a use */
-    struct file *files[SEGMENT_STREAMED + 1];
+    struct open_segment open[APPEND_MODE_COUNT];
     struct list queue; /* of struct write_op */
     unsigned writes_in_flight;
     struct list written; /* of struct write_op: in the page cache, not durable yet */
     bool syncing;
-    uint64_t allocated_end[SEGMENT_STREAMED + 1]; /* of its file */
     bool draining;
 };
 
-void appender_init(struct appender *appender, struct drive *drive, struct fiber_group *group);
+void appender_init(struct appender *appender, struct drive *drive, struct fiber_group *group,
+                   bool is_clustered);
 /* All of the group's fibers have ended. The open segments stay open until the next start. */
 void appender_deinit(struct appender *appender);
 

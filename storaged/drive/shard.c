@@ -11,6 +11,9 @@ enum {
     ZERO_COPY_BYTES_MIN = 128 << 10, /* smaller pieces are copied together */
     /* A one-shot record up to here goes to the segment that is written directly (appender.h). */
     DIRECT_BYTES_MAX = 128 << 10,
+    /* Filling the page cache with every shard of a larger block costs a cluster a quarter of the
+     * upload's processor time. */
+    UNCACHED_BLOCK_BYTES_MIN = 4 << 20,
     CHUNKS_HELD_MAX = 2, /* of a stream, in our memory */
     CHUNKS_IN_FLIGHT_MAX = 8,
     TAIL_BYTES_MAX = 256 << 10,
@@ -59,11 +62,33 @@ static uint32_t one_shot_bytes_max(const struct shard *shard)
                                                     : GEOMETRY_UNIT_BYTES_MAX;
 }
 
+static bool is_uncached(const struct shard *shard)
+{
+    uint64_t block_bytes =
+        (uint64_t)shard->options.payload_bytes_expected * shard->options.geometry.data_shards;
+    return shard->appender->is_clustered && block_bytes >= UNCACHED_BLOCK_BYTES_MIN;
+}
+
 static uint32_t chunk_bytes(const struct shard *shard)
 {
     if (!shard->streamed)
         return one_shot_bytes_max(shard);
-    return shard->options.geometry.data_shards == 1 ? SHARD_CHUNK_BYTES : GEOMETRY_UNIT_BYTES_MAX;
+    return shard->options.geometry.data_shards == 1 || is_uncached(shard) ? SHARD_CHUNK_BYTES
+                                                                          : GEOMETRY_UNIT_BYTES_MAX;
+}
+
+/* Each uncached write is flushed, so units wait for each other, but only behind a running write:
+ * the shards of a slow upload must not hold memory. */
+static bool may_write_early(const struct shard *shard)
+{
+    return is_uncached(shard) && shard->writes == 0 && shard->parts_bytes > 0 &&
+           shard->parts_bytes % GEOMETRY_UNIT_BYTES_MAX == 0;
+}
+
+static uint32_t declared_bytes(const struct shard *shard)
+{
+    uint32_t expected = shard->options.payload_bytes_expected;
+    return expected > 0 ? expected : shard->options.payload_bytes_max;
 }
 
 static enum budget_class class_of(const struct shard_options *options)
@@ -348,6 +373,8 @@ void shard_written(struct io *io, struct write_op *op, enum err err)
     mem_free(op);
     if (err != OK && shard->err == OK)
         shard->err = err;
+    if (shard->err == OK && !shard->finished && !shard->freed && may_write_early(shard))
+        (void)submit(io, shard, new_write(shard, declared_bytes(shard), 0)); /* sets shard->err */
     if (shard->writes == 0 && !shard->done && (shard->finished || shard->freed)) {
         if (shard->finished && shard->err == OK)
             complete(io, shard);
@@ -358,10 +385,10 @@ void shard_written(struct io *io, struct write_op *op, enum err err)
     unref(shard);
 }
 
-static enum err reserve(struct io *io, struct shard *shard, enum segment_kind kind, uint64_t bytes)
+static enum err reserve(struct io *io, struct shard *shard, enum append_mode mode, uint64_t bytes)
 {
     struct reservation place;
-    TRY(appender_reserve(io, shard->appender, kind, bytes, &place));
+    TRY(appender_reserve(io, shard->appender, mode, bytes, &place));
     shard->place = place;
     shard->reserved = true;
     shard->extent_bytes = bytes;
@@ -380,14 +407,8 @@ static enum err begin_stream(struct io *io, struct shard *shard)
                         bytes));
     }
     shard->streamed = true;
-    return reserve(io, shard, SEGMENT_STREAMED,
+    return reserve(io, shard, is_uncached(shard) ? APPEND_UNCACHED : APPEND_CACHED,
                    record_total_bytes(RECORD_STREAMED, bytes, &shard->record.hint));
-}
-
-static uint32_t declared_bytes(const struct shard *shard)
-{
-    uint32_t expected = shard->options.payload_bytes_expected;
-    return expected > 0 ? expected : shard->options.payload_bytes_max;
 }
 
 static enum err flush_chunk(struct io *io, struct shard *shard)
@@ -418,7 +439,8 @@ enum err shard_append(struct io *io, struct shard *shard, struct buf *buf, size_
         offset += taken;
         bytes -= taken;
         bool more = shard->record.payload_bytes < declared_bytes(shard);
-        if (shard->streamed && more && shard->parts_bytes == chunk_bytes(shard))
+        if (shard->streamed && more &&
+            (shard->parts_bytes == chunk_bytes(shard) || may_write_early(shard)))
             TRY(flush_chunk(io, shard));
     }
     return OK;
@@ -467,8 +489,7 @@ static enum err finish_record(struct io *io, struct shard *shard)
     uint64_t total = record_total_bytes(shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT,
                                         record->payload_bytes, &record->hint);
     if (!shard->reserved)
-        TRY(reserve(io, shard, total <= DIRECT_BYTES_MAX ? SEGMENT_ONE_SHOT : SEGMENT_STREAMED,
-                    total));
+        TRY(reserve(io, shard, total <= DIRECT_BYTES_MAX ? APPEND_SHORT : APPEND_CACHED, total));
     record->kind = shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT;
     drive_extent_trim(shard->appender->drive, shard->place.segment, shard->place.offset, total);
     shard->extent_bytes = total;

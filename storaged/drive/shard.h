@@ -9,7 +9,7 @@ struct reservation {
     uint64_t durable_offset;
 };
 /* Room for a record of `bytes`; begins a new segment when needed. */
-enum err appender_reserve(struct io *io, struct appender *appender, enum segment_kind kind,
+enum err appender_reserve(struct io *io, struct appender *appender, enum append_mode mode,
                           uint64_t bytes, struct reservation *out);
 
 /* One piece of a record on its way to the drive. */

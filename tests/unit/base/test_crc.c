@@ -80,6 +80,22 @@ static void updates_chain_and_combine_at_every_cut(void **state)
     }
 }
 
+static void chunks_of_any_size_give_the_crc_of_the_whole(void **state)
+{
+    (void)state;
+    uint8_t data[DATA_BYTES];
+    uint32_t crcs[DATA_BYTES];
+    fill(data, sizeof data);
+    for (size_t bytes = 0; bytes <= sizeof data; bytes += 20) {
+        struct slice all = slice_of(data, bytes);
+        for (size_t chunk = 1; chunk <= 40; chunk++) {
+            for (size_t i = 0; i * chunk < bytes; i++)
+                crcs[i] = crc32c_update(0, slice_first(slice_skip(all, i * chunk), chunk));
+            assert_int_equal(crc32c_of_chunks(crcs, chunk, bytes), crc32c_update(0, all));
+        }
+    }
+}
+
 /* Combining with 2^40 zero bytes, in one step and by doubling 2^20 zero bytes twenty times. */
 static void combining_is_right_for_lengths_no_test_can_hash(void **state)
 {
@@ -107,6 +123,7 @@ int main(void)
         cmocka_unit_test(check_values_match_the_standards),
         cmocka_unit_test(every_length_and_alignment_agrees_with_the_reference),
         cmocka_unit_test(updates_chain_and_combine_at_every_cut),
+        cmocka_unit_test(chunks_of_any_size_give_the_crc_of_the_whole),
         cmocka_unit_test(combining_is_right_for_lengths_no_test_can_hash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,10 +39,30 @@ static void streaming_equals_one_shot_at_every_cut(void **state)
     hasher_free(NULL);
 }
 
+/* Long and short updates may use different instructions on one state. */
+static void long_and_short_updates_can_alternate(void **state)
+{
+    (void)state;
+    static uint8_t data[300000];
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (uint8_t)(i * i >> 7);
+    AUTO(hasher) hasher = hasher_new();
+    struct slice rest = slice_of(data, sizeof data);
+    for (size_t i = 0; rest.bytes > 0; i++) {
+        struct slice piece = slice_first(rest, i % 2 == 0 ? 40001 + i : 77 * i);
+        hasher_update(hasher, piece);
+        rest = slice_skip(rest, piece.bytes);
+    }
+    struct hash128 streamed = hasher_value(hasher);
+    struct hash128 whole = hash128_of(slice_of(data, sizeof data));
+    assert_true(hash128_equal(&streamed, &whole));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_values),
+        cmocka_unit_test(long_and_short_updates_can_alternate),
         cmocka_unit_test(streaming_equals_one_shot_at_every_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,7 @@ shale_unit_test(storage_cut USES base erasure storaged SOURCES fake_meta.c)
 shale_unit_test(storage_drives USES base erasure storaged SOURCES fake_meta.c)
 shale_unit_test(storage_degraded USES base erasure PRIVATE storaged SOURCES fake_meta.c)
 shale_unit_test(storage_restart USES base erasure PRIVATE storaged SOURCES fake_meta.c)
+shale_unit_test(storage_transfers USES base erasure PRIVATE storaged SOURCES fake_meta.c)
 shale_unit_test(storage_life SEEDED USES base erasure storaged SOURCES fake_meta.c TIMEOUT 300)
 shale_unit_test(storage_file KERNEL USES base erasure storaged SOURCES fake_meta.c)
 

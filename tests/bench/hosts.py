@@ -1,0 +1,198 @@
+#!/usr/bin/env python3
+"""Requests per second and processor time per request of several servers, in alternating runs.
+
+Each server runs as four hosts with one directory each and 2+2 erasure coding, or as one host. A server is a path to a
+`shale` or `minio` program. The first one is compared with the others, and its `shale bench` loads all of them.
+
+Run it as root, on an idle machine: it creates a network namespace with only a loopback interface.
+"""
+
+import argparse
+import collections
+import contextlib
+import json
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from typing import NamedTuple
+
+ADDRESS = "10.99.0.1"  # MinIO takes several processes on 127.0.0.1 for a mistake
+KEYS = {"AWS_ACCESS_KEY_ID": "benchaccess", "AWS_SECRET_ACCESS_KEY": "benchsecretbench", "AWS_REGION": "us-east-1"}
+LOADS = "4KiB:32,4KiB:1,1MiB:32,16MiB:8"
+READY_ATTEMPTS_MAX = 60
+SETTLE_SECONDS = 5  # a new cluster still adds voters and fills their logs
+SAMPLE_SECONDS = 0.05
+
+
+class Setup(NamedTuple):
+    client: str
+    hosts: int
+    seconds: int
+    certificates: pathlib.Path | None  # None: without TLS
+
+
+class Result(NamedTuple):
+    per_second: float
+    processor_ms: float
+
+
+def make_certificates(folder: pathlib.Path) -> pathlib.Path:
+    """A self-signed certificate, under the names that MinIO expects."""
+    (folder / "CAs").mkdir(parents=True)
+    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+    command += ["-subj", "/CN=bench", "-addext", f"subjectAltName=IP:{ADDRESS}"]
+    command += ["-keyout", f"{folder}/private.key", "-out", f"{folder}/public.crt"]
+    subprocess.run(command, check=True, capture_output=True)
+    (folder / "CAs/public.crt").write_bytes((folder / "public.crt").read_bytes())
+    return folder
+
+
+def url_of(setup: Setup, number: int) -> str:
+    return f"{'https' if setup.certificates else 'http'}://{ADDRESS}:{9000 + number}"
+
+
+def shale_arguments(setup: Setup, work: pathlib.Path, number: int) -> list[str]:
+    arguments = ["--admin-address", f"{ADDRESS}:{9200 + number}", f"{work}/{number}"]
+    if setup.hosts > 1:
+        arguments += ["--cluster", f"{ADDRESS}:910{{1...{setup.hosts}}}"]
+        arguments += ["--cluster-address", f"{ADDRESS}:{9100 + number}"]
+        arguments += [] if setup.certificates else ["--cluster-plain"]
+    if setup.certificates:
+        arguments += [f"--tls-cert={setup.certificates}/public.crt", f"--tls-key={setup.certificates}/private.key"]
+    return arguments
+
+
+def minio_arguments(setup: Setup, work: pathlib.Path) -> list[str]:
+    drives = [f"{url_of(setup, number)}{work}/{number}" for number in range(1, setup.hosts + 1)]
+    certificates = setup.certificates or work / "no-certificates"
+    return ["--quiet", f"--certs-dir={certificates}", *(drives if setup.hosts > 1 else [f"{work}/1"])]
+
+
+def start_host(setup: Setup, program: str, work: pathlib.Path, number: int) -> subprocess.Popen[bytes]:
+    user, password = KEYS["AWS_ACCESS_KEY_ID"], KEYS["AWS_SECRET_ACCESS_KEY"]
+    if "minio" in pathlib.Path(program).name:
+        arguments = minio_arguments(setup, work)
+        environment = {"MINIO_ROOT_USER": user, "MINIO_ROOT_PASSWORD": password, "HOME": str(work)}
+        environment |= {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "1"}
+    else:
+        arguments = shale_arguments(setup, work, number)
+        environment = {"SHALE_ROOT_USER": user, "SHALE_ROOT_PASSWORD": password}
+        environment |= {"SHALE_CLUSTER_SECRET": "0123456789abcdef" * 2} if setup.hosts > 1 else {}
+    (work / str(number)).mkdir()
+    with open(work / f"{number}.log", "wb") as log:
+        command = [program, "server", "--address", f"{ADDRESS}:{9000 + number}", *arguments]
+        return subprocess.Popen(command, env=environment, stdout=log, stderr=log)
+
+
+def start_load(setup: Setup, *arguments: str) -> subprocess.Popen[bytes]:
+    trust = [f"--ca={setup.certificates}/public.crt"] if setup.certificates else []
+    urls = [url_of(setup, number) for number in range(1, setup.hosts + 1)]
+    command = [setup.client, "bench", "--json", *trust, *arguments, *urls]
+    return subprocess.Popen(command, env=KEYS, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+def wait_until_serving(setup: Setup) -> None:
+    for _ in range(READY_ATTEMPTS_MAX):
+        load = start_load(setup, "--operations=put", "--connections=4", "--seconds=1", "--size=4KiB")
+        errors = load.communicate()[1]
+        if load.returncode == 0:
+            return
+        time.sleep(1)
+    sys.exit(f"the server does not serve: {errors.decode()}")
+
+
+@contextlib.contextmanager
+def serving(setup: Setup, program: str) -> Iterator[list[int]]:
+    """Yields the process ids."""
+    with tempfile.TemporaryDirectory(prefix="shale-hosts-") as folder:
+        hosts = [start_host(setup, program, pathlib.Path(folder), number + 1) for number in range(setup.hosts)]
+        try:
+            wait_until_serving(setup)
+            time.sleep(SETTLE_SECONDS)
+            yield [host.pid for host in hosts]
+        finally:
+            for host in hosts:
+                host.kill()
+                host.wait()
+
+
+def processor_seconds(pid: int) -> float:
+    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def cores_between(samples: list[tuple[float, float]], start: float, end: float) -> float:
+    inside = [sample for sample in samples if start <= sample[0] <= end]
+    return (inside[-1][1] - inside[0][1]) / (inside[-1][0] - inside[0][0])
+
+
+def measure(setup: Setup, pids: list[int], size: str, connections: str) -> dict[str, Result]:
+    samples = []
+    started = time.monotonic()
+    flags = f"--size={size}", f"--connections={connections}", f"--seconds={setup.seconds}"
+    load = start_load(setup, "--operations=put,get", *flags)
+    while load.poll() is None:
+        samples.append((time.monotonic() - started, sum(map(processor_seconds, pids))))
+        time.sleep(SAMPLE_SECONDS)
+    output, errors = load.communicate()
+    if load.returncode != 0:
+        sys.exit(f"shale bench has failed: {errors.decode()}")
+    results, start = {}, 0.0
+    for phase in json.loads(output):
+        # The client's preparation shifts the phases a little, so their beginnings are left out.
+        cores = cores_between(samples, start + phase["seconds"] / 5, start + phase["seconds"])
+        name = f"{phase['operation'].upper()} {size} x{connections}"
+        results[name] = Result(phase["per_second"], 1e3 * cores / phase["per_second"])
+        start += phase["seconds"]
+    return results
+
+
+def report(programs: list[str], runs: dict[str, dict[str, list[Result]]]) -> None:
+    print(f"{'':16}" + "".join(f"{pathlib.Path(program).name:>20}{'ms':>9}{'ratio':>7}" for program in programs))
+    for name, by_program in runs.items():
+        medians = [Result(*map(statistics.median, zip(*by_program[program], strict=True))) for program in programs]
+        cells = (f"{rate:18.1f}/s{ms:9.2f}{medians[0].per_second / rate:7.2f}" for rate, ms in medians)
+        print(f"{name:16}" + "".join(cells))
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", nargs="+", type=os.path.abspath, metavar="SERVER")
+    parser.add_argument("--hosts", type=int, choices=(1, 4), default=4)
+    parser.add_argument("--tls", action="store_true", help="on every connection; otherwise on none")
+    parser.add_argument("--loads", default=LOADS, help="SIZE:CONNECTIONS,... (default: %(default)s)")
+    parser.add_argument("--seconds", type=int, default=3, help="of each operation (default: %(default)s)")
+    parser.add_argument("--runs", type=int, default=3)
+    return parser.parse_args()
+
+
+def enter_own_network() -> None:
+    if "SHALE_BENCH_NETWORK" not in os.environ:
+        command = ["unshare", "--net", sys.executable, *sys.argv]
+        os.execvpe(command[0], command, os.environ | {"SHALE_BENCH_NETWORK": "1"})
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["ip", "address", "add", f"{ADDRESS}/32", "dev", "lo"], check=True)
+
+
+def main() -> None:
+    arguments = parse_arguments()
+    enter_own_network()
+    runs: dict[str, dict[str, list[Result]]] = collections.defaultdict(lambda: collections.defaultdict(list))
+    with tempfile.TemporaryDirectory(prefix="shale-certificates-") as folder:
+        certificates = make_certificates(pathlib.Path(folder)) if arguments.tls else None
+        setup = Setup(arguments.programs[0], arguments.hosts, arguments.seconds, certificates)
+        for program in arguments.programs * arguments.runs:
+            with serving(setup, program) as pids:
+                for load in arguments.loads.split(","):
+                    for name, result in measure(setup, pids, *load.split(":")).items():
+                        runs[name][program].append(result)
+    report(arguments.programs, runs)
+
+
+if __name__ == "__main__":
+    main()

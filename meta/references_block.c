@@ -6,13 +6,12 @@
 
 /* --- the search for referrers --- */
 
-/* The logical ids for which no group has shown a referrer yet. */
+/* Logical ids, and what the groups have said about them so far. */
 struct search {
     struct block_id *ids;
     uint32_t *indexes; /* of each in `found` */
     uint32_t count;
-    struct block_references *answers; /* of one group */
-    struct block_references *found;   /* is_refused: by every group so far */
+    struct block_references *found; /* is_refused: by every group so far */
     bool is_complete;
 };
 
@@ -20,7 +19,6 @@ static struct search search_of(uint32_t capacity)
 {
     return (struct search){.ids = mem_alloc_array(capacity, sizeof(struct block_id)),
                            .indexes = mem_alloc_array(capacity, sizeof(uint32_t)),
-                           .answers = mem_alloc_array(capacity, sizeof(struct block_references)),
                            .found = mem_alloc_array(capacity, sizeof(struct block_references)),
                            .is_complete = true};
 }
@@ -29,7 +27,6 @@ static void search_deinit(struct search *search)
 {
     mem_free(search->ids);
     mem_free(search->indexes);
-    mem_free(search->answers);
     mem_free(search->found);
 }
 
@@ -40,23 +37,38 @@ static void search_add(struct search *search, uint32_t index, struct block_id lo
     search->indexes[search->count++] = index;
 }
 
+/* Keep the ids for which no group has shown a referrer yet. */
+static void drop_found(struct search *search)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < search->count; i++) {
+        if (search->found[search->indexes[i]].ref.bytes > 0)
+            continue;
+        search->ids[kept] = search->ids[i];
+        search->indexes[kept++] = search->indexes[i];
+    }
+    search->count = kept;
+}
+
 static enum err search_range(struct io *io, struct meta_client *client,
                              const struct key_range *range, void *context)
 {
     struct search *search = context;
-    struct references_find_query query = {.ids = {.of = search->ids, .count = search->count},
-                                          .references = search->answers};
-    TRY(client_query_in(io, client, range, &references_find_query, &query));
-    search->count = 0;
-    for (uint32_t i = 0; i < query.ids.count; i++) {
-        struct block_references *found = &search->found[search->indexes[i]];
-        found->ref = search->answers[i].ref;
-        found->is_refused &= search->answers[i].is_refused;
-        if (found->ref.bytes > 0)
-            continue;
-        search->ids[search->count] = search->ids[i];
-        search->indexes[search->count++] = search->indexes[i];
+    AUTO_VALUE(search) own = search_of(search->count); /* `found` has this group's answers */
+    own.count = search->count;
+    memcpy(own.ids, search->ids, own.count * sizeof *own.ids);
+    memcpy(own.indexes, search->indexes, own.count * sizeof *own.indexes);
+    struct references_find_query query = {.ids = {.of = own.ids, .count = own.count},
+                                          .references = own.found};
+    if (own.count > 0)
+        TRY(client_query_in(io, client, range, &references_find_query, &query));
+    for (uint32_t i = 0; i < own.count; i++) {
+        struct block_references *found = &search->found[own.indexes[i]];
+        if (found->ref.bytes == 0)
+            found->ref = own.found[i].ref;
+        found->is_refused &= own.found[i].is_refused;
     }
+    drop_found(search);
     return search->count == 0 ? ERR_EXISTS : OK;
 }
 
@@ -160,29 +172,31 @@ enum err references_find(struct io *io, struct meta_client *client, const struct
 
 struct repaired {
     const struct block_ref *blocks;
-    struct search search;
-    struct block_ref *listed; /* by one group */
+    struct block_id *ids; /* of the blocks */
+    uint32_t count;
 };
 
 /* A shared block is on the repair list of each group that refers to it. */
 static enum err repaired_in_range(struct io *io, struct meta_client *client,
                                   const struct key_range *range, void *context)
 {
-    struct repaired *repaired = context;
-    struct search *search = &repaired->search;
-    struct references_find_query query = {.ids = {.of = search->ids, .count = search->count},
-                                          .references = search->answers};
-    TRY(client_query_in(io, client, range, &references_find_query, &query));
-    struct command command = {.type = COMMAND_BLOCKS_REPAIRED,
-                              .repaired = {.blocks = repaired->listed}};
-    for (uint32_t i = 0; i < search->count; i++) {
-        if ((search->answers[i].ref.missing & repaired->blocks[i].missing) != 0)
-            repaired->listed[command.repaired.count++] = repaired->blocks[i];
+    const struct repaired *repaired = context;
+    struct block_references *answers = mem_alloc_array(repaired->count, sizeof *answers);
+    struct block_ref *listed = mem_alloc_array(repaired->count, sizeof *listed);
+    struct references_find_query query = {.ids = {.of = repaired->ids, .count = repaired->count},
+                                          .references = answers};
+    enum err err = client_query_in(io, client, range, &references_find_query, &query);
+    struct command command = {.type = COMMAND_BLOCKS_REPAIRED, .repaired = {.blocks = listed}};
+    for (uint32_t i = 0; err == OK && i < repaired->count; i++) {
+        if ((answers[i].ref.missing & repaired->blocks[i].missing) != 0)
+            listed[command.repaired.count++] = repaired->blocks[i];
     }
     struct result result;
-    return command.repaired.count > 0
-               ? client_propose_to(io, client, range->group, &command, &result)
-               : OK;
+    if (command.repaired.count > 0)
+        err = client_propose_to(io, client, range->group, &command, &result);
+    mem_free(listed);
+    mem_free(answers);
+    return err;
 }
 
 /* A group that is skipped still lists its blocks when it returns, and they are verified again. */
@@ -190,14 +204,12 @@ enum err references_repaired(struct io *io, struct meta_client *client,
                              const struct block_ref *blocks, uint32_t count)
 {
     assert(count <= BLOCKS_REPAIRED_MAX);
-    struct repaired repaired = {.blocks = blocks,
-                                .search = search_of(count),
-                                .listed = mem_alloc_array(count, sizeof *blocks)};
+    struct repaired repaired = {
+        .blocks = blocks, .ids = mem_alloc_array(count, sizeof *repaired.ids), .count = count};
     for (uint32_t i = 0; i < count; i++)
-        search_add(&repaired.search, i, blocks[i].id);
+        repaired.ids[i] = blocks[i].id;
     bool is_complete = false;
     enum err err = ranges_visit_available(io, client, repaired_in_range, &repaired, &is_complete);
-    search_deinit(&repaired.search);
-    mem_free(repaired.listed);
+    mem_free(repaired.ids);
     return err;
 }

@@ -15,9 +15,8 @@ enum { SHARE_COUNTED_BLOCKS_MIN = 64 };
 /* --- volumes with live blocks --- */
 
 struct probe {
-    struct stored_spans spans; /* of the volumes in which no live block has been seen yet */
-    struct references_probe_query query;
-    const uint64_t *volumes; /* ascending */
+    struct stored_spans spans; /* of the volumes */
+    const uint64_t *volumes;   /* ascending */
     uint32_t count;
     bool *is_live; /* for each volume */
 };
@@ -37,34 +36,36 @@ static bool *liveness_of(const struct probe *probe, uint64_t volume)
     return found != NULL ? &probe->is_live[found - probe->volumes] : NULL;
 }
 
-static void drop_live_spans(struct probe *probe)
+/* The spans of the volumes in which no live block has been seen yet. */
+static struct stored_spans open_spans(const struct probe *probe)
 {
-    struct stored_spans *spans = &probe->spans;
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < spans->count; i++) {
-        const bool *is_live = liveness_of(probe, spans->volumes[i]);
+    const struct stored_spans *all = &probe->spans;
+    struct stored_spans open = {.spans = mem_alloc_array(all->count, sizeof *all->spans),
+                                .volumes = mem_alloc_array(all->count, sizeof *all->volumes)};
+    for (uint32_t i = 0; i < all->count; i++) {
+        const bool *is_live = liveness_of(probe, all->volumes[i]);
         if (is_live == NULL || *is_live)
             continue;
-        spans->spans[kept] = spans->spans[i];
-        spans->volumes[kept++] = spans->volumes[i];
+        open.spans[open.count] = all->spans[i];
+        open.volumes[open.count++] = all->volumes[i];
     }
-    spans->count = kept;
+    return open;
 }
 
 static enum err probe_range(struct io *io, struct meta_client *client,
                             const struct key_range *range, void *context)
 {
-    struct probe *probe = context;
-    drop_live_spans(probe);
-    if (probe->spans.count == 0)
+    const struct probe *probe = context;
+    AUTO_VALUE(stored_spans) spans = open_spans(probe);
+    if (spans.count == 0)
         return ERR_EXISTS;
-    for (uint32_t at = 0; at < probe->spans.count; at += SPANS_MAX) {
-        uint32_t left = probe->spans.count - at;
-        probe->query = (struct references_probe_query){
-            .spans = {.of = probe->spans.spans + at, .count = left < SPANS_MAX ? left : SPANS_MAX}};
-        TRY(client_query_in(io, client, range, &references_probe_query, &probe->query));
-        for (uint32_t i = 0; i < probe->query.spans.count; i++)
-            *liveness_of(probe, probe->spans.volumes[at + i]) |= probe->query.is_live[i];
+    for (uint32_t at = 0; at < spans.count; at += SPANS_MAX) {
+        uint32_t left = spans.count - at;
+        struct references_probe_query query = {
+            .spans = {.of = spans.spans + at, .count = left < SPANS_MAX ? left : SPANS_MAX}};
+        TRY(client_query_in(io, client, range, &references_probe_query, &query));
+        for (uint32_t i = 0; i < query.spans.count; i++)
+            *liveness_of(probe, spans.volumes[at + i]) |= query.is_live[i];
     }
     return OK;
 }
@@ -77,12 +78,10 @@ static enum err find_live_volumes(struct io *io, struct meta_client *client,
         uint32_t some = count - at < SPAN_VOLUMES_MAX ? count - at : SPAN_VOLUMES_MAX;
         struct stored_spans_query query = {.volumes = volumes + at, .count = some};
         TRY(client_query(io, client, &stored_spans_query, &query));
-        struct probe *probe = mem_new(struct probe);
-        *probe = (struct probe){
+        struct probe probe = {
             .spans = query.spans, .volumes = volumes + at, .count = some, .is_live = is_live + at};
-        enum err err = ranges_visit_all(io, client, probe_range, probe);
-        stored_spans_deinit(&probe->spans);
-        mem_free(probe);
+        enum err err = ranges_visit_all(io, client, probe_range, &probe);
+        stored_spans_deinit(&probe.spans);
         if (err != ERR_EXISTS)
             TRY(err);
     }
@@ -172,7 +171,6 @@ enum err references_usage(struct io *io, struct meta_client *client, const uint6
 struct size_sum {
     const struct volume_range *ranges;
     uint32_t count;
-    struct volume_size *shares; /* of one group */
     struct volume_size *sizes;
 };
 
@@ -199,29 +197,27 @@ static enum err add_shares(struct io *io, struct meta_client *client, const stru
                            void *context)
 {
     struct size_sum *sum = context;
-    TRY(read_shares(io, client, range, sum->ranges, sum->count, sum->shares));
-    for (uint32_t i = 0; i < sum->count; i++) {
-        sum->sizes[i].bytes += sum->shares[i].bytes;
-        sum->sizes[i].blocks += sum->shares[i].blocks;
-        sum->sizes[i].exact &= sum->shares[i].exact;
-        sum->sizes[i].counted &= !needs_counters(sum->shares[i]);
+    struct volume_size *shares = mem_alloc_array(sum->count, sizeof *shares);
+    enum err err = read_shares(io, client, range, sum->ranges, sum->count, shares);
+    for (uint32_t i = 0; err == OK && i < sum->count; i++) {
+        sum->sizes[i].bytes += shares[i].bytes;
+        sum->sizes[i].blocks += shares[i].blocks;
+        sum->sizes[i].exact &= shares[i].exact;
+        sum->sizes[i].counted &= !needs_counters(shares[i]);
     }
-    return OK;
+    mem_free(shares);
+    return err;
 }
 
 enum err references_sizes(struct io *io, struct meta_client *client,
                           const struct volume_range *ranges, uint32_t count,
                           struct volume_size *out_sizes)
 {
-    struct size_sum sum = {.ranges = ranges,
-                           .count = count,
-                           .shares = mem_alloc_array(count, sizeof *out_sizes),
-                           .sizes = out_sizes};
+    struct size_sum sum = {.ranges = ranges, .count = count, .sizes = out_sizes};
     for (uint32_t i = 0; i < count; i++)
         out_sizes[i] = (struct volume_size){.exact = true, .counted = true};
     bool is_complete = false;
     enum err err = ranges_visit_available(io, client, add_shares, &sum, &is_complete);
-    mem_free(sum.shares);
     for (uint32_t i = 0; !is_complete && i < count; i++) {
         if (ranges[i].from >= ranges[i].to)
             continue;

@@ -13,6 +13,8 @@ target_compile_options(test_commands PRIVATE -Wno-missing-field-initializers)
 shale_unit_test(state_reencode USES kv base PRIVATE meta)
 shale_unit_test(reencode_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(references SEEDED USES kv base PRIVATE meta)
+target_link_options(test_references PRIVATE
+    LINKER:--wrap=fan_out,--wrap=io_deadline,--wrap=io_set_deadline)
 shale_unit_test(state_split USES raft kv base PRIVATE meta)
 shale_unit_test(split_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(split_buckets USES kv base PRIVATE meta)

@@ -1,13 +1,15 @@
 /* The calls of the storage service on a cluster whose groups split under them (I102 to I104).
  *
  * The client is the real one, and each group is a real store. Between any two of its calls to a
- * group, a range may split or be cleaned, and an object may be renamed within its range. */
+ * group, a range may split or be cleaned, an object may be renamed within its range, and the visits
+ * of other ranges may run. */
 #include "group_of_range.h"
 #include "meta/collection.h"
 #include "meta/features.h"
 #include "meta/reencode.h"
 #include "meta/usage.h"
 #include "meta/volumes.h"
+#include "runtime/fan_out.h"
 #include "seeds.h"
 #include "split_fixture.h"
 
@@ -39,6 +41,45 @@ static uint32_t draw(uint32_t bound)
 {
     model.random = model.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     return (uint32_t)(model.random >> 33) % bound;
+}
+
+/* --- concurrent visits, without fibers --- */
+
+static struct fanned {
+    fan_out_fn *fn;
+    void *context;
+    uint32_t next, count;
+} fanned;
+
+enum err __wrap_fan_out(struct io *io, uint32_t count, uint32_t width, fan_out_fn *fn,
+                        void *context)
+{
+    (void)width;
+    struct fanned outer = fanned;
+    fanned = (struct fanned){.fn = fn, .context = context, .count = count};
+    while (fanned.next < fanned.count)
+        fn(io, fanned.next++, context);
+    fanned = outer;
+    return OK;
+}
+
+/* Where the running visit would wait for its group. */
+static void run_other_visits(void)
+{
+    while (fanned.next < fanned.count && draw(3) == 0)
+        fanned.fn(NULL, fanned.next++, fanned.context);
+}
+
+uint64_t __wrap_io_deadline(struct io *io)
+{
+    (void)io;
+    return 0;
+}
+
+uint64_t __wrap_io_set_deadline(struct io *io, uint64_t deadline_ns)
+{
+    (void)io, (void)deadline_ns;
+    return 0;
 }
 
 /* --- objects and splits --- */
@@ -169,6 +210,7 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
     (void)io;
     if (model.is_down[group - model.handles])
         return ERR_TIMEOUT;
+    run_other_visits();
     disturb();
     struct command command;
     EXPECT_OK(command_decode(encoded, &command));
@@ -188,9 +230,12 @@ enum err meta_group_query(struct io *io, struct meta_group *group, const struct 
     (void)io;
     if (model.is_down[group - model.handles])
         return ERR_TIMEOUT;
+    run_other_visits();
     disturb();
-    return query_run_encoded(the_lane(), model.cluster.stores[group - model.handles].state, type,
-                             query);
+    enum err err = query_run_encoded(the_lane(), model.cluster.stores[group - model.handles].state,
+                                     type, query);
+    run_other_visits();
+    return err;
 }
 
 /* --- words for the tests --- */

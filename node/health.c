@@ -12,6 +12,7 @@
 #include "storaged/topology.h"
 
 enum { AUDIT_TIMEOUT_S = 4, CHECK_TIMEOUT_S = 1, PUBLISH_MS = 2000 };
+static_assert(2 * PUBLISH_MS < AUDIT_AGE_S_MAX * 1000, "an audit lasts until the next replaces it");
 
 /* --- metadata --- */
 
@@ -164,15 +165,26 @@ struct assessment node_metadata_health(struct io *io, struct node *node)
 
 /* --- both --- */
 
-static enum err audit_data(struct io *io, struct node *node, struct assessment *out,
-                           struct audit_counts *out_counts)
+static struct assessment audit_now(struct io *io, struct node *node,
+                                   struct audit_counts *out_counts)
 {
     AUTO(audit) audit = NULL;
-    TRY(audit_open(io, node_storage(node), &audit));
-    TRY(audit_all(io, audit, out));
-    if (out_counts != NULL)
+    struct assessment data = {0};
+    if (audit_open(io, node_storage(node), &audit) == OK && audit_all(io, audit, &data) == OK &&
+        out_counts != NULL)
         *out_counts = audit_count(io, audit);
-    return OK;
+    return data;
+}
+
+static struct node_health complete(struct io *io, struct node *node, struct assessment data)
+{
+    struct node_health health = {.data = data};
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CHECK_TIMEOUT_S * IO_NS_PER_S);
+    checker_assess(io, node, &health);
+    (void)io_set_deadline(io, former_ns);
+    health.parts = node_metadata_parts(io, node);
+    health.metadata = metadata_assess(&health.parts);
+    return health;
 }
 
 struct node_health node_health(struct io *io, struct node *node)
@@ -183,17 +195,12 @@ struct node_health node_health(struct io *io, struct node *node)
 struct node_health node_health_counted(struct io *io, struct node *node,
                                        struct audit_counts *out_counts)
 {
-    struct node_health health = {0};
     if (out_counts != NULL)
         *out_counts = (struct audit_counts){0};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
-    (void)audit_data(io, node, &health.data, out_counts); /* it stays unknown */
-    (void)io_set_deadline(io, io_now_ns(io) + CHECK_TIMEOUT_S * IO_NS_PER_S);
-    checker_assess(io, node, &health);
+    struct assessment data = audit_now(io, node, out_counts);
     (void)io_set_deadline(io, former_ns);
-    health.parts = node_metadata_parts(io, node);
-    health.metadata = metadata_assess(&health.parts);
-    return health;
+    return complete(io, node, data);
 }
 
 enum redundancy_state node_health_state(const struct node_health *health)
@@ -260,7 +267,8 @@ static enum err publish(struct io *io, struct task *task)
         set_gauges(metrics, "data", &(struct assessment){0});
         set_gauges(metrics, "metadata", &metadata);
     }
-    struct node_health health = node_health(io, node);
+    (void)io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
+    struct node_health health = complete(io, node, audit_recent(io, node_storage(node)));
     publisher->target = health.data.target =
         health.data.known ? health.data.target : publisher->target;
     set_gauges(metrics, "data", &health.data);

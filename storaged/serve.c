@@ -1,6 +1,7 @@
 /* What other hosts ask of the drives here: see storaged/peers.h and wire.h. */
 #include "serve.h"
 
+#include "audit_cache.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
 #include "collector.h"
@@ -523,6 +524,16 @@ static enum err serve_damage(const struct request *request)
     return at_home(request, list_damage);
 }
 
+static enum err tell_audit(struct io *io, const struct request *request)
+{
+    return audit_cache_serve(io, request->storage, request->arrival->head, &request->answer->head);
+}
+
+static enum err serve_audit(const struct request *request)
+{
+    return at_home(request, tell_audit);
+}
+
 /* --- jobs --- */
 
 static enum err take_job_report(struct io *io, const struct request *request)
@@ -608,6 +619,7 @@ HANDLER(pins)
 HANDLER(drain)
 HANDLER(report)
 HANDLER(damage)
+HANDLER(audit)
 HANDLER(lacking)
 HANDLER(place)
 HANDLER(catalog)
@@ -643,6 +655,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_DRAIN, handle_drain, service);
     rpc_handle(rpc, WIRE_REPORT, handle_report, service);
     rpc_handle(rpc, WIRE_DAMAGE, handle_damage, service);
+    rpc_handle(rpc, WIRE_AUDIT, handle_audit, service);
     rpc_handle(rpc, WIRE_LACKING, handle_lacking, service);
     rpc_handle(rpc, WIRE_PLACE, handle_place, service);
     rpc_handle(rpc, WIRE_CATALOG, handle_catalog, service);

@@ -1,7 +1,7 @@
 /* See storaged/audit.h. */
 #include "storaged/audit.h"
 
-#include "audit_sample.h"
+#include "audit_cache.h"
 #include "base/mem.h"
 #include "damage.h"
 #include "gone.h"
@@ -11,6 +11,7 @@
 #include "placement.h"
 #include "shard_probe.h"
 #include "storaged/topology.h"
+#include "topology_state.h"
 #include "volumes.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -19,6 +20,8 @@
 enum { COUNT_BLOCKS_MAX = 65536, COUNT_PAGE = 4096, PROBE_COST = 128 };
 
 enum { COUNT_VOLUMES_MAX = 4096 }; /* that lack shards */
+
+enum { NEW_VOLUME_ROUNDS = 2 }; /* that an audit adds for volumes created during it */
 
 struct audit {
     struct storage *storage;
@@ -128,6 +131,16 @@ uint64_t audit_drives_digest(const struct audit *audit)
 
 /* --- one block --- */
 
+/* audit_zone_of compares the labels of all hosts, which is too slow for every slot. */
+static uint64_t zone_of(const struct audit *audit, uint64_t host)
+{
+    for (uint32_t i = 0; i < audit->layout.host_count; i++) {
+        if (audit->layout.hosts[i].id == host)
+            return audit->layout.hosts[i].zone;
+    }
+    return audit_zone_of(audit->storage, host);
+}
+
 static struct fragment fragment_on(const struct audit *audit, const struct drive_id *drive,
                                    bool missing)
 {
@@ -139,7 +152,7 @@ static struct fragment fragment_on(const struct audit *audit, const struct drive
             host = audit->drives->drives[i].node_id;
     }
     return (struct fragment){.host = host,
-                             .zone = audit_zone_of(storage, host),
+                             .zone = zone_of(audit, host),
                              .state = !target_is_ok(target) ? FRAGMENT_OFFLINE
                                       : missing             ? FRAGMENT_MISSING
                                                             : FRAGMENT_GOOD};
@@ -311,29 +324,37 @@ enum err audit_blocks(struct io *io, const struct audit *audit, const struct blo
 
 /* --- all blocks --- */
 
+static struct assessment assess_class(const struct audit *audit, const struct volume_entry *entry,
+                                      struct block_class class)
+{
+    struct assessment worst = examine(audit, &entry->volume, class.missing).assessment;
+    uint32_t doubtful = doubtful_slots(entry);
+    if (doubtful != 0) {
+        struct assessment doubted =
+            examine(audit, &entry->volume, class.missing | doubtful).assessment;
+        /* The drives may have lost different blocks: only repair proves one unreadable. */
+        if (assessment_state(&doubted) == REDUNDANCY_UNAVAILABLE)
+            class.more = true;
+        else
+            assessment_merge(&worst, &doubted);
+    }
+    if (class.more) { /* nothing is claimed for blocks that were not examined */
+        struct assessment rest = {
+            .known = true, .target = worst.target, .shortfalls = SHORTFALL_MISSING};
+        assessment_merge(&worst, &rest);
+    }
+    return worst;
+}
+
 static enum err add_class(struct io *io, const struct audit *audit, struct block_class class,
                           struct audit_sample *sample, struct assessment *worst)
 {
     AUTO(volume_entry) entry = NULL;
     TRY(volumes_find(io, audit->storage, class.volume, &entry));
+    struct assessment assessment = assess_class(audit, entry, class);
     if (sample != NULL && class.missing == 0)
-        audit_sample_cover(sample, entry);
-    struct assessment assessment = examine(audit, &entry->volume, class.missing).assessment;
+        audit_sample_cover(sample, class.volume, &assessment);
     assessment_merge(worst, &assessment);
-    uint32_t doubtful = doubtful_slots(entry);
-    if (doubtful != 0) {
-        assessment = examine(audit, &entry->volume, class.missing | doubtful).assessment;
-        /* The drives may have lost different blocks: only repair proves one unreadable. */
-        if (assessment_state(&assessment) == REDUNDANCY_UNAVAILABLE)
-            class.more = true;
-        else
-            assessment_merge(worst, &assessment);
-    }
-    if (class.more) { /* nothing is claimed for blocks that were not examined */
-        assessment.tolerates = (struct tolerance){0};
-        assessment.shortfalls = SHORTFALL_MISSING;
-        assessment_merge(worst, &assessment);
-    }
     return OK;
 }
 
@@ -357,25 +378,67 @@ static enum err add_damaged(struct io *io, const struct audit *audit, struct ass
     return err;
 }
 
-/* Few volumes are empty, so the first round nearly always covers every shape. */
-static enum err add_volumes(struct io *io, const struct audit *audit, struct assessment *worst)
+static struct assessment assess_complete_blocks(const void *audit, const struct volume_entry *entry)
 {
-    static const uint32_t per_shape[] = {4, 64, UINT32_MAX};
+    return assess_class(audit, entry, (struct block_class){0});
+}
+
+static uint64_t mix(uint64_t hash, uint64_t a, uint64_t b)
+{
+    const uint64_t words[] = {hash, a, b};
+    return hash64_of(slice_of(words, sizeof words));
+}
+
+static uint64_t hash_conditions(const void *context)
+{
+    const struct audit *audit = context;
+    const struct storage *storage = audit->storage;
+    uint64_t hash = mix(topology_signature(storage), audit_view(storage), audit->drives->count);
+    for (uint32_t i = 0; i < audit->layout.host_count; i++) {
+        const struct tolerance_host *host = &audit->layout.hosts[i];
+        hash = mix(hash, host->id, host->zone << 32 | host->drives);
+    }
+    for (uint8_t i = 0; i < STORAGE_CLASS_COUNT; i++) {
+        struct tolerance target = find_target(storage, i);
+        hash = mix(hash, hash64_of(slice_of(&target, sizeof target)), i);
+    }
+    return hash;
+}
+
+/* Each round reads again the volumes that were empty, because blocks move between volumes. The
+ * rounds end since each widens the choice from a stratum. */
+static enum err add_sampled(struct io *io, const struct audit *audit, struct audit_sample *sample,
+                            struct assessment *worst)
+{
     struct storage *storage = audit->storage;
-    AUTO_VALUE(audit_sample) sample = {0};
+    struct assessor assessor = {assess_complete_blocks, hash_conditions, audit};
     TRY(volumes_refresh(io, storage));
-    for (size_t round = 0; round < sizeof per_shape / sizeof per_shape[0]; round++) {
+    audit_sample_begin(sample);
+    for (unsigned round = 0;; round++) {
         AUTO_VALUE(volume_ids) chosen = {0};
         AUTO(usage_page) usage = NULL;
-        TRY(audit_sample_choose(io, storage, &sample, per_shape[round], &chosen));
+        TRY(audit_sample_sort(io, storage, sample, assessor));
+        audit_sample_choose(sample, &chosen);
         TRY(meta_usage_list(io, storage->meta, chosen.ids, chosen.count, &usage));
         TRY(volumes_refresh(io, storage));
         for (uint32_t i = 0; i < usage->count; i++)
-            TRY(add_class(io, audit, usage->classes[i], &sample, worst));
-        if (!audit_sample_has_gaps(storage, &sample, per_shape[round]))
-            break;
+            TRY(add_class(io, audit, usage->classes[i], sample, worst));
+        if (!audit_sample_widen(sample) &&
+            (round >= NEW_VOLUME_ROUNDS || !audit_sample_is_behind(storage, sample)))
+            return OK;
     }
-    return OK;
+}
+
+/* An audit that overlaps another starts from an empty sample. */
+static enum err add_volumes(struct io *io, const struct audit *audit, struct assessment *worst)
+{
+    struct audit_sample *kept = &audit->storage->repair->audits.sample;
+    struct audit_sample sample = *kept;
+    *kept = (struct audit_sample){0};
+    enum err err = add_sampled(io, audit, &sample, worst);
+    audit_sample_deinit(kept);
+    *kept = sample;
+    return err;
 }
 
 /* A start counts the lost drives in the tables against the parity, even if they held no block, and

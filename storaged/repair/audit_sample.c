@@ -1,15 +1,19 @@
 /* See audit_sample.h. */
 #include "audit_sample.h"
 
-#include "base/hash.h"
 #include "base/mem.h"
 
-enum { PAGE_VOLUMES = 1024 };
+#include <stdlib.h>
 
-struct shape {
-    uint64_t hash; /* 0: the place is free */
-    uint32_t volumes;
-    bool covered;
+/* Few volumes are empty, so the first choice nearly always covers a stratum. */
+enum { PAGE_VOLUMES = 1024, WIDTH_FIRST = 4, WIDTH_FACTOR = 16 };
+
+struct stratum {
+    struct assessment assessment;
+    struct volume_ids volumes;
+    uint64_t witness; /* 0: none */
+    uint32_t width;   /* so many volumes are chosen if there is no witness */
+    bool is_covered;
 };
 
 void volume_ids_add(struct volume_ids *list, uint64_t id)
@@ -26,100 +30,141 @@ void volume_ids_deinit(struct volume_ids *list)
     mem_free(list->ids);
 }
 
+static int compare_ids(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
 void audit_sample_deinit(struct audit_sample *sample)
 {
-    mem_free(sample->shapes);
+    for (uint32_t i = 0; i < sample->count; i++)
+        volume_ids_deinit(&sample->strata[i].volumes);
+    mem_free(sample->strata);
 }
 
-static uint64_t hash_slot(const struct volume_entry *entry, unsigned slot)
+void audit_sample_begin(struct audit_sample *sample)
 {
-    const struct target *target = entry->targets[slot];
-    if (target == NULL)
-        return hash64_of(slice_of(&entry->volume.slots[slot], sizeof(struct drive_id)));
-    const uint64_t facts[] = {target->host, 2u * target_is_ok(target) +
-                                                atomic_load(&target->health->lacks_shards)};
-    return hash64_of(slice_of(facts, sizeof facts));
+    for (uint32_t i = 0; i < sample->count; i++)
+        sample->strata[i].is_covered = false;
 }
 
-/* A sum, because the order of the slots does not matter. */
-static uint64_t hash_shape(const struct volume_entry *entry)
+/* --- sorting --- */
+
+static bool tolerances_equal(struct tolerance a, struct tolerance b)
 {
-    const struct volume *volume = &entry->volume;
-    const uint8_t kind[] = {volume->storage_class, volume->data_shards, volume->parity_shards};
-    uint64_t hash = hash64_of(slice_of(kind, sizeof kind));
-    for (unsigned slot = 0; slot < volume_slots(entry); slot++)
-        hash += hash_slot(entry, slot);
-    return hash != 0 ? hash : 1;
+    return a.drives == b.drives && a.hosts == b.hosts && a.zones == b.zones;
 }
 
-static struct shape *place_of(const struct audit_sample *sample, uint64_t hash)
+static struct stratum *stratum_of(struct audit_sample *sample, const struct assessment *assessment)
 {
-    uint32_t mask = sample->capacity - 1;
-    uint32_t at = (uint32_t)hash & mask;
-    while (sample->shapes[at].hash != 0 && sample->shapes[at].hash != hash)
-        at = (at + 1) & mask;
-    return &sample->shapes[at];
-}
-
-static void grow(struct audit_sample *sample)
-{
-    struct shape *old = sample->shapes;
-    uint32_t old_capacity = sample->capacity;
-    sample->capacity = old_capacity == 0 ? 16 : 2 * old_capacity;
-    sample->shapes = mem_alloc_array(sample->capacity, sizeof *sample->shapes);
-    for (uint32_t i = 0; i < old_capacity; i++) {
-        if (old[i].hash != 0)
-            *place_of(sample, old[i].hash) = old[i];
+    for (uint32_t i = 0; i < sample->count; i++) {
+        const struct assessment *other = &sample->strata[i].assessment;
+        if (tolerances_equal(other->tolerates, assessment->tolerates) &&
+            tolerances_equal(other->target, assessment->target) &&
+            other->shortfalls == assessment->shortfalls)
+            return &sample->strata[i];
     }
-    mem_free(old);
+    sample->strata = mem_resize(sample->strata, (sample->count + 1) * sizeof *sample->strata);
+    sample->strata[sample->count] =
+        (struct stratum){.assessment = *assessment, .width = WIDTH_FIRST};
+    return &sample->strata[sample->count++];
 }
 
-static struct shape *shape_of(struct audit_sample *sample, const struct volume_entry *entry)
+static void sort_page(struct audit_sample *sample, const struct volume_list *page,
+                      struct assessor assessor)
 {
-    if (2 * sample->count >= sample->capacity)
-        grow(sample);
-    uint64_t hash = hash_shape(entry);
-    struct shape *shape = place_of(sample, hash);
-    sample->count += shape->hash == 0;
-    shape->hash = hash;
-    return shape;
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct volume_entry *entry = page->entries[i];
+        sample->last_id = entry->volume.id;
+        /* A filling volume stays in: its job may commit before the metadata is read. */
+        if (entry->volume.state == VOLUME_RETIRED)
+            continue;
+        struct assessment assessment = assessor.assess(assessor.context, entry);
+        volume_ids_add(&stratum_of(sample, &assessment)->volumes, entry->volume.id);
+    }
 }
 
-enum err audit_sample_choose(struct io *io, const struct storage *storage,
-                             struct audit_sample *sample, uint32_t max, struct volume_ids *out_ids)
+enum err audit_sample_sort(struct io *io, const struct storage *storage,
+                           struct audit_sample *sample, struct assessor assessor)
 {
-    for (uint32_t i = 0; i < sample->capacity; i++)
-        sample->shapes[i].volumes = 0;
-    for (sample->last_id = 0;;) {
+    uint64_t version = volumes_version(storage);
+    uint64_t conditions = assessor.conditions(assessor.context);
+    if (sample->map_version == version && sample->conditions == conditions)
+        return OK;
+    sample->map_version = sample->last_id = 0;
+    for (uint32_t i = 0; i < sample->count; i++)
+        sample->strata[i].volumes.count = 0;
+    for (;;) {
         AUTO(volume_list) page = volumes_page(storage, VOLUMES_ALL, sample->last_id, PAGE_VOLUMES);
-        for (uint32_t i = 0; i < page->count; i++) {
-            const struct volume_entry *entry = page->entries[i];
-            sample->last_id = entry->volume.id;
-            /* A filling volume stays in: its job may commit before the metadata is read. */
-            if (entry->volume.state == VOLUME_RETIRED)
-                continue;
-            struct shape *shape = shape_of(sample, entry);
-            if (!shape->covered && ++shape->volumes <= max)
-                volume_ids_add(out_ids, entry->volume.id);
-        }
+        sort_page(sample, page, assessor);
+        if (assessor.conditions(assessor.context) != conditions)
+            version = 0; /* even if they change back */
         if (page->count < PAGE_VOLUMES)
-            return OK;
+            break;
         TRY(io_yield(io));
     }
+    sample->map_version = version;
+    sample->conditions = conditions;
+    return OK;
 }
 
-void audit_sample_cover(struct audit_sample *sample, const struct volume_entry *entry)
+bool audit_sample_is_behind(const struct storage *storage, const struct audit_sample *sample)
 {
-    shape_of(sample, entry)->covered = true;
-}
-
-bool audit_sample_has_gaps(const struct storage *storage, const struct audit_sample *sample,
-                           uint32_t max)
-{
-    for (uint32_t i = 0; i < sample->capacity; i++) {
-        if (!sample->shapes[i].covered && sample->shapes[i].volumes > max)
-            return true;
-    }
     AUTO(volume_list) newer = volumes_page(storage, VOLUMES_ALL, sample->last_id, 1);
     return newer->count > 0;
+}
+
+/* --- choosing --- */
+
+static bool has_witness(const struct stratum *stratum)
+{
+    const struct volume_ids *volumes = &stratum->volumes;
+    return volumes->count > 0 && bsearch(&stratum->witness, volumes->ids, volumes->count,
+                                         sizeof *volumes->ids, compare_ids) != NULL;
+}
+
+void audit_sample_choose(const struct audit_sample *sample, struct volume_ids *out_ids)
+{
+    for (uint32_t i = 0; i < sample->count; i++) {
+        const struct stratum *stratum = &sample->strata[i];
+        if (stratum->is_covered)
+            continue;
+        if (has_witness(stratum)) {
+            volume_ids_add(out_ids, stratum->witness);
+            continue;
+        }
+        for (uint32_t j = 0; j < stratum->volumes.count && j < stratum->width; j++)
+            volume_ids_add(out_ids, stratum->volumes.ids[j]);
+    }
+    if (out_ids->count > 0)
+        qsort(out_ids->ids, out_ids->count, sizeof *out_ids->ids, compare_ids);
+}
+
+void audit_sample_cover(struct audit_sample *sample, uint64_t volume,
+                        const struct assessment *assessment)
+{
+    struct stratum *stratum = stratum_of(sample, assessment);
+    stratum->is_covered = true;
+    stratum->witness = volume;
+    stratum->width = WIDTH_FIRST;
+}
+
+bool audit_sample_widen(struct audit_sample *sample)
+{
+    bool has_gaps = false;
+    for (uint32_t i = 0; i < sample->count; i++) {
+        struct stratum *stratum = &sample->strata[i];
+        if (stratum->is_covered)
+            continue;
+        if (has_witness(stratum)) {
+            has_gaps |= stratum->volumes.count > 1;
+        } else if (stratum->width < stratum->volumes.count) {
+            stratum->width *= WIDTH_FACTOR;
+            has_gaps = true;
+        }
+        stratum->witness = 0;
+    }
+    return has_gaps;
 }

@@ -48,6 +48,14 @@ static void damage_collect(const struct storage *storage, struct damage_list *li
     pthread_mutex_unlock(storage->mutex);
 }
 
+bool damage_is_known_here(const struct storage *storage)
+{
+    pthread_mutex_lock(storage->mutex);
+    bool is_queued = storage->repair_queue.count > 0;
+    pthread_mutex_unlock(storage->mutex);
+    return is_queued || storage->repair->unreadable_count > 0;
+}
+
 enum err damage_encode(const struct storage *storage, struct bytes *out)
 {
     struct damage_list *list = mem_new(struct damage_list);

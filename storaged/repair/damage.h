@@ -21,6 +21,9 @@ struct damage_list {
 /* Append what this host knows, as the response to WIRE_DAMAGE. On the home reactor. */
 enum err damage_encode(const struct storage *storage, struct bytes *out);
 
+/* Whether that would list any block. */
+bool damage_is_known_here(const struct storage *storage);
+
 /* Mark more slots of a block as bad. */
 void damage_add(struct damage_list *list, struct block_id block, uint32_t slots);
 

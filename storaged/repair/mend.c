@@ -185,12 +185,21 @@ static bool mend_reports(struct io *io, struct storage *storage)
     return true;
 }
 
+/* From the moment the shard leaves the queue, no earlier audit may stand for this host's. */
+static bool report_bad(struct io *io, struct storage *storage, const struct bad_shard *bad)
+{
+    storage->repair->audits.reported_ns = io_now_ns(io);
+    bool is_reported = hosts_report_bad(io, storage, bad);
+    storage->repair->audits.reported_ns = io_now_ns(io);
+    return is_reported;
+}
+
 /* The steward mends. What it is not told stays here. */
 static void pass_reports_on(struct io *io, struct storage *storage)
 {
     struct bad_shard bad;
     for (uint32_t left = storage_bad_count(storage); left > 0; left--) {
-        if (!storage_take_bad(storage, &bad) || hosts_report_bad(io, storage, &bad))
+        if (!storage_take_bad(storage, &bad) || report_bad(io, storage, &bad))
             continue;
         if (bad.scrubbed)
             (void)storage_report_scrubbed(storage, &bad.ref, bad.slot); /* there was room */

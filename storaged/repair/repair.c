@@ -52,6 +52,7 @@ void repair_free(struct repair *repair)
 {
     if (repair == NULL)
         return;
+    audit_sample_deinit(&repair->audits.sample);
     worker_free(repair->worker);
     jobs_free(repair->jobs);
     coordinator_free(repair->coordinator);

@@ -16,6 +16,7 @@
  *
  * Beside clients both work only a share of the time (pace.h). */
 #pragma once
+#include "audit_cache.h"
 #include "job_reporter.h"
 #include "progress.h"
 #include "storage.h"
@@ -79,6 +80,7 @@ struct repair {
     uint64_t blocks_elsewhere; /* repaired by other hosts, while this one was the coordinator */
     struct counter *written[JOB_KINDS];
     struct progress_gauges gauges;
+    struct audit_cache audits;
 };
 
 struct repair *repair_new(struct metrics *metrics);

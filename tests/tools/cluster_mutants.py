@@ -365,6 +365,8 @@ MUTANTS = (
     Mutant("promise-one-wrong-clock", "runtime/wall_clock.c", "if (epoch_ms == 0)", "if (true)", promise("clock")),
     Mutant("status-counts-offline-shards", "storaged/repair/audit.c", "!target_is_ok(target) ? FRAGMENT_OFFLINE",
            "false ? FRAGMENT_OFFLINE", promise("status")),
+    Mutant("published-audit-hides-a-failure", "storaged/repair/audit_cache.c", "cache->view != wanted.view", "false",
+           ("test_audit_cache",)),
     Mutant("status-takes-drives-for-hosts", "storaged/placement/tolerance.c",
            "(int32_t)spare, failures_survived(hosts, spare),",
            "(int32_t)spare, (int32_t)spare,", promise("status")),

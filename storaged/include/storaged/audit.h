@@ -21,6 +21,13 @@ struct tolerance audit_target(const struct audit *audit);
  * below its target until a lost drive has left its drive tables. */
 enum err audit_all(struct io *io, const struct audit *audit, struct assessment *out_worst);
 
+enum { AUDIT_AGE_S_MAX = 5 };
+/* The same for periodic use, at the cost of one audit in the whole cluster; unknown on any failure.
+ * The coordinator audits and publishes the result. Another host takes that result if it is less
+ * than AUDIT_AGE_S_MAX old, rests on the same good drives, and follows all damage that this host
+ * has found. Otherwise it audits itself (I40). */
+struct assessment audit_recent(struct io *io, struct storage *storage);
+
 struct audit_counts {
     uint64_t degraded;   /* live blocks that lack a shard */
     uint64_t unreadable; /* those of them that have fewer than k */

@@ -22,7 +22,6 @@ struct kv_operations {
     enum err (*announce_move)(struct kv *kv, const char *path); /* NULL: it is made of files */
     enum err (*verify)(struct kv *kv);
     uint64_t (*disk_bytes)(struct kv *kv);
-    /* NULL: the front adds up the rows. */
     uint64_t (*span_bytes)(struct kv *kv, struct slice from, struct slice to);
     enum err (*reclaim)(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
                         bool *out_more);      /* NULL: deleted values take no space */

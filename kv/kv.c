@@ -188,13 +188,7 @@ uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, stru
 {
     assert(lane_is_current(lane));
     assert(slice_compare(from, to) <= 0);
-    if (kv->operations->span_bytes != NULL)
-        return kv->operations->span_bytes(kv, from, to);
-    uint64_t bytes = 0;
-    AUTO(kv_iterator) iterator = kv_iterator_new(lane, kv, NULL, from, to);
-    for (kv_iterator_seek(iterator, from); kv_iterator_valid(iterator); kv_iterator_next(iterator))
-        bytes += kv_iterator_key(iterator).bytes + kv_iterator_value(iterator).bytes;
-    return bytes;
+    return kv->operations->span_bytes(kv, from, to);
 }
 
 uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte)

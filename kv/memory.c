@@ -187,6 +187,15 @@ static enum err memory_get(struct kv *kv, struct slice key, bool memory_only,
     return err;
 }
 
+/* Like the estimate of RocksDB, this reads no rows. */
+static uint64_t memory_span_bytes(struct kv *kv, struct slice from, struct slice to)
+{
+    struct treap *root = current_root(kv);
+    uint64_t bytes = treap_bytes_before(root, to) - treap_bytes_before(root, from);
+    release_root(kv, root);
+    return bytes;
+}
+
 static struct kv_snapshot *memory_snapshot_new(struct kv *kv)
 {
     struct memory_kv *memory = memory_of(kv);
@@ -513,6 +522,7 @@ static const struct kv_operations OPERATIONS = {
     .announce_move = memory_announce_move,
     .verify = memory_verify,
     .disk_bytes = memory_disk_bytes,
+    .span_bytes = memory_span_bytes,
     .snapshot_new = memory_snapshot_new,
     .snapshot_free = memory_snapshot_free,
     .cursor_new = memory_cursor_new,

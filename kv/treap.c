@@ -57,6 +57,18 @@ uint64_t treap_bytes(const struct treap *root)
     return root == NULL ? 0 : root->bytes;
 }
 
+uint64_t treap_bytes_before(const struct treap *root, struct slice key)
+{
+    uint64_t bytes = 0;
+    while (root != NULL) {
+        bool is_before = slice_compare(treap_key(root), key) < 0;
+        if (is_before)
+            bytes += root->bytes - treap_bytes(root->right);
+        root = is_before ? root->right : root->left;
+    }
+    return bytes;
+}
+
 struct treap *treap_ref(struct treap *root)
 {
     if (root != NULL)

@@ -30,3 +30,5 @@ struct slice treap_key(const struct treap *node);
 struct slice treap_value(const struct treap *node);
 /* Bytes of all keys and values. */
 uint64_t treap_bytes(const struct treap *root);
+/* The same for the keys < `key`. */
+uint64_t treap_bytes_before(const struct treap *root, struct slice key);

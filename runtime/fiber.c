@@ -43,18 +43,23 @@ uint32_t fiber_stacks_max(void)
     return (uint32_t)(mappings / 4 * 3 / MAPPINGS_OF_A_STACK);
 }
 
-void *fiber_stack_new(void)
+void *fiber_stack_new_unguarded(void)
 {
     size_t guard_bytes = (size_t)getpagesize();
     char *memory = mmap(NULL, FIBER_STACK_BYTES + guard_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-    if (memory == MAP_FAILED)
-        return NULL;
-    if (mprotect(memory, guard_bytes, PROT_NONE) != 0) { /* out of mappings */
-        (void)munmap(memory, FIBER_STACK_BYTES + guard_bytes);
+    return memory != MAP_FAILED ? memory + guard_bytes : NULL;
+}
+
+void *fiber_stack_new(void)
+{
+    size_t guard_bytes = (size_t)getpagesize();
+    char *stack = fiber_stack_new_unguarded();
+    if (stack != NULL && mprotect(stack - guard_bytes, guard_bytes, PROT_NONE) != 0) {
+        fiber_stack_free(stack); /* out of mappings */
         return NULL;
     }
-    return memory + guard_bytes;
+    return stack;
 }
 
 void fiber_stack_free(void *stack)

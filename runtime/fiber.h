@@ -31,6 +31,8 @@ struct fiber_context {
 
 /* A stack of FIBER_STACK_BYTES above a guard page; NULL when the system has no mapping to give. */
 void *fiber_stack_new(void);
+/* Without the protection of that page, adjacent stacks share a mapping. For the simulator. */
+void *fiber_stack_new_unguarded(void);
 void fiber_stack_free(void *stack);
 
 /* How many stacks the system has mappings for, when the rest of the process is left a quarter of

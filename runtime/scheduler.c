@@ -167,7 +167,7 @@ static struct fiber *fiber_obtain(struct io *io)
         io->pool_unused = io->pool.count;
     if (free_node != NULL)
         return CONTAINER_OF(free_node, struct fiber, node);
-    void *stack = fiber_stack_new();
+    void *stack = io->is_unguarded ? fiber_stack_new_unguarded() : fiber_stack_new();
     if (stack == NULL)
         return NULL;
     struct fiber *fiber = mem_new(struct fiber);

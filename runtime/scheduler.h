@@ -103,6 +103,7 @@ struct io {
     struct list pool;      /* free fibers with their stacks */
     uint32_t pool_unused;  /* the fewest of them since io_trim */
     uint32_t fibers_max;   /* FIBERS_PER_REACTOR_MAX or what the system has mappings for */
+    bool is_unguarded;     /* new stacks are; see fiber_stack_new_unguarded */
     struct list posts;     /* arrived while so many were alive */
     struct fiber **timers; /* heap by (timer_ns, timer_sequence) */
     uint32_t timer_count;

@@ -310,6 +310,12 @@ struct sim_machine *sim_machine_new(struct sim *sim, unsigned reactor_count)
         scheduler_init(&reactor->io, &sim_backend, i, reactor_count);
     }
     sim->machines[sim->machine_count++] = machine;
+    /* The fibers of a larger cluster would need more mappings than Linux allows by default. */
+    enum { GUARDED_MACHINES_MAX = 64 };
+    for (uint32_t i = 0; sim->machine_count > GUARDED_MACHINES_MAX && i < sim->machine_count; i++) {
+        for (unsigned j = 0; j < sim->machines[i]->reactor_count; j++)
+            sim->machines[i]->reactors[j].io.is_unguarded = true;
+    }
     return machine;
 }
 

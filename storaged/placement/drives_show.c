@@ -6,6 +6,7 @@
 #include "drives.h"
 #include "volumes.h"
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { SLOW_FACTOR = 4, SLOW_TICKS = 60 };
 #define SLOW_NS_MIN (20 * IO_NS_PER_MS)
@@ -28,22 +29,33 @@ enum drive_state drives_state(const struct known_drive *known)
     return budget_refuses_data(drive->health.space) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }
 
-/* Of the drives that serve and were read enough. */
-static uint64_t median_p99_ns(const struct storage *storage, const struct target *without)
+static int compare_ns(const void *left, const void *right)
 {
-    uint64_t sorted[STORAGE_TARGETS_MAX];
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
+/* Of the drives that serve and were read enough. Returns their number. */
+static uint32_t sort_p99_ns(const struct storage *storage, uint64_t out[STORAGE_TARGETS_MAX])
+{
     uint32_t count = 0;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target == without || !target_is_ok(target) || !atomic_load(&target->read_latency.known))
-            continue;
-        uint64_t value = atomic_load(&target->read_latency.p99_ns);
-        uint32_t at = count++;
-        for (; at > 0 && sorted[at - 1] > value; at--)
-            sorted[at] = sorted[at - 1];
-        sorted[at] = value;
+        if (target_is_ok(target) && atomic_load(&target->read_latency.known))
+            out[count++] = atomic_load(&target->read_latency.p99_ns);
     }
-    return count == 0 ? UINT64_MAX : sorted[count / 2];
+    qsort(out, count, sizeof *out, compare_ns);
+    return count;
+}
+
+/* UINT64_MAX: `own_ns` is the only value. */
+static uint64_t median_without(const uint64_t *sorted, uint32_t count, uint64_t own_ns)
+{
+    if (count < 2)
+        return UINT64_MAX;
+    uint32_t middle = (count - 1) / 2;
+    return sorted[sorted[middle] < own_ns ? middle : middle + 1];
 }
 
 void drives_judge_latency(struct storage *storage, bool ages)
@@ -56,11 +68,13 @@ void drives_judge_latency(struct storage *storage, bool ages)
         ok += target_is_ok(storage->targets[i]);
         slow += target_is_ok(storage->targets[i]) && atomic_load(&storage->targets[i]->slow);
     }
+    uint64_t sorted[STORAGE_TARGETS_MAX];
+    uint32_t sorted_count = sort_p99_ns(storage, sorted);
     uint32_t slow_max = ok / 10 > 1 ? ok / 10 : 1;
     for (uint32_t i = 0; i < count; i++) {
         struct target *target = storage->targets[i];
         uint64_t p99_ns = atomic_load(&target->read_latency.p99_ns);
-        uint64_t peers_ns = median_p99_ns(storage, target);
+        uint64_t peers_ns = median_without(sorted, sorted_count, p99_ns);
         bool is_slow = target_is_ok(target) && atomic_load(&target->read_latency.known) &&
                        p99_ns > SLOW_NS_MIN && peers_ns != UINT64_MAX &&
                        p99_ns > SLOW_FACTOR * peers_ns;

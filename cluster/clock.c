@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/clock_agreement.h"
-#include "monitor_wire.h"
 #include "runtime/task.h"
 #include "runtime/wall_clock.h"
 
@@ -14,24 +13,17 @@
 #include <stdlib.h>
 
 enum {
-    KIND_CLOCK = 0x012,         /* no request fields -> struct clock_report */
-    KIND_CLOCK_SUMMARY = 0x021, /* no request fields -> struct clock_summary */
+    KIND_CLOCK = 0x012, /* no request fields -> the times of a struct host_report */
     POLL_MS = 2000,
     POLL_UNSET_MS = 200,
 };
 /* A reading is off by at most half of this. */
 #define CALL_NS (CLOCK_NOISE_MS * IO_NS_PER_MS)
-#define WALL_MS_MAX (UINT64_C(1) << 53) /* keeps arithmetic on a peer's values in range */
 
 enum clock_state {
     CLOCK_UNSET,
     CLOCK_LOCAL,  /* no other clock can be asked; dropped as soon as one contradicts it */
     CLOCK_AGREED, /* kept until another time is agreed */
-};
-
-struct clock_report {
-    uint64_t system_ms;
-    uint64_t agreed_ms; /* 0: the host has none */
 };
 
 struct cluster_clock {
@@ -61,36 +53,29 @@ struct question {
     uint64_t node_id;
 };
 
-static void report_codec(struct codec *codec, struct clock_report *report)
+static void report_codec(struct codec *codec, struct host_report *report)
 {
-    codec_number(codec, &report->system_ms, WALL_MS_MAX);
-    codec_number(codec, &report->agreed_ms, WALL_MS_MAX);
+    codec_number(codec, &report->system_ms, REPORTED_MS_MAX);
+    codec_number(codec, &report->agreed_ms, REPORTED_MS_MAX);
+}
+
+static void describe(struct io *io, const void *context, struct host_report *report)
+{
+    const struct cluster_clock *clock = context;
+    report->system_ms = wall_clock_system_ms(io);
+    report->agreed_ms = atomic_load(&clock->state) == CLOCK_AGREED ? io_wall_ms(io) : 0;
+    report->sees_outlier = atomic_load(&clock->sees_outlier);
 }
 
 static enum err handle_clock(struct io *io, void *context, const struct rpc_arrival *arrival,
                              struct rpc_answer *answer)
 {
-    const struct cluster_clock *clock = context;
     (void)arrival; /* whoever passed the handshake may read the time */
-    bool is_agreed = atomic_load(&clock->state) == CLOCK_AGREED;
-    struct clock_report report = {.system_ms = wall_clock_system_ms(io),
-                                  .agreed_ms = is_agreed ? io_wall_ms(io) : 0};
+    struct host_report report = {0};
+    describe(io, context, &report);
     struct codec codec = codec_writer(&answer->head);
     report_codec(&codec, &report);
     return codec_finish(&codec, "clock report");
-}
-
-static enum err handle_summary(struct io *io, void *context, const struct rpc_arrival *arrival,
-                               struct rpc_answer *answer)
-{
-    const struct cluster_clock *clock = context;
-    (void)arrival; /* as in handle_clock */
-    struct clock_summary summary = {
-        .agreed_ms = atomic_load(&clock->state) == CLOCK_AGREED ? io_wall_ms(io) : 0,
-        .sees_outlier = atomic_load(&clock->sees_outlier)};
-    struct codec codec = codec_writer(&answer->head);
-    clock_summary_walk(&codec, &summary);
-    return codec_finish(&codec, "clock summary");
 }
 
 /* --- deciding --- */
@@ -185,7 +170,7 @@ static enum err ask(struct io *io, struct poll *poll, uint64_t node_id)
     if (round_trip_ns > CALL_NS)
         return ERR_TIMEOUT; /* this process was paused */
 
-    struct clock_report report = {0};
+    struct host_report report = {0};
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     report_codec(&codec, &report);
     TRY(codec_finish(&codec, "clock report"));
@@ -210,6 +195,26 @@ static void ask_fiber(struct io *io, void *argument)
     decide_early(io, poll);
 }
 
+static bool is_near(uint64_t reported_ms, uint64_t own_ms)
+{
+    return llabs((int64_t)reported_ms - (int64_t)own_ms) <= CLOCK_NOISE_MS;
+}
+
+/* The delay of a status report is unknown, so it spares the question only if it shows the time
+ * that both clocks of this host have. */
+static bool read_report(struct io *io, struct poll *poll, uint64_t node_id)
+{
+    struct host_report report;
+    if (atomic_load(&poll->clock->state) != CLOCK_AGREED ||
+        !connections_report(io, poll->clock->connections, node_id, &report) ||
+        !is_near(report.system_ms, wall_clock_system_ms(io)) ||
+        !is_near(report.system_ms, io_wall_ms(io)))
+        return false;
+    poll->readings.epochs_ms[poll->readings.count++] =
+        wall_clock_epoch_ms(report.system_ms, io_now_ns(io));
+    return true;
+}
+
 static void poll_hosts(struct io *io, struct cluster_clock *clock)
 {
     uint64_t ids[CLUSTER_HOSTS_MAX];
@@ -225,43 +230,25 @@ static void poll_hosts(struct io *io, struct cluster_clock *clock)
     fiber_group_init(&askers);
     for (uint32_t i = 0; i < others; i++) {
         questions[i] = (struct question){.poll = &poll, .node_id = ids[i]};
-        (void)fiber_group_spawn(io, &askers, ask_fiber, &questions[i]); /* as if it were offline */
+        if (!read_report(io, &poll, ids[i])) /* without a fiber, it counts as offline */
+            (void)fiber_group_spawn(io, &askers, ask_fiber, &questions[i]);
     }
     fiber_group_wait(io, &askers);
     decide(io, &poll, clock->quorum(clock->context) == quorum ? quorum : CLOCK_QUORUM_NONE);
 }
 
-static enum err ask_summary(struct io *io, const struct cluster_clock *clock, uint64_t node_id,
-                            struct clock_summary *out_summary)
-{
-    struct rpc_peer *peer = connections_find(io, clock->connections, node_id);
-    if (peer == NULL)
-        return ERR_CLOSED;
-    struct rpc_request request = {.kind = KIND_CLOCK_SUMMARY};
-    AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
-    struct codec codec = codec_reader(bytes_slice(&answer.head));
-    clock_summary_walk(&codec, out_summary);
-    return codec_finish(&codec, "clock summary");
-}
-
 /* In a large cluster only the monitors read all clocks regularly. Their time can confirm the one
  * that this host has, but only a poll of its own changes it (I32). False: that poll is needed. */
-static bool confirm_time(struct io *io, struct cluster_clock *clock, const struct task *task)
+static bool confirm_time(struct io *io, struct cluster_clock *clock)
 {
     uint64_t ids[MONITORS_MAX];
     uint32_t count = connections_list_monitors(io, clock->connections, ids);
     for (uint32_t i = 0; i < count && atomic_load(&clock->state) == CLOCK_AGREED; i++) {
-        struct clock_summary summary = {0};
-        if (task->is_stopping)
-            return true;
-        if (ask_summary(io, clock, ids[i], &summary) != OK ||
-            llabs((int64_t)summary.agreed_ms - (int64_t)io_wall_ms(io)) > CLOCK_NOISE_MS)
+        struct host_report report;
+        if (!connections_report(io, clock->connections, ids[i], &report) ||
+            !is_near(report.agreed_ms, io_wall_ms(io)))
             continue;
-        atomic_store(&clock->sees_outlier, summary.sees_outlier);
+        atomic_store(&clock->sees_outlier, report.sees_outlier);
         publish_offset(io, clock);
         return true;
     }
@@ -272,7 +259,7 @@ static enum err poll_step(struct io *io, struct task *task)
 {
     struct cluster_clock *clock = task->owner;
     clock->polls_begun++;
-    if (!confirm_time(io, clock, task))
+    if (!confirm_time(io, clock))
         poll_hosts(io, clock);
     clock->polls_ended++;
     signal_wake_all(io, &clock->polled);
@@ -299,7 +286,7 @@ struct cluster_clock *cluster_clock_new(struct io *io, struct rpc *rpc,
     signal_init(&clock->polled);
     wall_clock_anchor(io, 0);
     rpc_handle(rpc, KIND_CLOCK, handle_clock, clock);
-    rpc_handle(rpc, KIND_CLOCK_SUMMARY, handle_summary, clock);
+    connections_announce_clock(connections, describe, clock);
     return clock;
 }
 

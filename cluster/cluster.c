@@ -611,7 +611,9 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
 static void exchange_with_all(struct io *io, struct cluster *cluster)
 {
     uint64_t ids[CLUSTER_HOSTS_MAX];
-    uint32_t count = connections_list_unsynchronized(io, cluster->connections, ids);
+    bool is_refresh = cluster->refreshes_done < cluster->refreshes_asked; /* reports may be older */
+    uint32_t count = is_refresh ? connections_list(io, cluster->connections, ids)
+                                : connections_list_unsynchronized(io, cluster->connections, ids);
     for (uint32_t i = 0; i < count && !cluster->stopping; i++) {
         struct rpc_peer *peer = connections_find(io, cluster->connections, ids[i]);
         /* Only this fiber frees peers. After any other error the host is asked again soon. */

@@ -41,6 +41,7 @@ struct connections {
     struct metrics *metrics;
     struct io *home;
     struct monitors *monitors;
+    struct reporter reporter;
     uint64_t own_node_id; /* 0: this process is no member */
     uint64_t members_hash;
     bool following;
@@ -95,7 +96,7 @@ static bool is_large(const struct connections *connections)
     return connections->watched_count >= CONNECTIONS_LARGE_MIN;
 }
 
-/* Read the monitors' reports, and observe the host unless one of them has it online. */
+/* Read the monitors' reports. In a large cluster, leave the host to them if one has it online. */
 static void observe(struct io *io, const struct connections *connections, struct watched *watched)
 {
     struct host_state *state = &watched->state;
@@ -103,7 +104,8 @@ static void observe(struct io *io, const struct connections *connections, struct
     /* Without any report, the last one bridges the time until this host has connected. */
     if (report.online_ns != 0 || report.offline)
         watched->reported_ns = report.online_ns;
-    state->is_observed = report.online_ns == 0 || state->trouble[0] != '\0' ||
+    state->is_observed = !is_large(connections) || report.online_ns == 0 ||
+                         state->trouble[0] != '\0' ||
                          monitors_is_serving(io, connections->monitors) ||
                          monitors_include(connections->monitors, state->node_id);
     if (!state->is_observed)
@@ -121,7 +123,9 @@ static void look_at(struct io *io, struct watched *watched)
     rpc_peer_get_state(watched->peer, &peer);
     bool is_lost = peer.connections == 0 && peer.trouble[0] != '\0';
     watched->is_heard = !is_lost && is_recent(io, peer.heard_ns);
-    bool here = watched->is_heard || (!is_lost && is_recent(io, watched->reported_ns));
+    /* The monitors do not overrule a silence that this host has listened to for long enough. */
+    bool here = watched->is_heard || (!is_lost && is_recent(io, watched->reported_ns) &&
+                                      is_recent(io, watched->unobserved_ns));
     struct host_state *state = &watched->state;
     if (here != state->here)
         state->since_ms = io_wall_ms(io);
@@ -147,7 +151,7 @@ static void publish_view(struct io *io, const struct connections *connections)
     if (connections->own_node_id != 0)
         view.of[view.count++] =
             (struct observation){.node_id = connections->own_node_id, .online = true};
-    monitors_publish(io, connections->monitors, &view, connections->own_node_id);
+    monitors_publish(io, connections->monitors, &view);
 }
 
 /* The lowest id above `after` of an online member, this host included; 0: there is none. */
@@ -164,10 +168,10 @@ static uint64_t next_online(const struct connections *connections, uint64_t afte
 
 static void send_heartbeats(struct io *io, const struct connections *connections)
 {
-    uint64_t chosen[MONITORS_MAX] = {0};
+    uint64_t chosen[SOURCES_MAX] = {0};
     uint32_t count = 0;
     uint64_t id = 0;
-    for (uint32_t i = 0; i < MONITORS_MAX && is_large(connections); i++) {
+    for (uint32_t i = 0; i < MONITORS_MAX || !is_large(connections); i++) {
         id = next_online(connections, id);
         if (id == 0)
             break;
@@ -214,37 +218,66 @@ uint32_t connections_show(struct connections *connections, struct host_state out
     return count;
 }
 
-/* --- what other polls can omit --- */
+/* --- status reports --- */
+
+void connections_announce(struct connections *connections, uint64_t digest)
+{
+    connections->reporter.digest = digest;
+}
+
+void connections_announce_clock(struct connections *connections, clock_describe_fn *describe,
+                                const void *context)
+{
+    connections->reporter.describe_clock = describe;
+    connections->reporter.clock = context;
+}
+
+void connections_announce_skipped(struct connections *connections, struct gauge *skipped_items)
+{
+    connections->reporter.skipped_items = skipped_items;
+}
+
+bool connections_report(struct io *io, const struct connections *connections, uint64_t node_id,
+                        struct host_report *out_report)
+{
+    return monitors_last_report(io, connections->monitors, node_id, out_report);
+}
+
+struct process_ids connections_list_skipping(struct io *io, const struct connections *connections)
+{
+    return monitors_list_skipping(io, connections->monitors);
+}
 
 uint32_t connections_list_monitors(struct io *io, const struct connections *connections,
                                    uint64_t out_node_ids[MONITORS_MAX])
 {
-    uint64_t hashes[MONITORS_MAX];
-    if (monitors_is_serving(io, connections->monitors))
+    uint64_t ids[SOURCES_MAX];
+    uint64_t hashes[SOURCES_MAX];
+    if (!is_large(connections) || monitors_is_serving(io, connections->monitors))
         return 0;
-    return monitors_list(io, connections->monitors, out_node_ids, hashes);
+    uint32_t count = monitors_list(io, connections->monitors, ids, hashes);
+    assert(count <= MONITORS_MAX);
+    memcpy(out_node_ids, ids, count * sizeof *ids);
+    return count;
 }
 
 uint32_t connections_list_unsynchronized(struct io *io, const struct connections *connections,
                                          uint64_t out_node_ids[CLUSTER_HOSTS_MAX])
 {
-    uint64_t ids[MONITORS_MAX];
-    uint64_t hashes[MONITORS_MAX];
+    uint64_t ids[SOURCES_MAX];
+    uint64_t hashes[SOURCES_MAX];
     uint32_t monitor_count = monitors_list(io, connections->monitors, ids, hashes);
-    if (monitor_count == 0)
-        return connections_list(io, connections, out_node_ids);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < monitor_count; i++) {
-        if (hashes[i] != connections->members_hash)
-            out_node_ids[count++] = ids[i];
+    for (uint32_t i = 0; i < connections->watched_count; i++) {
+        uint64_t id = connections->watched[i].state.node_id;
+        uint32_t at = 0;
+        while (at < monitor_count && ids[at] != id)
+            at++;
+        if (at < monitor_count ? hashes[at] != connections->members_hash
+                               : monitor_count == 0 || !is_large(connections))
+            out_node_ids[count++] = id;
     }
     return count;
-}
-
-bool connections_announce(struct connections *connections, uint64_t digest)
-{
-    monitors_announce(connections->monitors, digest);
-    return is_large(connections);
 }
 
 uint64_t connections_digest(struct io *io, const struct connections *connections, uint64_t node_id)
@@ -382,7 +415,7 @@ enum err connections_new(struct io *io, struct rpc *rpc, struct metrics *metrics
     connections->home = io;
     int result = pthread_mutex_init(&connections->mutex, NULL);
     assert(result == 0);
-    connections->monitors = monitors_new(io, rpc, connections);
+    connections->monitors = monitors_new(io, rpc, connections, &connections->reporter);
     put_in_force(io, connections, mem_new(struct routes));
     enum err err = task_start(io, &WATCH_TASK, connections, NULL);
     if (err == OK)

@@ -3,10 +3,19 @@
 
 enum { HEARTBEAT_VERSION = 1 };
 
-void monitor_heartbeat_walk(struct codec *codec, struct monitor_heartbeat *heartbeat)
+void host_report_walk(struct codec *codec, struct host_report *report)
 {
     codec_version(codec, HEARTBEAT_VERSION);
-    codec_u64(codec, &heartbeat->digest);
+    codec_u64(codec, &report->digest);
+    codec_number(codec, &report->system_ms, REPORTED_MS_MAX);
+    codec_number(codec, &report->agreed_ms, REPORTED_MS_MAX);
+    CODEC_NUMBER(codec, report->sees_outlier, 1);
+    CODEC_NUMBER(codec, report->has_skipped, 1);
+}
+
+void monitor_heartbeat_walk(struct codec *codec, struct monitor_heartbeat *heartbeat)
+{
+    host_report_walk(codec, &heartbeat->report);
     codec_u64(codec, &heartbeat->view_hash);
 }
 
@@ -20,10 +29,7 @@ void monitor_view_walk(struct codec *codec, struct monitor_view *view)
         CODEC_NUMBER(codec, view->of[i].online, 1);
         codec_u64(codec, &view->of[i].digest);
     }
-}
-
-void clock_summary_walk(struct codec *codec, struct clock_summary *summary)
-{
-    codec_number(codec, &summary->agreed_ms, INT64_MAX);
-    CODEC_NUMBER(codec, summary->sees_outlier, 1);
+    codec_count(codec, &view->skipping.count, CLUSTER_HOSTS_MAX, sizeof(uint64_t));
+    for (uint32_t i = 0; i < view->skipping.count; i++)
+        codec_u64(codec, &view->skipping.of[i]);
 }

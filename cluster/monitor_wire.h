@@ -1,12 +1,15 @@
 /* The messages between a host and its monitors (monitors.h). Pure; decoding is safe on any bytes.
  * Formats: docs/internals/formats.md#monitors. */
 #pragma once
-#include "cluster/members.h"
+#include "cluster/connections.h"
 
-enum { MONITOR_VIEW_BYTES_MAX = 16 + CLUSTER_HOSTS_MAX * 17 };
+enum { MONITOR_VIEW_BYTES_MAX = 16 + CLUSTER_HOSTS_MAX * (17 + 8) };
+
+/* A reply is the monitor's own report, followed by its view if that has changed. */
+void host_report_walk(struct codec *codec, struct host_report *report);
 
 struct monitor_heartbeat {
-    uint64_t digest;    /* of the sender's state (connections_announce); 0: none */
+    struct host_report report;
     uint64_t view_hash; /* of the encoded view that the sender has from this monitor; 0: none */
 };
 void monitor_heartbeat_walk(struct codec *codec, struct monitor_heartbeat *heartbeat);
@@ -19,14 +22,8 @@ struct monitor_view {
     struct observation {
         uint64_t node_id;
         bool online;
-        uint64_t digest; /* of the host's last heartbeat; 0: there is no recent one */
+        uint64_t digest; /* of the host's last report; 0: there is no recent one */
     } of[CLUSTER_HOSTS_MAX];
+    struct process_ids skipping; /* whose recent reports have `has_skipped` */
 };
 void monitor_view_walk(struct codec *codec, struct monitor_view *view);
-
-/* The result of a monitor's polls of all clocks. */
-struct clock_summary {
-    uint64_t agreed_ms; /* 0: it has no cluster time */
-    bool sees_outlier;
-};
-void clock_summary_walk(struct codec *codec, struct clock_summary *summary);

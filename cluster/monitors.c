@@ -6,13 +6,12 @@
 
 #include <assert.h>
 
-enum {
-    KIND_HEARTBEAT = 0x020
-}; /* struct monitor_heartbeat -> struct monitor_view; empty if unchanged */
+enum { KIND_HEARTBEAT = 0x022, RECEIVED_MAX = 2 * CLUSTER_HOSTS_MAX };
 #define HEARTBEAT_NS (500 * IO_NS_PER_MS)
-#define DIGEST_NS (3 * HEARTBEAT_NS)   /* a digest is passed on for this long */
-#define VIEW_NS (4 * HEARTBEAT_NS)     /* a view is current for this long */
-#define SERVING_NS (10 * HEARTBEAT_NS) /* a host stays a monitor for this long */
+#define REPORT_NS (3 * HEARTBEAT_NS)    /* a report is recent for this long */
+#define VIEW_NS (4 * HEARTBEAT_NS)      /* a view is current for this long */
+#define SERVING_NS (10 * HEARTBEAT_NS)  /* a host stays a monitor for this long */
+#define OLD_HOST_NS (10 * HEARTBEAT_NS) /* between heartbeats to an earlier release */
 
 /* One of this host's monitors. */
 struct source {
@@ -21,24 +20,27 @@ struct source {
     bool is_calling;
     uint64_t due_ns;     /* of the next heartbeat */
     uint64_t replied_ns; /* 0: the last heartbeat failed */
+    uint64_t digest;     /* of the last reply */
     uint64_t view_hash;  /* 0: `view` is not valid */
     struct monitor_view view;
 };
 
-/* The last heartbeat of a member. */
+/* The last report of a process, from a heartbeat or a reply. */
 struct received {
-    uint64_t node_id, digest, received_ns;
+    uint64_t node_id, received_ns;
+    struct host_report report;
 };
 
 struct monitors {
     struct io *home;
     const struct connections *connections;
-    uint64_t own_digest;
-    struct source sources[MONITORS_MAX];
+    const struct reporter *reporter;
+    struct source sources[SOURCES_MAX];
     struct fiber_group senders;
+    uint32_t received_count;
+    struct received received[RECEIVED_MAX];
     /* As a monitor. */
     uint64_t serving_until_ns;
-    struct received received[CLUSTER_HOSTS_MAX];
     struct bytes view; /* encoded */
     uint64_t view_hash;
 };
@@ -48,21 +50,96 @@ static uint64_t hash_of_view(struct slice encoded)
     return hash64_of(encoded) | 1;
 }
 
-/* --- as a monitor --- */
-
-/* The entry of the host, or else the one that has been unused for the longest time. */
-static struct received *find_received(struct monitors *monitors, uint64_t node_id)
+static bool contains(const uint64_t *node_ids, uint32_t count, uint64_t node_id)
 {
-    struct received *oldest = &monitors->received[0];
-    for (uint32_t i = 0; i < CLUSTER_HOSTS_MAX; i++) {
-        struct received *entry = &monitors->received[i];
-        if (entry->node_id == node_id)
-            return entry;
-        if (entry->received_ns < oldest->received_ns)
-            oldest = entry;
+    for (uint32_t i = 0; i < count; i++) {
+        if (node_ids[i] == node_id)
+            return true;
+    }
+    return false;
+}
+
+/* --- reports --- */
+
+static struct host_report own_report(struct io *io, const struct reporter *reporter)
+{
+    struct host_report report = {.digest = reporter->digest,
+                                 .has_skipped = reporter->skipped_items != NULL &&
+                                                gauge_value(reporter->skipped_items) > 0};
+    if (reporter->describe_clock != NULL)
+        reporter->describe_clock(io, reporter->clock, &report);
+    return report;
+}
+
+/* RECEIVED_MAX: there is none. */
+static uint32_t find_received(const struct monitors *monitors, uint64_t node_id)
+{
+    for (uint32_t i = 0; i < monitors->received_count; i++) {
+        if (monitors->received[i].node_id == node_id)
+            return i;
+    }
+    return RECEIVED_MAX;
+}
+
+/* A full table gives up its oldest entry. */
+static uint32_t make_room(struct monitors *monitors)
+{
+    if (monitors->received_count < RECEIVED_MAX)
+        return monitors->received_count++;
+    uint32_t oldest = 0;
+    for (uint32_t i = 1; i < RECEIVED_MAX; i++) {
+        if (monitors->received[i].received_ns < monitors->received[oldest].received_ns)
+            oldest = i;
     }
     return oldest;
 }
+
+static void take_report(struct io *io, struct monitors *monitors, uint64_t node_id,
+                        const struct host_report *report)
+{
+    uint32_t at = find_received(monitors, node_id);
+    /* Of a caller outside the member table, such as a gateway, nothing else is of use. */
+    if (at == RECEIVED_MAX && !report->has_skipped &&
+        connections_find(io, monitors->connections, node_id) == NULL)
+        return;
+    monitors->received[at < RECEIVED_MAX ? at : make_room(monitors)] =
+        (struct received){node_id, io_now_ns(io), *report};
+}
+
+static bool is_recent(struct io *io, const struct received *received)
+{
+    return io_now_ns(io) < received->received_ns + REPORT_NS;
+}
+
+bool monitors_last_report(struct io *io, const struct monitors *monitors, uint64_t node_id,
+                          struct host_report *out_report)
+{
+    uint32_t at = find_received(monitors, node_id);
+    if (at == RECEIVED_MAX || !is_recent(io, &monitors->received[at]))
+        return false;
+    uint64_t age_ms = (io_now_ns(io) - monitors->received[at].received_ns) / IO_NS_PER_MS;
+    *out_report = monitors->received[at].report;
+    out_report->system_ms += out_report->system_ms != 0 ? age_ms : 0;
+    out_report->agreed_ms += out_report->agreed_ms != 0 ? age_ms : 0;
+    return true;
+}
+
+static void add_process(struct process_ids *ids, uint64_t node_id)
+{
+    if (ids->count < CLUSTER_HOSTS_MAX && !contains(ids->of, ids->count, node_id))
+        ids->of[ids->count++] = node_id;
+}
+
+static void add_skipping(struct io *io, const struct monitors *monitors, struct process_ids *ids)
+{
+    for (uint32_t i = 0; i < monitors->received_count; i++) {
+        const struct received *received = &monitors->received[i];
+        if (received->report.has_skipped && is_recent(io, received))
+            add_process(ids, received->node_id);
+    }
+}
+
+/* --- as a monitor --- */
 
 struct arrival {
     struct monitors *monitors;
@@ -75,12 +152,11 @@ static void receive_at_home(struct io *io, void *argument)
 {
     const struct arrival *arrival = argument;
     struct monitors *monitors = arrival->monitors;
-    uint64_t now_ns = io_now_ns(io);
-    monitors->serving_until_ns = now_ns + SERVING_NS;
-    /* Nothing is stored for callers outside the member table, such as gateways. */
-    if (connections_find(io, monitors->connections, arrival->node_id) != NULL)
-        *find_received(monitors, arrival->node_id) =
-            (struct received){arrival->node_id, arrival->heartbeat.digest, now_ns};
+    monitors->serving_until_ns = io_now_ns(io) + SERVING_NS;
+    take_report(io, monitors, arrival->node_id, &arrival->heartbeat.report);
+    struct host_report own = own_report(io, monitors->reporter);
+    struct codec codec = codec_writer(arrival->out_reply);
+    host_report_walk(&codec, &own);
     if (arrival->heartbeat.view_hash != monitors->view_hash)
         bytes_append(arrival->out_reply, bytes_slice(&monitors->view));
 }
@@ -99,18 +175,15 @@ static enum err handle_heartbeat(struct io *io, void *context, const struct rpc_
     return OK;
 }
 
-void monitors_publish(struct io *io, struct monitors *monitors, struct monitor_view *view,
-                      uint64_t own_node_id)
+void monitors_publish(struct io *io, struct monitors *monitors, struct monitor_view *view)
 {
     for (uint32_t i = 0; i < view->count; i++) {
         struct observation *host = &view->of[i];
-        const struct received *last = find_received(monitors, host->node_id);
-        bool is_recent =
-            last->node_id == host->node_id && io_now_ns(io) < last->received_ns + DIGEST_NS;
-        host->digest = is_recent && host->online ? last->digest : 0;
-        if (host->node_id == own_node_id)
-            host->digest = monitors->own_digest;
+        struct host_report last;
+        if (host->online && monitors_last_report(io, monitors, host->node_id, &last))
+            host->digest = last.digest;
     }
+    add_skipping(io, monitors, &view->skipping);
     bytes_clear(&monitors->view);
     struct codec codec = codec_writer(&monitors->view);
     monitor_view_walk(&codec, view);
@@ -131,8 +204,9 @@ static enum err call(struct io *io, const struct source *source, struct rpc_answ
     struct rpc_peer *peer = connections_find(io, source->monitors->connections, source->node_id);
     if (peer == NULL)
         return ERR_CLOSED;
-    struct monitor_heartbeat heartbeat = {source->monitors->own_digest, source->view_hash};
-    AUTO_VALUE(bytes) head = {.max = 1 + sizeof heartbeat};
+    struct monitor_heartbeat heartbeat = {own_report(io, source->monitors->reporter),
+                                          source->view_hash};
+    AUTO_VALUE(bytes) head = {.max = 2 * sizeof heartbeat};
     struct codec codec = codec_writer(&head);
     monitor_heartbeat_walk(&codec, &heartbeat);
     struct rpc_request request = {.kind = KIND_HEARTBEAT, .head = bytes_slice(&head)};
@@ -140,15 +214,21 @@ static enum err call(struct io *io, const struct source *source, struct rpc_answ
     return rpc_call(io, peer, &request, answer);
 }
 
-static enum err take_view(struct source *source, struct slice reply)
+static enum err take_reply(struct io *io, struct source *source, struct slice reply)
 {
-    if (reply.bytes == 0)
-        return source->view_hash != 0 ? OK : FAIL(ERR_CORRUPT, "a monitor sent no view");
-    source->view_hash = 0;
+    struct host_report report = {0};
     struct codec codec = codec_reader(reply);
-    monitor_view_walk(&codec, &source->view);
-    TRY(codec_finish(&codec, "monitor view"));
-    source->view_hash = hash_of_view(reply);
+    host_report_walk(&codec, &report);
+    struct slice view = codec.in.rest;
+    if (view.bytes > 0 || source->view_hash == 0) {
+        source->view_hash = 0;
+        monitor_view_walk(&codec, &source->view);
+    }
+    TRY(codec_finish(&codec, "reply to a heartbeat"));
+    if (view.bytes > 0)
+        source->view_hash = hash_of_view(view);
+    source->digest = report.digest;
+    take_report(io, source->monitors, source->node_id, &report);
     return OK;
 }
 
@@ -163,24 +243,17 @@ static void send_fiber(struct io *io, void *argument)
     if (source->node_id != node_id)
         return; /* it was replaced during the call */
     if (err == OK)
-        err = take_view(source, bytes_slice(&answer.head));
+        err = take_reply(io, source, bytes_slice(&answer.head));
     source->replied_ns = err == OK ? io_now_ns(io) : 0;
-}
-
-static bool contains(const uint64_t *node_ids, uint32_t count, uint64_t node_id)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        if (node_ids[i] == node_id)
-            return true;
-    }
-    return false;
+    if (err == ERR_UNSUPPORTED)
+        source->due_ns = io_now_ns(io) + OLD_HOST_NS;
 }
 
 void monitors_send(struct io *io, struct monitors *monitors, const uint64_t *node_ids,
                    uint32_t count)
 {
-    assert(count <= MONITORS_MAX);
-    for (uint32_t i = 0; i < MONITORS_MAX; i++) {
+    assert(count <= SOURCES_MAX);
+    for (uint32_t i = 0; i < SOURCES_MAX; i++) {
         struct source *source = &monitors->sources[i];
         if (!contains(node_ids, count, source->node_id))
             source->node_id = source->due_ns = source->replied_ns = source->view_hash = 0;
@@ -195,16 +268,11 @@ void monitors_send(struct io *io, struct monitors *monitors, const uint64_t *nod
     }
 }
 
-void monitors_announce(struct monitors *monitors, uint64_t digest)
-{
-    monitors->own_digest = digest;
-}
-
 /* --- reading the views --- */
 
 bool monitors_include(const struct monitors *monitors, uint64_t node_id)
 {
-    for (uint32_t i = 0; i < MONITORS_MAX; i++) {
+    for (uint32_t i = 0; i < SOURCES_MAX; i++) {
         if (monitors->sources[i].node_id == node_id)
             return true;
     }
@@ -217,10 +285,10 @@ static bool is_current(struct io *io, const struct source *source)
 }
 
 uint32_t monitors_list(struct io *io, const struct monitors *monitors,
-                       uint64_t out_node_ids[MONITORS_MAX], uint64_t out_hashes[MONITORS_MAX])
+                       uint64_t out_node_ids[SOURCES_MAX], uint64_t out_hashes[SOURCES_MAX])
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < MONITORS_MAX; i++) {
+    for (uint32_t i = 0; i < SOURCES_MAX; i++) {
         if (!is_current(io, &monitors->sources[i]))
             continue;
         out_node_ids[count] = monitors->sources[i].node_id;
@@ -243,8 +311,13 @@ struct monitors_report monitors_report(struct io *io, const struct monitors *mon
 {
     struct monitors_report report = {0};
     uint64_t digest_ns = 0;
-    for (uint32_t i = 0; i < MONITORS_MAX; i++) {
+    for (uint32_t i = 0; i < SOURCES_MAX; i++) {
         const struct source *source = &monitors->sources[i];
+        /* Only a round trip shows that the link to a monitor works in both directions (I180). */
+        if (source->node_id == node_id) {
+            report.digest = is_current(io, source) ? source->digest : 0;
+            digest_ns = UINT64_MAX;
+        }
         const struct observation *host =
             is_current(io, source) ? find_observation(&source->view, node_id) : NULL;
         if (host == NULL)
@@ -260,18 +333,35 @@ struct monitors_report monitors_report(struct io *io, const struct monitors *mon
     return report;
 }
 
+struct process_ids monitors_list_skipping(struct io *io, const struct monitors *monitors)
+{
+    struct process_ids ids = {.count = 0};
+    add_skipping(io, monitors, &ids);
+    for (uint32_t i = 0; i < SOURCES_MAX; i++) {
+        const struct process_ids *seen = &monitors->sources[i].view.skipping;
+        for (uint32_t j = 0; is_current(io, &monitors->sources[i]) && j < seen->count; j++) {
+            struct host_report direct;
+            if (!monitors_last_report(io, monitors, seen->of[j], &direct))
+                add_process(&ids, seen->of[j]);
+        }
+    }
+    return ids;
+}
+
 /* --- life cycle --- */
 
-struct monitors *monitors_new(struct io *io, struct rpc *rpc, const struct connections *connections)
+struct monitors *monitors_new(struct io *io, struct rpc *rpc, const struct connections *connections,
+                              const struct reporter *reporter)
 {
     struct monitors *monitors = mem_new(struct monitors);
     monitors->home = io;
     monitors->connections = connections;
+    monitors->reporter = reporter;
     monitors->view.max = MONITOR_VIEW_BYTES_MAX;
-    for (uint32_t i = 0; i < MONITORS_MAX; i++)
+    for (uint32_t i = 0; i < SOURCES_MAX; i++)
         monitors->sources[i].monitors = monitors;
     fiber_group_init(&monitors->senders);
-    monitors_publish(io, monitors, &(struct monitor_view){.count = 0}, 0);
+    monitors_publish(io, monitors, &(struct monitor_view){.count = 0});
     rpc_handle(rpc, KIND_HEARTBEAT, handle_heartbeat, monitors);
     return monitors;
 }

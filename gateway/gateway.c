@@ -133,11 +133,6 @@ struct traffic gateway_traffic(const struct gateway *gateway)
     return request_metrics_sum(gateway->requests);
 }
 
-struct metrics *gateway_metrics(const struct gateway *gateway)
-{
-    return gateway->options.metrics;
-}
-
 size_t gateway_body_bytes(const struct gateway *gateway)
 {
     return buf_pool_used_bytes(gateway->pool);

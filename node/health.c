@@ -252,6 +252,12 @@ static void set_fencing_gauge(struct io *io, struct node *node, struct metrics *
               node_fencing(io, node).is_fenced);
 }
 
+struct gauge *node_provision_gauge(struct metrics *metrics)
+{
+    return metrics_gauge(metrics, "shale_provision_skipped_items", NULL,
+                         "Items of the provisioning file that this process skipped at its start.");
+}
+
 struct publisher {
     struct metrics *metrics;
     struct tolerance target; /* of the data, when it was last known */

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/voters.h"
+#include "node/health.h"
 #include "node_roles.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
@@ -178,10 +179,10 @@ static uint64_t find_steward(void *context)
     return group == NULL ? 0 : meta_group_leading_host(group);
 }
 
-static bool announce_digest(void *context, uint64_t digest)
+static void announce_digest(void *context, uint64_t digest)
 {
     const struct node_cluster *cluster = context;
-    return connections_announce(cluster_connections(cluster->cluster), digest);
+    connections_announce(cluster_connections(cluster->cluster), digest);
 }
 
 static uint64_t find_digest(struct io *io, void *context, uint64_t host)
@@ -331,6 +332,8 @@ enum err node_cluster_open(struct io *io, const struct node_options *options,
     node_roles_serve(cluster);
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
                                        cluster_connections(cluster->cluster), options->metrics);
+    connections_announce_skipped(cluster_connections(cluster->cluster),
+                                 node_provision_gauge(options->metrics));
     cluster->service = storage_service_new(io, cluster_rpc(cluster->cluster));
     return OK;
 }

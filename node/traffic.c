@@ -9,13 +9,11 @@
 #include "rpc/gateway_id.h"
 #include "runtime/fan_out.h"
 
-/* Request: empty, or any byte to ask for the last field of code_traffic too. Hosts before format
- * version 11 ignore the request, and refuse a response with that field. */
 enum { KIND_TRAFFIC = 0x0d0, TRAFFIC_VERSION = 1 };
 #define CALL_NS_MAX IO_NS_PER_S
 static_assert(HISTOGRAM_BOUNDS == 19, "other buckets need another TRAFFIC_VERSION");
 
-static void code_traffic(struct codec *codec, struct host_traffic *host, bool is_extended)
+static void code_traffic(struct codec *codec, struct host_traffic *host)
 {
     struct traffic *traffic = &host->traffic;
     codec_version(codec, TRAFFIC_VERSION);
@@ -28,31 +26,21 @@ static void code_traffic(struct codec *codec, struct host_traffic *host, bool is
     codec_u64(codec, &traffic->latency.sum_ns);
     for (unsigned i = 0; i <= HISTOGRAM_BOUNDS; i++)
         codec_u64(codec, &traffic->latency.counts[i]);
-    if (is_extended && (!codec_reading(codec) || codec->in.rest.bytes > 0))
-        codec_u64(codec, &host->provision_skipped);
-}
-
-struct gauge *node_provision_gauge(struct metrics *metrics)
-{
-    return metrics_gauge(metrics, "shale_provision_skipped_items", NULL,
-                         "Items of the provisioning file that this process skipped at its start.");
 }
 
 static struct host_traffic own_traffic(const struct gateway *gateway)
 {
-    int64_t skipped = gauge_value(node_provision_gauge(gateway_metrics(gateway)));
-    return (struct host_traffic){.provision_skipped = (uint64_t)skipped,
-                                 .active = gateway_active(gateway),
+    return (struct host_traffic){.active = gateway_active(gateway),
                                  .traffic = gateway_traffic(gateway)};
 }
 
 static enum err handle_traffic(struct io *io, void *gateway, const struct rpc_arrival *arrival,
                                struct rpc_answer *answer)
 {
-    (void)io;
+    (void)io, (void)arrival; /* the request has no fields */
     struct host_traffic host = own_traffic(gateway);
     struct codec codec = codec_writer(&answer->head);
-    code_traffic(&codec, &host, arrival->head.bytes > 0);
+    code_traffic(&codec, &host);
     return codec_finish(&codec, "traffic report");
 }
 
@@ -74,8 +62,7 @@ struct round {
 
 static enum err ask(struct io *io, struct node *node, uint64_t id, struct rpc_answer *out_answer)
 {
-    struct rpc_request request = {
-        .kind = KIND_TRAFFIC, .class = RPC_CONSENSUS, .head = SLICE_LITERAL("\1")};
+    struct rpc_request request = {.kind = KIND_TRAFFIC, .class = RPC_CONSENSUS};
     if (node_id_is_gateway(id))
         return rpc_relay_call(io, node_relay(node), id, &request, out_answer);
     struct rpc_peer *peer = connections_find(io, cluster_connections(node_cluster(node)), id);
@@ -91,7 +78,7 @@ static void call_host(struct io *io, uint32_t index, void *context)
     if (ask(io, round->node, call->host.node_id, &answer) != OK)
         return;
     struct codec codec = codec_reader(bytes_slice(&answer.head));
-    code_traffic(&codec, &call->host, true);
+    code_traffic(&codec, &call->host);
     call->succeeded = codec_finish(&codec, "traffic report") == OK;
 }
 

@@ -358,12 +358,11 @@ static enum err announce(struct io *io, struct task *task)
     uint64_t digest = 1;
     for (uint32_t i = 0; i < storage->known_count && !peers->service->leaving; i++)
         digest += hosts_digest_term(reported_drive(storage, i));
-    if (peers->announce(peers->context, digest))
-        task->pause_ms = HOSTS_DIGEST_MS;
+    peers->announce(peers->context, digest);
     return OK;
 }
 
-const struct task_type ANNOUNCE_TASK = TASK("drive-digest", announce, 1000);
+const struct task_type ANNOUNCE_TASK = TASK("drive-digest", announce, HOSTS_DIGEST_MS);
 
 static enum err list_drives(struct io *io, const struct request *request)
 {

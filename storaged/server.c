@@ -375,7 +375,7 @@ void storage_stop(struct io *io, struct storage *storage)
     signal_wake_all(io, &storage->stop);
     task_cancel(io, NULL, storage);
     if (storage->peers.announce != NULL && storage->meta != NULL)
-        (void)storage->peers.announce(storage->peers.context, 1); /* no drive is online any more */
+        storage->peers.announce(storage->peers.context, 1); /* no drive is online any more */
     if (storage->peers.find != NULL)
         service_attach(io, storage->peers.service, NULL);
     task_stop(io, NULL, storage);

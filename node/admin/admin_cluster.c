@@ -9,7 +9,6 @@
 #include "cluster/cluster.h"
 #include "meta/gateways.h"
 #include "meta/voters.h"
-#include "node/traffic.h"
 #include "rpc/gateway_id.h"
 #include "storaged/topology.h"
 #include "target_status.h"
@@ -126,23 +125,23 @@ static void note_mixed_transports(struct node *node, json_t *actions)
                                   plain_count, members->count, plain, secure));
 }
 
-/* admin_describe_actions reports those of this host, which is the first. */
+/* admin_describe_actions reports those of this host. */
 static void note_skipped_provisioning(struct io *io, struct node *node, json_t *actions)
 {
-    struct host_traffic *hosts = mem_alloc_array(NODE_TRAFFIC_HOSTS_MAX, sizeof *hosts);
-    uint32_t count = node_traffic_collect(io, node, hosts);
-    for (uint32_t i = 1; i < count; i++) {
-        if (hosts[i].provision_skipped == 0)
+    if (node_cluster(node) == NULL)
+        return;
+    struct process_ids ids = connections_list_skipping(io, cluster_connections(node_cluster(node)));
+    for (uint32_t i = 0; i < ids.count; i++) {
+        if (ids.of[i] == storage_identity_of(node_storage(node))->node_id)
             continue;
-        bool is_gateway = node_id_is_gateway(hosts[i].node_id);
-        json_auto_t *name = is_gateway ? admin_describe_id(hosts[i].node_id)
-                                       : admin_describe_address(node, hosts[i].node_id);
+        bool is_gateway = node_id_is_gateway(ids.of[i]);
+        json_auto_t *name =
+            is_gateway ? admin_describe_id(ids.of[i]) : admin_describe_address(node, ids.of[i]);
         (void)json_array_append_new(
             actions, json_sprintf("%s %s skipped items of its provisioning file: see its log",
                                   is_gateway ? "gateway" : "host",
                                   json_is_string(name) ? json_string_value(name) : "unknown"));
     }
-    mem_free(hosts);
 }
 
 static json_t *describe_gateway(struct io *io, const struct gateway_record *gateway, uint64_t own)

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/traffic.h"
+#include "node/health.h"
 #include "plan_files.h"
 #include "provision_apply.h"
 #include "runtime/metrics.h"

@@ -184,8 +184,13 @@ static enum digest_state compare_digest(struct io *io, const struct storage *sto
     uint64_t known = 1;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         const struct target *target = storage->targets[i];
-        if (target->host == host && !target->lost)
-            known += hosts_digest_term(target);
+        if (target->host != host || target->lost)
+            continue;
+        /* Only a new report ends a refusal that a writer of this host has noted. */
+        const struct budget *space = target->health->space;
+        if (target_is_ok(target) && budget_refuses_data(space) && !atomic_load(&space->full))
+            return DIGEST_DIFFERS;
+        known += hosts_digest_term(target);
     }
     return known == announced ? DIGEST_MATCHES : DIGEST_DIFFERS;
 }
@@ -209,8 +214,18 @@ static void note_match(struct io *io, const struct storage *storage, uint64_t ho
 struct look {
     struct storage *storage;
     uint64_t host;
-    bool is_overdue; /* its heartbeats have just stopped, so most of SILENT_NS has passed */
+    bool is_overdue;   /* its heartbeats have just stopped, so most of SILENT_NS has passed */
+    bool is_unchanged; /* by its digest, which covers the drives that lack shards */
 };
+
+static bool has_offline_drive(const struct storage *storage, uint64_t host)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        if (storage->targets[i]->host == host && !target_is_ok(storage->targets[i]))
+            return true;
+    }
+    return false;
+}
 
 static void look_fiber(struct io *io, void *argument)
 {
@@ -221,7 +236,8 @@ static void look_fiber(struct io *io, void *argument)
     (void)io_set_deadline(io, io_now_ns(io) + (look.is_overdue ? ASK_OVERDUE_NS : ASK_NS));
     enum err err = peer_ask(io, storage, look.host, &request, &answer);
     if (err == OK) {
-        inventory_ask(io, storage, look.host); /* before its drives count as online */
+        if (!look.is_unchanged || has_offline_drive(storage, look.host))
+            inventory_ask(io, storage, look.host); /* before its drives count as online */
         err = take_drives(io, storage, look.host, bytes_slice(&answer.head));
     }
     for (uint32_t i = 0; err != OK && i < atomic_load(&storage->target_count); i++) {
@@ -251,7 +267,8 @@ static void look_at_all(struct io *io, struct storage *storage, struct host_ids 
             skipped->of[skipped->count++] = host;
             continue;
         }
-        struct look look = {storage, host, digest == DIGEST_NONE && has(&before, host)};
+        struct look look = {storage, host, digest == DIGEST_NONE && has(&before, host),
+                            digest == DIGEST_MATCHES};
         (void)fiber_group_spawn(io, &group, look_fiber, &look); /* the next time */
     }
     fiber_group_wait(io, &group);
@@ -265,7 +282,7 @@ struct watch {
 
 enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_page *page)
 {
-    bool added = false;
+    struct host_ids grown = {0};
     for (uint32_t i = 0; storage->peers.find != NULL && i < page->count; i++) {
         const struct drive_record *record = &page->drives[i];
         if (record->node_id == storage->identity.node_id || record->standing == DRIVE_LOST ||
@@ -274,10 +291,17 @@ enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_
         TRY(targets_add_remote(storage, &record->id, record->node_id));
         /* Its host may be starting at the same time as this one: requests wait as for a restart. */
         atomic_store(&targets_find(storage, &record->id)->served_ns, io_now_ns(io));
-        added = true;
+        if (grown.count < META_HOSTS_MAX && !has(&grown, record->node_id))
+            grown.of[grown.count++] = record->node_id;
     }
-    if (added)
-        look_at_all(io, storage, &(struct host_ids){.count = 0});
+    /* Their digests may not cover the new drives yet. */
+    struct fiber_group group;
+    fiber_group_init(&group);
+    for (uint32_t i = 0; i < grown.count; i++) {
+        struct look look = {.storage = storage, .host = grown.of[i]};
+        (void)fiber_group_spawn(io, &group, look_fiber, &look); /* watch_hosts asks them too */
+    }
+    fiber_group_wait(io, &group);
     return OK;
 }
 

@@ -1,7 +1,7 @@
 /* The drives of the other hosts, as this one knows them: which there are stands in the metadata,
- * how they are each host tells when asked, once a second. In a large cluster only the coordinator
- * asks everyone; the others ask a host when the digest that it announces differs from what they
- * know. On the home reactor, but what is marked. */
+ * how they are each host tells when asked. A host is asked when the digest in its status report is
+ * missing or differs from what is known here; the coordinator asks, and is asked by, everyone once
+ * a second. On the home reactor, but what is marked. */
 #pragma once
 #include "storage.h"
 #include "wire.h"

@@ -15,4 +15,4 @@ def test_every_host_shows_that_one_has_skipped_a_misspelled_policy(new_cluster, 
     address = last.flags[last.flags.index("--cluster-address") + 1]
     assert eventually(lambda: all(f"host {address} skipped" in host.admin("/cluster")[1] for host in others), 30)
     assert start_with(last, tmp_path, text % "admin:DeleteUser") == []
-    assert not any("skipped" in host.admin("/cluster")[1] for host in others)
+    assert eventually(lambda: not any("skipped" in host.admin("/cluster")[1] for host in others), 30)

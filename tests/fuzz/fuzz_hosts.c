@@ -64,7 +64,7 @@ DEFINE_TRY(rebalance_status, rebalance_status)
 DEFINE_TRY(host_flags, host_flags)
 DEFINE_TRY(monitor_heartbeat, monitor_heartbeat)
 DEFINE_TRY(monitor_view, monitor_view)
-DEFINE_TRY(clock_summary, clock_summary)
+DEFINE_TRY(host_report, host_report)
 DEFINE_TRY(gateway_record, gateway_record)
 DEFINE_TRY(pack_flags, pack_flags)
 DEFINE_TRY(range_heartbeats, range_heartbeats)
@@ -94,7 +94,7 @@ static try_fn *const kinds[] = {
     try_wire_report,    try_wire_pins,        try_wire_pinned,
     try_job_report,     try_job_reply,        try_rebalance_status,
     try_heartbeat,      try_host_flags,       try_monitor_heartbeat,
-    try_monitor_view,   try_clock_summary,    try_load_report,
+    try_monitor_view,   try_host_report,      try_load_report,
     try_load_penalties, try_remote_queries,   try_remote_query_results,
     try_gateway_record, try_pack_flags,       try_range_heartbeats,
     try_group_report,   try_host_load,        try_envelope,

@@ -2,7 +2,8 @@
  * that a majority agrees with (cluster/clock_agreement.h), so that modification times, retention,
  * expiration and signatures do not depend on any single clock.
  *
- * In a large cluster a host repeats that poll only when its time differs from its monitors'.
+ * A poll skips the hosts whose status reports (cluster/connections.h) confirm this host's time. In
+ * a large cluster, a host that is no monitor polls only when its time differs from its monitors'.
  * While the reachable clocks disagree, a host keeps the last agreed time running on its monotonic
  * clock; a host that has just started borrows that from another one. Hosts of a release without
  * cluster time have no say. Functions are called on the home reactor unless they say otherwise. */
@@ -39,7 +40,7 @@ enum err cluster_clock_settle(struct io *io, struct cluster_clock *clock);
 /* Stop polling and return io_wall_ms to the system clock. Accepts NULL. */
 void cluster_clock_stop(struct io *io, struct cluster_clock *clock);
 
-/* After the RPC handlers have ended. Accepts NULL. */
+/* After the RPC handlers have ended and the connections are freed. Accepts NULL. */
 void cluster_clock_free(struct cluster_clock *clock);
 
 /* False: io_wall_ms must not be relied on. From any thread. */

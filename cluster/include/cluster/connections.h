@@ -2,9 +2,10 @@
  * the table but itself.
  *
  * A host stays connected to the members that it observes, so that a failure is known before a
- * request waits for it. In a small cluster it observes all of them. In a large one, three members
- * act as monitors for the rest (monitors.h): a host observes only them and the members whose state
- * is in doubt, and other connections are opened on demand. What a peer is good for: rpc/rpc.h. */
+ * request waits for it, and exchanges status reports with its monitors (monitors.h). In a small
+ * cluster every member is a monitor. In a large one three are: a host observes only them and the
+ * members whose state is in doubt, and other connections are opened on demand. What a peer is good
+ * for: rpc/rpc.h. */
 #pragma once
 #include "cluster/members.h"
 #include "rpc/rpc.h"
@@ -13,15 +14,15 @@
 struct connections;
 
 enum {
-    /* A cluster is large if a host has this many others. No earlier release is then among them. */
+    /* A cluster is large if a host has this many others. */
     CONNECTIONS_LARGE_MIN = CLUSTER_HOSTS_FORMAT_8_MAX,
-    MONITORS_MAX = 3,
+    MONITORS_MAX = 3, /* of a large cluster */
 };
 
 /* To nobody yet. `io` is their home. ERR_BUSY. */
 enum err connections_new(struct io *io, struct rpc *rpc, struct metrics *metrics,
                          struct connections **out_connections);
-/* Waits until calls to others ended. From the home, after rpc_stop if the cluster is large. */
+/* Waits until calls to others ended. From the home, after rpc_stop. */
 void connections_free(struct io *io, struct connections *connections);
 /* Follow the table: who is new in it is connected, who changed the address is looked for there at
  * the next connect, and calls to who is not in it any more end with ERR_CLOSED. Waits for these.
@@ -55,19 +56,46 @@ struct host_state {
 uint32_t connections_show(struct connections *connections,
                           struct host_state out[CLUSTER_HOSTS_MAX]);
 
-/* --- what other polls can omit in a large cluster; on the home reactor --- */
+/* --- status reports, which tell a host what it need not ask; on the home reactor --- */
 
-/* The monitors that respond. 0: the cluster is small, none responds, or this host is a monitor;
- * the caller then asks all members. */
+#define REPORTED_MS_MAX (UINT64_C(1) << 53) /* keeps arithmetic on a peer's times in range */
+
+/* What a process says about itself. Hosts before format version 11 send none. */
+struct host_report {
+    uint64_t digest;    /* of its drives; 0: none */
+    uint64_t system_ms; /* its own clock; 0: not reported */
+    uint64_t agreed_ms; /* its cluster time; 0: it has none */
+    bool sees_outlier;  /* among the clocks */
+    bool has_skipped;   /* items of its provisioning file */
+};
+
+/* The parts of this process's reports. `describe` sets the three fields of the clock. It is called,
+ * and the gauge is read, until connections_free. */
+void connections_announce(struct connections *connections, uint64_t digest);
+typedef void clock_describe_fn(struct io *io, const void *context, struct host_report *report);
+void connections_announce_clock(struct connections *connections, clock_describe_fn *describe,
+                                const void *context);
+void connections_announce_skipped(struct connections *connections, struct gauge *skipped_items);
+
+/* The last report that came from the host itself, with its times advanced to the present. False:
+ * none came within about a second and a half. */
+bool connections_report(struct io *io, const struct connections *connections, uint64_t node_id,
+                        struct host_report *out_report);
+/* The digest that the host has reported, here or to a monitor, within the last two seconds or so.
+ * 0: unknown, or the host may be offline or unreachable from here. */
+uint64_t connections_digest(struct io *io, const struct connections *connections, uint64_t node_id);
+/* The responding monitors of a large cluster. 0: there are none, or this host is a monitor too. */
 uint32_t connections_list_monitors(struct io *io, const struct connections *connections,
                                    uint64_t out_node_ids[MONITORS_MAX]);
-/* The hosts with which the member table must be exchanged: the monitors that have a different one,
- * or all others if no monitor responds. Returns their number. */
+/* The hosts with which the member table must be exchanged: those not known to have the same one. In
+ * a large cluster, the monitors stand for all if any responds. Returns their number. */
 uint32_t connections_list_unsynchronized(struct io *io, const struct connections *connections,
                                          uint64_t out_node_ids[CLUSTER_HOSTS_MAX]);
-/* Set a nonzero hash of this host's state, which the monitors pass on to all hosts. False: the
- * cluster is small, and nobody reads it. */
-bool connections_announce(struct connections *connections, uint64_t digest);
-/* What the host has announced within the last two seconds or so. 0: unknown, or the host may be
- * offline or unreachable from here. */
-uint64_t connections_digest(struct io *io, const struct connections *connections, uint64_t node_id);
+
+struct process_ids {
+    uint32_t count;
+    uint64_t of[CLUSTER_HOSTS_MAX]; /* of hosts and gateways; any further ones are left out */
+};
+/* The processes whose recent reports, here or to a monitor, have `has_skipped`. This one may be
+ * among them. */
+struct process_ids connections_list_skipping(struct io *io, const struct connections *connections);

@@ -12,5 +12,3 @@ struct traffic {
 
 /* Sums the metrics of all operations. From any thread. */
 struct traffic gateway_traffic(const struct gateway *gateway);
-/* The registry of the process. */
-struct metrics *gateway_metrics(const struct gateway *gateway);

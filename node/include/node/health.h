@@ -28,3 +28,6 @@ enum redundancy_state node_health_state(const struct node_health *health);
 /* Keeps the gauges of tolerated failures up to date. Its owner is the node. */
 extern const struct task_type HEALTH_TASK;
 enum err node_health_start(struct io *io, struct node *node, struct metrics *metrics);
+
+/* The gauge of the provisioning items that this process skipped. The first call registers it. */
+struct gauge *node_provision_gauge(struct metrics *metrics);

@@ -1,4 +1,4 @@
-/* The S3 traffic of every host and gateway of a cluster, and what else only that process knows. */
+/* The S3 traffic of every host and gateway of a cluster. */
 #pragma once
 #include "gateway/traffic.h"
 #include "node/node.h"
@@ -9,11 +9,7 @@ struct host_traffic {
     uint64_t node_id;
     uint64_t active; /* requests in progress */
     struct traffic traffic;
-    uint64_t provision_skipped; /* items; 0 from hosts before format version 11 */
 };
-
-/* The gauge of the provisioning items that this process skipped. The first call registers it. */
-struct gauge *node_provision_gauge(struct metrics *metrics);
 
 /* Report the gateway's traffic to other hosts. The gateway must outlive the cluster. */
 void node_traffic_serve(struct cluster *cluster, struct gateway *gateway);

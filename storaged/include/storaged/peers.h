@@ -26,9 +26,9 @@ struct storage_peers {
     /* The host that looks after the drives of all: the one whose metadata leads. 0: none. From any
      * reactor. */
     uint64_t (*steward)(void *context);
-    /* In a large cluster, a digest of each host's drives replaces most polls; see
+    /* A digest of each host's drives replaces most polls; see
      * connections_announce and connections_digest. On the home reactor. NULL: there are none. */
-    bool (*announce)(void *context, uint64_t digest);
+    void (*announce)(void *context, uint64_t digest);
     uint64_t (*digest)(struct io *io, void *context, uint64_t host);
     /* As rpc_relay_call, to a gateway. From the home reactor. */
     enum err (*call_gateway)(struct io *io, void *context, uint64_t gateway,

@@ -78,6 +78,7 @@ static void be_host(struct io *io, void *argument)
     rpc_handle(rpc, KIND_HANG, hang, host);
     assert_int_equal(connections_new(io, rpc, metrics, &host->connections), OK);
     follow_until_end(io, host);
+    rpc_stop(io, rpc);
     connections_free(io, host->connections);
     host->connections = NULL;
     rpc_free(io, rpc);

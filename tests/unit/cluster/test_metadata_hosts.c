@@ -228,6 +228,7 @@ static void host_fiber(struct io *io, void *argument)
         seam.call = call_with_releases;
         connections_follow(io, connections, &world->members, host->id);
         serve(io, host, &seam, metrics);
+        rpc_stop(io, rpc);
         connections_free(io, connections);
         rpc_free(io, rpc);
         metadata_peers_free(peers);

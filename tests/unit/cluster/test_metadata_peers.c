@@ -103,6 +103,7 @@ static void be_host(struct io *io, void *argument)
     while (!host->ending)
         assert_int_equal(io_sleep_ms(io, 5), OK);
     host->seam.attach(io, host->seam.context, NULL);
+    rpc_stop(io, rpc);
     connections_free(io, host->connections);
     rpc_free(io, rpc);
     metadata_peers_free(host->peers);

@@ -66,11 +66,10 @@ static inline uint64_t peers_coordinator(void *context)
     return 0;
 }
 
-static inline bool peers_announce(void *context, uint64_t digest)
+static inline void peers_announce(void *context, uint64_t digest)
 {
     struct peer_host *host = context;
     host->digest = digest;
-    return host->peers->passes_digests;
 }
 
 static inline uint64_t peers_digest(struct io *io, void *context, uint64_t id)

@@ -63,7 +63,8 @@ target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv 
 add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
 target_link_libraries(sim_gateways PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
                       base)
-add_executable(sim_scale sim_scale.c sim_story.c sim_request.c sim_encryption.c)
+add_executable(sim_scale sim_scale.c sim_story.c sim_story_ranges.c sim_request.c
+               sim_encryption.c)
 target_link_libraries(sim_scale PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 
 # `./dev test` runs the tests labelled `quick` in the release build, and also under the sanitizers
@@ -147,6 +148,12 @@ shale_sim_test(slow_drive "quick;full" sim_slow)
 shale_sim_test(scale_16_0 "quick;full" sim_scale 1 1 sixteen)
 shale_sim_test(scale_16_1 full sim_scale 2 2 sixteen)
 shale_sim_test(scale_50 full sim_scale 1 1 fifty)
+shale_sim_test(one_way_link "quick;full" sim_scale 1 2 a_link_fails)
+shale_sim_test(skipped_provisioning "quick;full" sim_scale 1 1 skipped_among)
+shale_sim_test(removal_16 "quick;full" sim_scale 1 1 removal_of_16)
+if(NOT SHALE_SANITIZE) # for the stage large-cluster of `./dev soak`
+    shale_sim_test(removal_128 soak sim_scale 1 1 removal_of_128)
+endif()
 
 add_subdirectory(costs)
 add_subdirectory(disaster)

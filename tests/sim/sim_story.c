@@ -361,6 +361,19 @@ void world_init(struct world *world, uint32_t machine_count)
         init_host(world, &world->gateways[i], 'g', i);
 }
 
+void world_begin(struct world *world, uint32_t machine_count)
+{
+    world_init(world, machine_count);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        start(&world->hosts[i]);
+    wait_until(world, is_united, world);
+    pass_time(world, 5 * SECOND_NS);
+    CHECK(world, put(&world->hosts[0], "/bucket", 0, 0));
+    CHECK(world, put(&world->hosts[0], "/bucket/small", 1, SMALL));
+    CHECK(world, put(&world->hosts[0], "/bucket/large", 2, LARGE));
+    pass_time(world, SECOND_NS);
+}
+
 void world_deinit(struct world *world)
 {
     stop_hosts(world, world->gateways, GATEWAYS_MAX);
@@ -381,15 +394,7 @@ static void live(const struct story *story, uint64_t seed)
                           .drive_count = story->drives};
     uint32_t hosts_max = story->hosts_max > story->hosts ? story->hosts_max : story->hosts;
     uint32_t machine_count = hosts_max > MACHINES_MIN ? hosts_max : MACHINES_MIN;
-    world_init(&world, machine_count);
-    for (uint32_t i = 0; i < world.host_count; i++)
-        start(&world.hosts[i]);
-    wait_until(&world, is_united, &world);
-    pass_time(&world, 5 * SECOND_NS);
-    CHECK(&world, put(&world.hosts[0], "/bucket", 0, 0));
-    CHECK(&world, put(&world.hosts[0], "/bucket/small", 1, SMALL));
-    CHECK(&world, put(&world.hosts[0], "/bucket/large", 2, LARGE));
-    pass_time(&world, SECOND_NS);
+    world_begin(&world, machine_count);
     story->tell(&world);
     world_deinit(&world);
 }

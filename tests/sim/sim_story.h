@@ -6,7 +6,7 @@
 
 #define STORY_SECRET "a secret of at least thirty-two characters"
 #define SECOND_NS IO_NS_PER_S
-enum { HOSTS_MAX = 50, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
+enum { HOSTS_MAX = 128, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
 
 static const char *const drives[] = {"/d1", "/d2"};
 static const char *const replicas[] = {"/d1/meta", "/d2/meta"};
@@ -70,6 +70,8 @@ int stories_main(int argc, char **argv, const struct story *stories, size_t stor
 /* For a program with a `main` of its own: create the simulator and the machines of a world that has
  * its seed and counts. No server runs yet. */
 void world_init(struct world *world, uint32_t machine_count);
+/* The same, then start the hosts and write what each story begins with. */
+void world_begin(struct world *world, uint32_t machine_count);
 /* Stop the servers and release everything. */
 void world_deinit(struct world *world);
 

@@ -283,6 +283,8 @@ MUTANTS = (
     Mutant("voters-stay-in-one-zone", "meta/group/group_plan_choose.c", "pairs[0] << 16 |", "", ("test_group_plan",)),
     Mutant("unpolled-host-is-cut-off", "storaged/placement/hosts.c", "note_match(io, storage, host);",
            "(void)note_match;", ("test_readers",)),
+    Mutant("other-monitors-vouch-for-a-link", "cluster/monitors.c", "if (source->node_id == node_id) {", "if (false) {",
+           ("sim_scale", "1", "2", "a_link_fails")),
     Mutant("frame-header-unchecked", "rpc/frame.c",
            "if (load_u32(at + CRC_OFFSET) != crc32c_update(0, slice_of(at, CRC_OFFSET)))", "if (false)",
            ("test_rpc_frame",)),

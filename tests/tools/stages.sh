@@ -35,6 +35,7 @@ full_stages=(
 
 soak_stages=(
     "scenarios-asan   all simulated scenarios under ASan and UBSan"
+    "large-cluster    128 simulated hosts serve, report their status and remove a dead host"
     "clang            the unit tests and the simulated scenarios built with clang"
     "arm64            the program and the unit tests, built for arm64 and run under qemu-user"
     "mutants-sync     every sync removed in turn"
@@ -161,6 +162,11 @@ stage_seeds() {
 stage_scenarios_asan() {
     configure_and_build asan seeded quick
     run_ctest asan -L 'full|soak'
+}
+
+stage_large_cluster() {
+    build seeded
+    run_ctest release/tests/sim -L soak
 }
 
 # Run end-to-end tests with the server of a sanitizer build. The reports go to files, because a test

@@ -1,0 +1,103 @@
+/* What it costs to know the state of the cluster, and what an idle cluster does. */
+#include "cost.h"
+#include "storaged/audit.h"
+#include "stories.h"
+
+#include <stdio.h>
+
+enum { AUDITS = 200, BLOCK_BYTES = 20000, IDLE_S = 20 };
+/* The estimates of the sizes of ranges and volumes read all rows up to a limit, which is below so
+ * many objects of each kind in two ranges. */
+enum { OBJECTS = 600 };
+/* Every five seconds each host lists the drives and settings of all members (placement.c). */
+enum { READS_PER_MEMBER_MINUTE = 12 * 4 };
+
+static void write_objects(struct world *world, uint32_t first, uint32_t count)
+{
+    send_requests(&world->hosts[0], (struct requests){"PUT", first, count, BLOCK_BYTES, 16});
+    send_requests(&world->hosts[0], (struct requests){"PUT", first + count, count, SMALL, 16});
+}
+
+/* --- the audit --- */
+
+static enum err audit_often(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    for (unsigned i = 0; i < AUDITS; i++) {
+        struct assessment data = audit_recent(io, node_storage(host->node));
+        CHECK(host->world, assessment_state(&data) == REDUNDANCY_OK && !data.empty);
+    }
+    return OK;
+}
+
+static struct cost cost_of_audit(struct world *world, bool on_coordinator, struct cost idle)
+{
+    struct host *host = world->hosts;
+    while (on_coordinator != (meta_group_leading_host(node_meta(host->node)) ==
+                              storage_identity_of(node_storage(host->node))->node_id))
+        CHECK(world, ++host < world->hosts + world->host_count);
+    struct cost start = cost_so_far(world);
+    CHECK(world, on(host, audit_often, NULL) == OK);
+    return cost_of_each(cost_since(world, start), idle, AUDITS);
+}
+
+void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world)
+{
+    struct cost idle[2];
+    struct cost others[2];
+    write_objects(world, 0, 40);
+    for (unsigned i = 0; i < 2; i++) {
+        uint32_t ranges = i == 0 ? 1 : 16;
+        split_evenly(&world->hosts[0], ranges);
+        pass_time(world, 10 * SECOND_NS);
+        idle[i] = cost_of_idle_minute(world, 10);
+        others[i] = cost_of_audit(world, false, idle[i]);
+        struct cost own = cost_of_audit(world, true, idle[i]);
+        printf(
+            "%u ranges: an idle minute has %.0f messages and %.0f reads, an audit %.0f and %.0f\n",
+            ranges, idle[i].messages, idle[i].reads, own.messages, own.reads);
+    }
+    expect_cost_within(world, "taking the audit", others[0], others[1], 1.5);
+    CHECK(world, others[1].messages < 3 && others[1].reads < 1);
+}
+
+/* --- an idle minute --- */
+
+/* The scrub and the packer, which are not idle work, also write. */
+static struct cost settled_idle_minute(struct world *world, unsigned settle_s)
+{
+    pass_time(world, settle_s * SECOND_NS);
+    struct cost idle = cost_of_idle_minute(world, IDLE_S);
+    idle.bytes_written = 0;
+    return idle;
+}
+
+void an_idle_minute_costs_the_same_with_more_objects(struct world *world)
+{
+    split_evenly(&world->hosts[0], 2);
+    write_objects(world, 0, OBJECTS);
+    struct cost small = settled_idle_minute(world, 30);
+    write_objects(world, 2 * OBJECTS, 9 * OBJECTS);
+    expect_cost_within(world, "idle minute", small, settled_idle_minute(world, 30), 1.1);
+}
+
+static struct cost idle_minute_per_host(struct world *world)
+{
+    /* Connections that only the start has needed close within this time. */
+    return cost_of_each(settled_idle_minute(world, 65), (struct cost){0}, world->host_count);
+}
+
+/* The first cluster is just large enough for three monitors to suffice. */
+void an_idle_host_costs_the_same_with_more_hosts(struct world *world)
+{
+    struct cost small = idle_minute_per_host(world);
+    struct world larger = {.seed = world->seed,
+                           .story = world->story,
+                           .host_count = 2 * world->host_count,
+                           .drive_count = world->drive_count};
+    world_begin(&larger, larger.host_count);
+    struct cost large = idle_minute_per_host(&larger);
+    large.reads -= READS_PER_MEMBER_MINUTE * (double)(larger.host_count - world->host_count);
+    expect_cost_within(world, "idle minute per host, without the lists", small, large, 1.1);
+    world_deinit(&larger);
+}

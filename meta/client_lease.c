@@ -46,6 +46,70 @@ static enum err lease_close(struct io *io, struct meta_client *client, uint64_t 
     return client_command(io, client, &command);
 }
 
+/* --- many at a time --- */
+
+static enum err mark_closing(struct io *io, struct meta_client *client,
+                             struct command_leases leases)
+{
+    struct command command = {.type = COMMAND_LEASES_CLOSING, .leases = leases};
+    enum err err = client_command(io, client, &command);
+    if (err != ERR_UNSUPPORTED)
+        return err;
+    for (uint32_t i = 0; i < leases.count; i++) {
+        command =
+            (struct command){.type = COMMAND_LEASE_CLOSING,
+                             .lease = {.volume = leases.of[i].volume, .from = leases.of[i].from}};
+        TRY(client_command(io, client, &command));
+    }
+    return OK;
+}
+
+struct refusal {
+    struct command command;
+    uint32_t *entry_count;
+};
+
+static enum err refuse_in_range(struct io *io, struct meta_client *client,
+                                const struct key_range *range, void *context)
+{
+    struct refusal *refusal = context;
+    struct result result;
+    (*refusal->entry_count)++;
+    return client_propose_to(io, client, range->group, &refusal->command, &result);
+}
+
+/* The last two steps. Adds the number of refusals to *entry_count. */
+static enum err finish_closing(struct io *io, struct meta_client *client,
+                               struct command_leases leases, uint32_t *entry_count)
+{
+    struct refusal refusal = {{.type = COMMAND_LEASES_REFUSE, .leases = leases}, entry_count};
+    TRY(ranges_visit_all(io, client, refuse_in_range, &refusal));
+    struct command closed = {.type = COMMAND_LEASES_CLOSED, .leases = leases};
+    return client_command(io, client, &closed);
+}
+
+/* ERR_MOVED: the root has split, and the leases may still be open. */
+static enum err close_page(struct io *io, struct meta_client *client, struct command_leases leases)
+{
+    enum err err = client_require_level(io, client, FEATURE_RANGES);
+    if (err == ERR_UNSUPPORTED) { /* the commands for many leases came with key ranges */
+        for (uint32_t i = 0; i < leases.count; i++)
+            TRY(lease_close(io, client, leases.of[i].volume, leases.of[i].from));
+        return OK;
+    }
+    TRY(err);
+    bool is_split = false;
+    TRY(ranges_are_split(io, client, &is_split));
+    if (is_split)
+        return ERR_MOVED;
+    TRY(mark_closing(io, client, leases));
+    struct command command = {.type = COMMAND_LEASES_REFUSE, .leases = leases};
+    TRY(client_command(io, client, &command));
+    TRY(ranges_are_split(io, client, &is_split)); /* a later child inherits the refusal */
+    command.type = COMMAND_LEASES_CLOSED;
+    return is_split ? ERR_MOVED : client_command(io, client, &command);
+}
+
 /* ERR_MOVED likewise. */
 static enum err close_all(struct io *io, struct meta_client *client, struct lease_list_query *stale)
 {
@@ -53,43 +117,14 @@ static enum err close_all(struct io *io, struct meta_client *client, struct leas
         TRY(client_query(io, client, &lease_list_query, stale));
         if (stale->count == 0)
             return OK;
-        for (uint32_t i = 0; i < stale->count; i++)
-            TRY(lease_close(io, client, stale->leases[i].volume, stale->leases[i].from));
+        TRY(close_page(io, client, (struct command_leases){stale->leases, stale->count}));
     }
     return FAIL(ERR_BUSY, "leases to close keep appearing");
 }
 
-/* --- in every group --- */
-
-static enum err refuse_in_range(struct io *io, struct meta_client *client,
-                                const struct key_range *range, void *command)
-{
-    struct result result;
-    return client_propose_to(io, client, range->group, command, &result);
-}
-
-static enum err advance_leases(struct io *io, struct meta_client *client,
-                               struct leases_in_state_query *found)
-{
-    if (found->state == LEASE_CLOSING) {
-        struct command command = {.type = COMMAND_LEASES_REFUSE,
-                                  .leases = {.of = found->leases, .count = found->count}};
-        TRY(ranges_visit_all(io, client, refuse_in_range, &command));
-        command.type = COMMAND_LEASES_CLOSED;
-        return client_command(io, client, &command);
-    }
-    for (uint32_t i = 0; i < found->count; i++) {
-        struct command command = {
-            .type = COMMAND_LEASE_CLOSING,
-            .lease = {.volume = found->leases[i].volume, .from = found->leases[i].from}};
-        TRY(client_command(io, client, &command));
-    }
-    return OK;
-}
-
-/* Take the leases that are in `state` to the next one. */
+/* Take the leases that are in `state` to the next one. Only LEASE_CLOSING needs `entry_count`. */
 static enum err advance_all(struct io *io, struct meta_client *client, struct lease_filter filter,
-                            enum lease_state state)
+                            enum lease_state state, uint32_t *entry_count)
 {
     struct leases_in_state_query *found = mem_new(struct leases_in_state_query);
     enum err err = OK;
@@ -98,8 +133,10 @@ static enum err advance_all(struct io *io, struct meta_client *client, struct le
         *found = (struct leases_in_state_query){.filter = filter, .state = state};
         err = client_query(io, client, &leases_in_state_query, found);
         has_more = found->count == LEASE_BATCH_MAX;
-        if (err == OK && found->count > 0)
-            err = advance_leases(io, client, found);
+        struct command_leases leases = {found->leases, found->count};
+        if (err == OK && leases.count > 0)
+            err = state == LEASE_OPEN ? mark_closing(io, client, leases)
+                                      : finish_closing(io, client, leases, entry_count);
     }
     mem_free(found);
     return err == OK && has_more ? FAIL(ERR_BUSY, "leases to close keep appearing") : err;
@@ -121,7 +158,7 @@ enum err meta_lease_close_stale(struct io *io, struct meta_client *client, uint6
     if (err != ERR_MOVED)
         return err;
     struct lease_filter filter = {.by_holder = true, .holder = holder, .boot = boot};
-    return advance_all(io, client, filter, LEASE_OPEN);
+    return advance_all(io, client, filter, LEASE_OPEN, NULL);
 }
 
 /* ERR_MOVED: the root has split, and the leases are closing. */
@@ -131,7 +168,7 @@ static enum err revoke_leases(struct io *io, struct meta_client *client, uint64_
     enum err err = close_all(io, client, &all);
     if (err != ERR_MOVED)
         return err;
-    TRY(advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_OPEN));
+    TRY(advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_OPEN, NULL));
     return ERR_MOVED;
 }
 
@@ -141,7 +178,8 @@ enum err meta_lease_close_available(struct io *io, struct meta_client *client, u
     enum err err = revoke_leases(io, client, volume);
     bool is_closing = err == ERR_MOVED;
     if (is_closing)
-        err = advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_CLOSING);
+        err = advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_CLOSING,
+                          &(uint32_t){0});
     if (out_is_closed == NULL)
         return err;
     if (err != OK &&
@@ -175,9 +213,12 @@ enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct bl
     return is_open ? OK : FAIL(ERR_STALE_EPOCH, "the lease of a block was revoked");
 }
 
-enum err meta_leases_finish(struct io *io, struct meta_client *client)
+enum err meta_leases_finish(struct io *io, struct meta_client *client, uint32_t *out_entry_count)
 {
+    *out_entry_count = 0;
     bool is_split = false;
     TRY(ranges_are_split(io, client, &is_split));
-    return is_split ? advance_all(io, client, (struct lease_filter){0}, LEASE_CLOSING) : OK;
+    return is_split
+               ? advance_all(io, client, (struct lease_filter){0}, LEASE_CLOSING, out_entry_count)
+               : OK;
 }

@@ -11,6 +11,7 @@
 #include "host_load.h"
 #include "hosts.h"
 #include "inventory.h"
+#include "lease_closing.h"
 #include "meta/features.h"
 #include "placement.h"
 #include "repair.h"
@@ -289,6 +290,7 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     TRY(task_start(io, &JOB_REPORT_TASK, storage, NULL));
     TRY(task_start(io, &COORDINATOR_TASK, storage, NULL));
     TRY(task_start(io, &MEND_TASK, storage, NULL));
+    TRY(task_start(io, &LEASE_CLOSING_TASK, storage, NULL));
     return task_start(io, &COLLECT_TASK, storage, NULL);
 }
 

@@ -165,6 +165,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(QUOTA_GRANT, 133, grant, GROUP, 10, DELETE)                                                  \
     X(LEASES_REFUSE, 140, leases, GROUP, 10, RECLAIM)                                              \
     X(VOLUME_FORGET, 141, volume_id, GROUP, 10, RECLAIM) /* its counters */                        \
+    X(LEASES_CLOSING, 142, leases, ROOT, 11, RECLAIM)                                              \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
     X(USAGE_RECOUNT, 158, scope, GROUP, 11, METADATA)

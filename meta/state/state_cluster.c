@@ -378,6 +378,16 @@ static enum err apply_lease_closing(struct change *change, const struct command_
     return OK;
 }
 
+static enum err apply_leases_closing(struct change *change, const struct command_leases *command)
+{
+    for (uint32_t i = 0; i < command->count; i++) {
+        struct command_lease lease = {.volume = command->of[i].volume, .from = command->of[i].from};
+        struct result unused = {0};
+        TRY(apply_lease_closing(change, &lease, &unused));
+    }
+    return OK;
+}
+
 enum err apply_lease_closed(struct change *change, const struct command_lease *command)
 {
     struct row_key key = row_key_2(TABLE_LEASE, command->volume, command->from);
@@ -407,4 +417,5 @@ DEFINE_APPLY(VOLUME_CREATE, apply_volume_create(change, &command->volume, result
 DEFINE_APPLY(VOLUME_CREATE_IN_CLASS, apply_volume_create(change, &command->volume, result))
 DEFINE_APPLY(LEASE_OPEN, apply_lease_open(change, &command->lease, result))
 DEFINE_APPLY(LEASE_CLOSING, apply_lease_closing(change, &command->lease, result))
+DEFINE_APPLY(LEASES_CLOSING, apply_leases_closing(change, &command->leases))
 DEFINE_APPLY(LEASE_CLOSED, apply_lease_closed(change, &command->lease))

@@ -6,7 +6,6 @@
 #include "drives.h"
 #include "fitness.h"
 #include "hosts.h"
-#include "meta/collection.h"
 #include "meta/features.h"
 #include "provision.h"
 #include "room.h"
@@ -402,8 +401,6 @@ static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, b
         TRY(meta_feature_level(io, storage->meta, &level));
     if (!level_has(level, FEATURE_SEALED_VOLUMES))
         return OK;
-    if (level_has(level, FEATURE_RANGES))
-        (void)meta_leases_finish(io, storage->meta); /* the next tick tries again */
     TRY(upkeep_sweep(io, storage, tick));
     return upkeep_measure(io, storage, out_changed);
 }

@@ -18,8 +18,9 @@
 #include "meta/key_range.h"
 
 /* Have every group refuse the leases that are closing, and close them (I103). For the coordinator.
- * Does nothing until the root has split. */
-enum err meta_leases_finish(struct io *io, struct meta_client *client);
+ * Does nothing until the root has split. *out_entry_count, also after an error: the entries that
+ * the refusals have cost, in all groups together. */
+enum err meta_leases_finish(struct io *io, struct meta_client *client, uint32_t *out_entry_count);
 
 /* --- free lists: each group has its own --- */
 

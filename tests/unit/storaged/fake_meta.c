@@ -840,9 +840,10 @@ enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct bl
     return OK;
 }
 
-enum err meta_leases_finish(struct io *io, struct meta_client *client)
+enum err meta_leases_finish(struct io *io, struct meta_client *client, uint32_t *out_entry_count)
 {
     (void)io, (void)client;
+    *out_entry_count = 0;
     return OK;
 }
 

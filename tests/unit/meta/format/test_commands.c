@@ -310,6 +310,8 @@ static void split_root(struct history *history)
     PIN(CATALOG_MERGE, .catalog = {{1, 300}});
     PIN(ACCESS_MERGE, .catalog = {{1, 300}});
     PIN(KEY_COPY, .catalog = {.rows = TEXT});
+    struct lease_found lease = {history->lease.volume, history->lease.from, history->lease.to};
+    PIN(LEASES_CLOSING, .leases = {&lease, 1});
 }
 
 static void commands_keep_their_bytes_and_effects(void **unused)

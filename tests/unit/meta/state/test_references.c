@@ -352,13 +352,13 @@ static void a_lease_closes_only_when_every_range_refuses_it(void **unused)
     set_down(10, true);
     EXPECT_OK(meta_lease_close(NULL, model.client, &model.lease));
     EXPECT_OK(meta_lease_close_stale(NULL, model.client, 1, 2));
-    assert_int_equal(meta_leases_finish(NULL, model.client), ERR_TIMEOUT);
+    assert_int_equal(meta_leases_finish(NULL, model.client, &(uint32_t){0}), ERR_TIMEOUT);
     assert_int_equal(meta_lease_close_volume(NULL, model.client, VOLUME), ERR_TIMEOUT);
     assert_int_equal(store_count_rows(owner_of(0), TABLE_LEASE), 1);
 
     set_down(10, false);
     assert_int_equal(status_of(orphan->ref.id), BLOCK_UNKNOWN);
-    EXPECT_OK(meta_leases_finish(NULL, model.client));
+    EXPECT_OK(meta_leases_finish(NULL, model.client, &(uint32_t){0}));
     assert_int_equal(store_count_rows(owner_of(0), TABLE_LEASE), 0);
     assert_int_equal(status_of(orphan->ref.id), BLOCK_NEVER);
     assert_int_equal(commit_block(0, orphan).err, ERR_STALE_EPOCH);
@@ -393,11 +393,35 @@ static void a_start_closes_only_its_own_earlier_leases_and_their_rows_merge(void
     EXPECT_OK(meta_lease_open(NULL, model.client, VOLUME, 2, 1, &lease));
     EXPECT_OK(meta_lease_open(NULL, model.client, VOLUME, 1, 2, &lease));
     EXPECT_OK(meta_lease_close_stale(NULL, model.client, 1, 2));
-    EXPECT_OK(meta_leases_finish(NULL, model.client));
+    EXPECT_OK(meta_leases_finish(NULL, model.client, &(uint32_t){0}));
     assert_int_equal(store_count_rows(owner_of(0), TABLE_LEASE), 2);
     assert_int_equal(store_count_rows(owner_of(10), TABLE_CLOSED), 1);
     assert_int_equal(status_of((struct block_id){VOLUME, model.lease.to}), BLOCK_NEVER);
     assert_int_equal(status_of((struct block_id){VOLUME, lease.from}), BLOCK_UNKNOWN);
+}
+
+static uint64_t count_entries(void)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < model.cluster.count; i++)
+        count += model.cluster.stores[i].sequence;
+    return count;
+}
+
+static void many_leases_close_with_one_entry_for_each_step_and_range(void **unused)
+{
+    (void)unused;
+    EXPECT_OK(meta_feature_level_raise(NULL, model.client, FEATURE_LEVEL_11));
+    for (unsigned ranges = 1; ranges <= 2; ranges++) {
+        for (unsigned i = 0; i < 50; i++)
+            EXPECT_OK(meta_lease_open(NULL, model.client, VOLUME, 1, 1, &model.lease));
+        uint64_t before = count_entries();
+        EXPECT_OK(meta_lease_close_volume(NULL, model.client, VOLUME));
+        assert_int_equal(count_entries() - before, 2 + ranges);
+        assert_int_equal(store_count_rows(owner_of(0), TABLE_LEASE), 0);
+        assert_int_equal(commit_block(KEYS - 1, write_block(0)).err, ERR_STALE_EPOCH);
+        split(10);
+    }
 }
 
 static void an_unavailable_range_is_no_evidence_and_stops_no_other(void **unused)
@@ -690,6 +714,7 @@ int main(void)
         TEST(a_lease_closes_only_when_every_range_refuses_it),
         TEST(a_split_during_the_closing_leaves_no_range_that_accepts_the_lease),
         TEST(a_start_closes_only_its_own_earlier_leases_and_their_rows_merge),
+        TEST(many_leases_close_with_one_entry_for_each_step_and_range),
         TEST(an_unavailable_range_is_no_evidence_and_stops_no_other),
         TEST(a_volume_retires_only_when_no_range_needs_it),
         TEST(a_sweep_under_an_open_lease_is_no_reason_to_retire),

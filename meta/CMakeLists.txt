@@ -32,7 +32,7 @@ shale_library(meta
             client_intent.c client_list.c client_route.c range_cache.c client_witness.c
             client_directory.c client_split.c client_range_report.c
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
-            references_volume.c
+            references_volume.c client_free_lists.c
             client_available.c client_deletion.c client_event_streams.c client_install.c
             client_propose.c catalog_rows.c client_key_copies.c client_key_refresh.c
             client_superseded.c client_setting_put.c

@@ -213,6 +213,21 @@ enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct bl
     return is_open ? OK : FAIL(ERR_STALE_EPOCH, "the lease of a block was revoked");
 }
 
+enum err meta_volume_leases(struct io *io, struct meta_client *client, uint64_t volume,
+                            struct volume_leases *out_leases)
+{
+    static_assert((int)LEASE_PAGE_MAX == (int)META_VOLUME_LEASES_MAX);
+    assert(volume != 0);
+    struct lease_list_query query = {.volume = volume};
+    TRY(client_query(io, client, &lease_list_query, &query));
+    out_leases->count = query.count;
+    for (uint32_t i = 0; i < query.count; i++)
+        out_leases->of[i] = (struct volume_range){volume, query.leases[i].from, query.leases[i].to};
+    if (query.count == LEASE_PAGE_MAX)
+        out_leases->of[query.count - 1].to = UINT64_MAX;
+    return OK;
+}
+
 enum err meta_leases_finish(struct io *io, struct meta_client *client, uint32_t *out_entry_count)
 {
     *out_entry_count = 0;

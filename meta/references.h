@@ -12,8 +12,13 @@
 
 /* --- references_block.c --- */
 
+/* `begins_run` is as for meta_block_status_runs, or NULL. */
 enum err references_status(struct io *io, struct meta_client *client, const struct block_id *ids,
-                           uint32_t count, enum block_status *out_status);
+                           const bool *begins_run, uint32_t count, enum block_status *out_status);
+/* Whether one of the available groups refers to each of these logical ids. *out_is_complete: no
+ * other group does either. */
+enum err references_exist(struct io *io, struct meta_client *client, const struct block_id *ids,
+                          uint32_t count, bool *out_exists, bool *out_is_complete);
 enum err references_find(struct io *io, struct meta_client *client, const struct block_id *ids,
                          uint32_t count, struct block_ref *out_refs);
 /* The volume that stores each of these logical ids. */

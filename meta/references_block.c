@@ -4,6 +4,8 @@
 #include "all_ranges.h"
 #include "query_references.h"
 
+#include <stdlib.h>
+
 /* --- the search for referrers --- */
 
 /* Logical ids, and what the groups have said about them so far. */
@@ -58,10 +60,11 @@ static enum err search_range(struct io *io, struct meta_client *client,
     own.count = search->count;
     memcpy(own.ids, search->ids, own.count * sizeof *own.ids);
     memcpy(own.indexes, search->indexes, own.count * sizeof *own.indexes);
-    struct references_find_query query = {.ids = {.of = own.ids, .count = own.count},
-                                          .references = own.found};
-    if (own.count > 0)
+    for (uint32_t at = 0; at < own.count; at += BLOCK_IDS_MAX) {
+        struct references_find_query query = {.ids = block_ids_from(own.ids, own.count, at),
+                                              .references = own.found + at};
         TRY(client_query_in(io, client, range, &references_find_query, &query));
+    }
     for (uint32_t i = 0; i < own.count; i++) {
         struct block_references *found = &search->found[own.indexes[i]];
         if (found->ref.bytes == 0)
@@ -79,6 +82,131 @@ static enum err search_run(struct io *io, struct meta_client *client, struct sea
     return ranges_visit_available(io, client, search_range, search, &search->is_complete);
 }
 
+enum err references_exist(struct io *io, struct meta_client *client, const struct block_id *ids,
+                          uint32_t count, bool *out_exists, bool *out_is_complete)
+{
+    AUTO_VALUE(search) search = search_of(count);
+    for (uint32_t i = 0; i < count; i++)
+        search_add(&search, i, ids[i]);
+    TRY(search_run(io, client, &search));
+    for (uint32_t i = 0; i < count; i++)
+        out_exists[i] = search.found[i].ref.bytes > 0;
+    *out_is_complete = search.is_complete;
+    return OK;
+}
+
+/* --- a head start for the search: each group lists its blocks of some runs --- */
+
+struct sought_block {
+    struct block_id id;
+    uint32_t index;
+};
+
+struct listing {
+    struct search *search;
+    struct sought_block *blocks; /* those of the search, ascending */
+    uint32_t count;
+    struct volume_range *spans; /* of their runs; ascending and disjoint */
+    uint32_t span_count;
+};
+
+static void listing_deinit(struct listing *listing)
+{
+    mem_free(listing->blocks);
+    mem_free(listing->spans);
+}
+
+static int compare_sought(const void *left, const void *right)
+{
+    return block_id_compare(((const struct sought_block *)left)->id,
+                            ((const struct sought_block *)right)->id);
+}
+
+static int compare_spans(const void *left, const void *right)
+{
+    const struct volume_range *a = left;
+    const struct volume_range *b = right;
+    return block_id_compare((struct block_id){a->origin, a->from},
+                            (struct block_id){b->origin, b->from});
+}
+
+/* The drives of one host can have the same runs. */
+static void find_spans(struct listing *listing, const bool *begins_run)
+{
+    const struct block_id *ids = listing->search->ids;
+    struct volume_range *spans = listing->spans;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < listing->count; i++) {
+        if (i == 0 || begins_run[i])
+            spans[count++] = (struct volume_range){ids[i].volume, ids[i].sequence, 0};
+        spans[count - 1].to = ids[i].sequence + 1;
+    }
+    qsort(spans, count, sizeof *spans, compare_spans);
+    for (uint32_t i = 0; i < count; i++) {
+        struct volume_range *last =
+            listing->span_count > 0 ? &spans[listing->span_count - 1] : NULL;
+        if (last == NULL || last->origin != spans[i].origin || last->to < spans[i].from)
+            spans[listing->span_count++] = spans[i];
+        else if (last->to < spans[i].to)
+            last->to = spans[i].to;
+    }
+}
+
+static void note_listed(const struct listing *listing, const struct block_ref *ref)
+{
+    const struct sought_block *end = listing->blocks + listing->count;
+    const struct sought_block *at = bsearch(&(struct sought_block){.id = ref->id}, listing->blocks,
+                                            listing->count, sizeof *at, compare_sought);
+    if (at == NULL)
+        return;
+    while (at > listing->blocks && block_id_equal(at[-1].id, ref->id))
+        at--;
+    for (; at < end && block_id_equal(at->id, ref->id); at++)
+        listing->search->found[at->index].ref = *ref;
+}
+
+/* A truncated page leaves its remainder to the search, which bounds the cost of a sparse run. */
+static enum err list_range(struct io *io, struct meta_client *client, const struct key_range *range,
+                           void *context)
+{
+    const struct listing *listing = context;
+    for (uint32_t at = 0; at < listing->span_count; at += SPANS_MAX) {
+        uint32_t left = listing->span_count - at;
+        struct references_list_query query = {
+            .spans = {.of = listing->spans + at, .count = left < SPANS_MAX ? left : SPANS_MAX},
+            .end = UINT64_MAX,
+            .max = 2 * listing->count < BLOCK_PAGE_MAX ? 2 * listing->count : BLOCK_PAGE_MAX};
+        TRY(client_query_in(io, client, range, &references_list_query, &query));
+        AUTO(block_page) page = query.page;
+        for (uint32_t i = 0; i < page->count; i++)
+            note_listed(listing, &page->blocks[i]);
+    }
+    return OK;
+}
+
+/* Drop the listed blocks from the search, and sort the others. That a block is not listed proves
+ * nothing: the search still needs every group's refusal of it (I102). */
+static enum err list_runs(struct io *io, struct meta_client *client, struct search *search,
+                          const bool *begins_run)
+{
+    AUTO_VALUE(listing)
+    listing = {.search = search,
+               .blocks = mem_alloc_array(search->count, sizeof *listing.blocks),
+               .count = search->count,
+               .spans = mem_alloc_array(search->count, sizeof *listing.spans)};
+    find_spans(&listing, begins_run);
+    for (uint32_t i = 0; i < listing.count; i++)
+        listing.blocks[i] = (struct sought_block){search->ids[i], search->indexes[i]};
+    qsort(listing.blocks, listing.count, sizeof *listing.blocks, compare_sought);
+    TRY(ranges_visit_available(io, client, list_range, &listing, &(bool){false}));
+    for (uint32_t i = 0; i < listing.count; i++) {
+        search->ids[i] = listing.blocks[i].id;
+        search->indexes[i] = listing.blocks[i].index;
+    }
+    drop_found(search);
+    return OK;
+}
+
 /* --- the volume map --- */
 
 struct identities {
@@ -94,17 +222,19 @@ static enum err identify(struct io *io, struct meta_client *client, const struct
                          uint32_t count, struct identities *identities)
 {
     identities->of = mem_alloc_array(count, sizeof *identities->of);
-    struct blocks_identify_query query = {.ids = {.of = ids, .count = count},
-                                          .identities = identities->of};
-    return client_query(io, client, &blocks_identify_query, &query);
+    for (uint32_t at = 0; at < count; at += BLOCK_IDS_MAX) {
+        struct blocks_identify_query query = {.ids = block_ids_from(ids, count, at),
+                                              .identities = identities->of + at};
+        TRY(client_query(io, client, &blocks_identify_query, &query));
+    }
+    return OK;
 }
 
 enum err references_locate(struct io *io, struct meta_client *client, const struct block_id *ids,
                            uint32_t count, uint64_t *out_volumes)
 {
     for (uint32_t at = 0; at < count; at += BLOCK_IDS_MAX) {
-        uint32_t some = count - at < BLOCK_IDS_MAX ? count - at : BLOCK_IDS_MAX;
-        struct blocks_locate_query query = {.ids = {.of = ids + at, .count = some},
+        struct blocks_locate_query query = {.ids = block_ids_from(ids, count, at),
                                             .volumes = out_volumes + at};
         TRY(client_query(io, client, &blocks_locate_query, &query));
     }
@@ -128,7 +258,7 @@ static enum block_status status_of(const struct block_identity *identity,
 /* The root is read again after the groups, because a group that answers from a recovered replica
  * has had the hold turned on by then (I36). */
 enum err references_status(struct io *io, struct meta_client *client, const struct block_id *ids,
-                           uint32_t count, enum block_status *out_status)
+                           const bool *begins_run, uint32_t count, enum block_status *out_status)
 {
     AUTO_VALUE(identities) before = {0};
     AUTO_VALUE(identities) after = {0};
@@ -136,6 +266,8 @@ enum err references_status(struct io *io, struct meta_client *client, const stru
     TRY(identify(io, client, ids, count, &before));
     for (uint32_t i = 0; i < count; i++)
         search_add(&search, i, (struct block_id){before.of[i].origin, ids[i].sequence});
+    if (begins_run != NULL)
+        TRY(list_runs(io, client, &search, begins_run));
     TRY(search_run(io, client, &search));
     TRY(identify(io, client, ids, count, &after));
     for (uint32_t i = 0; i < count; i++) {

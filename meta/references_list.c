@@ -21,13 +21,6 @@ static void merge_deinit(struct merge *merge)
     stored_spans_deinit(&merge->spans);
 }
 
-static int compare_ids(struct block_id a, struct block_id b)
-{
-    if (a.volume != b.volume)
-        return a.volume < b.volume ? -1 : 1;
-    return (a.sequence > b.sequence) - (a.sequence < b.sequence);
-}
-
 /* Takes `added`. A truncated page has `max` blocks, so the merged page ends no later than it does,
  * and has no gap. */
 static void merge_page(struct merge *merge, struct block_page *added)
@@ -40,7 +33,7 @@ static void merge_page(struct merge *merge, struct block_page *added)
     for (; count < merge->max && (a < page->count || b < added->count); count++) {
         int order = a == page->count    ? 1
                     : b == added->count ? -1
-                                        : compare_ids(page->blocks[a].id, added->blocks[b].id);
+                                        : block_id_compare(page->blocks[a].id, added->blocks[b].id);
         blocks[count] = order <= 0 ? page->blocks[a++] : added->blocks[b++];
         if (order == 0)
             blocks[count].missing |= added->blocks[b++].missing;

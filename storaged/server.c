@@ -4,15 +4,17 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_writer.h"
-#include "collector.h"
 #include "compaction.h"
 #include "coordinator.h"
 #include "drives.h"
+#include "free_lists.h"
 #include "host_load.h"
 #include "hosts.h"
 #include "inventory.h"
 #include "lease_closing.h"
+#include "meta/collection.h"
 #include "meta/features.h"
+#include "orphan_search.h"
 #include "placement.h"
 #include "repair.h"
 #include "room.h"
@@ -26,8 +28,6 @@
 #include <inttypes.h>
 
 enum {
-    ORPHANS_EVERY_S = 600,
-    ORPHANS_SOON_S = 30,
     TICK_MS = 1000,
     TIGHT_POLL_MS = 100,
     LATENCY_AGE_TICKS = 5,
@@ -86,6 +86,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     list_init(&storage->budgets);
     signal_init(&storage->stop);
     fiber_group_init(&storage->background);
+    fiber_mutex_init(&storage->freeing);
     fiber_mutex_init(&storage->collecting);
     fiber_mutex_init(&storage->catalog.mutex);
     signal_init(&storage->catalog.caught_up);
@@ -110,6 +111,8 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     storage->repair = repair_new(storage->metrics);
     storage->repair_queue.degraded_gauge = storage->repair->degraded_gauge;
     storage->scrub = scrub_new(storage->metrics);
+    storage->free_cursor = free_cursor_new();
+    storage->orphans = orphan_search_new();
     return storage;
 }
 
@@ -216,43 +219,14 @@ static enum err watch_drives(struct io *io, struct task *task)
     drives_show(storage);
     room_tell(storage);
     if (changed) {
-        storage->collects_orphans = true;       /* what was given up while a drive was away */
         (void)placement_reconcile(io, storage); /* the next tick tries again */
         task_wake(io, &COORDINATOR_TASK, storage);
     }
     return task->is_stopping ? OK : start_drive_tasks(io, storage);
 }
 
-static enum err collect(struct io *io, struct storage *storage, bool orphans)
-{
-    TRY(fiber_mutex_lock(io, &storage->collecting));
-    enum err err = storage_is_steward(storage) ? collector_free(io, storage) : OK;
-    if (err == OK)
-        err = collector_stale(io, storage);
-    if (err == OK)
-        err = collector_vacated(io, storage);
-    if (err == OK)
-        err = orphans ? collector_orphans(io, storage) : collector_retry_orphans(io, storage);
-    fiber_mutex_unlock(io, &storage->collecting);
-    return err;
-}
-
-static enum err collect_step(struct io *io, struct task *task)
-{
-    struct storage *storage = task->owner;
-    uint64_t early_s = storage->collects_orphans ? ORPHANS_EVERY_S - ORPHANS_SOON_S : 0;
-    bool orphans = task->run_ns + early_s * IO_NS_PER_S >= storage->orphans_ns;
-    storage->collects_orphans &= !orphans;
-    TRY(collect(io, storage, orphans));
-    if (orphans)
-        storage->orphans_ns = io_now_ns(io) + ORPHANS_EVERY_S * IO_NS_PER_S;
-    return OK;
-}
-
 static const struct task_type WATCH_TASK =
     TASK("drive-watch", watch_drives, TICK_MS, .delay_ms = TICK_MS, .completes_step = true);
-static const struct task_type COLLECT_TASK =
-    TASK("garbage-collection", collect_step, TICK_MS, .completes_step = true);
 
 /* Among several hosts the leader may just have gone, and another one comes. */
 static enum err place(struct io *io, struct storage *storage)
@@ -291,7 +265,8 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     TRY(task_start(io, &COORDINATOR_TASK, storage, NULL));
     TRY(task_start(io, &MEND_TASK, storage, NULL));
     TRY(task_start(io, &LEASE_CLOSING_TASK, storage, NULL));
-    return task_start(io, &COLLECT_TASK, storage, NULL);
+    TRY(task_start(io, &FREE_LISTS_TASK, storage, NULL));
+    return task_start(io, &ORPHAN_SEARCH_TASK, storage, NULL);
 }
 
 enum err storage_start_reading(struct io *io, struct storage *storage, struct meta_client *meta)
@@ -312,7 +287,9 @@ struct collect_call {
 static void collect_at_home(struct io *io, void *argument)
 {
     struct collect_call *call = argument;
-    call->err = collect(io, call->storage, true);
+    call->err = free_lists_collect(io, call->storage);
+    if (call->err == OK)
+        call->err = orphan_search_all(io, call->storage);
 }
 
 enum err storage_collect(struct io *io, struct storage *storage)
@@ -396,6 +373,8 @@ void storage_stop(struct io *io, struct storage *storage)
     mem_free(storage->load);
     repair_free(storage->repair);
     scrub_free(storage->scrub);
+    free_cursor_free(storage->free_cursor);
+    orphan_search_free(storage->orphans);
     if (storage->peers.service != NULL)
         service_keep_pool(storage->peers.service, storage->pool);
     else

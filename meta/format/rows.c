@@ -500,21 +500,27 @@ enum err block_row_decode(struct slice value, struct block_ref *out_ref)
     return codec_finish(&codec, "block row");
 }
 
-void block_id_row_encode(struct bytes *out, struct block_id id)
+static void walk_free_row(struct codec *codec, struct free_row *row)
 {
-    struct codec codec = codec_writer(out);
-    codec_version(&codec, ROW_VERSION);
-    codec_u64(&codec, &id.volume);
-    codec_u64(&codec, &id.sequence);
+    codec_version(codec, ROW_VERSION);
+    codec_u64(codec, &row->block.volume);
+    codec_u64(codec, &row->block.sequence);
+    if (codec_reading(codec) ? codec->in.rest.bytes > 0 : row->is_shared)
+        CODEC_NUMBER(codec, row->is_shared, 1);
 }
 
-enum err block_id_row_decode(struct slice value, struct block_id *out_id)
+void free_row_encode(struct bytes *out, struct free_row row)
+{
+    struct codec codec = codec_writer(out);
+    walk_free_row(&codec, &row);
+}
+
+enum err free_row_decode(struct slice value, struct free_row *out_row)
 {
     struct codec codec = codec_reader(value);
-    codec_version(&codec, ROW_VERSION);
-    codec_u64(&codec, &out_id->volume);
-    codec_u64(&codec, &out_id->sequence);
-    return codec_finish(&codec, "block id row");
+    *out_row = (struct free_row){0};
+    walk_free_row(&codec, out_row);
+    return codec_finish(&codec, "free list row");
 }
 
 void number_row_encode(struct bytes *out, uint64_t number)

@@ -323,13 +323,17 @@ ROW_TYPES(DECLARE_ROW)
 DECLARE_ROW(version_row)
 #undef DECLARE_ROW
 
-/* Rows whose value is one of these alone: a block (intent block), its id (free list), a number
- * (closed ranges, missing shards), nothing (manifest referrers), bytes (root access key,
- * inline bytes). */
+struct free_row {
+    struct block_id block;
+    bool is_shared; /* as in struct free_entry */
+};
+void free_row_encode(struct bytes *out, struct free_row row);
+enum err free_row_decode(struct slice value, struct free_row *out_row);
+
+/* Rows whose value is one of these alone: a block (intent block), a number (closed ranges, missing
+ * shards), nothing (manifest referrers), bytes (root access key, inline bytes). */
 void block_row_encode(struct bytes *out, const struct block_ref *ref);
 enum err block_row_decode(struct slice value, struct block_ref *out_ref);
-void block_id_row_encode(struct bytes *out, struct block_id id);
-enum err block_id_row_decode(struct slice value, struct block_id *out_id);
 void number_row_encode(struct bytes *out, uint64_t number);
 enum err number_row_decode(struct slice value, uint64_t *out_number);
 void bytes_row_encode(struct bytes *out, struct slice bytes);

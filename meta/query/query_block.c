@@ -76,10 +76,16 @@ static void has_jobs_results(struct codec *codec, void *argument)
     CODEC_NUMBER(codec, query->has_jobs, 1);
 }
 
+static struct meta_read_point *has_jobs_point(const void *argument)
+{
+    return ((const struct has_jobs_query *)argument)->point;
+}
+
 const struct query_type has_jobs_query = {
     .bytes = sizeof(struct has_jobs_query),
     .is_scan = true,
     .is_group_local = true,
+    .read_point = has_jobs_point,
     .run = has_jobs_run,
     .results = has_jobs_results,
 };
@@ -103,10 +109,16 @@ static void free_list_results(struct codec *codec, void *argument)
     QUERY_NEW(codec, query->page);
     struct free_page *page = query->page;
     QUERY_ARRAY(codec, page->entries, page->count, query->max, 3);
+    bool has_flags = false;
     for (uint32_t i = 0; i < page->count; i++) {
         codec_number(codec, &page->entries[i].position, UINT64_MAX);
         walk_block_id(codec, &page->entries[i].block);
+        has_flags |= page->entries[i].is_shared;
     }
+    if (codec_reading(codec)) /* no entry is shared while a host could not read the flags */
+        has_flags = codec->in.rest.bytes > 0;
+    for (uint32_t i = 0; has_flags && i < page->count; i++)
+        CODEC_NUMBER(codec, page->entries[i].is_shared, 1);
 }
 
 static void free_list_release(void *argument)
@@ -115,9 +127,15 @@ static void free_list_release(void *argument)
     free_page_free(TAKE(query->page));
 }
 
+static struct meta_read_point *free_list_point(const void *argument)
+{
+    return ((const struct free_list_query *)argument)->point;
+}
+
 const struct query_type free_list_query = {
     .bytes = sizeof(struct free_list_query),
     .is_scan = true,
+    .read_point = free_list_point,
     .run = free_list_run,
     .arguments = free_list_arguments,
     .results = free_list_results,
@@ -134,6 +152,7 @@ const struct query_type freed_list_query = {
     .bytes = sizeof(struct free_list_query),
     .is_scan = true,
     .is_group_local = true,
+    .read_point = free_list_point,
     .run = freed_list_run,
     .arguments = free_list_arguments,
     .results = free_list_results,

@@ -16,6 +16,14 @@ struct block_ids {
     struct block_id *own; /* `of` of a decoded query */
 };
 
+/* As many of the `count` ids as one query takes, from index `at` on. */
+static inline struct block_ids block_ids_from(const struct block_id *ids, uint32_t count,
+                                              uint32_t at)
+{
+    return (struct block_ids){.of = ids + at,
+                              .count = count - at < BLOCK_IDS_MAX ? count - at : BLOCK_IDS_MAX};
+}
+
 /* Fields that query_references.c has too. */
 void query_block_ids(struct codec *codec, struct block_ids *ids);
 void query_block_found(struct codec *codec, struct block_id id, struct block_ref *ref);
@@ -33,6 +41,8 @@ extern const struct query_type lease_list_query;
 
 /* Whether deleted multipart objects or uploads wait for COMMAND_EXPAND. */
 struct has_jobs_query {
+    struct meta_read_point *point; /* may be NULL */
+
     bool has_jobs;
 };
 extern const struct query_type has_jobs_query;
@@ -41,6 +51,7 @@ extern const struct query_type has_jobs_query;
 struct free_list_query {
     uint64_t after;
     uint32_t max;
+    struct meta_read_point *point; /* may be NULL */
 
     struct free_page *page;
 };

@@ -44,7 +44,7 @@ struct span_remains_query {
 };
 extern const struct query_type span_remains_query;
 
-/* One group's part of meta_free_lists_find. */
+/* Whether a group has freed blocks or jobs, and whether it is cleaning up after a split. */
 struct collection_query {
     bool has_work, has_foreign_rows;
 };

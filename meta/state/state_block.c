@@ -170,6 +170,13 @@ static void repair_add(struct change *change, const struct block_ref *ref)
     CHANGE_WRITE(change, &key, number_row, ref->missing);
 }
 
+static enum err free_list_add(struct change *change, struct free_row row)
+{
+    struct row_key key = row_key_1(TABLE_FREE, ++change->applied.free_position);
+    CHANGE_WRITE(change, &key, free_row, row);
+    return OK;
+}
+
 static enum err block_free(struct change *change, struct block_id id)
 {
     assert(change->drop_mode == DROP_OWN); /* I91, I92 */
@@ -177,13 +184,11 @@ static enum err block_free(struct change *change, struct block_id id)
     TRY(recovery_holds_block(change, id, &held));
     if (held)
         return witness_note_release(change, id);
-    struct row_key free = row_key_1(TABLE_FREE, ++change->applied.free_position);
-    CHANGE_WRITE(change, &free, block_id_row, id);
-    return OK;
+    return free_list_add(change, (struct free_row){.block = id});
 }
 
-/* The group has dropped its last referrer. A block that another group may refer to is left to that
- * group, or to the search for orphans (I92). */
+/* The group has dropped its last referrer. A block that another group may refer to is listed as
+ * shared, so that the collector asks the other groups first (I92). */
 static enum err block_release(struct change *change, const struct block_ref *ref,
                               struct referrer owner)
 {
@@ -191,7 +196,8 @@ static enum err block_release(struct change *change, const struct block_ref *ref
     uint64_t marks = 0;
     TRY(sharing_read(change, &mark, &marks));
     bool backed_up = false;
-    if (change->drop_mode != DROP_FOREIGN || (marks & MARK_RELEASED) != 0)
+    bool was_own = change->drop_mode != DROP_FOREIGN || (marks & MARK_RELEASED) != 0;
+    if (was_own)
         TRY(backup_hold_block(change, ref, owner, &backed_up));
     if (backed_up)
         return sharing_note_drop(change, &mark);
@@ -203,7 +209,11 @@ static enum err block_release(struct change *change, const struct block_ref *ref
         change_delete(change, &repair);
     }
     bool is_exclusive = change->drop_mode == DROP_OWN && (marks & MARK_SHARED) == 0;
-    return is_exclusive ? block_free(change, ref->id) : OK;
+    if (is_exclusive)
+        return block_free(change, ref->id);
+    if (was_own && change_has_feature(change, FEATURE_ORPHAN_QUEUE))
+        return free_list_add(change, (struct free_row){.block = ref->id, .is_shared = true});
+    return change->broken;
 }
 
 static enum err reference_drop(struct change *change, const struct block_ref *ref,

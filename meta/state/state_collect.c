@@ -20,8 +20,11 @@ static enum err list_freed(struct lane *lane, struct state *state, uint64_t afte
     kv_iterator_seek(iterator, row_key_slice(&from));
     for (; kv_iterator_valid(iterator) && page->count < max; kv_iterator_next(iterator)) {
         struct free_entry entry;
+        struct free_row row;
         TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_FREE, 1, &entry.position));
-        TRY(block_id_row_decode(kv_iterator_value(iterator), &entry.block));
+        TRY(free_row_decode(kv_iterator_value(iterator), &row));
+        entry.block = row.block;
+        entry.is_shared = row.is_shared;
         if (is_physical)
             TRY(range_locate(&view, entry.block, &entry.block));
         READ_GROW(page->entries, page->count, capacity);
@@ -44,6 +47,17 @@ enum err state_freed_list(struct lane *lane, struct state *state, uint64_t after
     return list_freed(lane, state, after, max, false, out_page);
 }
 
+enum err state_free_position(struct lane *lane, struct state *state, uint64_t *out_position)
+{
+    struct row_key key = row_key_table(TABLE_APPLIED);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct applied_row applied;
+    TRY(read_row(lane, state, &key, &value));
+    TRY(applied_row_decode(bytes_slice(&value), &applied));
+    *out_position = applied.free_position;
+    return OK;
+}
+
 enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jobs)
 {
     struct row_key prefix = row_key_table(TABLE_JOB);
@@ -53,8 +67,8 @@ enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jo
     return kv_iterator_error(iterator);
 }
 
-enum err state_refuses_lease(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
-                             struct block_id id, bool *out_closed)
+enum err state_refused_span(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
+                            struct block_id id, struct volume_range *out_span)
 {
     struct row_key prefix = row_key_1(TABLE_CLOSED, id.volume);
     struct row_key behind = row_key_2(TABLE_CLOSED, id.volume, id.sequence);
@@ -64,7 +78,7 @@ enum err state_refuses_lease(struct lane *lane, struct state *state, struct kv_s
     uint64_t to = 0;
     if (kv_iterator_valid(iterator))
         TRY(number_row_decode(kv_iterator_value(iterator), &to));
-    *out_closed = id.sequence < to;
+    *out_span = (struct volume_range){id.volume, id.sequence, to};
     return kv_iterator_error(iterator);
 }
 
@@ -132,11 +146,11 @@ enum err state_block_status(struct lane *lane, struct state *state, const struct
     for (uint32_t i = 0; i < count; i++) {
         struct range_record record;
         bool live = false;
-        bool closed = false;
+        struct volume_range refused;
         TRY(range_identify(&view.ranges, ids[i], &record));
         TRY(has_referrer(lane, state, snapshot, record.logical, &live));
-        TRY(state_refuses_lease(lane, state, snapshot, record.logical, &closed));
-        out_status[i] = status_of(&view, ids[i], record, live, closed);
+        TRY(state_refused_span(lane, state, snapshot, record.logical, &refused));
+        out_status[i] = status_of(&view, ids[i], record, live, refused.from < refused.to);
     }
     return OK;
 }

@@ -9,9 +9,10 @@
 
 /* --- any group: logical ids --- */
 
-/* Whether the group refuses the lease of this block, as of `snapshot`. */
-enum err state_refuses_lease(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
-                             struct block_id id, bool *out_closed);
+/* The blocks from this one on whose leases the group refuses, as of `snapshot`. The span ends no
+ * later than it begins if the group accepts the block's lease. */
+enum err state_refused_span(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,
+                            struct block_id id, struct volume_range *out_span);
 
 struct block_references {
     struct block_ref ref; /* `bytes` is 0 if the group has no referrer */
@@ -31,6 +32,10 @@ enum err state_references_probe(struct lane *lane, struct state *state,
 /* state_free_list without the translation. */
 enum err state_freed_list(struct lane *lane, struct state *state, uint64_t after, uint32_t max,
                           struct free_page **out_page);
+
+/* A number that rises with each new entry of the free list, and each new job. `lane` may be NULL,
+ * as for a point read. */
+enum err state_free_position(struct lane *lane, struct state *state, uint64_t *out_position);
 
 /* What a group still has of a span, apart from referrers. */
 struct span_remains {

@@ -164,17 +164,55 @@ enum err state_block_find(struct lane *lane, struct state *state, const struct b
     return OK;
 }
 
+/* What the last lookups have shown about the neighbours of their blocks. With ascending ids, a
+ * group then reads in proportion to its own rows, however many blocks it is asked about. */
+struct known_spans {
+    struct volume_range unreferenced;
+    struct volume_range refused;
+};
+
+static bool span_has(struct volume_range span, struct block_id id)
+{
+    return id.volume == span.origin && span.from <= id.sequence && id.sequence < span.to;
+}
+
+static enum err find_referrer(struct kv_iterator *referrers, struct known_spans *known,
+                              struct block_id id, struct block_ref *out_ref)
+{
+    *out_ref = (struct block_ref){.id = id};
+    if (span_has(known->unreferenced, id))
+        return OK;
+    struct volume_range rest = {id.volume, id.sequence, UINT64_MAX};
+    struct block_ref next;
+    enum err err = range_first_live(referrers, rest, &next);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    if (err == OK && block_id_equal(next.id, id))
+        *out_ref = next;
+    else
+        known->unreferenced =
+            (struct volume_range){id.volume, id.sequence, err == OK ? next.id.sequence : rest.to};
+    return OK;
+}
+
 enum err state_references_find(struct lane *lane, struct state *state, const struct block_id *ids,
                                uint32_t count, struct block_references *out_references)
 {
+    struct row_key prefix = row_key_table(TABLE_REFERRER);
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
+    AUTO(kv_iterator) referrers = read_prefix(lane, state, snapshot, &prefix);
+    struct known_spans known = {0};
     for (uint32_t i = 0; i < count; i++) {
         struct block_references *found = &out_references[i];
         found->is_refused = false;
-        TRY(find_block(lane, state, snapshot, ids[i], &found->ref));
-        TRY(found->ref.bytes > 0
-                ? missing_now(lane, state, snapshot, ids[i], &found->ref.missing)
-                : state_refuses_lease(lane, state, snapshot, ids[i], &found->is_refused));
+        TRY(find_referrer(referrers, &known, ids[i], &found->ref));
+        if (found->ref.bytes > 0) {
+            TRY(missing_now(lane, state, snapshot, ids[i], &found->ref.missing));
+            continue;
+        }
+        if (!span_has(known.refused, ids[i]))
+            TRY(state_refused_span(lane, state, snapshot, ids[i], &known.refused));
+        found->is_refused = span_has(known.refused, ids[i]);
     }
     return OK;
 }

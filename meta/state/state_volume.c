@@ -71,10 +71,10 @@ static bool may_have_freed_block(struct change *change, struct volume_range rang
     bool found = false;
     change_scan_init(&scan, change, &prefix);
     for (uint32_t rows = 0; !found && change_scan_next(&scan); rows++) {
-        struct block_id id;
-        if (change_check(change, block_id_row_decode(scan.value, &id)) != OK)
+        struct free_row row;
+        if (change_check(change, free_row_decode(scan.value, &row)) != OK)
             break;
-        found = rows == FREE_ROWS_EXAMINED_MAX || is_in_range(id, range);
+        found = rows == FREE_ROWS_EXAMINED_MAX || is_in_range(row.block, range);
     }
     change_scan_deinit(&scan);
     return found;

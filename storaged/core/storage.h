@@ -124,18 +124,6 @@ struct catalog_progress {
     struct signal caught_up;    /* also when a write ends */
 };
 
-enum { PINNED_ORPHANS_MAX = 1024 };
-
-/* Shards that the last search for orphans had to leave to a reader, in the order of their drives.
- * Any beyond the limit wait for the next search. Guarded by `collecting`. */
-struct pinned_orphans {
-    struct drive *drives[PINNED_ORPHANS_MAX];
-    struct shard_key keys[PINNED_ORPHANS_MAX];
-    uint32_t count;
-    unsigned retries;
-    uint64_t retry_ns;
-};
-
 struct storage {
     struct io *home;
     struct storage_options options;
@@ -202,14 +190,14 @@ struct storage {
 
     _Atomic uint64_t guard_epoch;
     _Atomic bool stopping;
-    struct signal stop;            /* home reactor */
-    struct fiber_group background; /* home reactor: what a stop waits for, besides the tasks */
-    uint32_t drive_task_count;     /* that were started */
-    struct fiber_mutex collecting;
+    struct signal stop;              /* home reactor */
+    struct fiber_group background;   /* home reactor: what a stop waits for, besides the tasks */
+    uint32_t drive_task_count;       /* that were started */
+    struct fiber_mutex freeing;      /* guards `free_cursor` */
+    struct free_cursor *free_cursor; /* meta/collection.h */
+    struct fiber_mutex collecting;   /* held by a step of the search for orphans */
+    struct orphan_search *orphans;   /* orphan_search.h; home reactor */
     struct catalog_progress catalog;
-    bool collects_orphans; /* soon, not only when it is time; home reactor */
-    uint64_t orphans_ns;   /* when it is time */
-    struct pinned_orphans pinned_orphans;
 
     struct counter *written_bytes, *read_bytes, *corrupt_cells, *blocks_punched;
     struct counter *blocks_degraded, *reads_hedged, *reads_decoded;

@@ -424,6 +424,7 @@ void drive_close(struct io *io, struct drive *drive)
         mem_free(drive->footers[i].cell_crcs);
     mem_free(drive->dead);
     mem_free(drive->absent);
+    block_spans_deinit(&drive->written);
     file_close(drive->segments_directory);
     file_close(drive->lock);
     pthread_mutex_destroy(&drive->mutex);

@@ -12,6 +12,7 @@
  * it. Life of an extent: active -> durable (row in memory) -> done (row in the index, or nothing
  * there). */
 #pragma once
+#include "block_spans.h"
 #include "kv/kv.h"
 #include "runtime/budget.h"
 #include "runtime/metrics.h"
@@ -162,6 +163,7 @@ struct drive {
     _Atomic uint64_t drain_until_ns; /* 0: nobody stops; else how long a stop waits for the index */
     struct index_record stale[DRIVE_STALE_MAX]; /* records that another took the place of */
     uint32_t stale_count;
+    struct block_spans written; /* since drive_index_take_written */
     struct dead_extent *dead;
     uint32_t dead_count, dead_capacity;
     struct footer_entry footers[DRIVE_FOOTERS_MAX];

@@ -85,6 +85,7 @@ void drive_index_add(struct drive *drive, struct segment_file *segment, const st
     list_push_back(bucket_of(drive, key), &row->node);
     list_push_back(&drive->pending_queue, &row->queue_node);
     push_entry(segment, key, place);
+    block_spans_add(&drive->written, (struct block_span){key->block, key->block});
     drive_extent_move(segment, place->offset, EXTENT_DURABLE);
     pthread_mutex_unlock(&drive->mutex);
 }
@@ -231,6 +232,15 @@ uint32_t drive_index_take_stale(struct drive *drive, struct index_record *out, u
     memcpy(out, drive->stale + drive->stale_count, count * sizeof *out);
     pthread_mutex_unlock(&drive->mutex);
     return count;
+}
+
+void drive_index_take_written(struct drive *drive, struct block_spans *spans)
+{
+    pthread_mutex_lock(&drive->mutex);
+    struct block_spans written = drive->written;
+    drive->written = (struct block_spans){0};
+    pthread_mutex_unlock(&drive->mutex);
+    block_spans_move(spans, &written);
 }
 
 static void drain_job(struct lane *lane, void *argument)

@@ -58,6 +58,9 @@ enum err drive_index_remove(struct io *io, struct drive *drive, const struct ind
                             uint32_t count);
 /* Take up to `max` of the records that became stale; some may be forgotten. */
 uint32_t drive_index_take_stale(struct drive *drive, struct index_record *out, uint32_t max);
+/* Add the blocks that have got a record since the last call to `spans`. Their rows may be
+ * pending. */
+void drive_index_take_written(struct drive *drive, struct block_spans *spans);
 /* Up to `max` records that the store knows, behind (segment, offset), in that order; stale ones
  * too. */
 enum err drive_index_records(struct io *io, struct drive *drive, uint64_t segment, uint64_t offset,
@@ -77,6 +80,9 @@ enum err drive_index_restore(struct io *io, struct drive *drive, struct segment_
                              const struct index_entry *entries, uint32_t count);
 /* Up to `max` keys after `after` (NULL: from the start), in order. Only of the store. */
 enum err drive_index_page(struct io *io, struct drive *drive, const struct shard_key *after,
+                          struct shard_key *out_keys, uint32_t max, uint32_t *out_count);
+/* The same for the first keys of a span. */
+enum err drive_index_span(struct io *io, struct drive *drive, struct block_span span,
                           struct shard_key *out_keys, uint32_t max, uint32_t *out_count);
 /* All records of a segment that the store knows; the caller frees *out_entries. */
 enum err drive_index_entries(struct io *io, struct drive *drive, uint64_t segment,

@@ -126,9 +126,10 @@ static enum err page(struct lane *lane, struct index_job *job)
 {
     AUTO_VALUE(bytes) from = {.max = KEY_BYTES_MAX};
     AUTO_VALUE(bytes) to = {.max = KEY_BYTES_MAX};
-    encode_key_u8(&to, TABLE_BLOCK + 1);
+    encode_block_key(&to, &(struct shard_key){job->span->last, UINT8_MAX});
+    encode_key_u8(&to, 0);
     if (job->key == NULL) {
-        encode_key_u8(&from, TABLE_BLOCK);
+        encode_block_key(&from, &(struct shard_key){job->span->first, 0});
     } else {
         encode_block_key(&from, job->key);
         encode_key_u8(&from, 0); /* the first key behind it */
@@ -153,7 +154,17 @@ static void page_job(struct lane *lane, void *argument)
 enum err drive_index_page(struct io *io, struct drive *drive, const struct shard_key *after,
                           struct shard_key *out_keys, uint32_t max, uint32_t *out_count)
 {
-    struct index_job job = {.drive = drive, .key = after, .out_keys = out_keys, .max = max};
+    struct index_job job = {
+        .drive = drive, .key = after, .span = &BLOCK_SPAN_ALL, .out_keys = out_keys, .max = max};
+    TRY(index_run(io, drive->read_lane, page_job, &job));
+    *out_count = job.count;
+    return OK;
+}
+
+enum err drive_index_span(struct io *io, struct drive *drive, struct block_span span,
+                          struct shard_key *out_keys, uint32_t max, uint32_t *out_count)
+{
+    struct index_job job = {.drive = drive, .span = &span, .out_keys = out_keys, .max = max};
     TRY(index_run(io, drive->read_lane, page_job, &job));
     *out_count = job.count;
     return OK;

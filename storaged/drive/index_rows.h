@@ -52,6 +52,7 @@ struct index_job {
     struct segment_entry *out_entries;
     uint32_t count, max;
     const struct shard_key *key;
+    const struct block_span *span;
     struct place *place;
     struct segment_file *segment;
     uint64_t segment_id;

@@ -16,10 +16,8 @@ struct former_layout {
     struct volume_entry *entry; /* referenced: the volume before the change */
     struct volume_range range;  /* the blocks that the change concerns */
     uint64_t guard_epoch;       /* read guards from this epoch on do not need it */
-    /* The collector's. Bit per slot whose drive, or repair target, may still have garbage: */
+    /* Bit per slot whose drive, or repair target, the collector has yet to take note of: */
     uint32_t slots, repair_slots;
-    uint32_t sweeps;
-    uint64_t sweep_ns; /* not before */
 };
 
 /* The map replaces `before` with `after`; either may be NULL. The caller holds storage->mutex. */

@@ -98,9 +98,12 @@ enum err last_copies_spare(struct io *io, struct storage *storage, struct drive 
         uint32_t some = *count - at < AUDIT_BLOCKS_MAX ? *count - at : AUDIT_BLOCKS_MAX;
         TRY(examine(io, storage, drive, records + at, some, suspects));
         for (uint32_t i = 0, live = 0; i < some; i++) {
-            if (suspects->found[i].bytes == 0 ||
-                assessment_state(&suspects->blocks[live++].assessment) != REDUNDANCY_UNAVAILABLE)
-                records[garbage_count++] = records[at + i];
+            if (suspects->found[i].bytes > 0 &&
+                assessment_state(&suspects->blocks[live++].assessment) == REDUNDANCY_UNAVAILABLE)
+                continue;
+            struct index_record garbage = records[at + i];
+            records[at + i] = records[garbage_count];
+            records[garbage_count++] = garbage;
         }
     }
     *count = garbage_count;

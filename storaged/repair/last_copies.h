@@ -5,6 +5,7 @@
 #pragma once
 #include "storage.h"
 
-/* Remove from `records`, which are on `drive`, those whose block is referenced and unreadable. */
+/* Of `records`, which are on `drive`, move those whose block is referenced and unreadable to the
+ * end, and subtract them from *count. */
 enum err last_copies_spare(struct io *io, struct storage *storage, struct drive *drive,
                            struct index_record *records, uint32_t *count);

@@ -7,6 +7,8 @@
 #include "collector.h"
 #include "drives.h"
 #include "needed.h"
+#include "orphan_search.h"
+#include "orphans.h"
 #include "placement.h"
 #include "record_check.h"
 #include "runtime/task.h"
@@ -118,7 +120,7 @@ static enum err has_moved_away(struct io *io, const struct scrubbing *scrubbing,
     TRY(volumes_refresh(io, scrubbing->storage));
     AUTO(volume_entry) entry = volumes_peek(scrubbing->storage, key->block.volume);
     *out_moved =
-        entry != NULL && collector_unwanted(&entry->volume, key->slot, scrubbing->drive, epoch);
+        entry != NULL && orphans_unwanted(&entry->volume, key->slot, scrubbing->drive, epoch);
     return OK;
 }
 
@@ -197,7 +199,7 @@ static enum err scrub_records(struct io *io, const struct scrubbing *scrubbing, 
 /* --- comparing with the metadata --- */
 
 /* Live blocks whose shard the drive should have. The other direction, records of blocks that
- * are not live, is the collector's. */
+ * are not live, is left to the search for orphans, which follows each pass. */
 static enum err compare_page(struct io *io, const struct scrubbing *scrubbing,
                              const struct volume_entry *entry, unsigned slot,
                              const struct block_page *page)
@@ -316,6 +318,7 @@ static enum err step(struct io *io, struct task *task)
                  scrubbing->drive->directory, state->bytes, state->errors);
     state->running = false;
     scrubbing->has_ended = true;
+    orphan_search_request(scrubbing->storage, scrubbing->drive);
     save(io, scrubbing);
     /* The next one begins anew, a while later when there was nothing to read. */
     task->pause_ms = pause_ms(scrubbing, RECORD_ALIGN_BYTES) + RETRY_MS;

@@ -392,6 +392,7 @@ enum err meta_intent_drop(struct io *io, struct meta_client *client, uint64_t bu
 struct free_entry {
     uint64_t position;
     struct block_id block;
+    bool is_shared; /* another key range may still refer to it (I92) */
 };
 struct free_page {
     struct free_entry *entries;

@@ -22,24 +22,60 @@
  * the refusals have cost, in all groups together. */
 enum err meta_leases_finish(struct io *io, struct meta_client *client, uint32_t *out_entry_count);
 
-/* --- free lists: each group has its own --- */
+/* --- the search for orphans --- */
 
-struct free_lists {
-    /* The available groups that may have work for the collector. */
-    uint64_t groups[META_RANGES_MAX];
+enum { META_RUN_BLOCKS_MAX = 16384, META_VOLUME_LEASES_MAX = 64 };
+
+/* meta_block_status for up to META_RUN_BLOCKS_MAX blocks that come in runs. A run ascends within
+ * one volume and leaves out few live blocks, as a stretch of a drive's index does. Each group lists
+ * its own blocks of a run, and is asked only about those that none has listed. */
+enum err meta_block_status_runs(struct io *io, struct meta_client *client,
+                                const struct block_id *ids, const bool *begins_run, uint32_t count,
+                                enum block_status *out_status);
+
+/* The sequences [from, to) of a volume whose leases are not closed, in ascending order. If there
+ * are too many, the last span has no end. */
+struct volume_leases {
     uint32_t count;
-    bool is_split;
-    /* A group has yet to drop the rows that a split gave away. Until then they keep blocks in the
-     * lists of live blocks that their owner may have freed. */
-    bool has_foreign_rows;
+    struct volume_range of[META_VOLUME_LEASES_MAX];
 };
-enum err meta_free_lists_find(struct io *io, struct meta_client *client,
-                              struct free_lists *out_lists);
-/* meta_free_list and meta_free_done, which are those of the root, for any group. */
-enum err meta_free_list_of(struct io *io, struct meta_client *client, uint64_t group,
-                           uint64_t after, uint32_t max, struct free_page **out_page);
-enum err meta_free_done_of(struct io *io, struct meta_client *client, uint64_t group,
-                           const uint64_t *positions, uint32_t count);
+enum err meta_volume_leases(struct io *io, struct meta_client *client, uint64_t volume,
+                            struct volume_leases *out_leases);
+
+/* --- free lists: each group has its own, which the host of its leader collects --- */
+
+/* Remembers where each list is to be continued, and which lists are empty. It may be lost at any
+ * time, and serves one batch at a time. */
+struct free_cursor;
+struct free_cursor *free_cursor_new(void);
+void free_cursor_free(struct free_cursor *cursor);
+
+struct freed_block {
+    uint64_t group;
+    struct free_entry entry; /* with the physical id */
+};
+struct free_batch {
+    struct freed_block *blocks;
+    uint32_t count;
+    uint32_t list_count; /* that were read */
+    bool has_more;       /* one of them goes on */
+};
+void free_batch_deinit(struct free_batch *batch);
+
+enum free_round {
+    FREE_ROUND_FIRST, /* every list that may have entries */
+    FREE_ROUND_NEXT,  /* those that went on after the last batch */
+};
+/* Blocks that no group refers to, from this host's lists. The root's list is the coordinator's.
+ * From feature level 11, lists that have not changed since they were empty cost no query.
+ * `batch` starts zeroed, and needs free_batch_deinit after a failure too. A range that is down is
+ * no failure. */
+enum err meta_free_batch_read(struct io *io, struct meta_client *client, struct free_cursor *cursor,
+                              bool is_coordinator, enum free_round round, struct free_batch *batch);
+/* Remove the batch's blocks from their lists. The caller has left only those in it whose shards are
+ * gone. */
+enum err meta_free_batch_done(struct io *io, struct meta_client *client, struct free_cursor *cursor,
+                              struct free_batch *batch);
 
 /* --- repair, which goes on while a group is unavailable --- */
 

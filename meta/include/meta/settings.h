@@ -47,6 +47,7 @@ enum setting_kind {
     SETTING_ACCESS_MARK = 85,         /* meta/state/state_catalog.h */
     SETTING_PROVISIONED_SECRET = 97,  /* id: a fingerprint; node/admin/provision_history.h */
     SETTING_UPGRADE = 110,            /* id 0; node/upgrade_decision.h */
+    SETTING_MISSED_FREES = 120,       /* id: part of a drive id; storaged/repair/missed_frees.h */
 };
 
 enum {

@@ -37,6 +37,13 @@ static inline bool block_id_equal(struct block_id a, struct block_id b)
     return a.volume == b.volume && a.sequence == b.sequence;
 }
 
+static inline int block_id_compare(struct block_id a, struct block_id b)
+{
+    if (a.volume != b.volume)
+        return a.volume < b.volume ? -1 : 1;
+    return (a.sequence > b.sequence) - (a.sequence < b.sequence);
+}
+
 /* What an object knows of a block; profile and places come from the volume. */
 struct block_ref {
     struct block_id id;

@@ -126,7 +126,7 @@ struct storage_health {
 };
 /* False: another host knows, and is not heard. From reactor 0. */
 bool storage_health(struct io *io, const struct storage *storage, struct storage_health *out);
-/* Run one pass of collection now and wait for it (tests, admin): free list, then orphans. */
+/* Collect this host's free lists and search all its drives for orphans now, and wait for that. */
 enum err storage_collect(struct io *io, struct storage *storage);
 
 enum drive_state {

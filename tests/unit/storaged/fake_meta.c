@@ -37,6 +37,7 @@ struct meta_group {
     struct free_entry freed[FAKE_MAX];
     uint32_t freed_count;
     uint64_t next_position;
+    uint64_t searched_count;
     uint64_t catalog_index; /* 0: backups were never enabled */
     bool is_range_down, has_foreign_rows;
 };
@@ -560,29 +561,6 @@ enum err meta_block_find(struct io *io, struct meta_client *client, const struct
 
 /* --- what is freed --- */
 
-void free_page_free(struct free_page *page)
-{
-    if (page != NULL)
-        mem_free(page->entries);
-    mem_free(page);
-}
-
-enum err meta_free_list(struct io *io, struct meta_client *client, uint64_t after, uint32_t max,
-                        struct free_page **out_page)
-{
-    TRY(think(io));
-    struct meta_group *server = client->server;
-    LOCKED(server);
-    struct free_page *page = mem_new(struct free_page);
-    page->entries = mem_alloc_array(max, sizeof(struct free_entry));
-    for (uint32_t i = 0; i < server->freed_count && page->count < max; i++) {
-        if (server->freed[i].position > after)
-            page->entries[page->count++] = server->freed[i];
-    }
-    *out_page = page;
-    return OK;
-}
-
 enum err meta_free_done(struct io *io, struct meta_client *client, const uint64_t *positions,
                         uint32_t count)
 {
@@ -815,7 +793,8 @@ void fake_meta_set_range_down(struct meta_group *server, bool is_down)
 void fake_meta_delete_after_split(struct meta_group *server, struct block_id block)
 {
     assert(server->freed_count < FAKE_MAX);
-    server->freed[server->freed_count++] = (struct free_entry){server->next_position++, block};
+    server->freed[server->freed_count++] =
+        (struct free_entry){.position = server->next_position++, .block = block};
     server->has_foreign_rows = true;
 }
 
@@ -847,28 +826,83 @@ enum err meta_leases_finish(struct io *io, struct meta_client *client, uint32_t 
     return OK;
 }
 
-enum err meta_free_lists_find(struct io *io, struct meta_client *client,
-                              struct free_lists *out_lists)
+enum err meta_block_status_runs(struct io *io, struct meta_client *client,
+                                const struct block_id *ids, const bool *begins_run, uint32_t count,
+                                enum block_status *out_status)
 {
-    (void)io;
-    *out_lists = (struct free_lists){.groups = {META_ROOT_GROUP},
-                                     .count = 1,
-                                     .has_foreign_rows = client->server->has_foreign_rows};
+    for (uint32_t i = 1; i < count; i++) {
+        assert(begins_run[i] || ids[i].volume == ids[i - 1].volume);
+        assert(begins_run[i] || ids[i].sequence >= ids[i - 1].sequence);
+    }
+    client->server->searched_count += count;
+    return meta_block_status(io, client, ids, count, out_status);
+}
+
+uint64_t fake_meta_searched_count(const struct meta_group *server)
+{
+    return server->searched_count;
+}
+
+enum err meta_volume_leases(struct io *io, struct meta_client *client, uint64_t volume,
+                            struct volume_leases *out_leases)
+{
+    TRY(think(io));
+    LOCKED(client->server);
+    out_leases->count = 0;
+    for (uint32_t i = 0; i < client->server->lease_count; i++) {
+        const struct fake_lease *known = &client->server->leases[i];
+        if (known->closed || known->lease.volume != volume)
+            continue;
+        if (out_leases->count < META_VOLUME_LEASES_MAX)
+            out_leases->of[out_leases->count++].from = known->lease.from;
+        out_leases->of[out_leases->count - 1].to = known->lease.to;
+    }
     return OK;
 }
 
-enum err meta_free_list_of(struct io *io, struct meta_client *client, uint64_t group,
-                           uint64_t after, uint32_t max, struct free_page **out_page)
+struct free_cursor *free_cursor_new(void)
 {
-    assert(group == META_ROOT_GROUP);
-    return meta_free_list(io, client, after, max, out_page);
+    return NULL;
 }
 
-enum err meta_free_done_of(struct io *io, struct meta_client *client, uint64_t group,
-                           const uint64_t *positions, uint32_t count)
+void free_cursor_free(struct free_cursor *cursor)
 {
-    assert(group == META_ROOT_GROUP);
-    return meta_free_done(io, client, positions, count);
+    assert(cursor == NULL);
+}
+
+void free_batch_deinit(struct free_batch *batch)
+{
+    mem_free(batch->blocks);
+}
+
+enum err meta_free_batch_read(struct io *io, struct meta_client *client, struct free_cursor *cursor,
+                              bool is_coordinator, enum free_round round, struct free_batch *batch)
+{
+    (void)cursor, (void)round;
+    if (!is_coordinator)
+        return OK;
+    TRY(think(io));
+    struct meta_group *server = client->server;
+    LOCKED(server);
+    batch->list_count = 1;
+    batch->blocks = mem_alloc_array(server->freed_count, sizeof *batch->blocks);
+    for (uint32_t i = 0; i < server->freed_count; i++) {
+        if (!server->has_foreign_rows || find_live(server, server->freed[i].block) == NULL)
+            batch->blocks[batch->count++] = (struct freed_block){META_ROOT_GROUP, server->freed[i]};
+    }
+    return OK;
+}
+
+enum err meta_free_batch_done(struct io *io, struct meta_client *client, struct free_cursor *cursor,
+                              struct free_batch *batch)
+{
+    (void)cursor;
+    uint64_t *positions = mem_alloc_array(batch->count, sizeof *positions);
+    for (uint32_t i = 0; i < batch->count; i++)
+        positions[i] = batch->blocks[i].entry.position;
+    enum err err = batch->count > 0 ? meta_free_done(io, client, positions, batch->count) : OK;
+    mem_free(positions);
+    return err;
 }
 
 enum err meta_volume_blocks_available(struct io *io, struct meta_client *client, uint64_t volume,

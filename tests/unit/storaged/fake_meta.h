@@ -27,3 +27,5 @@ const struct volume *fake_meta_volume(const struct meta_group *server, uint64_t 
 struct volume *fake_meta_change_volume(struct meta_group *server, uint64_t volume);
 /* 0: not known. */
 enum drive_standing fake_meta_standing(struct meta_group *server, const struct drive_id *drive);
+/* The shards that the search for orphans has asked about so far. */
+uint64_t fake_meta_searched_count(const struct meta_group *server);

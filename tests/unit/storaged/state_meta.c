@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "entry.h"
+#include "group_led.h"
 #include "group_of_range.h"
 #include "kv/memory.h"
 #include "server_calls.h"
@@ -101,6 +102,14 @@ enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
     (void)io;
     *out_group = root;
     return id == META_ROOT_GROUP ? OK : ERR_NOT_FOUND;
+}
+
+enum err group_visit_led(struct io *io, struct meta_group *root, led_group_fn *visit, void *context)
+{
+    (void)io;
+    if (root->state != NULL)
+        visit(context, META_ROOT_GROUP, root->index, root->state);
+    return OK;
 }
 
 bool meta_group_ready(const struct meta_group *group)

@@ -3,6 +3,7 @@
  * The client is the real one, and each group is a real store. Between any two of its calls to a
  * group, a range may split or be cleaned, an object may be renamed within its range, and the visits
  * of other ranges may run. */
+#include "group_led.h"
 #include "group_of_range.h"
 #include "meta/collection.h"
 #include "meta/features.h"
@@ -19,6 +20,7 @@ struct block {
     struct block_ref ref;
     unsigned referrers;
     uint64_t volume; /* that stores it */
+    bool is_collected;
 };
 
 static struct model {
@@ -26,6 +28,8 @@ static struct model {
     struct meta_group handles[STORES_MAX]; /* only their addresses count */
     bool is_down[STORES_MAX];
     struct meta_client *client;
+    struct free_cursor *cursor;
+    uint64_t query_count;
     uint64_t random;
     unsigned disturb_percent;
     void (*before_proposal)(const struct command *command);
@@ -204,6 +208,17 @@ bool meta_group_ready(const struct meta_group *group)
     return true;
 }
 
+enum err group_visit_led(struct io *io, struct meta_group *root, led_group_fn *visit, void *context)
+{
+    (void)io, (void)root;
+    for (uint32_t i = 0; i < model.cluster.count; i++) {
+        struct store *store = &model.cluster.stores[i];
+        if (!model.is_down[i])
+            visit(context, store->group, state_position(store->state).index, store->state);
+    }
+    return OK;
+}
+
 enum err meta_group_propose(struct io *io, struct meta_group *group, struct slice encoded,
                             struct bytes *out_result)
 {
@@ -228,6 +243,7 @@ enum err meta_group_query(struct io *io, struct meta_group *group, const struct 
                           void *query)
 {
     (void)io;
+    model.query_count++;
     if (model.is_down[group - model.handles])
         return ERR_TIMEOUT;
     run_other_visits();
@@ -246,6 +262,7 @@ static int set_up(void **unused)
     model = (struct model){0};
     cluster_init(&model.cluster);
     model.client = meta_client_new(&model.handles[0]);
+    model.cursor = free_cursor_new();
     EXPECT_OK(meta_feature_level_raise(NULL, model.client, FEATURE_LEVEL_10));
     struct drive_id drives[2] = {drive_of(1), drive_of(2)};
     for (unsigned i = 0; i < 2; i++)
@@ -262,6 +279,7 @@ static int tear_down(void **unused)
 {
     (void)unused;
     meta_client_free(model.client);
+    free_cursor_free(model.cursor);
     cluster_deinit(&model.cluster);
     return 0;
 }
@@ -305,21 +323,24 @@ static enum err retire(uint64_t id)
 /* Returns the number of entries. */
 static uint32_t collect(void)
 {
-    struct free_lists lists;
-    uint32_t count = 0;
-    EXPECT_OK(meta_free_lists_find(NULL, model.client, &lists));
-    for (uint32_t i = 0; i < lists.count; i++) {
-        AUTO(free_page) page = NULL;
-        EXPECT_OK(meta_free_list_of(NULL, model.client, lists.groups[i], 0, BLOCKS_MAX, &page));
-        for (uint32_t j = 0; j < page->count; j++, count++) {
-            const struct block *block = block_of(page->entries[j].block.sequence);
-            assert_int_equal(block->referrers, 0);
-            assert_int_equal(page->entries[j].block.volume, block->volume);
-            EXPECT_OK(meta_free_done_of(NULL, model.client, lists.groups[i],
-                                        &page->entries[j].position, 1));
-        }
+    AUTO_VALUE(free_batch) batch = {0};
+    EXPECT_OK(
+        meta_free_batch_read(NULL, model.client, model.cursor, true, FREE_ROUND_FIRST, &batch));
+    assert_false(batch.has_more);
+    for (uint32_t i = 0; i < batch.count; i++) {
+        struct block *block = block_of(batch.blocks[i].entry.block.sequence);
+        assert_int_equal(block->referrers, 0);
+        assert_int_equal(batch.blocks[i].entry.block.volume, block->volume);
+        block->is_collected = true;
     }
-    return count;
+    EXPECT_OK(meta_free_batch_done(NULL, model.client, model.cursor, &batch));
+    return batch.count;
+}
+
+/* Before the first split, so that every group has it. */
+static void raise_to_level_11(void)
+{
+    EXPECT_OK(meta_feature_level_raise(NULL, model.client, FEATURE_LEVEL_11));
 }
 
 /* The source's blocks before `end` move to a new volume, except for `stranded`, if it is set. */
@@ -411,7 +432,7 @@ static uint64_t count_entries(void)
 static void many_leases_close_with_one_entry_for_each_step_and_range(void **unused)
 {
     (void)unused;
-    EXPECT_OK(meta_feature_level_raise(NULL, model.client, FEATURE_LEVEL_11));
+    raise_to_level_11();
     for (unsigned ranges = 1; ranges <= 2; ranges++) {
         for (unsigned i = 0; i < 50; i++)
             EXPECT_OK(meta_lease_open(NULL, model.client, VOLUME, 1, 1, &model.lease));
@@ -421,6 +442,45 @@ static void many_leases_close_with_one_entry_for_each_step_and_range(void **unus
         assert_int_equal(store_count_rows(owner_of(0), TABLE_LEASE), 0);
         assert_int_equal(commit_block(KEYS - 1, write_block(0)).err, ERR_STALE_EPOCH);
         split(10);
+    }
+}
+
+static void a_shared_block_is_freed_when_the_last_range_releases_it(void **unused)
+{
+    (void)unused;
+    raise_to_level_11();
+    (void)put(0, 0);
+    assert_true(copy(0, 10));
+    split(10);
+    clean_all();
+    delete_object(0);
+    set_down(10, true);
+    assert_int_equal(collect(), 0);
+    set_down(10, false);
+    assert_int_equal(collect(), 0);
+    assert_int_equal(store_count_rows(owner_of(0), TABLE_FREE), 0);
+
+    split(20); /* the child has a foreign referrer */
+    delete_object(10);
+    assert_int_equal(collect(), 0);
+    clean_all();
+    assert_int_equal(collect(), 1); /* although its lease is open */
+}
+
+static void lists_that_have_not_changed_cost_no_query(void **unused)
+{
+    (void)unused;
+    raise_to_level_11();
+    split(10);
+    clean_all();
+    for (unsigned key = 0; key < 20; key += 5) {
+        (void)put(key, 0);
+        delete_object(key);
+        assert_int_equal(collect(), 1);
+        (void)put(key, 0);
+        uint64_t before = model.query_count;
+        assert_int_equal(collect(), 0);
+        assert_int_equal(model.query_count, before);
     }
 }
 
@@ -594,7 +654,12 @@ static void check_blocks(bool is_closed, bool is_exact)
     struct block_ref refs[BLOCKS_MAX];
     for (uint32_t i = 0; i < model.block_count; i++)
         ids[i] = physical_id(&model.blocks[i]);
-    EXPECT_OK(meta_block_status(NULL, model.client, ids, model.block_count, status));
+    bool begins_run[BLOCKS_MAX];
+    for (uint32_t i = 0; i < model.block_count; i++)
+        begins_run[i] = i == 0 || ids[i].volume != ids[i - 1].volume || draw(8) == 0;
+    EXPECT_OK(draw(2) == 0 ? meta_block_status(NULL, model.client, ids, model.block_count, status)
+                           : meta_block_status_runs(NULL, model.client, ids, begins_run,
+                                                    model.block_count, status));
     EXPECT_OK(meta_block_find(NULL, model.client, ids, model.block_count, refs));
     for (uint32_t i = 0; i < model.block_count; i++) {
         const struct block *block = &model.blocks[i];
@@ -680,6 +745,9 @@ static void every_live_block_is_seen_and_every_dead_one_can_be_reclaimed(void **
         (void)tear_down(unused);
         (void)set_up(unused);
         model.random = seed;
+        bool lists_shared = seed % 4 != 0;
+        if (lists_shared)
+            raise_to_level_11();
         model.disturb_percent = 20 + draw(80);
         (void)put(0, 0);
         for (unsigned i = 0; i < STEPS; i++) {
@@ -692,6 +760,8 @@ static void every_live_block_is_seen_and_every_dead_one_can_be_reclaimed(void **
             delete_object(key);
         clean_all();
         (void)collect();
+        for (uint32_t i = 0; lists_shared && i < model.block_count; i++)
+            assert_true(model.blocks[i].is_collected); /* I190 */
         check_blocks(true, true);
         AUTO(volume_page) volumes = NULL;
         EXPECT_OK(meta_volume_list(NULL, model.client, &volumes));
@@ -715,6 +785,8 @@ int main(void)
         TEST(a_split_during_the_closing_leaves_no_range_that_accepts_the_lease),
         TEST(a_start_closes_only_its_own_earlier_leases_and_their_rows_merge),
         TEST(many_leases_close_with_one_entry_for_each_step_and_range),
+        TEST(a_shared_block_is_freed_when_the_last_range_releases_it),
+        TEST(lists_that_have_not_changed_cost_no_query),
         TEST(an_unavailable_range_is_no_evidence_and_stops_no_other),
         TEST(a_volume_retires_only_when_no_range_needs_it),
         TEST(a_sweep_under_an_open_lease_is_no_reason_to_retire),

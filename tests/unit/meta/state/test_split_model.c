@@ -8,6 +8,7 @@
 #include "meta/features.h"
 #include "seeds.h"
 #include "split_fixture.h"
+#include "state_references.h"
 
 #include <inttypes.h>
 
@@ -43,8 +44,10 @@ struct model {
         uint64_t intent;
         unsigned key;
         struct block_use use;
-    } pack; /* only the side that splits packs */
+    } pack;            /* only the side that splits packs */
+    bool lists_shared; /* by the feature level */
     struct blocks freed;
+    struct blocks released;    /* listed as shared, and no group referred to it any more */
     struct blocks once_shared; /* by a copy or as a pack; any other block must be freed */
     struct blocks referred;    /* at some time */
     struct {
@@ -216,12 +219,35 @@ static uint64_t stamp_at(struct model *model, enum side side, unsigned key, unsi
 
 /* --- the checks --- */
 
+/* As the collector, which asks every group about a shared block. */
+static void collect_shared(struct model *model, struct store *store, struct free_entry entry)
+{
+    struct cluster *cluster = &model->sides[SPLIT];
+    bool is_referenced = false;
+    bool is_cleaning = false;
+    for (struct store *other = cluster->stores; other < cluster->stores + cluster->count; other++) {
+        struct block_references found;
+        EXPECT_OK(state_references_find(the_lane(), other->state, &entry.block, 1, &found));
+        is_referenced |= found.ref.bytes > 0;
+        is_cleaning |= store_bounds(other)->is_cleaning;
+    }
+    if (is_referenced && is_cleaning)
+        return;
+    model->released.has[entry.block.sequence] |= !is_referenced;
+    EXPECT_OK(
+        store_propose(cluster, store, COMMAND(FREE_DONE, .free_done = {&entry.position, 1})).err);
+}
+
 static void collect(struct model *model, struct store *store)
 {
     AUTO(free_page) page = NULL;
     EXPECT_OK(state_free_list(the_lane(), store->state, 0, BLOCKS_MAX, &page));
     for (uint32_t i = 0; i < page->count; i++) {
         uint64_t sequence = page->entries[i].block.sequence;
+        if (page->entries[i].is_shared) {
+            collect_shared(model, store, page->entries[i]);
+            continue;
+        }
         if (model->freed.has[sequence])
             fail_msg("seed %" PRIu64 ": block %" PRIu64 " is freed twice", model->seed, sequence);
         model->freed.has[sequence] = true;
@@ -258,7 +284,7 @@ static void check(struct model *model)
         AUTO(free_page) page = NULL;
         EXPECT_OK(state_free_list(the_lane(), store->state, 0, BLOCKS_MAX, &page));
         for (uint32_t j = 0; j < page->count; j++)
-            freed.has[page->entries[j].block.sequence] = true;
+            freed.has[page->entries[j].block.sequence] |= !page->entries[j].is_shared;
     }
     for (uint32_t i = 0; i < model->block_count; i++)
         if ((needed.has[i] || model->backup.taking.has[i]) && (freed.has[i] || !referred.has[i]))
@@ -660,9 +686,12 @@ static void expect_nothing_remains(struct model *model)
             if (store_count_rows(store, tables[i]) > 0)
                 fail_msg("seed %" PRIu64 ": table %#x is not empty", model->seed, tables[i]);
     }
-    for (uint32_t i = 0; i < model->block_count; i++)
-        if (model->referred.has[i] && !model->once_shared.has[i] && !model->freed.has[i])
+    for (uint32_t i = 0; i < model->block_count; i++) {
+        bool is_excused =
+            model->once_shared.has[i] && (model->released.has[i] || !model->lists_shared);
+        if (model->referred.has[i] && !is_excused && !model->freed.has[i]) /* I190 */
             fail_msg("seed %" PRIu64 ": block %u was never freed", model->seed, i);
+    }
 }
 
 /* Returns the number of splits. */
@@ -677,6 +706,7 @@ static uint32_t run_seed(uint64_t seed)
         cluster_configure(&model->sides[side], VERSIONED_BUCKET, BUCKET_CONFIG_VERSIONING,
                           slice_of(&suspended, 1));
     uint8_t level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
+    model->lists_shared = level_has(level, FEATURE_ORPHAN_QUEUE);
     struct command_setting setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)};
     EXPECT_OK(cluster_propose(&model->sides[SPLIT], COMMAND(SETTING_PUT, .setting = setting)).err);
     model->backup.is_enabled = seed % 2 == 0;

@@ -1,8 +1,21 @@
-/* Deleted records that lie side by side are given back together, and none between them. */
+/* What reclaiming space costs, on one host. */
 #include "blocks.h"
-#include "collector.h"
+#include "free_lists.h"
 
 enum { BLOCKS = 300, KEPT_ONE_IN = 50, OPERATION_MS = 10 };
+
+/* Virtual time counts the operations that do not overlap. */
+static uint64_t count_steps_to_free(struct io *io, struct node *node)
+{
+    sim_set_fault(node->machine,
+                  &(struct sim_fault){.prefix = "", .latency_ns = OPERATION_MS * IO_NS_PER_MS});
+    uint64_t begun_ns = io_now_ns(io);
+    assert_int_equal(free_lists_collect(io, node->storage), OK);
+    uint64_t steps = (io_now_ns(io) - begun_ns) / IO_NS_PER_MS / OPERATION_MS;
+    sim_clear_faults(node->machine);
+    assert_int_equal(fake_meta_free_count(node->server), 0);
+    return steps;
+}
 
 static void delete_most(struct io *io, struct node *node)
 {
@@ -27,15 +40,7 @@ static void delete_most(struct io *io, struct node *node)
         deleted_bytes += block->ref.bytes;
     }
 
-    /* Virtual time counts the operations. */
-    sim_set_fault(node->machine,
-                  &(struct sim_fault){.prefix = "", .latency_ns = OPERATION_MS * IO_NS_PER_MS});
-    uint64_t begun_ns = io_now_ns(io);
-    assert_int_equal(collector_free(io, node->storage), OK);
-    assert_true((io_now_ns(io) - begun_ns) / IO_NS_PER_MS / OPERATION_MS < BLOCKS / 4);
-    sim_clear_faults(node->machine);
-
-    assert_int_equal(fake_meta_free_count(node->server), 0);
+    assert_true(count_steps_to_free(io, node) < BLOCKS / 4);
     assert_int_equal(io_space(io, node->directories[0], &after), OK);
     assert_true(after.free_bytes >= before.free_bytes + deleted_bytes);
     for (unsigned i = 0; i < BLOCKS; i += KEPT_ONE_IN)
@@ -52,10 +57,75 @@ static void neighbours_are_punched_together_and_live_ones_stay(void **state)
     node_deinit(&node);
 }
 
+static void write_blocks(struct io *io, struct node *node, struct known_block *blocks,
+                         unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        struct lease lease;
+        assert_int_equal(
+            write_block(io, node->client, i, 20000, 20000, true, &blocks[i].ref, &lease), OK);
+        assert_true(fake_meta_commit(node->server, &blocks[i].ref, &lease));
+    }
+}
+
+static void delete_during_a_search(struct io *io, struct node *node)
+{
+    struct known_block block;
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node, &block, 1);
+    assert_int_equal(fiber_mutex_lock(io, &node->storage->collecting), OK);
+    fake_meta_delete_after_split(node->server, block.ref.id); /* so it is listed twice */
+    fake_meta_delete(node->server, block.ref.id);
+    assert_true(count_steps_to_free(io, node) < node->directory_count);
+    assert_int_equal(counter_value(node->storage->blocks_punched), node->directory_count);
+    fiber_mutex_unlock(io, &node->storage->collecting);
+    node_stop(io, node);
+}
+
+static void drives_are_freed_at_once_and_beside_a_search(void **state)
+{
+    (void)state;
+    struct node node;
+    node_init(&node, &(struct sim_options){.seed = 2}, 8);
+    node.data_shards = 6;
+    node.parity_shards = 2;
+    node_run(&node, delete_during_a_search);
+    node_deinit(&node);
+}
+
+static void write_in_two_rounds(struct io *io, struct node *node)
+{
+    enum { LATER = 10, SETTLE_MS = 120000 };
+    static struct known_block blocks[BLOCKS];
+    struct block_ref orphan;
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node, blocks, BLOCKS);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    uint64_t before = fake_meta_searched_count(node->server);
+    write_blocks(io, node, blocks, LATER);
+    assert_int_equal(write_block(io, node->client, 0, 20000, 20000, true, &orphan, &lease), OK);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    assert_int_equal(counter_value(node->storage->blocks_punched), 1);
+    assert_int_equal(fake_meta_searched_count(node->server) - before, LATER + 1);
+    node_stop(io, node);
+}
+
+static void the_search_asks_once_about_each_new_record(void **state)
+{
+    (void)state;
+    struct node node;
+    node_init(&node, &(struct sim_options){.seed = 3}, 1);
+    node_run(&node, write_in_two_rounds);
+    node_deinit(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(neighbours_are_punched_together_and_live_ones_stay),
+        cmocka_unit_test(drives_are_freed_at_once_and_beside_a_search),
+        cmocka_unit_test(the_search_asks_once_about_each_new_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

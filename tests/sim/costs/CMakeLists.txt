@@ -1,6 +1,7 @@
 # Stories that count messages, reads and written bytes (cost.h). All are in one program.
 add_executable(sim_costs
                main.c
+               collection.c
                cost.c
                requests.c
                status.c
@@ -12,3 +13,12 @@ target_link_libraries(sim_costs PRIVATE node cluster gateway s3 meta storaged kv
 shale_sim_test(costs_audit "quick;full" sim_costs 1 1 only_the_coordinator_asks)
 shale_sim_test(costs_idle_objects full sim_costs 1 1 idle_minute_costs_the_same_with_more_objects)
 shale_sim_test(costs_idle_hosts full sim_costs 1 1 an_idle_host_costs_the_same_with_more_hosts)
+shale_sim_test(costs_deletions_objects "quick;full" sim_costs 1 1 deletions_cost_the_same_with_more)
+shale_sim_test(costs_deletions_16 "quick;full" sim_costs 1 1 deletions_cost_the_same_with_16)
+shale_sim_test(costs_deletions_256 full sim_costs 1 1 deletions_cost_the_same_with_256)
+shale_sim_test(costs_idle_blocks full sim_costs 1 1 idling_costs_the_same_with_more_blocks)
+shale_sim_test(costs_idle_blocks_alone "quick;full" sim_costs 1 1 a_single_host_idles)
+shale_sim_test(costs_full_search "quick;full" sim_costs 1 1 a_full_search)
+shale_sim_test(leaks_orphan "quick;full" sim_costs 1 1 an_orphan)
+shale_sim_test(leaks_partition "quick;full" sim_costs 1 1 a_partitioned_drive)
+shale_sim_test(leaks_shared "quick;full" sim_costs 1 1 a_shared_block)

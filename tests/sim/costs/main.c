@@ -4,6 +4,16 @@
 int main(int argc, char **argv)
 {
     static const struct story stories[] = {
+        STORY(deletions_cost_the_same_with_more_objects, 3, 1),
+        STORY(deletions_cost_the_same_with_16_ranges, 3, 1),
+        STORY(deletions_cost_the_same_with_256_ranges, 3, 1),
+        STORY(idling_costs_the_same_with_more_blocks, 3, 1),
+        STORY(a_single_host_idles_as_cheaply_with_more_blocks, 1, 1),
+        STORY(a_full_search_costs_the_same_with_more_ranges, 3, 1),
+        STORY(an_orphan_goes_when_its_lease_has_closed, 3, 1),
+        STORY(an_orphan_is_found_again_after_a_crash, 3, 1),
+        STORY(a_partitioned_drive_catches_up, 3, 1),
+        STORY(a_shared_block_is_freed_as_promptly_as_others, 3, 1),
         STORY(requests_cost_the_same_with_more_objects, 3, 1),
         STORY(requests_cost_the_same_with_more_ranges, 3, 1),
         STORY(only_the_coordinator_asks_the_ranges_for_the_audit, 3, 1),

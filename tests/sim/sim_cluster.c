@@ -26,6 +26,7 @@
 #include "meta/query_mode.h"
 #include "sim_events.h"
 #include "sim_growth.h"
+#include "sim_leaks.h"
 #include "sim_packing.h"
 #include "sim_scenarios.h"
 #include "sim_splits.h"
@@ -704,6 +705,8 @@ static void live(struct world *world, unsigned hosts, unsigned faults, bool has_
     run_until(world, has_read_slowly, 100, "a slow reader does not end");
     world->clients_end = true;
     run_until(world, clients_ended, 300, "clients do not end");
+    (void)splits_finish(world); /* until then, foreign rows keep freed blocks */
+    leaks_await_none(world);
 }
 
 static uint64_t number(const char *text)

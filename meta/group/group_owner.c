@@ -40,12 +40,35 @@ static void on_expire(struct meta_server *server, uint64_t now_ns)
     group_query_watch_replica(server, now_ns);
 }
 
+/* An idle group never reaches the next multiple of SERVER_HASH_EVERY, so a single host compares its
+ * replicas where they have come to rest (I10). Clusters do that in group_compare.c. */
+static void compare_at_rest(struct meta_server *leader)
+{
+    struct meta_group *group = leader->group;
+    uint64_t index = leader->applied;
+    if (index != leader->tick_index || index == leader->compared_index ||
+        index % SERVER_HASH_EVERY == 0)
+        return;
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        if (group_replica_runs(group->replicas[i]) && group->replicas[i]->applied != index)
+            return;
+    }
+    leader->compared_index = index;
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        struct meta_server *server = group->replicas[i];
+        if (group_replica_runs(server))
+            group_note_hash(group, server, index, server->position.hash);
+    }
+}
+
 /* On a tick, because a leader without space may never apply the first entry of its term. */
 static void on_leader_ticked(struct meta_server *server)
 {
     group_assess_quorum_space(server);
     if (server->group->hosts != NULL && group_replica_is_full(server->group, server))
         (void)group_transfer_to_host_with_space(server); /* otherwise it stays the leader */
+    if (server->group->hosts == NULL)
+        compare_at_rest(server);
 }
 
 static void on_take_calls(struct meta_server *server)

@@ -7,6 +7,9 @@
 #include <inttypes.h>
 
 enum { TICKS_LATE_MAX = 4 }; /* more are forgotten: the process stood still */
+/* Ticks after the last other entry. The second is written a whole interval later, and so records
+ * in each log that the entry was durable: damage to it is then never taken for a torn write. */
+enum { QUIET_TICKS_MAX = 2 };
 #define FOREVER_NS UINT64_MAX
 /* A write of the leader's log that takes longer than this. */
 #define LOG_HANGS_NS (2 * IO_NS_PER_S)
@@ -62,6 +65,16 @@ struct raft_membership server_membership_at(const struct meta_server *server, ui
     return group->memberships[at].membership;
 }
 
+/* An idle group writes nothing. A new leader's no-op counts as activity. */
+static bool is_idle(struct meta_server *server)
+{
+    struct raft_status status;
+    raft_status_get(server->raft, &status);
+    if (status.last_index != server->tick_index)
+        server->quiet_ticks = 0;
+    return server->quiet_ticks >= QUIET_TICKS_MAX && !server->position.needs_ticks;
+}
+
 static void propose_tick(struct meta_server *server, uint64_t now_ns)
 {
     if (server->role != RAFT_LEADER || server->applied_term != server->term ||
@@ -74,18 +87,21 @@ static void propose_tick(struct meta_server *server, uint64_t now_ns)
     bool is_in_step = now_ns - server->tick_entry_ns < IO_NS_PER_S && server->tick_entry_ns != 0;
     uint64_t elapsed_ms = is_in_step ? SERVER_TICK_ENTRY_MS : 0;
     server->tick_entry_ns = now_ns + wait_ms * IO_NS_PER_MS;
+    if (is_idle(server))
+        return;
     uint64_t wall_ms = io_wall_ms(server->home);
     uint64_t last_ms = server->position.tick_ms;
     /* After a Tick from a clock that was ahead, time must still pass for sessions and intents. */
     uint64_t tick_ms = wall_ms > last_ms ? wall_ms : last_ms + elapsed_ms;
     struct command command = {.type = COMMAND_TICK, .tick = {.tick_ms = tick_ms}};
-    uint64_t index = 0;
     uint64_t term = 0;
     AUTO_VALUE(bytes) encoded = {.max = LOG_BLOCK_BYTES};
     struct entry_header header = {.wall_ms = wall_ms};
-    if (command_encode(&encoded, &command) == OK)
-        (void)server_propose_entry(server, &header, bytes_slice(&encoded), &index,
-                                   &term); /* the next one comes in 5 s */
+    /* After a failure, the next interval tries again. */
+    if (command_encode(&encoded, &command) == OK &&
+        server_propose_entry(server, &header, bytes_slice(&encoded), &server->tick_index, &term) ==
+            OK)
+        server->quiet_ticks++;
 }
 
 /* --- inputs --- */

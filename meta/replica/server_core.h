@@ -71,6 +71,8 @@ struct meta_server {
     uint64_t sequence_durable;
     uint64_t tick_next_ns;
     uint64_t tick_entry_ns;
+    uint64_t tick_index;  /* of the last Tick that it proposed */
+    uint32_t quiet_ticks; /* Ticks in a row that end there */
     enum raft_role role;
     uint64_t term;
     uint64_t compact_to;
@@ -94,6 +96,7 @@ struct meta_server {
     uint64_t applied_term;
     struct state_position position;
     struct hash_history hash_history;
+    uint64_t compared_index;  /* for the owner: where its state was last compared at rest */
     uint64_t unflushed_bytes; /* of applied entries */
     struct signal to_flush;
     uint64_t flushed;

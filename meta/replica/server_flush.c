@@ -77,7 +77,9 @@ static bool has_flush_space(struct io *io, struct meta_server *server)
                                                                    : BUDGET_DELETION;
     bool is_granted = budget_acquire(io, meta_log_budget(server->log), class,
                                      server->pressed ? bytes : ordinary_flush_bytes(server)) == OK;
-    server->flush_denied = is_granted && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
+    /* Asking writes to the file system's journal, which an idle replica must not do. */
+    bool asks = is_granted && (server->applied > server->flushed || server->lacks_space);
+    server->flush_denied = asks && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
     return is_granted && !server->flush_denied;
 }
 

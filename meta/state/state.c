@@ -156,6 +156,8 @@ struct state_position state_position(const struct state *state)
         .term = state->applied.term,
         .hash = state->applied.hash,
         .tick_ms = state->applied.tick_ms,
+        .needs_ticks = state->applied.intent_count > 0 || state->has_releases_to_forget ||
+                       state->sessions.count > SESSIONS_IDLE_MAX,
     };
 }
 

@@ -20,6 +20,7 @@ struct state;
 
 enum {
     SESSIONS_MAX = 1024,
+    SESSIONS_IDLE_MAX = 64,          /* may stay open for as long as a group is idle */
     SESSION_RESULTS_MAX = 4096,      /* sequences [done_below, done_below + this) are accepted */
     TICK_STEP_MS_MAX = 10 * 1000,    /* what one Tick adds to Tick time at most */
     SESSION_IDLE_MS = 120 * 1000,    /* of Tick time */
@@ -47,6 +48,7 @@ struct state_position {
     uint64_t index, term;
     uint64_t hash;
     uint64_t tick_ms; /* largest Tick applied; propose the next as max(this, wall clock) */
+    bool needs_ticks; /* further Ticks will free something, even without any other entry */
 };
 /* From where state_apply runs, or while nothing is applied. */
 struct state_position state_position(const struct state *state);

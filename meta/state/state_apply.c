@@ -197,7 +197,7 @@ static enum err apply_tick(struct state *state, struct change *change, uint64_t 
     struct result result = {.outcome = RESULT_APPLIED};
     tick_time(&change->applied, command->tick_ms);
     TRY(intents_expire(change));
-    TRY(witness_forget_releases(change));
+    TRY(witness_forget_releases(change, &state->has_releases_to_forget));
     TRY(session_renew(change, &state->sessions, session));
     uint64_t closed[SESSIONS_CLOSED_PER_TICK];
     uint32_t count = sessions_expire(change, &state->sessions, session, closed);

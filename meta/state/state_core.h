@@ -27,6 +27,7 @@ struct state {
     struct bytes membership;
     _Atomic uint64_t catalog_index;
     _Atomic(struct bounds_version *) bounds; /* NULL: bounds_whole */
+    bool has_releases_to_forget;             /* after the last Tick since the state was opened */
     enum err stopped; /* after a trouble of the store: its contents are not known any more */
 };
 

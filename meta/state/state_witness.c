@@ -36,8 +36,9 @@ enum err witness_note_release(struct change *change, struct block_id id)
     return note(change, release_key(id), 0);
 }
 
-enum err witness_forget_releases(struct change *change)
+enum err witness_forget_releases(struct change *change, bool *out_has_more)
 {
+    *out_has_more = false;
     struct row_key prefix = row_key_1(TABLE_WITNESS, ROW_RELEASE);
     if (change_empty(change, &prefix))
         return change->broken;
@@ -45,8 +46,10 @@ enum err witness_forget_releases(struct change *change)
     TRY(recovery_holds_any(change, &holds));
     struct change_scan scan;
     change_scan_init(&scan, change, &prefix);
-    for (unsigned i = 0; !holds && i < RELEASES_DROPPED_MAX && change_scan_next(&scan); i++)
+    unsigned dropped = 0;
+    for (; !holds && dropped < RELEASES_DROPPED_MAX && change_scan_next(&scan); dropped++)
         change_delete_at(change, scan.key);
+    *out_has_more = dropped == RELEASES_DROPPED_MAX;
     change_scan_deinit(&scan);
     return change->broken;
 }

@@ -8,8 +8,8 @@
 enum err witness_note_recovery(struct change *change);
 /* The recovery hold keeps a block that has lost its last referrer. */
 enum err witness_note_release(struct change *change, struct block_id id);
-/* Drop a bounded number of those notes if the hold is off. */
-enum err witness_forget_releases(struct change *change);
+/* Drop a bounded number of those notes if the hold is off. *out_has_more: call it again. */
+enum err witness_forget_releases(struct change *change, bool *out_has_more);
 
 /* The stamps that this group's history has issued in the epoch of `stamp`. */
 enum err state_witnessed_stamps(struct lane *lane, struct state *state, uint64_t stamp,

@@ -3,6 +3,7 @@ add_executable(sim_costs
                main.c
                collection.c
                cost.c
+               idle.c
                requests.c
                status.c
                ../sim_encryption.c ../sim_request.c ../sim_story.c ../sim_story_ranges.c)
@@ -22,3 +23,6 @@ shale_sim_test(costs_full_search "quick;full" sim_costs 1 1 a_full_search)
 shale_sim_test(leaks_orphan "quick;full" sim_costs 1 1 an_orphan)
 shale_sim_test(leaks_partition "quick;full" sim_costs 1 1 a_partitioned_drive)
 shale_sim_test(leaks_shared "quick;full" sim_costs 1 1 a_shared_block)
+shale_sim_test(costs_idle_ranges "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_16)
+shale_sim_test(costs_idle_ranges_256 full sim_costs 1 1 idle_writes_are_the_same_with_256)
+shale_sim_test(costs_idle_objects "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_more)

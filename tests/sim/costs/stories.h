@@ -14,6 +14,11 @@ void an_orphan_is_found_again_after_a_crash(struct world *world);
 void a_partitioned_drive_catches_up(struct world *world);
 void a_shared_block_is_freed_as_promptly_as_others(struct world *world);
 
+/* idle.c */
+void idle_writes_are_the_same_with_16_ranges(struct world *world);
+void idle_writes_are_the_same_with_256_ranges(struct world *world);
+void idle_writes_are_the_same_with_more_objects(struct world *world);
+
 /* requests.c */
 void requests_cost_the_same_with_more_objects(struct world *world);
 void requests_cost_the_same_with_more_ranges(struct world *world);

@@ -16,6 +16,7 @@
 #include "runtime/sim.h"
 #include "seeds.h"
 #include "server_core.h"
+#include "state_core.h"
 #include <ftw.h>
 #include <inttypes.h>
 #include <setjmp.h>
@@ -1208,6 +1209,30 @@ static void a_replica_whose_state_differs_is_made_anew(void **state)
     tell(3, different_state_story);
 }
 
+static void idle_difference_story(struct io *io, struct world *world)
+{
+    begin(io, world);
+    struct meta_group *group = world->group;
+    CHECK(io_sleep_ms(io, 4 * SERVER_TICK_ENTRY_MS) == OK);
+    uint64_t index = group->leader->applied;
+    CHECK(io_sleep_ms(io, 2 * SERVER_FLUSH_S * 1000) == OK);
+    CHECK(group->leader->applied == index);
+    CHECK(counter_value(group->hash_mismatches_total) == 0);
+    struct meta_server *odd = group->replicas[group->replicas[0] == group->leader];
+    odd->state->applied.hash ^= 1;
+    CHECK(put_value(io, world, SLICE_LITERAL("key"), 1) == OK);
+    CHECK(io_sleep_ms(io, 4 * SERVER_TICK_ENTRY_MS) == OK);
+    CHECK(counter_value(group->hash_mismatches_total) == 1);
+    CHECK(settle(io, world) == OK);
+    group_stop(io, world);
+}
+
+static void an_idle_group_logs_nothing_and_still_compares_its_replicas(void **state)
+{
+    (void)state;
+    tell(3, idle_difference_story);
+}
+
 /* --- without a quorum --- */
 
 static void lose(struct io *io, struct drive *drive)
@@ -1727,6 +1752,7 @@ int main(void)
         cmocka_unit_test(a_full_drive_gets_its_replica_when_space_returns),
         cmocka_unit_test(a_hopeless_drive_is_tried_three_times_an_hour),
         cmocka_unit_test(a_replica_whose_state_differs_is_made_anew),
+        cmocka_unit_test(an_idle_group_logs_nothing_and_still_compares_its_replicas),
         cmocka_unit_test(a_leader_whose_log_hangs_hands_over),
         cmocka_unit_test(a_leader_is_elected_with_the_vote_of_a_slow_drive),
         cmocka_unit_test(a_drive_that_hangs_holds_up_no_other_replica),

@@ -847,6 +847,16 @@ static void idle_story(struct io *io, void *argument)
     CHECK(put_one(io, single, 10) == OK);
     CHECK(io_sleep_ms(io, 2 * SESSION_IDLE_MS) == OK);
     CHECK(put_one(io, single, 10) == OK);
+    CHECK(single->server->group->session == session);
+    /* With more sessions than an idle group keeps, Ticks go on until the oldest have expired. */
+    AUTO_VALUE(bytes) open = {.max = LOG_BLOCK_BYTES};
+    CHECK(command_encode(&open, &(struct command){.type = COMMAND_OPEN_SESSION}) == OK);
+    for (uint64_t i = 0, index = 0, term = 0; i < SESSIONS_IDLE_MAX; i++)
+        CHECK(server_propose_entry(single->server, &(struct entry_header){0}, bytes_slice(&open),
+                                   &index, &term) == OK);
+    CHECK(io_sleep_ms(io, 2 * SESSION_IDLE_MS) == OK);
+    CHECK(!single->server->position.needs_ticks);
+    CHECK(put_one(io, single, 10) == OK);
     CHECK(single->server->group->session != session);
     CHECK(find_one(io, single, 1) == OK);
     single_stop(io, single);

@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 enum { LANE_THREADS_MAX = 16 };
 
@@ -17,6 +18,7 @@ struct lane_threads {
     pthread_cond_t job_or_stop;
     struct list jobs; /* under mutex */
     bool stop;        /* under mutex */
+    uint32_t idle_ms; /* after which the thread ends; 0: never */
     unsigned started_count;
     pthread_t threads[LANE_THREADS_MAX];
 };
@@ -39,14 +41,33 @@ void lane_job_run(struct lane_job *job)
     lane_job_arrive(job->io, &job->message);
 }
 
-/* NULL: the lane stops and nothing is queued. */
+/* With the mutex held. False: the thread has been idle for too long. */
+static bool await_job(struct lane_threads *threads)
+{
+    if (threads->idle_ms == 0) {
+        pthread_cond_wait(&threads->job_or_stop, &threads->mutex);
+        return true;
+    }
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until); /* Linux has it */
+    uint64_t ns = (uint64_t)until.tv_nsec + threads->idle_ms * IO_NS_PER_MS;
+    until.tv_sec += (time_t)(ns / IO_NS_PER_S);
+    until.tv_nsec = (long)(ns % IO_NS_PER_S);
+    return pthread_cond_timedwait(&threads->job_or_stop, &threads->mutex, &until) != ETIMEDOUT;
+}
+
+/* NULL: nothing is queued, and the thread must end. */
 static struct lane_job *next_job(struct lane_threads *threads)
 {
-    struct list_node *node = NULL;
     pthread_mutex_lock(&threads->mutex);
-    while (list_empty(&threads->jobs) && !threads->stop)
-        pthread_cond_wait(&threads->job_or_stop, &threads->mutex);
-    node = list_pop_front(&threads->jobs);
+    while (list_empty(&threads->jobs) && !threads->stop && await_job(threads))
+        ;
+    struct list_node *node = list_pop_front(&threads->jobs);
+    if (node == NULL &&
+        !threads->stop) { /* idle: nobody joins it, and the next job starts another */
+        pthread_detach(pthread_self());
+        threads->started_count = 0;
+    }
     pthread_mutex_unlock(&threads->mutex);
     return node == NULL ? NULL : CONTAINER_OF(node, struct lane_job, node);
 }
@@ -100,34 +121,60 @@ static int create_thread(struct lane *lane, pthread_t *out_thread)
     return result;
 }
 
+static struct lane_threads *threads_new(uint32_t idle_ms)
+{
+    struct lane_threads *threads = mem_new(struct lane_threads);
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(&threads->job_or_stop, &attributes);
+    pthread_condattr_destroy(&attributes);
+    pthread_mutex_init(&threads->mutex, NULL);
+    list_init(&threads->jobs);
+    threads->idle_ms = idle_ms;
+    return threads;
+}
+
+/* Those that are missing. With the mutex held, unless nobody else has the lane yet. */
 static enum err start_threads(struct lane *lane)
 {
-    struct lane_threads *threads = lane->threads = mem_new(struct lane_threads);
-    pthread_mutex_init(&threads->mutex, NULL);
-    pthread_cond_init(&threads->job_or_stop, NULL);
-    list_init(&threads->jobs);
-    for (unsigned i = 0; i < lane->thread_count; i++) {
-        int result = create_thread(lane, &threads->threads[i]);
+    struct lane_threads *threads = lane->threads;
+    for (; threads->started_count < lane->thread_count; threads->started_count++) {
+        int result = create_thread(lane, &threads->threads[threads->started_count]);
         if (result != 0)
             return FAIL(ERR_BUSY, "lane %s: cannot create a thread: %s", lane->name,
                         strerrordesc_np(result));
-        threads->started_count++;
     }
     return OK;
+}
+
+static struct lane *lane_alloc(struct io *io, const char *name, unsigned thread_count,
+                               uint32_t idle_ms)
+{
+    struct lane *lane = mem_new(struct lane);
+    lane->backend = io->backend;
+    lane->name = mem_format("%s", name);
+    lane->thread_count = thread_count;
+    if (io->backend->lane_submit == NULL)
+        lane->threads = threads_new(idle_ms);
+    return lane;
 }
 
 enum err lane_new(struct io *io, const char *name, unsigned thread_count, struct lane **out_lane)
 {
     assert(thread_count >= 1);
     assert(thread_count <= LANE_THREADS_MAX);
-    AUTO(lane) lane = mem_new(struct lane);
-    lane->backend = io->backend;
-    lane->name = mem_format("%s", name);
-    lane->thread_count = thread_count;
-    if (io->backend->lane_submit == NULL)
+    AUTO(lane) lane = lane_alloc(io, name, thread_count, 0);
+    if (lane->threads != NULL)
         TRY(start_threads(lane));
     *out_lane = TAKE(lane);
     return OK;
+}
+
+struct lane *lane_new_on_demand(struct io *io, const char *name, uint32_t idle_ms)
+{
+    assert(idle_ms > 0);
+    return lane_alloc(io, name, 1, idle_ms);
 }
 
 void lane_free(struct lane *lane)
@@ -139,6 +186,22 @@ void lane_free(struct lane *lane)
     assert(lane_depth(lane) == 0);
     mem_free(lane->name);
     mem_free(lane);
+}
+
+static enum err queue_job(struct lane *lane, struct lane_job *job)
+{
+    struct lane_threads *threads = lane->threads;
+    pthread_mutex_lock(&threads->mutex);
+    assert(!threads->stop);
+    enum err err = start_threads(lane);
+    if (err == OK)
+        list_push_back(&threads->jobs, &job->node);
+    else
+        atomic_fetch_sub_explicit(&lane->depth, 1, memory_order_relaxed);
+    pthread_mutex_unlock(&threads->mutex);
+    /* Afterwards, or the thread wakes only to wait for the mutex. */
+    pthread_cond_signal(&threads->job_or_stop);
+    return err;
 }
 
 enum err lane_run(struct io *io, struct lane *lane, lane_fn *fn, void *argument)
@@ -159,17 +222,10 @@ enum err lane_run(struct io *io, struct lane *lane, lane_fn *fn, void *argument)
                            .waiter = io_self(io),
                            .request_id = log_request(),
                            .message = {.arrive = lane_job_arrive}};
-    struct lane_threads *threads = lane->threads;
-    if (threads == NULL) {
+    if (lane->threads == NULL)
         io->backend->lane_submit(io, &job);
-    } else {
-        pthread_mutex_lock(&threads->mutex);
-        assert(!threads->stop);
-        list_push_back(&threads->jobs, &job.node);
-        pthread_mutex_unlock(&threads->mutex);
-        /* Afterwards, or the thread wakes only to wait for the mutex. */
-        pthread_cond_signal(&threads->job_or_stop);
-    }
+    else
+        TRY(queue_job(lane, &job));
     while (!job.done)
         (void)scheduler_park(io, IO_NEVER, false); /* only a wake ends it */
     return OK;

@@ -27,6 +27,7 @@ enum {
     IDENTITY_CRC_AT = 64,
     NAMES_BYTES_MAX = 1 << 20,
     BLOB_BYTES_MIN = 4096,
+    LANE_IDLE_MS = 2 * SERVER_TICK_ENTRY_MS,
     STATE_WRITE_BUFFER_BYTES = 32 << 20, /* fewer and larger files of the first level */
 };
 static const char identity_magic[8] = "SHALEMTA";
@@ -220,8 +221,15 @@ static void open_state_on_lane(struct lane *lane, void *argument)
 
 static enum err open_lanes(struct io *io, struct meta_server *server)
 {
-    TRY(lane_new(io, "meta-apply", 1, &server->apply_lane));
-    TRY(lane_new(io, "meta-flush", 1, &server->flush_lane));
+    /* A host has hundreds of key ranges, most of them idle. The root keeps its threads, so that it
+     * goes on when the process cannot start any more. */
+    if (server->options.group_id == META_ROOT_GROUP) {
+        TRY(lane_new(io, "meta-apply", 1, &server->apply_lane));
+        TRY(lane_new(io, "meta-flush", 1, &server->flush_lane));
+    } else {
+        server->apply_lane = lane_new_on_demand(io, "meta-apply", LANE_IDLE_MS);
+        server->flush_lane = lane_new_on_demand(io, "meta-flush", LANE_IDLE_MS);
+    }
     server->read_lane = server->seams.read_lane;
     if (server->read_lane != NULL)
         return OK;

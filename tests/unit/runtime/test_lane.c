@@ -2,6 +2,7 @@
 #include "runtime/lane.h"
 #include "runtime/sync.h"
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
@@ -59,6 +60,37 @@ static void lane_of_one_thread_runs_jobs_one_by_one(void **state)
     (void)state;
     struct scene scene = {0};
     run_program(2, serial, &scene);
+}
+
+static void note_thread(struct lane *lane, void *thread_id)
+{
+    assert_true(lane_is_current(lane));
+    *(pid_t *)thread_id = gettid();
+}
+
+static void on_demand(struct io *io, void *argument)
+{
+    (void)argument;
+    AUTO(lane) unused = lane_new_on_demand(io, "unused", 1);
+    AUTO(lane) lane = lane_new_on_demand(io, "on-demand", 1);
+    pid_t thread_id = 0;
+    /* Jobs arrive before, while and after the thread ends. */
+    for (unsigned i = 0; i < 200; i++) {
+        assert_int_equal(lane_run(io, lane, note_thread, &thread_id), OK);
+        usleep(i * 10);
+    }
+    while (tgkill(getpid(), thread_id, 0) == 0)
+        assert_int_equal(io_sleep_ms(io, 1), OK);
+    pid_t former_id = thread_id;
+    assert_int_equal(lane_run(io, lane, note_thread, &thread_id), OK);
+    assert_int_not_equal(thread_id, former_id);
+    assert_int_equal(lane_depth(lane), 0);
+}
+
+static void idle_lane_gives_up_its_thread_and_starts_another(void **state)
+{
+    (void)state;
+    run_program(1, on_demand, NULL);
 }
 
 static void meet(struct lane *lane, void *argument)
@@ -231,6 +263,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lane_of_one_thread_runs_jobs_one_by_one),
         cmocka_unit_test(lane_of_three_threads_runs_three_jobs_at_once),
+        cmocka_unit_test(idle_lane_gives_up_its_thread_and_starts_another),
         cmocka_unit_test(full_queue_refuses),
         cmocka_unit_test(cancel_works_only_before_the_job_is_queued),
         cmocka_unit_test(lanes_post_to_reactors),

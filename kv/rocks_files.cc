@@ -1,4 +1,6 @@
 /* See rocks_files.h. RocksDB's C interface has neither file systems nor listeners. */
+#include "rocks_threads.h"
+
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -29,7 +31,7 @@ struct rocks_files {
     void (*on_wait)(const char *path) = nullptr;
     std::atomic<bool> waits{false};
     std::atomic<unsigned> starved_count{0};
-    /* Of the latest flush. It belongs to a pool that runs no compactions. */
+    /* Of the latest flush, until a compaction's thread gets the same id. */
     std::atomic<std::thread::id> flush_thread{std::thread::id()};
     /* Counts rocks_files_permit_compactions, and its value when the latest compaction began. */
     std::atomic<uint64_t> permit{1}, permit_in_use{0};
@@ -177,6 +179,8 @@ struct job_listener final : rocksdb::EventListener {
     void OnCompactionBegin(rocksdb::DB * /*db*/,
                            const rocksdb::CompactionJobInfo & /*job*/) override
     {
+        std::thread::id own = std::this_thread::get_id();
+        files.flush_thread.compare_exchange_strong(own, std::thread::id());
         files.permit_in_use = files.permit.load();
         files.compacting = true;
     }
@@ -197,7 +201,8 @@ rocks_files *rocks_files_new(void (*on_wait)(const char *path))
 {
     auto *files = new rocks_files;
     files->on_wait = on_wait;
-    files->env = rocksdb::NewCompositeEnv(std::make_shared<waiting_file_system>(*files));
+    files->env =
+        rocks_threads_env(rocksdb::NewCompositeEnv(std::make_shared<waiting_file_system>(*files)));
     return files;
 }
 

@@ -22,6 +22,10 @@ enum {
     BUFFERS_BEFORE_FLUSH = 4,
     BUFFERS_MAX = 6, /* writes wait beyond */
     FILTER_BITS_PER_KEY = 10,
+    /* Even an empty store has these two in memory. The filter gives each key of a full write
+     * buffer of 32 MiB about five bits. */
+    MEMTABLE_FILTER_BYTES_MAX = 160 << 10,
+    ARENA_BLOCK_BYTES = 64 << 10,
     READ_TIER_BLOCK_CACHE = 1, /* of an enum that the C interface takes as int */
     ERRNO_MAX = 133,
     SPARE_DESCRIPTORS = 16, /* wanted before a store is closed to be opened again */
@@ -162,14 +166,18 @@ static enum err options_new(rocksdb_cache_t *cache, const struct kv_options *wan
     rocksdb_options_set_create_if_missing(base, wanted->create);
     rocksdb_options_set_paranoid_checks(base, 1);
     rocksdb_options_set_compression(base, rocksdb_no_compression);
-    rocksdb_options_set_write_buffer_size(base, wanted->write_buffer_bytes == 0
-                                                    ? WRITE_BUFFER_BYTES_DEFAULT
-                                                    : wanted->write_buffer_bytes);
+    size_t buffer_bytes =
+        wanted->write_buffer_bytes == 0 ? WRITE_BUFFER_BYTES_DEFAULT : wanted->write_buffer_bytes;
+    rocksdb_options_set_write_buffer_size(base, buffer_bytes);
+    if (buffer_bytes / 8 > ARENA_BLOCK_BYTES) /* an eighth is the default */
+        rocksdb_options_set_arena_block_size(base, ARENA_BLOCK_BYTES);
     /* The caller flushes. By itself the store does so, and may find no space, only much later. */
     rocksdb_options_set_min_write_buffer_number_to_merge(base, BUFFERS_BEFORE_FLUSH);
     rocksdb_options_set_max_write_buffer_number(base, BUFFERS_MAX);
     /* A key that is not there is told from one bloom filter instead of a search. */
-    rocksdb_options_set_memtable_prefix_bloom_size_ratio(base, MEMTABLE_FILTER_RATIO);
+    double ratio = (double)MEMTABLE_FILTER_BYTES_MAX / (double)buffer_bytes;
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(
+        base, ratio < MEMTABLE_FILTER_RATIO ? ratio : MEMTABLE_FILTER_RATIO);
     rocksdb_options_set_memtable_whole_key_filtering(base, 1);
     rocksdb_options_set_max_background_jobs(base, BACKGROUND_JOBS_MAX);
     rocksdb_options_set_max_manifest_file_size(base, MANIFEST_BYTES_MAX);
@@ -229,22 +237,6 @@ static enum err check_directory(const char *path, bool create)
     return OK;
 }
 
-/* All stores of a process share RocksDB's threads. Each has one flush and one compaction at a time
- * (BACKGROUND_JOBS_MAX), so with a thread of each kind per store a device that hangs holds up no
- * store but its own. */
-static void change_threads(int difference)
-{
-    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* as global as what it guards */
-    pthread_mutex_lock(&mutex);
-    rocksdb_env_t *env = rocksdb_create_default_env();
-    int flushes = rocksdb_env_get_high_priority_background_threads(env) + difference;
-    int compactions = rocksdb_env_get_background_threads(env) + difference;
-    rocksdb_env_set_high_priority_background_threads(env, flushes);
-    rocksdb_env_set_background_threads(env, compactions);
-    rocksdb_env_destroy(env);
-    pthread_mutex_unlock(&mutex);
-}
-
 static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
 {
     rocksdb_options_t *options = NULL;
@@ -301,7 +293,6 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
     rocks->options.create = rocks->options.discard = false;
     rocks->unflushed.max = 2 * UNFLUSHED_BYTES_MAX;
     pthread_rwlock_init(&rocks->in_use, NULL);
-    change_threads(1);
     TRY(open_db(rocks, wanted));
     *out_kv = TAKE(kv);
     return OK;
@@ -315,7 +306,6 @@ void rocks_close(struct kv *kv)
         rocksdb_close(rocks->db);
     rocks_files_free(rocks->files);
     rocks_tombstones_free(rocks->tombstones);
-    change_threads(-1);
     rocksdb_readoptions_destroy(rocks->read);
     rocksdb_readoptions_destroy(rocks->read_memory);
     rocksdb_writeoptions_destroy(rocks->write);

@@ -1,10 +1,10 @@
 /* See event_feed.h. */
 #include "event_feed.h"
 
+#include <assert.h>
+
 static void start_recording(struct event_feed *feed)
 {
-    if (feed->ring == NULL)
-        feed->ring = mem_alloc_array(EVENT_FEED_MAX, sizeof *feed->ring);
     feed->wanted = EVENT_FEED_MAX;
 }
 
@@ -18,13 +18,25 @@ void event_feed_init(struct event_feed *feed, uint64_t first, uint64_t applied)
 
 void event_feed_deinit(struct event_feed *feed)
 {
-    for (uint32_t i = 0; feed->ring != NULL && i < EVENT_FEED_MAX; i++)
+    for (uint32_t i = 0; i < feed->count && i < EVENT_FEED_MAX; i++)
         bytes_deinit(&feed->ring[i].value);
     mem_free(feed->ring);
 }
 
+/* The ring doubles until it has its full size, so a range without events pays nothing for it. */
+static void add_item(struct event_feed *feed)
+{
+    static_assert((EVENT_FEED_MAX & (EVENT_FEED_MAX - 1)) == 0);
+    if ((feed->count & (feed->count - 1)) == 0)
+        feed->ring =
+            mem_resize(feed->ring, (feed->count == 0 ? 1 : 2 * feed->count) * sizeof *feed->ring);
+    feed->ring[feed->count] = (struct feed_item){0};
+}
+
 static void record(struct event_feed *feed, const struct event *event)
 {
+    if (feed->count < EVENT_FEED_MAX)
+        add_item(feed);
     struct feed_item *item = &feed->ring[feed->count++ % EVENT_FEED_MAX];
     if (item->index > feed->floor)
         feed->floor = item->index;

@@ -1,6 +1,6 @@
 /* Checks that the last backup is still at its destination, where others can delete or alter it.
- * Each check reads the file's last byte, which proves its presence and size. The whole file is read
- * as often as a small average rate allows, because a bucket's provider charges for the traffic. */
+ * Each check reads the last byte of its files, which proves their presence and size. All of it is
+ * read as often as a small average rate allows, because a bucket's provider charges for traffic. */
 #include "backup_runner_private.h"
 #include "backup_transfer.h"
 #include "base/log.h"
@@ -20,17 +20,6 @@ struct check {
     bool is_lost;
     struct backup_failure failure;
 };
-
-static enum err check_size(struct io *io, struct check *check)
-{
-    const struct backup_success *last = &check->view.status.last;
-    AUTO_VALUE(bytes) tail = {.max = BACKUP_READ_BYTES_MAX};
-    TRY(check->store->ops->read(io, check->store, last->name, last->bytes - 1, &tail));
-    if (tail.bytes != 1)
-        return backup_store_fail(check->store, ERR_CORRUPT, "%s no longer has %" PRIu64 " bytes",
-                                 last->name, last->bytes);
-    return OK;
-}
 
 static enum err pace(struct io *io, void *context, size_t bytes)
 {
@@ -53,7 +42,7 @@ static enum err check_content(struct io *io, struct check *check)
     state->verified_ms = check->view.now_ms; /* also if it fails, which bounds the traffic */
     backup_config_keys(&check->view.config, check->runner->options.seal_key, &keys);
     enum err err = backup_reader_open(io, &reader, check->store, last->name);
-    /* check_size has reached the destination, so these errors describe the header. */
+    /* The check of the size has reached the destination, so these errors describe the header. */
     TRY(err == ERR_INVALID || err == ERR_UNSUPPORTED ? ERR_CORRUPT : err);
     backup_reader_unlock(&reader, keys.backup);
     return backup_reader_verify(io, &reader, pace, state, &census);
@@ -62,7 +51,8 @@ static enum err check_content(struct io *io, struct check *check)
 static enum err examine(struct io *io, struct check *check, char out_cause[BACKUP_CAUSE_BYTES])
 {
     TRY(backup_runner_open(io, check->runner, &check->view.config, &check->store, out_cause));
-    enum err err = check_size(io, check);
+    const struct backup_success *last = &check->view.status.last;
+    enum err err = backup_store_check_size(io, check->store, last->name, last->bytes);
     if (err == OK)
         err = check_content(io, check);
     (void)snprintf(out_cause, BACKUP_CAUSE_BYTES, "%s",

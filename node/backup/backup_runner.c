@@ -122,6 +122,7 @@ enum err backup_runner_store(struct io *io, struct backup_runner *runner,
     if (backup_is_directory(destination->location))
         io_isolate(io, destination->location); /* a network file system may hang */
     *out_store = backup_store_new(destination, runner->lane);
+    (*out_store)->file_bytes_max = runner->directory_file_bytes_max;
     return OK;
 }
 
@@ -258,7 +259,14 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
     backup_entry_set_name(out_entry, header.snapshot.cluster_id);
     uint64_t last_bytes = run->view.status.last.bytes, tried_bytes = run->runner->written_bytes;
     run->store->expected_bytes = last_bytes > tried_bytes ? last_bytes : tried_bytes;
-    err = backup_write(io, run->store, out_entry->name, &source);
+    /* The previous release cannot read continuation files. */
+    AUTO(backup_store) continuation = NULL;
+    if (level_has(header.format_version, FEATURE_RANGE_BACKUPS))
+        err = backup_runner_open(io, run->runner, &run->view.config, &continuation,
+                                 run->store->cause);
+    source.continuation = continuation;
+    if (err == OK)
+        err = backup_write(io, run->store, out_entry->name, &source);
     run->runner->written_bytes = run->claim.bytes;
     meta_snapshot_close(io, source.snapshot);
     return err;
@@ -275,8 +283,8 @@ static enum err take_backup(struct io *io, struct run *run)
         backup_reader_unlock(&reader, run->keys.backup);
         err = backup_reader_verify(io, &reader, pace, run, &run->census);
     }
-    if (err == ERR_CORRUPT || err == ERR_INVALID)                  /* a restore would choose it */
-        (void)run->store->ops->remove(io, run->store, entry.name); /* a restore also detects it */
+    if (err == ERR_CORRUPT || err == ERR_INVALID)              /* a restore would choose it */
+        (void)backup_store_remove(io, run->store, entry.name); /* a restore also detects it */
     TRY(err);
     run->success = (struct backup_success){.host = run->claim.host,
                                            .created_ms = entry.created_ms,

@@ -18,8 +18,9 @@ struct backup_runner {
     struct fiber_group fibers;
     struct fiber *worker;
     bool has_published;
-    uint64_t run_id;               /* that the worker has claimed last */
-    uint64_t written_bytes;        /* by its last attempt, even if that failed */
+    uint64_t directory_file_bytes_max; /* 0, except in tests of continuation files */
+    uint64_t run_id;                   /* that the worker has claimed last */
+    uint64_t written_bytes;            /* by its last attempt, even if that failed */
     uint64_t unreachable_since_ns; /* a backup is due, but the directory is not here; 0: not so */
     struct range_holds ranges;     /* of the task */
     struct backup_check check;

@@ -180,6 +180,88 @@ bool backup_entry_parse(const char *name, struct backup_entry *out_entry)
     return strcmp(entry.name, name) == 0;
 }
 
+char *backup_file_name(const char *backup, uint64_t offset)
+{
+    return offset == 0 ? mem_format("%s", backup) : mem_format("%s.%" PRIu64, backup, offset);
+}
+
+bool backup_continuation_parse(const char *name, struct backup_entry *out_backup,
+                               uint64_t *out_offset)
+{
+    const char *dot = strrchr(name, '.');
+    if (dot == NULL || dot[1] == '0' ||
+        text_parse_u64(slice_of_text(dot + 1), UINT64_MAX, out_offset) != OK)
+        return false;
+    AUTO_STRING backup = slice_to_text(slice_of(name, (size_t)(dot - name)));
+    return backup_entry_parse(backup, out_backup);
+}
+
+static enum err list_names(struct io *io, struct backup_store *store, const char *prefix,
+                           struct bytes *out_names)
+{
+    out_names->max = BACKUP_LISTING_BYTES_MAX;
+    TRY(store->ops->list(io, store, prefix, out_names));
+    if (out_names->overflow)
+        return backup_store_fail(store, ERR_LIMIT, "the destination has too many files");
+    return OK;
+}
+
+enum err backup_store_remove(struct io *io, struct backup_store *store, const char *name)
+{
+    AUTO_VALUE(bytes) names = {0};
+    TRY(store->ops->remove(io, store, name));
+    TRY(list_names(io, store, name, &names));
+    TEXT_LIST_EACH (file, &names) {
+        struct backup_entry backup;
+        uint64_t offset = 0;
+        if (backup_continuation_parse(file, &backup, &offset))
+            TRY(store->ops->remove(io, store, file));
+    }
+    return OK;
+}
+
+/* The file with the bytes [from, to) of a backup. */
+static enum err check_file_size(struct io *io, struct backup_store *store, const char *backup,
+                                uint64_t from, uint64_t to)
+{
+    AUTO_STRING name = backup_file_name(backup, from);
+    AUTO_VALUE(bytes) tail = {.max = BACKUP_READ_BYTES_MAX};
+    TRY(store->ops->read(io, store, name, to - from - 1, &tail));
+    if (tail.bytes != 1)
+        return backup_store_fail(store, ERR_CORRUPT, "%s no longer has %" PRIu64 " bytes", name,
+                                 to - from);
+    return OK;
+}
+
+/* Where the file that begins at `from` must end, given the continuation files that exist. */
+static uint64_t find_file_end(const struct bytes *names, uint64_t from, uint64_t bytes)
+{
+    uint64_t end = bytes;
+    TEXT_LIST_EACH (name, names) {
+        struct backup_entry backup;
+        uint64_t offset = 0;
+        if (backup_continuation_parse(name, &backup, &offset) && offset > from && offset < end)
+            end = offset;
+    }
+    return end;
+}
+
+enum err backup_store_check_size(struct io *io, struct backup_store *store, const char *name,
+                                 uint64_t bytes)
+{
+    enum err err = check_file_size(io, store, name, 0, bytes); /* most backups are one file */
+    if (err != ERR_CORRUPT)
+        return err;
+    AUTO_VALUE(bytes) names = {0};
+    store->cause[0] = '\0';
+    TRY(list_names(io, store, name, &names));
+    for (uint64_t from = 0, to = 0; from < bytes; from = to) {
+        to = find_file_end(&names, from, bytes);
+        TRY(check_file_size(io, store, name, from, to));
+    }
+    return OK;
+}
+
 void backup_list_deinit(struct backup_list *list)
 {
     mem_free(list->entries);
@@ -199,11 +281,9 @@ enum err backup_store_list(struct io *io, struct backup_store *store, const uint
                            struct backup_list *out_list)
 {
     char prefix[PREFIX_BYTES];
-    AUTO_VALUE(bytes) names = {.max = BACKUP_LISTING_BYTES_MAX};
+    AUTO_VALUE(bytes) names = {0};
     name_prefix(cluster_id, prefix);
-    TRY(store->ops->list(io, store, prefix, &names));
-    if (names.overflow)
-        return backup_store_fail(store, ERR_LIMIT, "the destination has too many files");
+    TRY(list_names(io, store, prefix, &names));
     struct backup_list list = {0};
     TEXT_LIST_EACH (name, &names) {
         struct backup_entry entry;
@@ -237,6 +317,32 @@ const struct backup_entry *backup_list_rival(const struct backup_list *list)
     return latest != last ? latest : NULL;
 }
 
+static bool is_listed(const struct bytes *names, const char *wanted)
+{
+    TEXT_LIST_EACH (name, names) {
+        if (strcmp(name, wanted) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The continuation files of earlier backups that were removed or never completed. It follows a
+ * sweep, after which no interrupted backup can complete. */
+static enum err remove_stray_files(struct io *io, struct backup_store *store, const char *prefix,
+                                   const struct backup_entry *newest)
+{
+    AUTO_VALUE(bytes) names = {0};
+    TRY(list_names(io, store, prefix, &names));
+    TEXT_LIST_EACH (name, &names) {
+        struct backup_entry backup;
+        uint64_t offset = 0;
+        if (backup_continuation_parse(name, &backup, &offset) &&
+            compare_entries(&backup, newest) < 0 && !is_listed(&names, backup.name))
+            TRY(store->ops->remove(io, store, name));
+    }
+    return OK;
+}
+
 enum err backup_store_prune(struct io *io, struct backup_store *store, const uint8_t cluster_id[16],
                             uint32_t keep, const char *newest)
 {
@@ -251,6 +357,8 @@ enum err backup_store_prune(struct io *io, struct backup_store *store, const uin
     name_prefix(cluster_id, prefix);
     AUTO_STRING of_backups = mem_format("%s-", prefix);
     TRY(store->ops->sweep(io, store, of_backups));
+    if (own > 0)
+        TRY(remove_stray_files(io, store, of_backups, &list.entries[own - 1]));
     if (own == 0 || !is_of_earlier_epoch(&list.entries[own - 1], &list.entries[list.count - 1]))
         return OK;
     return backup_store_fail(store, ERR_MISMATCH,

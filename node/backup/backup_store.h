@@ -37,6 +37,7 @@ struct backup_store {
     const struct backup_store_ops *ops;
     char cause[BACKUP_CAUSE_BYTES]; /* printable ASCII */
     uint64_t expected_bytes; /* an estimate for the next file, which can be far larger; or 0 */
+    uint64_t file_bytes_max; /* of the file that was begun last; 0: there is no limit */
 };
 
 struct backup_store_ops {
@@ -90,6 +91,20 @@ struct backup_entry {
 void backup_entry_set_name(struct backup_entry *entry, const uint8_t cluster_id[16]);
 /* False if `name` is not that of a backup. */
 bool backup_entry_parse(const char *name, struct backup_entry *out_entry);
+
+/* A backup that does not fit in one file goes on in continuation files. Each is named after the
+ * backup and the offset of its first byte. The first file is committed last and removed first, so
+ * a backup that is listed has them all. The caller frees the name; offset 0 gives `backup`. */
+char *backup_file_name(const char *backup, uint64_t offset);
+/* False if `name` is not that of a continuation file. */
+bool backup_continuation_parse(const char *name, struct backup_entry *out_backup,
+                               uint64_t *out_offset);
+/* Remove a backup with all its files. OK also if it has none. */
+enum err backup_store_remove(struct io *io, struct backup_store *store, const char *name);
+/* Read the last byte of each file of a backup of `bytes`. ERR_NOT_FOUND, ERR_CORRUPT: a file is
+ * missing or has another size. */
+enum err backup_store_check_size(struct io *io, struct backup_store *store, const char *name,
+                                 uint64_t bytes);
 
 struct backup_list {
     struct backup_entry *entries; /* oldest first, by position: clocks decide nothing */

@@ -1,6 +1,8 @@
 /* See backup_transfer.h. */
 #include "backup_transfer.h"
 
+#include "base/mem.h"
+
 #include <inttypes.h>
 
 /* --- writing --- */
@@ -17,7 +19,62 @@ static enum err fail_snapshot(struct backup_store *store, const struct meta_snap
                              group, cause);
 }
 
-static enum err write_frames(struct io *io, struct backup_store *store,
+struct writer {
+    const char *name;
+    struct backup_store *first, *continuation;
+    uint64_t bytes;       /* of the backup so far */
+    uint64_t file_offset; /* of the first byte of the file being written */
+};
+
+static struct backup_store *current_store(const struct writer *writer)
+{
+    return writer->file_offset == 0 ? writer->first : writer->continuation;
+}
+
+/* Callers look for the cause in the first store. */
+static enum err check_current(struct writer *writer, enum err err)
+{
+    if (err == OK || writer->file_offset == 0)
+        return err;
+    return backup_store_fail(writer->first, err, "%s", writer->continuation->cause);
+}
+
+static enum err end_continuation(struct io *io, struct writer *writer)
+{
+    struct backup_store *store = writer->continuation;
+    return writer->file_offset == 0 ? OK : check_current(writer, store->ops->commit(io, store));
+}
+
+static enum err begin_continuation(struct io *io, struct writer *writer)
+{
+    struct backup_store *store = writer->continuation;
+    if (store == NULL)
+        return backup_store_fail(writer->first, ERR_LIMIT,
+                                 "the backup exceeds %" PRIu64 " MiB, and needs format version 11 "
+                                 "to continue in another file; finish the upgrade",
+                                 writer->bytes >> 20);
+    TRY(end_continuation(io, writer));
+    AUTO_STRING name = backup_file_name(writer->name, writer->bytes);
+    writer->file_offset = writer->bytes;
+    store->expected_bytes = writer->bytes;
+    return check_current(writer, store->ops->begin(io, store, name));
+}
+
+static enum err write_bytes(struct io *io, struct writer *writer, struct slice data)
+{
+    while (data.bytes > 0) {
+        struct backup_store *store = current_store(writer);
+        uint64_t limit = store->file_bytes_max != 0 ? store->file_bytes_max : UINT64_MAX;
+        struct slice piece = slice_first(data, limit - (writer->bytes - writer->file_offset));
+        TRY(piece.bytes == 0 ? begin_continuation(io, writer)
+                             : check_current(writer, store->ops->append(io, store, piece)));
+        writer->bytes += piece.bytes;
+        data = slice_skip(data, piece.bytes);
+    }
+    return OK;
+}
+
+static enum err write_frames(struct io *io, struct writer *writer,
                              const struct backup_source *source)
 {
     AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
@@ -28,24 +85,37 @@ static enum err write_frames(struct io *io, struct backup_store *store,
     for (bool ended = false; !ended;) {
         enum err err = meta_snapshot_next(io, source->snapshot, &rows, &ended);
         if (err != OK)
-            return fail_snapshot(store, source->snapshot, err);
+            return fail_snapshot(writer->first, source->snapshot, err);
         backup_frame_seal(&cipher, bytes_slice(&rows), ended, &out);
-        TRY(store->ops->append(io, store, bytes_slice(&out)));
+        TRY(write_bytes(io, writer, bytes_slice(&out)));
         TRY(source->progress(io, source->context, out.bytes));
         bytes_clear(&rows);
         bytes_clear(&out);
     }
-    return OK;
+    return end_continuation(io, writer);
+}
+
+static void discard_continuations(struct io *io, struct writer *writer)
+{
+    struct backup_store *store = writer->continuation;
+    if (writer->file_offset == 0)
+        return;
+    store->ops->abandon(io, store);
+    (void)backup_store_remove(io, store, writer->name); /* or the next prune does */
 }
 
 enum err backup_write(struct io *io, struct backup_store *store, const char *name,
                       const struct backup_source *source)
 {
+    struct writer writer = {.name = name, .first = store, .continuation = source->continuation};
     enum err err = store->ops->begin(io, store, name);
     if (err == OK)
-        err = write_frames(io, store, source);
+        err = write_frames(io, &writer, source);
+    /* A commit that fails may have taken effect, so the continuation files stay then. */
     if (err == OK)
         err = store->ops->commit(io, store);
+    else
+        discard_continuations(io, &writer);
     if (err != OK)
         store->ops->abandon(io, store);
     return err;
@@ -56,7 +126,9 @@ enum err backup_write(struct io *io, struct backup_store *store, const char *nam
 static enum err read_more(struct io *io, struct backup_reader *reader)
 {
     size_t before = reader->buffer.bytes;
-    TRY(reader->store->ops->read(io, reader->store, reader->name, reader->bytes, &reader->buffer));
+    AUTO_STRING name = backup_file_name(reader->name, reader->file_offset);
+    TRY(reader->store->ops->read(io, reader->store, name, reader->bytes - reader->file_offset,
+                                 &reader->buffer));
     reader->bytes += reader->buffer.bytes - before;
     reader->exhausted = reader->buffer.bytes - before < BACKUP_READ_BYTES_MAX;
     return OK;
@@ -98,13 +170,27 @@ static enum err open_frame(struct backup_reader *reader, struct bytes *out_rows,
     return OK;
 }
 
+/* For a frame that is incomplete. ERR_WOULD_BLOCK: the backup has no more bytes. */
+static enum err read_on(struct io *io, struct backup_reader *reader)
+{
+    if (!reader->exhausted)
+        return read_more(io, reader);
+    if (reader->file_offset == reader->bytes) /* this file is empty */
+        return ERR_WOULD_BLOCK;
+    reader->file_offset = reader->bytes;
+    enum err err = read_more(io, reader);
+    return err == ERR_NOT_FOUND ? ERR_WOULD_BLOCK : err;
+}
+
 enum err backup_reader_next(struct io *io, struct backup_reader *reader, struct bytes *out_rows,
                             bool *out_ended)
 {
     enum err err = open_frame(reader, out_rows, out_ended);
-    if (err == ERR_WOULD_BLOCK && !reader->exhausted) {
-        static_assert((int)BACKUP_FRAME_BYTES_MAX <= (int)BACKUP_READ_BYTES_MAX);
-        TRY(read_more(io, reader));
+    while (err == ERR_WOULD_BLOCK) {
+        enum err read_err = read_on(io, reader);
+        if (read_err == ERR_WOULD_BLOCK)
+            break;
+        TRY(read_err);
         err = open_frame(reader, out_rows, out_ended);
     }
     if (err == OK && *out_ended && reader->buffer.bytes == 0 && !reader->exhausted)

@@ -13,8 +13,11 @@ struct backup_source {
     const uint8_t *backup_key;
     backup_progress_fn *progress;
     void *context;
+    /* A second store of the same destination, which writes the continuation files while the first
+     * file is open. NULL: the backup fails unless it fits in one file. */
+    struct backup_store *continuation;
 };
-/* Write the snapshot as the file `name`. On an error there is no such file, or a complete one. */
+/* Write the snapshot as the backup `name`. After an error it is absent or complete. */
 enum err backup_write(struct io *io, struct backup_store *store, const char *name,
                       const struct backup_source *source);
 
@@ -23,10 +26,11 @@ struct backup_reader {
     const char *name;
     struct backup_header header;
     struct backup_cipher cipher;
-    struct bytes buffer; /* read from the store, and not yet decrypted */
-    size_t header_bytes; /* at the start of the buffer, until it is unlocked */
-    uint64_t bytes;      /* read from the store */
-    bool exhausted;
+    struct bytes buffer;  /* read from the store, and not yet decrypted */
+    size_t header_bytes;  /* at the start of the buffer, until it is unlocked */
+    uint64_t bytes;       /* read from the store */
+    uint64_t file_offset; /* of the first byte of the file being read */
+    bool exhausted;       /* that file */
 };
 /* Read the header. `store` and `name` are borrowed. The reader needs deinit even after an error.
  * ERR_NOT_FOUND, and the errors of backup_header_decode. */

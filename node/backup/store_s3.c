@@ -16,7 +16,7 @@
 enum {
     PARTS_MAX = 10000,
     PART_BYTES_MIN = 5 << 20,
-    PART_BYTES_MAX = 27 << 20, /* for about 260 GiB */
+    PART_BYTES_MAX = 27 << 20, /* for files of about 260 GiB */
     GROWTH_MAX = 4,            /* of a file beyond its estimate */
     TEXT_BYTES_MAX = 8192,
     DOCUMENT_BYTES_MAX = 4 << 20,
@@ -244,8 +244,7 @@ static void end_file(struct s3_store *self)
     self->part_count = 0;
 }
 
-/* Cloudflare R2 requires parts of one size, so that is chosen in advance. A file that outgrows its
- * parts fails, and its size is the estimate for the next attempt. */
+/* Cloudflare R2 requires parts of one size, so that is chosen in advance. */
 size_t store_s3_part_bytes(uint64_t expected_bytes)
 {
     uint64_t bytes = expected_bytes / (PARTS_MAX / GROWTH_MAX);
@@ -262,6 +261,7 @@ static enum err begin(struct io *io, struct backup_store *store, const char *nam
     end_file(self);
     self->name = mem_format("%s", name);
     self->part_bytes = store_s3_part_bytes(store->expected_bytes);
+    store->file_bytes_max = (uint64_t)PARTS_MAX * self->part_bytes;
     return OK;
 }
 
@@ -279,10 +279,7 @@ static enum err upload_part(struct io *io, struct s3_store *self, size_t bytes)
 {
     if (self->upload_query == NULL)
         TRY(create_upload(io, self));
-    if (self->part_count == PARTS_MAX)
-        return backup_store_fail(&self->store, ERR_LIMIT,
-                                 "the backup needs more than %d parts of %zu MiB", PARTS_MAX,
-                                 self->part_bytes >> 20);
+    assert(self->part_count < PARTS_MAX);
     AUTO_STRING query = mem_format("partNumber=%u&%s", ++self->part_count, self->upload_query);
     AUTO_VALUE(request)
     request = {.method = "PUT",
@@ -417,7 +414,9 @@ static enum err sweep(struct io *io, struct backup_store *store, const char *pre
     for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
         const char *name = s3_reply_is(node, "Upload") ? name_in(self, node, key_prefix) : NULL;
         struct backup_entry entry;
-        if (name == NULL || !backup_entry_parse(name, &entry))
+        uint64_t offset = 0;
+        if (name == NULL ||
+            !(backup_entry_parse(name, &entry) || backup_continuation_parse(name, &entry, &offset)))
             continue;
         AUTO_STRING upload = s3_call_parameter("uploadId", s3_reply_text(node, "UploadId"));
         TRY(delete_at(io, self, name, upload));

@@ -1,6 +1,7 @@
 /* The backup format under every small damage, and the rules of the schedule
  * (docs/operate/backup.md). */
 #include "backup_schedule.h"
+#include "base/mem.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -174,6 +175,42 @@ static void parts_are_large_enough_for_the_estimate(void **state)
         assert_true(parts_max * store_s3_part_bytes(bytes) >= 2 * bytes);
 }
 
+/* Beginning a file does no I/O. */
+static uint64_t s3_file_bytes_max(uint64_t expected_bytes)
+{
+    struct backup_destination destination = {.location = "http://127.0.0.1/bucket"};
+    AUTO(backup_store) store = store_s3_new(&destination, NULL);
+    store->expected_bytes = expected_bytes;
+    assert_int_equal(store->ops->begin(NULL, store, "name"), OK);
+    return store->file_bytes_max;
+}
+
+static void ten_terabytes_need_few_files_even_without_an_estimate(void **state)
+{
+    (void)state;
+    const char *backup = "shale-0123456789abcdef-20260101T000000Z-2-77.backup";
+    unsigned file_count = 1;
+    for (uint64_t bytes = s3_file_bytes_max(0); bytes < UINT64_C(10) << 40; file_count++) {
+        AUTO_STRING name = backup_file_name(backup, bytes);
+        struct backup_entry entry;
+        uint64_t offset = 0;
+        assert_false(backup_entry_parse(name, &entry));
+        assert_true(backup_continuation_parse(name, &entry, &offset));
+        assert_string_equal(entry.name, backup);
+        assert_int_equal(offset, bytes);
+        assert_int_equal(s3_file_bytes_max(bytes), UINT64_C(10000) * store_s3_part_bytes(bytes));
+        bytes += s3_file_bytes_max(bytes);
+    }
+    assert_in_range(file_count, 2, 45);
+    static const char *const others[] = {"", ".", ".0", ".07", ".7.partial", ".-7", ".7x"};
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        AUTO_STRING name = mem_format("%s%s", backup, others[i]);
+        struct backup_entry entry;
+        uint64_t offset = 0;
+        assert_false(backup_continuation_parse(name, &entry, &offset));
+    }
+}
+
 static void the_longest_credentials_fit_and_older_ones_stay_direct(void **state)
 {
     (void)state;
@@ -201,6 +238,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(parts_are_large_enough_for_the_estimate),
+        cmocka_unit_test(ten_terabytes_need_few_files_even_without_an_estimate),
         cmocka_unit_test(the_longest_credentials_fit_and_older_ones_stay_direct),
         cmocka_unit_test(no_damaged_file_is_read_or_blamed_on_the_passphrase),
         cmocka_unit_test(a_padded_passphrase_and_the_typed_one_open_the_same_backups),

@@ -100,12 +100,11 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
         reactor->io = io_reactor(io, i);
         reactor->storage = storage;
         fiber_group_init(&reactor->group);
-        signal_init(&reactor->lease_opened);
         list_init(&reactor->guards);
-        list_init(&reactor->retired);
     }
     make_counters(storage);
     volumes_init(storage);
+    leases_init(storage);
     storage->topology = mem_new(struct topology);
     storage->load = host_load_new(storage->metrics);
     storage->repair = repair_new(storage->metrics);
@@ -311,7 +310,6 @@ static void stop_reactor(struct io *io, void *argument)
             appender_deinit(reactor->appenders[i]);
         mem_free(reactor->appenders[i]);
     }
-    leases_deinit(reactor);
 }
 
 static void close_fiber(struct io *io, void *drive)
@@ -361,6 +359,7 @@ void storage_stop(struct io *io, struct storage *storage)
     fiber_group_wait(io, &storage->background);
     for (unsigned i = 0; i < storage->reactor_count; i++)
         io_call(io, storage->reactors[i].io, stop_reactor, &storage->reactors[i]);
+    leases_deinit(storage);
     close_drives(io, storage);
     targets_deinit(storage);
     volumes_deinit(storage);

@@ -25,27 +25,22 @@ struct volume_entry {
     struct volume_entry *next_in_bucket;     /* volume_map.c */
     bool misplaced; /* it does not survive the failures that the cluster's policy promises */
     _Atomic uint32_t references;
-    _Atomic bool drained;  /* no block is begun on it */
-    uint64_t catalog_read; /* from this read on, the catalog has this epoch (I118) */
+    _Atomic bool drained;               /* no block is begun on it */
+    _Atomic(struct held_lease *) lease; /* for new blocks; NULL: ask the home reactor (leases.h) */
+    uint64_t catalog_read;              /* from this read on, the catalog has this epoch (I118) */
     /* The coordinator's notes (upkeep.h, provision.h); home reactor. */
     bool is_full, has_blocks, seal_is_due;
     uint64_t unused_since_ns, next_try_ns;
 };
 
-/* A reactor's right to write to one volume. */
-struct held_lease {
-    struct list_node node; /* of the reactor's retired ones */
-    struct lease lease;
-    uint64_t next;       /* sequence of the next block; == lease.to: used up */
-    uint32_t uses;       /* blocks between their begin and the end of their commit */
-    uint64_t used_at_ns; /* when a block was begun last */
-    uint64_t opened_at_ns;
-    bool closing;
-};
-struct reactor_volume {
-    uint64_t id;
-    struct held_lease *lease; /* NULL: none yet */
-    bool opening;
+/* leases.h; home reactor. */
+struct host_leases {
+    struct list current; /* at most one for each volume */
+    struct list retired; /* closed once unused */
+    struct list openings;
+    struct signal opened;
+    uint64_t retirement_count;
+    bool tending;
 };
 
 /* Used by fibers of that reactor only. */
@@ -54,13 +49,8 @@ struct reactor_store {
     struct storage *storage;
     struct fiber_group group;
     struct appender *appenders[STORAGE_DRIVES_LIFE_MAX]; /* NULL until used */
-    struct reactor_volume *volumes; /* those with a lease, or about to get one */
-    uint32_t volume_count, volume_capacity;
-    struct signal lease_opened;
-    struct list retired; /* of struct held_lease: closed once unused */
-    bool tending;
-    struct list guards; /* by rising epoch */
-    uint64_t random;    /* state of a xorshift, for choices that need not be strong */
+    struct list guards;                                  /* by rising epoch */
+    uint64_t random; /* state of a xorshift, for choices that need not be strong */
 };
 
 /* A drive of the node, whether it is here or not; home reactor only. */
@@ -173,6 +163,7 @@ struct storage {
     struct host_load *load;    /* host_load.h; home reactor */
 
     struct class_placement classes[STORAGE_CLASS_COUNT];
+    struct host_leases leases;
     struct fiber_mutex placing;
     uint64_t provisioned_id; /* the newest open volume after the last reconcile; home reactor */
     struct volume_sweep sweep;

@@ -9,116 +9,207 @@
 
 enum { LEASE_IDLE_S = 60, LEASE_AGE_S_MAX = 600, CLOSE_TIMEOUT_S = 10, OPEN_TRIES = 64 };
 
-/* Added if necessary. The pointer is valid until the fiber waits. */
-static struct reactor_volume *volume_at(struct reactor_store *reactor, uint64_t id)
+void leases_init(struct storage *storage)
 {
-    for (uint32_t i = 0; i < reactor->volume_count; i++) {
-        if (reactor->volumes[i].id == id)
-            return &reactor->volumes[i];
-    }
-    if (reactor->volume_count == reactor->volume_capacity) {
-        reactor->volume_capacity += 16;
-        reactor->volumes =
-            mem_resize(reactor->volumes, reactor->volume_capacity * sizeof(struct reactor_volume));
-    }
-    reactor->volumes[reactor->volume_count] = (struct reactor_volume){.id = id};
-    return &reactor->volumes[reactor->volume_count++];
+    list_init(&storage->leases.current);
+    list_init(&storage->leases.retired);
+    list_init(&storage->leases.openings);
+    signal_init(&storage->leases.opened);
 }
 
-static void retire(struct reactor_store *reactor, struct reactor_volume *volume)
-{
-    if (volume->lease != NULL)
-        list_push_back(&reactor->retired, &TAKE(volume->lease)->node);
-}
+/* --- on the home reactor: opening and publishing --- */
 
-/* A fresh lease in the place of what is left of the old one. One fiber at a time. */
-static enum err open_lease(struct io *io, struct storage *storage, uint64_t id)
-{
-    struct reactor_store *reactor = storage_reactor(io, storage);
-    assert(!volume_at(reactor, id)->opening);
-    volume_at(reactor, id)->opening = true;
-    struct lease lease = {.volume = 0};
-    enum err err =
-        meta_lease_open(io, storage->meta, id, storage->identity.node_id, storage->boot, &lease);
-    struct reactor_volume *volume = volume_at(reactor, id);
-    volume->opening = false;
-    if (err == OK) {
-        retire(reactor, volume);
-        volume->lease = mem_new(struct held_lease);
-        *volume->lease = (struct held_lease){.lease = lease,
-                                             .next = lease.from,
-                                             .opened_at_ns = io_now_ns(io),
-                                             .used_at_ns = io_now_ns(io)};
-    }
-    signal_wake_all(io, &reactor->lease_opened);
-    return err;
-}
-
-struct renewal {
-    struct storage *storage;
+struct opening {
+    struct list_node node;
     uint64_t volume;
 };
 
+static bool is_opening(const struct host_leases *leases, uint64_t volume)
+{
+    LIST_EACH(struct opening, opening, &leases->openings, node)
+    {
+        if (opening->volume == volume)
+            return true;
+    }
+    return false;
+}
+
+static struct held_lease *find_current(const struct host_leases *leases, uint64_t volume)
+{
+    LIST_EACH(struct held_lease, held, &leases->current, node)
+    {
+        if (held->lease.volume == volume)
+            return held;
+    }
+    return NULL;
+}
+
+static void withdraw(struct held_lease *held)
+{
+    if (held->entry != NULL)
+        atomic_store(&held->entry->lease, NULL);
+    volume_unref(TAKE(held->entry));
+}
+
+static void publish(struct held_lease *held, struct volume_entry *entry)
+{
+    assert(held->lease.epoch == entry->volume.epoch);
+    if (held->entry == entry)
+        return;
+    withdraw(held);
+    held->entry = volume_ref(entry);
+    atomic_store(&entry->lease, held);
+}
+
+static void retire(struct host_leases *leases, struct held_lease *held)
+{
+    if (held == NULL)
+        return;
+    withdraw(held);
+    held->retirement = ++leases->retirement_count;
+    list_remove(&leases->current, &held->node);
+    list_push_back(&leases->retired, &held->node);
+}
+
+/* A fresh lease in the place of what is left of the old one. */
+static enum err open_lease(struct io *io, struct storage *storage, uint64_t volume)
+{
+    struct host_leases *leases = &storage->leases;
+    struct opening opening = {.volume = volume};
+    struct lease lease = {.volume = 0};
+    list_push_back(&leases->openings, &opening.node);
+    enum err err = meta_lease_open(io, storage->meta, volume, storage->identity.node_id,
+                                   storage->boot, &lease);
+    list_remove(&leases->openings, &opening.node);
+    if (err == OK) {
+        retire(leases, find_current(leases, volume));
+        struct held_lease *held = mem_new(struct held_lease);
+        *held = (struct held_lease){.lease = lease,
+                                    .next = lease.from,
+                                    .used_at_ns = io_now_ns(io),
+                                    .opened_at_ns = io_now_ns(io)};
+        list_push_back(&leases->current, &held->node);
+    }
+    signal_wake_all(io, &leases->opened);
+    return err;
+}
+
+/* The writer's entry may have been replaced before the volume was drained. */
+static bool is_drained(const struct storage *storage, uint64_t volume)
+{
+    AUTO(volume_entry) entry = volumes_peek(storage, volume);
+    return entry == NULL || atomic_load(&entry->drained);
+}
+
+/* The writer that takes this id asks for the next lease. */
+static uint64_t renewal_sequence(const struct lease *lease)
+{
+    return lease->to - (lease->to - lease->from) / 4;
+}
+
+/* Publish a lease with ids left in the entry. `renews`: one that is not due for renewal. */
+static enum err provide(struct io *io, struct storage *storage, struct volume_entry *entry,
+                        bool renews)
+{
+    struct host_leases *leases = &storage->leases;
+    uint64_t volume = entry->volume.id;
+    for (unsigned i = 0; i < OPEN_TRIES; i++) {
+        if (is_drained(storage, volume))
+            return FAIL(ERR_STALE_EPOCH, "placement group is drained");
+        struct held_lease *held = find_current(leases, volume);
+        /* It was opened on a later epoch than the map that the caller has. */
+        if (held != NULL && held->lease.epoch > entry->volume.epoch)
+            return FAIL(ERR_STALE_EPOCH, "placement group has changed");
+        if (held != NULL && held->lease.epoch == entry->volume.epoch &&
+            atomic_load(&held->next) < (renews ? renewal_sequence(&held->lease) : held->lease.to)) {
+            publish(held, entry);
+            return OK;
+        }
+        TRY(is_opening(leases, volume) ? signal_wait(io, &leases->opened, 0)
+                                       : open_lease(io, storage, volume));
+    }
+    return FAIL(ERR_BUSY, "leases are exhausted faster than they are granted");
+}
+
+/* --- on any reactor: taking block ids --- */
+
+struct request {
+    struct storage *storage;
+    struct volume_entry *entry;
+    uint64_t deadline_ns;
+    struct held_lease *held; /* with a use */
+    uint64_t sequence;
+    enum err err;
+};
+
+/* Never waits. False: no lease is published, or it is used up. */
+static bool try_take(struct io *io, struct request *request)
+{
+    struct held_lease *held = atomic_load(&request->entry->lease);
+    if (held == NULL)
+        return false;
+    request->sequence = atomic_fetch_add(&held->next, 1); /* I18 */
+    if (request->sequence >= held->lease.to)
+        return false;
+    atomic_fetch_add(&held->uses, 1);
+    atomic_store_explicit(&held->used_at_ns, io_now_ns(io), memory_order_relaxed);
+    request->held = held;
+    return true;
+}
+
+static void take_at_home(struct io *io, void *argument)
+{
+    struct request *request = argument;
+    uint64_t former_ns = io_set_deadline(io, request->deadline_ns);
+    /* Repeats only if other reactors have just taken the last ids. */
+    do
+        request->err = provide(io, request->storage, request->entry, false);
+    while (request->err == OK && !try_take(io, request));
+    (void)io_set_deadline(io, former_ns);
+}
+
+static void renew_at_home(struct io *io, void *argument)
+{
+    struct request *request = argument;
+    (void)provide(io, request->storage, request->entry, true); /* tried again when needed */
+}
+
 static void renew_fiber(struct io *io, void *argument)
 {
-    struct renewal renewal = *(struct renewal *)argument;
-    mem_free(argument);
-    struct reactor_store *reactor = storage_reactor(io, renewal.storage);
-    if (!volume_at(reactor, renewal.volume)->opening)
-        (void)open_lease(io, renewal.storage, renewal.volume); /* tried again when needed */
-    leases_tend(io, renewal.storage);
+    struct request *request = argument;
+    io_call(io, request->storage->home, renew_at_home, request);
+    volume_unref(request->entry);
+    mem_free(request);
 }
 
-static void renew_ahead(struct io *io, struct storage *storage, const struct volume_entry *entry)
+static void renew_ahead(struct io *io, struct storage *storage, struct volume_entry *entry)
 {
-    struct reactor_store *reactor = storage_reactor(io, storage);
-    struct reactor_volume *volume = volume_at(reactor, entry->volume.id);
-    uint64_t range = volume->lease->lease.to - volume->lease->lease.from;
-    if (volume->opening || volume->lease->lease.to - volume->lease->next > range / 4)
-        return;
-    struct renewal *renewal = mem_new(struct renewal);
-    *renewal = (struct renewal){storage, entry->volume.id};
-    if (fiber_group_spawn(io, &reactor->group, renew_fiber, renewal) != OK)
-        mem_free(renewal);
-}
-
-static bool is_usable(const struct reactor_volume *volume, const struct volume_entry *entry)
-{
-    return volume->lease != NULL && volume->lease->next < volume->lease->lease.to &&
-           volume->lease->lease.epoch >= entry->volume.epoch;
+    struct request *request = mem_new(struct request);
+    *request = (struct request){.storage = storage, .entry = volume_ref(entry)};
+    if (fiber_group_spawn(io, &storage_reactor(io, storage)->group, renew_fiber, request) != OK) {
+        volume_unref(entry);
+        mem_free(request);
+    }
 }
 
 enum err leases_take(struct io *io, struct storage *storage, struct volume_entry *entry,
                      struct held_lease **out_lease, struct block_id *out_block)
 {
-    struct reactor_store *reactor = storage_reactor(io, storage);
-    for (unsigned i = 0; !is_usable(volume_at(reactor, entry->volume.id), entry); i++) {
-        if (i == OPEN_TRIES)
-            return FAIL(ERR_BUSY, "leases are exhausted faster than they are granted");
-        if (volume_at(reactor, entry->volume.id)->opening)
-            TRY(signal_wait(io, &reactor->lease_opened, 0));
-        else
-            TRY(open_lease(io, storage, entry->volume.id));
-        if (atomic_load(&entry->drained))
-            return FAIL(ERR_STALE_EPOCH, "placement group is drained");
-    }
-    struct held_lease *held = volume_at(reactor, entry->volume.id)->lease;
-    /* It was opened on a later epoch than the map that the caller has. */
-    if (held->lease.epoch != entry->volume.epoch)
-        return FAIL(ERR_STALE_EPOCH, "placement group has changed");
-    assert(held->next < held->lease.to); /* I18 */
-    held->uses++;
-    held->used_at_ns = io_now_ns(io);
-    *out_lease = held;
-    *out_block = (struct block_id){entry->volume.id, held->next++};
-    renew_ahead(io, storage, entry);
+    struct request request = {.storage = storage, .entry = entry, .deadline_ns = io_deadline(io)};
+    if (!try_take(io, &request))
+        io_call(io, storage->home, take_at_home, &request);
+    TRY(request.err);
+    if (request.sequence == renewal_sequence(&request.held->lease))
+        renew_ahead(io, storage, entry);
+    *out_lease = request.held;
+    *out_block = (struct block_id){entry->volume.id, request.sequence};
     return OK;
 }
 
 void leases_return(struct held_lease *lease)
 {
-    assert(lease->uses > 0);
-    lease->uses--;
+    uint32_t uses = atomic_fetch_sub(&lease->uses, 1);
+    assert(uses > 0);
 }
 
 enum err leases_admit_shard(struct io *io, struct storage *storage, const struct drive *drive,
@@ -145,9 +236,10 @@ enum err leases_admit_shard(struct io *io, struct storage *storage, const struct
 static bool is_expired(struct io *io, const struct held_lease *lease)
 {
     uint64_t now_ns = io_now_ns(io);
-    bool is_idle = lease->uses == 0 && now_ns - lease->used_at_ns > LEASE_IDLE_S * IO_NS_PER_S;
+    bool is_idle = atomic_load(&lease->uses) == 0 &&
+                   now_ns > atomic_load(&lease->used_at_ns) + LEASE_IDLE_S * IO_NS_PER_S;
     bool is_old = now_ns - lease->opened_at_ns > LEASE_AGE_S_MAX * IO_NS_PER_S;
-    return lease->next > lease->lease.from && (is_idle || is_old);
+    return atomic_load(&lease->next) > lease->lease.from && (is_idle || is_old);
 }
 
 /* Its volume was sealed or repaired. Blocks that were begun under it still complete (I50). */
@@ -157,76 +249,80 @@ static bool is_outdated(const struct storage *storage, const struct held_lease *
     return entry == NULL || entry->volume.epoch > lease->lease.epoch;
 }
 
-static void retire_unneeded(struct io *io, struct reactor_store *reactor)
+static void retire_unneeded(struct io *io, struct storage *storage)
 {
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < reactor->volume_count; i++) {
-        struct reactor_volume *volume = &reactor->volumes[i];
-        if (volume->lease != NULL && !volume->opening &&
-            (is_expired(io, volume->lease) || is_outdated(reactor->storage, volume->lease)))
-            retire(reactor, volume);
-        if (volume->lease != NULL || volume->opening)
-            reactor->volumes[kept++] = *volume;
+    LIST_EACH(struct held_lease, held, &storage->leases.current, node)
+    {
+        if (is_expired(io, held) || is_outdated(storage, held))
+            retire(&storage->leases, held);
     }
-    reactor->volume_count = kept;
 }
 
-static struct held_lease *first_unused(struct reactor_store *reactor)
+/* Among the first `retirement_count` that were retired. */
+static struct held_lease *first_unused(const struct host_leases *leases, uint64_t retirement_count)
 {
-    LIST_EACH(struct held_lease, lease, &reactor->retired, node)
+    LIST_EACH(struct held_lease, held, &leases->retired, node)
     {
-        if (lease->uses == 0 && !lease->closing)
-            return lease;
+        if (held->retirement <= retirement_count && atomic_load(&held->uses) == 0)
+            return held;
     }
     return NULL;
 }
 
+static void do_nothing(struct io *io, void *argument)
+{
+    (void)io, (void)argument;
+}
+
+static enum err close_unused(struct io *io, struct storage *storage)
+{
+    struct host_leases *leases = &storage->leases;
+    uint64_t count = leases->retirement_count;
+    if (first_unused(leases, count) == NULL)
+        return OK;
+    /* A writer that has loaded one of these has counted its use when its reactor answers. */
+    for (unsigned i = 0; i < storage->reactor_count; i++)
+        io_call(io, storage->reactors[i].io, do_nothing, NULL);
+    for (struct held_lease *held; (held = first_unused(leases, count)) != NULL;) {
+        TRY(meta_lease_close(io, storage->meta, &held->lease));
+        assert(atomic_load(&held->uses) == 0); /* I50: no write has begun under it meanwhile */
+        list_remove(&leases->retired, &held->node);
+        mem_free(held);
+    }
+    return OK;
+}
+
 void leases_tend(struct io *io, struct storage *storage)
 {
-    struct reactor_store *reactor = storage_reactor(io, storage);
-    if (reactor->tending)
+    assert(io == storage->home);
+    if (storage->leases.tending)
         return;
-    reactor->tending = true;
-    retire_unneeded(io, reactor);
+    storage->leases.tending = true;
+    retire_unneeded(io, storage);
     uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + CLOSE_TIMEOUT_S * IO_NS_PER_S);
-    enum err err = OK;
-    for (struct held_lease *lease; err == OK && (lease = first_unused(reactor)) != NULL;) {
-        lease->closing = true;
-        err = meta_lease_close(io, storage->meta, &lease->lease);
-        assert(lease->uses == 0); /* I50: no write has begun under it meanwhile */
-        lease->closing = false;   /* when it failed the next tick tries again */
-        if (err == OK) {
-            list_remove(&reactor->retired, &lease->node);
-            mem_free(lease);
-        }
-    }
+    (void)close_unused(io, storage); /* the next tick tries again */
     (void)io_set_deadline(io, deadline_ns);
-    reactor->tending = false;
+    storage->leases.tending = false;
 }
 
 uint32_t leases_drain(struct io *io, struct storage *storage, uint64_t volume)
 {
-    struct reactor_store *reactor = storage_reactor(io, storage);
-    uint32_t left = 0;
-    for (uint32_t i = 0; i < reactor->volume_count; i++) {
-        struct reactor_volume *held = &reactor->volumes[i];
-        if (held->lease != NULL && held->lease->lease.volume == volume)
-            retire(reactor, held);
-        left += held->opening && held->id == volume;
-    }
+    struct host_leases *leases = &storage->leases;
+    retire(leases, find_current(leases, volume));
     leases_tend(io, storage);
-    LIST_EACH(struct held_lease, lease, &reactor->retired, node)
+    uint32_t left = (uint32_t)is_opening(leases, volume) + (find_current(leases, volume) != NULL);
+    LIST_EACH(struct held_lease, held, &leases->retired, node)
     {
-        left += lease->lease.volume == volume;
+        left += held->lease.volume == volume;
     }
     return left;
 }
 
-void leases_deinit(struct reactor_store *reactor)
+void leases_deinit(struct storage *storage)
 {
-    for (uint32_t i = 0; i < reactor->volume_count; i++)
-        mem_free(reactor->volumes[i].lease);
-    mem_free(reactor->volumes);
-    while (!list_empty(&reactor->retired))
-        mem_free(CONTAINER_OF(list_pop_front(&reactor->retired), struct held_lease, node));
+    struct host_leases *leases = &storage->leases;
+    while (!list_empty(&leases->current))
+        retire(leases, CONTAINER_OF(list_first(&leases->current), struct held_lease, node));
+    while (!list_empty(&leases->retired))
+        mem_free(CONTAINER_OF(list_pop_front(&leases->retired), struct held_lease, node));
 }

@@ -1,13 +1,44 @@
 /* See open_set.h. */
 #include "open_set.h"
 
+#include "base/encode.h"
+#include "base/hash.h"
 #include "base/mem.h"
+#include "ladder.h"
 #include <stdlib.h>
 
 enum { SLOTS_PER_STORED = 50, SLOTS_PER_CAPACITY = 200, JITTER_STEPS = 1024 };
 #define SEAL_SLOT_BYTES_MAX (UINT64_C(64) << 30)
 /* Among equal drives, moving a slot to a drive with two fewer gains 2, with one fewer 0. */
 #define GAIN_MIN 1.5
+
+bool open_set_is_complete(struct open_set set, uint32_t volume_count, struct redundancy profile)
+{
+    for (uint32_t i = 0; i < set.pool.count; i++) {
+        if (set.slots[i] == 0)
+            return false;
+    }
+    return volume_count >= ladder_volumes(set.pool.count, profile);
+}
+
+static uint32_t hash_of(uint64_t writer, uint64_t volume, uint64_t round)
+{
+    uint8_t bytes[3 * sizeof(uint64_t)];
+    store_u64(bytes, writer);
+    store_u64(bytes + 8, volume);
+    store_u64(bytes + 16, round);
+    return (uint32_t)hash64_of(slice_of(bytes, sizeof bytes));
+}
+
+bool open_set_is_in_share(uint64_t writer, uint64_t volume, uint32_t volume_count, uint64_t now_s)
+{
+    if (volume_count <= OPEN_SET_SHARE_VOLUMES)
+        return true;
+    /* Each volume has its own phase, so the share changes one volume at a time. A threshold, unlike
+     * a remainder, keeps nearly all of it when the count changes. */
+    uint64_t round = 1 + (now_s + hash_of(writer, volume, 0)) / OPEN_SET_ROTATION_S;
+    return (uint64_t)hash_of(writer, volume, round) * volume_count >> 32 < OPEN_SET_SHARE_VOLUMES;
+}
 
 static double weight_of(const struct spread_drive *drive)
 {

@@ -10,12 +10,22 @@
 enum {
     SEAL_BLOCKS_MAX = 1 << 20,
     SEAL_SLOT_BYTES_MIN = 4 << 20, /* the default */
+    OPEN_SET_SHARE_VOLUMES = 64,   /* that one writer uses at a time, on average */
+    OPEN_SET_ROTATION_S = 600,
 };
 
 struct open_set {
     struct spread_pool pool;
     const uint32_t *slots; /* of the open volumes, on each drive of the pool */
 };
+
+/* Whether `volume_count` volumes of the profile give writers a choice, and reach every drive. */
+bool open_set_is_complete(struct open_set set, uint32_t volume_count, struct redundancy profile);
+
+/* Whether a volume, one of `volume_count`, is in the share that a writer prefers now. Each volume
+ * that a writer uses costs a lease, so the share does not grow with the cluster. Writers draw their
+ * shares independently, and each volume anew after OPEN_SET_ROTATION_S, so all get equal load. */
+bool open_set_is_in_share(uint64_t writer, uint64_t volume, uint32_t volume_count, uint64_t now_s);
 
 /* As spread_draw, but among drives that spread equally well, take those without a slot, and then
  * those that are furthest below their share. */

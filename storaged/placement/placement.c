@@ -7,6 +7,7 @@
 #include "fitness.h"
 #include "hosts.h"
 #include "meta/features.h"
+#include "open_set.h"
 #include "provision.h"
 #include "room.h"
 #include "runtime/task.h"
@@ -79,25 +80,66 @@ static void consider(struct choice *choice, struct candidate candidate, enum fit
     }
 }
 
-/* The entry has a reference of the caller's; NULL: no volume fits. */
-static struct volume_entry *pick(struct storage *storage, struct reactor_store *reactor,
-                                 uint8_t storage_class, uint32_t bytes, struct choice *out_choice)
+struct search {
+    uint8_t storage_class, penalty_max;
+    uint32_t bytes;
+    uint32_t
+        volume_count; /* open, of the class; 0: the search is not limited to the host's share */
+    uint64_t now_s;
+};
+
+/* With storage->mutex held. */
+static struct choice search_volumes(struct storage *storage, struct reactor_store *reactor,
+                                    struct search search)
 {
-    struct choice choice = {.placement = &storage->classes[storage_class], .fitness = FULL};
-    uint8_t penalty_max =
-        atomic_load(&choice.placement->diverts) ? saturation_draw_penalty(&reactor->random) : 0;
-    pthread_mutex_lock(storage->mutex);
+    struct choice choice = {.placement = &storage->classes[search.storage_class], .fitness = FULL};
     const struct volume_index *open = volumes_open_locked(storage);
     for (uint32_t i = 0; i < open->count; i++) {
         struct candidate candidate = {.entry = open->entries[i]};
-        if (candidate.entry->volume.storage_class != storage_class)
+        const struct volume *volume = &candidate.entry->volume;
+        if (volume->storage_class != search.storage_class ||
+            !open_set_is_in_share(storage->boot, volume->id, search.volume_count, search.now_s))
             continue;
-        enum fitness fitness =
-            fitness_judge(storage, candidate.entry, bytes, penalty_max, &candidate.load);
+        enum fitness fitness = fitness_judge(storage, candidate.entry, search.bytes,
+                                             search.penalty_max, &candidate.load);
         if (fitness == FULL)
-            choice.full_bytes = bytes / candidate.entry->volume.data_shards;
+            choice.full_bytes = search.bytes / volume->data_shards;
         consider(&choice, candidate, fitness, &reactor->random);
     }
+    return choice;
+}
+
+/* The host's share of the volumes, unless another is fitter. With storage->mutex held. */
+static struct choice search_share_first(struct storage *storage, struct reactor_store *reactor,
+                                        struct search search)
+{
+    const struct volume_index *open = volumes_open_locked(storage);
+    for (uint32_t i = 0; i < open->count; i++)
+        search.volume_count += open->entries[i]->volume.storage_class == search.storage_class;
+    struct choice share = search_volumes(storage, reactor, search);
+    if (share.fitness == FITS_BEST || search.volume_count <= OPEN_SET_SHARE_VOLUMES)
+        return share;
+    search.volume_count = 0;
+    struct choice all = search_volumes(storage, reactor, search);
+    if (all.fitness == share.fitness) {
+        all.seen = share.seen;
+        all.first = share.first;
+        all.second = share.second;
+    }
+    return all;
+}
+
+/* The entry has a reference of the caller's; NULL: no volume fits. */
+static struct volume_entry *pick(struct io *io, struct storage *storage, uint8_t storage_class,
+                                 uint32_t bytes, struct choice *out_choice)
+{
+    struct reactor_store *reactor = storage_reactor(io, storage);
+    struct search search = {
+        .storage_class = storage_class, .bytes = bytes, .now_s = io_now_ns(io) / IO_NS_PER_S};
+    if (atomic_load(&storage->classes[storage_class].diverts))
+        search.penalty_max = saturation_draw_penalty(&reactor->random);
+    pthread_mutex_lock(storage->mutex);
+    struct choice choice = search_share_first(storage, reactor, search);
     struct volume_entry *entry = choice.first.entry;
     if (choice.seen > 1 &&
         (choice.second.load < choice.first.load ||
@@ -179,11 +221,10 @@ static bool better_is_coming(const struct storage *storage, const struct choice 
 static enum err choose(struct io *io, struct storage *storage, uint8_t storage_class,
                        uint32_t bytes, bool waits, struct placed *out)
 {
-    struct reactor_store *reactor = storage_reactor(io, storage);
     bool looked = false;
     for (unsigned i = 0; i < PLACE_TRIES; i++) {
         struct choice choice;
-        AUTO(volume_entry) entry = pick(storage, reactor, storage_class, bytes, &choice);
+        AUTO(volume_entry) entry = pick(io, storage, storage_class, bytes, &choice);
         if (!looked && may_look(io, &choice)) {
             atomic_store(&choice.placement->is_wanted, true);
             struct reconcile_call call = {.storage = storage};
@@ -388,11 +429,6 @@ enum err placement_reconcile(struct io *io, struct storage *storage)
     return err;
 }
 
-static void tend_reactor(struct io *io, void *argument)
-{
-    leases_tend(io, argument);
-}
-
 /* *out_changed: a volume has become full. */
 static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, bool *out_changed)
 {
@@ -409,8 +445,7 @@ static enum err placement_tick(struct io *io, struct task *task)
 {
     struct storage *storage = task->owner;
     uint64_t tick = task->steps;
-    for (unsigned i = 0; i < storage->reactor_count; i++)
-        io_call(io, storage->reactors[i].io, tend_reactor, storage);
+    leases_tend(io, storage);
     (void)io_set_deadline(io, io_now_ns(io) + META_TIMEOUT_S * IO_NS_PER_S);
     bool changed = false;
     enum err err = volumes_refresh(io, storage);
@@ -446,18 +481,6 @@ enum err placement_start(struct io *io, struct storage *storage)
 
 /* --- draining a volume --- */
 
-struct drain_call {
-    struct storage *storage;
-    uint64_t volume;
-    uint32_t left;
-};
-
-static void drain_reactor(struct io *io, void *argument)
-{
-    struct drain_call *call = argument;
-    call->left += leases_drain(io, call->storage, call->volume);
-}
-
 enum err placement_drain_volume(struct io *io, struct storage *storage, uint64_t volume,
                                 uint64_t deadline_ns)
 {
@@ -466,10 +489,7 @@ enum err placement_drain_volume(struct io *io, struct storage *storage, uint64_t
     atomic_store(&entry->drained, true);
     enum err err = OK;
     for (;;) {
-        struct drain_call call = {.storage = storage, .volume = volume};
-        for (unsigned i = 0; i < storage->reactor_count; i++)
-            io_call(io, storage->reactors[i].io, drain_reactor, &call);
-        if (call.left == 0)
+        if (leases_drain(io, storage, volume) == 0)
             return OK;
         if (io_now_ns(io) >= deadline_ns)
             err = ERR_TIMEOUT;

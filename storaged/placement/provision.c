@@ -148,15 +148,6 @@ static struct redundancy look(struct pass *pass)
     return pass->room.choice.rung;
 }
 
-static bool leaves_one_out(const struct pass *pass)
-{
-    for (uint32_t i = 0; i < pass->room.count; i++) {
-        if (pass->slots[i] == 0)
-            return true;
-    }
-    return false;
-}
-
 /* A bit for each class that has an open volume. */
 static uint64_t open_classes(const struct storage *storage)
 {
@@ -195,7 +186,7 @@ static enum err create_missing(struct io *io, struct pass *pass)
         if (rung.data_shards == 0)
             return OK;
         uint32_t intact = count_intact(pass, &pass->room);
-        if (intact >= ladder_volumes(pass->room.count, rung) && !leaves_one_out(pass))
+        if (open_set_is_complete(open_set_of(pass, &pass->room), intact, rung))
             return OK;
         /* The last one is already unfit: drives change faster than volumes are created. */
         if (made > 0 && intact <= intact_before)

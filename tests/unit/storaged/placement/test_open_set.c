@@ -117,6 +117,57 @@ static void slots_stay_small_in_relation_to_their_drive(void **unused)
         assert_int_equal(open_set_seal_bytes(cases[i][0], cases[i][1], 4 * MIB), cases[i][2]);
 }
 
+/* --- the largest cluster --- */
+
+enum { HOSTS = 128, DRIVES = HOSTS * 24, WIDE = 11, VOLUMES = (DRIVES + WIDE - 1) / WIDE };
+
+static void few_volumes_reach_every_drive_of_the_largest_cluster(void **unused)
+{
+    (void)unused;
+    static struct spread_drive drives[DRIVES];
+    static uint32_t slots[DRIVES];
+    for (uint32_t i = 0; i < DRIVES; i++)
+        drives[i] = (struct spread_drive){.site = {.host = i % HOSTS + 1}, .free_bytes = TIB};
+    struct open_set set = {{drives, DRIVES}, slots};
+    struct redundancy profile = {8, 3};
+    uint64_t random = 1;
+    for (uint32_t count = 0; !open_set_is_complete(set, count, profile); count++) {
+        uint32_t volume[META_SHARDS_MAX];
+        assert_true(count < VOLUMES + VOLUMES / 10);
+        assert_true(
+            open_set_draw(set, (struct spread_rule){.host_failures = 3}, profile, &random, volume));
+        for (unsigned slot = 0; slot < WIDE; slot++)
+            slots[volume[slot]]++;
+    }
+    for (uint32_t i = 0; i < DRIVES; i++)
+        assert_in_range(slots[i], 1, 2);
+}
+
+static void every_volume_has_writers_while_each_writer_has_few_volumes(void **unused)
+{
+    (void)unused;
+    static bool was_in_share[HOSTS][VOLUMES];
+    const uint32_t mean = HOSTS * OPEN_SET_SHARE_VOLUMES / VOLUMES;
+    uint32_t entered = 0;
+    for (uint64_t now_s = 0; now_s <= 3600; now_s += 60) {
+        uint32_t shares[HOSTS] = {0};
+        for (uint32_t volume = 0; volume < VOLUMES; volume++) {
+            uint32_t writers = 0;
+            for (uint32_t host = 0; host < HOSTS; host++) {
+                bool is_in = open_set_is_in_share(host + 1, volume + 1, VOLUMES, now_s);
+                entered += now_s > 0 && is_in && !was_in_share[host][volume];
+                was_in_share[host][volume] = is_in;
+                writers += is_in;
+                shares[host] += is_in;
+            }
+            assert_in_range(writers, mean / 4, 2 * mean);
+        }
+        for (uint32_t host = 0; host < HOSTS; host++)
+            assert_in_range(shares[host], OPEN_SET_SHARE_VOLUMES / 2, 2 * OPEN_SET_SHARE_VOLUMES);
+    }
+    assert_in_range(entered / 3600, 5, 14); /* leases per second */
+}
+
 /* --- the map --- */
 
 static void put(struct volume_map *map, uint64_t id, enum volume_state state,
@@ -166,6 +217,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_drives_get_their_share_in_one_pass_and_then_nothing_changes),
         cmocka_unit_test(unequal_drives_fill_in_proportion),
+        cmocka_unit_test(few_volumes_reach_every_drive_of_the_largest_cluster),
+        cmocka_unit_test(every_volume_has_writers_while_each_writer_has_few_volumes),
         cmocka_unit_test(slots_stay_small_in_relation_to_their_drive),
         cmocka_unit_test(the_map_locates_blocks_through_re_encodings),
     };

@@ -25,6 +25,7 @@ add_subdirectory(group)
 shale_library(meta
     SOURCES client.c client_access.c client_backup.c client_snapshot.c
             client_range_recovery.c client_reconcile.c client_adoption.c
+            client_bucket_read.c client_cache.c leased_buckets.c
             client_calls.c client_catalog.c client_class_names.c client_replica_holds.c
             client_events.c client_expire.c client_gateways.c client_object.c client_quota.c
             client_recovery.c client_pack.c client_reencode.c client_removal.c client_rewrap.c

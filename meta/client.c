@@ -4,13 +4,9 @@
 #include "meta/events.h"
 #include "meta/features.h"
 #include "query_access.h"
-#include "query_bucket.h"
 #include "seal.h"
 
-enum {
-    FIRST_GROUP = 1,      /* one group serves both roles for now */
-    BUCKET_ATTEMPTS = 16, /* others may create and delete the same name meanwhile */
-};
+enum { FIRST_GROUP = 1 }; /* one group serves both roles for now */
 
 /* --- buckets --- (steps: state_bucket.c) */
 
@@ -54,9 +50,7 @@ static enum err bucket_delete_unsplit(struct io *io, struct meta_client *client,
     return bucket_step(io, client, COMMAND_BUCKET_FORGET, &result.bucket);
 }
 
-/* One try from the first step on; also goes on with what another one left. ERR_NOT_FOUND,
- * ERR_NOT_EMPTY; ERR_STALE: another deleter was faster, begin again. */
-static enum err bucket_delete_once(struct io *io, struct meta_client *client, struct slice name)
+enum err client_delete_bucket_once(struct io *io, struct meta_client *client, struct slice name)
 {
     enum err err = bucket_delete_unsplit(io, client, name);
     return err == ERR_MOVED ? client_delete_split_bucket(io, client, name) : err;
@@ -77,7 +71,7 @@ static enum err bucket_create_once(struct io *io, struct meta_client *client,
         TRY(bucket_finish_create(io, client, &result.bucket));
         break;
     case BUCKET_DELETING: {
-        enum err gone = bucket_delete_once(io, client, take->bucket.name);
+        enum err gone = client_delete_bucket_once(io, client, take->bucket.name);
         bool settled = gone == OK || gone == ERR_NOT_FOUND || gone == ERR_NOT_EMPTY;
         return settled ? ERR_STALE : gone;
     }
@@ -109,67 +103,16 @@ enum err meta_bucket_create(struct io *io, struct meta_client *client, struct sl
     return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
 }
 
-/* A half-done deletion is finished first, since the object role may refuse the bucket already;
- * one that is being created is not there yet: nobody was told. */
-enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slice name,
-                          struct bucket *out_bucket)
-{
-    for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
-        struct bucket_find_query find = {.name = name};
-        TRY(client_query(io, client, &bucket_find_query, &find));
-        switch (find.row.state) {
-        case BUCKET_CREATING:
-            return FAIL(ERR_NOT_FOUND, "bucket is being created");
-        case BUCKET_LIVE:
-            *out_bucket = find.row.bucket;
-            return OK;
-        case BUCKET_DELETING: {
-            enum err err = bucket_delete_once(io, client, name);
-            if (err == OK)
-                return ERR_NOT_FOUND;
-            if (err != ERR_NOT_FOUND && err != ERR_NOT_EMPTY && err != ERR_STALE)
-                return err;
-            break;
-        }
-        }
-    }
-    return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
-}
-
-enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,
-                            uint32_t kinds, struct bucket_lookup *lookup)
-{
-    struct bucket_lookup_query query = {
-        .kinds = kinds, .find = {.name = name}, .point = &lookup->point};
-    TRY(client_query(io, client, &bucket_lookup_query, &query));
-    if (query.find.row.state != BUCKET_LIVE) {
-        bucket_lookup_query.release(&query);
-        return meta_bucket_find(io, client, name, &lookup->bucket);
-    }
-    lookup->bucket = query.find.row.bucket;
-    lookup->kinds = kinds;
-    memcpy(lookup->values, query.values, sizeof lookup->values);
-    return OK;
-}
-
 enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name)
 {
     if (!text_is_valid(name, META_BUCKET_NAME_BYTES_MAX))
         return FAIL(ERR_NOT_FOUND, "invalid bucket name");
     for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
-        enum err err = bucket_delete_once(io, client, name);
+        enum err err = client_delete_bucket_once(io, client, name);
         if (err != ERR_STALE)
             return err;
     }
     return FAIL(ERR_BUSY, "bucket is being deleted concurrently");
-}
-
-enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
-                                 enum bucket_config_kind kind, struct bytes *out_value)
-{
-    struct bucket_config_query query = {
-        .bucket_id = bucket_id, .kind = kind, .value = {.out = out_value}};
-    return client_query(io, client, &bucket_config_query, &query);
 }
 
 enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64_t bucket_id,

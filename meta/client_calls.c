@@ -20,6 +20,7 @@ void client_derive(struct meta_client *client, struct meta_client *out_derived)
                                         .seal_key = client->seal_key,
                                         .parent = client->parent != NULL ? client->parent : client,
                                         .ranges = client->ranges,
+                                        .caches = client->caches,
                                         .has_origin = client->has_origin,
                                         .origin = client->origin};
 }
@@ -38,10 +39,19 @@ struct meta_client *meta_client_with_origin(struct meta_client *client,
     return child;
 }
 
+static void free_caches(struct client_caches *caches)
+{
+    for (unsigned i = 0; caches != NULL && i < caches->count; i++)
+        leased_buckets_free(caches->of[i].buckets);
+    mem_free(caches);
+}
+
 void meta_client_free(struct meta_client *client)
 {
-    if (client != NULL && client->parent == NULL)
+    if (client != NULL && client->parent == NULL) {
         range_cache_free(client->ranges);
+        free_caches(client->caches);
+    }
     mem_free(client);
 }
 

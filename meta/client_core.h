@@ -1,9 +1,24 @@
 /* The client itself, for the files that carry its calls to groups. */
 #pragma once
 #include "calls.h"
+#include "leased_buckets.h"
 #include "meta/catalog.h"
 #include "meta/events.h"
 #include "range_cache.h"
+
+/* What one reactor remembers of the root's rows. */
+struct client_cache {
+    struct leased_buckets *buckets; /* NULL until the first lease */
+    bool has_root_replica;          /* a replica of this host answered the last lookup */
+};
+
+struct client_caches {
+    /* Those of bucket_epoch.h. */
+    enum err (*get_epoch)(struct io *io, struct meta_group *root, uint64_t *out_epoch);
+    void (*note_demand)(struct io *io, struct meta_group *root);
+    unsigned count;
+    struct client_cache of[]; /* by reactor */
+};
 
 struct meta_client {
     struct meta_group *root;
@@ -12,6 +27,7 @@ struct meta_client {
     struct meta_client *parent;
     _Atomic uint32_t known_level;
     struct range_cache *ranges;
+    struct client_caches *caches;         /* NULL: not enabled */
     meta_catalog_flush_fn *flush_catalog; /* may be NULL */
     void *flush_context;
     /* Of meta_client_with_origin. */
@@ -21,6 +37,12 @@ struct meta_client {
     /* Of the client of a visit: its group may have split before the last call reached it. */
     bool is_visiting, needs_confirmation;
 };
+
+/* Of this reactor. NULL: caches are not enabled. */
+static inline struct client_cache *client_cache_of(struct io *io, const struct meta_client *client)
+{
+    return client->caches != NULL ? &client->caches->of[io_reactor_index(io)] : NULL;
+}
 
 /* A client for one fiber, which needs no release. */
 void client_derive(struct meta_client *client, struct meta_client *out_derived);

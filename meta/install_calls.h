@@ -3,6 +3,13 @@
 #include "calls.h"
 #include "state_install.h"
 
+/* --- client.c --- */
+
+enum { BUCKET_ATTEMPTS = 16 }; /* others may create and delete the same name meanwhile */
+/* One try from the first step on; also goes on with what another one left. ERR_NOT_FOUND,
+ * ERR_NOT_EMPTY; ERR_STALE: another deleter was faster, begin again. */
+enum err client_delete_bucket_once(struct io *io, struct meta_client *client, struct slice name);
+
 /* --- client_install.c --- */
 
 /* One version of a scope, as the root had it. */

@@ -10,6 +10,7 @@
 #include "decommission.h"
 #include "gateway_start.h"
 #include "lost_found_task.h"
+#include "meta/bucket_lookup.h"
 #include "meta/catalog.h"
 #include "meta/replacement.h"
 #include "node/health.h"
@@ -342,6 +343,7 @@ static enum err services_start(struct io *io, const struct node_options *options
 {
     struct node_metadata *metadata = &node->metadata;
     node->meta_client = meta_client_new(metadata->group);
+    meta_client_enable_caches(io, node->meta_client);
     TRY(node_register_start(io, &node->reg, &node->cluster, node->meta_client, node->readiness));
     if (options->roles == HOST_ROLE_GATEWAY)
         TRY(join_as_gateway(io, options, node));

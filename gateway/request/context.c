@@ -84,7 +84,8 @@ enum err context_look_up_bucket(struct io *io, struct context *context, uint32_t
     if (context->access_key[0] == '\0')
         kinds |= BUCKET_CONFIG_BIT(BUCKET_CONFIG_PUBLIC_ACCESS);
     if (context->lookup.bucket.id == 0)
-        TRY(meta_bucket_lookup(io, meta, name, kinds, &context->lookup));
+        TRY(meta_bucket_lookup(io, meta, name, s3_request_key(context->request), kinds,
+                               &context->lookup));
     *out_bucket = context->lookup.bucket;
     return OK;
 }

@@ -2,6 +2,7 @@
 #include "meta/group.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "bucket_lease.h"
 #include "group_compare.h"
 #include "group_core.h"
 #include "group_fence.h"
@@ -342,6 +343,10 @@ enum err meta_group_start(struct io *io, const struct meta_group_options *option
     assert(count <= META_DRIVES_MAX);
     struct meta_group *group = group_new(io, options);
     group->ranges = group_ranges_new(group);
+    if (options->peers != NULL) {
+        group->grants = bucket_grants_new();
+        group->holder = bucket_holder_new();
+    }
     if (group->peers.attach != NULL)
         group->peers.attach(io, group->peers.context, group);
     enum err err = meta_group_set_drives(io, group, drives, count);
@@ -389,8 +394,10 @@ void group_shut_down(struct io *io, struct meta_group *group)
 {
     struct reconciler *r = group->reconciler;
     assert(io == group->home);
+    bucket_holder_stop(io, group);
     hand_over(io, group);
     group_end_calls(io, group);
+    bucket_grants_stop(group);
     group_forward_stop(io, group);
     /* Once detached, the leader hears no acknowledgement, so these would never commit. Their hosts
      * propose them again to the next leader. */
@@ -411,6 +418,8 @@ void group_free(struct meta_group *group)
         group_drive_free(r->drives[i]);
     group_deinit(group);
     load_meter_free(group->load);
+    mem_free(group->grants);
+    mem_free(group->holder);
     mem_free(r);
     mem_free(group);
 }

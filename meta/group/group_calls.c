@@ -446,6 +446,12 @@ static void register_metrics(struct meta_group *group, struct metrics *metrics)
     group->query_requests_total =
         metrics_counter(metrics, "shale_meta_query_requests_total", NULL,
                         "Requests sent for those reads; one request carries up to 64.");
+    group->leader_reads_total =
+        metrics_counter(metrics, "shale_meta_leader_reads_total", NULL,
+                        "Reads for which the root's leader on this host had to confirm its term.");
+    group->bucket_leases_total =
+        metrics_counter(metrics, "shale_meta_bucket_leases_total", NULL,
+                        "Bucket leases that this host granted or renewed.");
     group->ready_gauge = metrics_gauge(metrics, "shale_meta_leader", NULL,
                                        "1 while a replica in this process is the serving leader.");
     group->proposal_seconds =

@@ -25,6 +25,8 @@ enum {
     GROUP_HASHES_MAX = 8, /* points at which states are compared, the last ones */
 };
 
+struct bucket_grants;
+struct bucket_holder;
 struct group_drive;
 struct group_hosts;
 struct group_ranges;
@@ -173,10 +175,13 @@ struct meta_group {
     struct group_ranges *ranges;   /* of the root: the groups of the key ranges (group_ranges.h) */
     struct range_group *range;     /* of such a group: its entry there */
     struct load_meter *load;       /* NULL without other hosts, where nothing splits by load */
+    struct bucket_grants *grants;  /* bucket_lease.h; NULL except in the root of a cluster */
+    struct bucket_holder *holder;  /* likewise */
     const char *label;             /* for log lines: " range=<id>", or empty for the root */
 
     struct counter *proposals_total, *refused_total, *hash_mismatches_total;
     struct counter *remote_queries_total, *query_requests_total;
+    struct counter *leader_reads_total, *bucket_leases_total;
     struct histogram *proposal_seconds;
     struct gauge *ready_gauge;
 };
@@ -254,6 +259,9 @@ void group_take_calls(struct meta_group *group, struct meta_server *server);
 void group_propose_waiting(struct meta_group *group, struct meta_server *server);
 /* Give a proposal its place in the session, and the header of its entry. */
 struct entry_header group_number(struct meta_group *group, struct proposal *proposal);
+/* Hand an admitted command of this or another host to raft. */
+enum err group_append(struct meta_server *leader, const struct entry_header *header,
+                      struct slice command, uint64_t *out_index, uint64_t *out_term);
 /* The session has room for it. */
 bool group_may_propose(const struct meta_group *group, const struct proposal *proposal);
 /* It has left `waiting`. */

@@ -1,6 +1,7 @@
 /* What arrives from other hosts: their messages to replicas here, and their groups' requests. */
 #include "base/encode.h"
 #include "base/log.h"
+#include "bucket_lease.h"
 #include "group_compare.h"
 #include "group_core.h"
 #include "group_envelope.h"
@@ -122,6 +123,7 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_RANGE_HEARTBEATS] = group_serve_range_heartbeats,
     [REMOTE_REPORT] = group_serve_report,
     [REMOTE_LOAD] = group_serve_load,
+    [REMOTE_BUCKET_LEASE] = bucket_grants_serve,
 };
 
 enum err meta_group_serve(struct io *io, struct meta_group *group, struct slice request,

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "bucket_lease.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_ranges.h"
@@ -28,6 +29,7 @@ void meta_group_fence(struct io *io, struct meta_group *group)
     r->stopping = true; /* nothing is opened or copied any more */
     signal_wake_all(io, &r->wake);
     group->returning = false;
+    bucket_holder_end(group);
     if (group->hosts != NULL)
         group->hosts->ended = true;
     /* Nothing is wrong with these replicas or their drives, and the caller logs the reason. */

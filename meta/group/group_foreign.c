@@ -1,7 +1,7 @@
 /* What the groups of other hosts propose to the leader here. */
 #include "base/mem.h"
+#include "bucket_lease.h"
 #include "group_core.h"
-#include "group_load.h"
 #include "group_remote.h"
 #include "group_space.h"
 #include "server_core.h"
@@ -59,8 +59,7 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
     if (!group_quorum_has_room(server->group, command))
         return group_refuse_for_space(server->group, command);
     TRY(group_split_admit(server, command));
-    load_meter_note_command(server->home, server->group->load, command);
-    return server_propose_entry(server, header, command, &foreign->index, &foreign->term);
+    return group_append(server, header, command, &foreign->index, &foreign->term);
 }
 
 static void encode_results(const struct foreign *foreign, uint32_t count, struct bytes *out)
@@ -107,6 +106,8 @@ enum err group_serve_proposals(struct io *io, struct meta_group *group, struct s
     struct codec codec = codec_reader(fields);
     remote_proposals_walk(&codec, proposals);
     enum err err = codec_finish(&codec, "forwarded proposals");
+    for (uint32_t i = 0; err == OK && i < proposals->count; i++)
+        err = bucket_grants_await(io, group, proposals->of[i].command);
     if (err == OK && (!group_leads(group) || group->draining))
         err = ERR_NOT_LEADER;
     if (err == OK)

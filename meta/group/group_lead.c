@@ -17,6 +17,7 @@
  * a later read sees. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "bucket_lease.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_load.h"
@@ -185,6 +186,7 @@ static void take_back_reads(struct meta_group *group)
 void group_update(struct meta_group *group)
 {
     choose_leader(group);
+    bucket_grants_note_term(group);
     publish(group);
     take_back_reads(group);
     if (!group_replica_leads(group->leader))
@@ -458,14 +460,21 @@ struct entry_header group_number(struct meta_group *group, struct proposal *prop
     };
 }
 
+enum err group_append(struct meta_server *leader, const struct entry_header *header,
+                      struct slice command, uint64_t *out_index, uint64_t *out_term)
+{
+    load_meter_note_command(leader->home, leader->group->load, command);
+    TRY(server_propose_entry(leader, header, command, out_index, out_term));
+    bucket_grants_note_entry(leader->group, command, *out_index);
+    return OK;
+}
+
 static enum err propose(struct meta_group *group, struct meta_server *server,
                         struct proposal *proposal)
 {
     TRY(group_split_admit(server, proposal->command));
-    load_meter_note_command(group->home, group->load, proposal->command);
     struct entry_header header = group_number(group, proposal);
-    return server_propose_entry(server, &header, proposal->command, &proposal->index,
-                                &proposal->term);
+    return group_append(server, &header, proposal->command, &proposal->index, &proposal->term);
 }
 
 /* The window bounds new sequences; one that was given out before is within it. */
@@ -493,11 +502,13 @@ void group_propose_waiting(struct meta_group *group, struct meta_server *server)
         return; /* they wait for the leader, or the next one */
     if (server->applied_term == server->term)
         ensure_session(group, server);
-    while (!list_empty(&group->waiting)) {
-        struct call *call = CONTAINER_OF(list_first(&group->waiting), struct call, node);
+    LIST_EACH(struct call, call, &group->waiting, node)
+    {
         struct proposal *proposal = proposal_of(call);
         if (!group_may_propose(group, proposal))
             return;
+        if (!bucket_grants_admit(group, proposal->command))
+            continue; /* the others overtake it */
         bool fits = group_has_room(server, proposal->command);
         if (!fits && awaits_successor(group, server, proposal->command))
             return; /* it waits for the next leader */
@@ -539,6 +550,7 @@ static void take_read(struct meta_group *group, struct meta_server *server, stru
         list_push_back(&group->inbox, &call->node); /* the next leader's */
         return;
     }
+    counter_add(group->leader_reads_total, 1);
     read->server = server;
     read->ticket = ticket.number;
     read->index = ticket.index;

@@ -2,6 +2,7 @@
 #include "state_install.h"
 
 #include "apply.h"
+#include "bucket_changes.h"
 #include "state_bucket.h"
 #include "state_events.h"
 #include "state_recovery.h"
@@ -106,8 +107,18 @@ static enum err mark_command(struct change *change, const struct command *comman
     return concerns_cluster(command) ? mark(change, CLUSTER_SCOPE) : OK;
 }
 
+/* Hosts have copies of the root's buckets too. The leader must have known to revoke them. */
+static bool respects_bucket_leases(const struct change *change, enum command_type type)
+{
+    return change->bounds->range.group != META_ROOT_GROUP || command_changes_live_buckets(type) ||
+           type == COMMAND_BUCKET_TAKE || type == COMMAND_BUCKET_SETTLE ||
+           !(change_has_table(change, TABLE_BUCKET_NAME) ||
+             change_has_table(change, TABLE_BUCKET_CONFIG));
+}
+
 enum err scopes_commit(struct change *change, const struct command *command, struct result *result)
 {
+    assert(respects_bucket_leases(change, command->type)); /* I160 */
     if (!has_split(change))
         return OK;
     uint64_t before = change->applied.stamp;

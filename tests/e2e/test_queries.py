@@ -15,7 +15,7 @@ BODY = bytes(range(256)) * 16
 def queries_of(host, action):
     """The least of several runs, because background work also sends queries."""
     counts = []
-    for _ in range(20):
+    for _ in range(5):
         before = host.metrics()[QUERIES]
         action()
         counts.append(host.metrics()[QUERIES] - before)
@@ -23,10 +23,14 @@ def queries_of(host, action):
 
 
 def queries_of_a_get(host, **options):
-    def get():
-        assert wire.request(host, "GET", "remote", "small", **options).body == BODY
+    """While the host is busy enough for a bucket lease."""
+    count = 50
 
-    return queries_of(host, get) - queries_of(host, lambda: None)  # rendering the metrics reads too
+    def get():
+        for _ in range(count):
+            assert wire.request(host, "GET", "remote", "small", **options).body == BODY
+
+    return round((queries_of(host, get) - queries_of(host, lambda: None)) / count)  # rendering the metrics reads too
 
 
 @pytest.mark.full
@@ -42,16 +46,16 @@ def test_a_host_without_a_replica_reads_through_the_leader(new_cluster):
         assert wire.request(leader, "PUT", "remote", "small", body=BODY).status == 200
         assert listener.next() == ("s3:ObjectCreated:Put", "remote", "small")
 
-    assert queries_of_a_get(host) == 2
+    assert queries_of_a_get(host) == 1
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::remote/*"}
     s3.put_bucket_policy(Bucket="remote", Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
     rule = {"AllowedOrigins": ["https://example.com"], "AllowedMethods": ["GET"]}
     s3.put_bucket_cors(Bucket="remote", CORSConfiguration={"CORSRules": [rule]})
     origin = {"Origin": "https://example.com"}
-    assert queries_of_a_get(host) == 2
-    assert queries_of_a_get(host, headers=origin) == 2
+    assert queries_of_a_get(host) == 1
+    assert queries_of_a_get(host, headers=origin) == 1
 
-    # What the lookup carries is current at every request.
+    # What is cached is current at every request.
     def anonymous_get():
         with wire.Connection(host) as connection:
             connection.send(b"GET /remote/small HTTP/1.1\r\nHost: shale\r\nOrigin: https://example.com\r\n\r\n")

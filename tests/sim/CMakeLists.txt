@@ -7,6 +7,7 @@ add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_v
                sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c
+               sim_buckets.c
                sim_admin_call.c sim_segment.c sim_leaks.c)
 target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 meta meta_format
                       storaged storaged_format kv runtime_sim base PkgConfig::CRYPTO)

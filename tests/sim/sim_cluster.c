@@ -18,12 +18,14 @@
  * --splits splits and moves key ranges during any of these (sim_splits.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
- * nobody was told: that may still be on its way between two hosts, and takes effect once. */
+ * nobody was told: that may still be on its way between two hosts, and takes effect once.
+ * Under the random faults, another client changes a bucket (sim_buckets.h). */
 #include "sim_cluster.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/query_mode.h"
+#include "sim_buckets.h"
 #include "sim_events.h"
 #include "sim_growth.h"
 #include "sim_leaks.h"
@@ -449,6 +451,9 @@ static void clients_fiber(struct io *io, void *argument)
         if (io_spawn(io, lock_client_fiber, world) != OK)
             die(world, "no fiber", "");
     }
+    world->clients_running++;
+    if (io_spawn(io, bucket_client_fiber, world) != OK)
+        die(world, "no fiber", "");
     world->clients_running += world->packs;
     if (world->packs && io_spawn(io, packing_client_fiber, world) != OK)
         die(world, "no fiber", "");

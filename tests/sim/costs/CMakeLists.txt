@@ -2,6 +2,7 @@
 add_executable(sim_costs
                main.c
                collection.c
+               buckets.c
                cost.c
                idle.c
                requests.c
@@ -26,3 +27,9 @@ shale_sim_test(leaks_shared "quick;full" sim_costs 1 1 a_shared_block)
 shale_sim_test(costs_idle_ranges "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_16)
 shale_sim_test(costs_idle_ranges_256 full sim_costs 1 1 idle_writes_are_the_same_with_256)
 shale_sim_test(costs_idle_objects "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_more)
+
+shale_sim_test(bucket_revocation quick sim_costs 1 1 a_bucket_change_revokes)
+foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_change_outwaits
+        a_new_leader_outwaits leases_return)
+    shale_sim_test(${story} "quick;full" sim_costs 1 1 ${story})
+endforeach()

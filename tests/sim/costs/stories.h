@@ -19,6 +19,15 @@ void idle_writes_are_the_same_with_16_ranges(struct world *world);
 void idle_writes_are_the_same_with_256_ranges(struct world *world);
 void idle_writes_are_the_same_with_more_objects(struct world *world);
 
+/* buckets.c */
+void the_root_does_no_work_for_keys_of_other_ranges(struct world *world);
+void only_busy_hosts_hold_bucket_leases(struct world *world);
+void no_bucket_lease_is_granted_during_an_upgrade(struct world *world);
+void a_bucket_change_revokes_leases_in_a_round_trip(struct world *world);
+void a_bucket_change_outwaits_an_unreachable_holder(struct world *world);
+void a_new_leader_outwaits_the_leases_of_its_predecessor(struct world *world);
+void leases_return_after_the_proposer_of_a_change_has_crashed(struct world *world);
+
 /* requests.c */
 void requests_cost_the_same_with_more_objects(struct world *world);
 void requests_cost_the_same_with_more_ranges(struct world *world);

@@ -243,8 +243,9 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
 }
 
 enum err meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,
-                            uint32_t kinds, struct bucket_lookup *lookup)
+                            struct slice key, uint32_t kinds, struct bucket_lookup *lookup)
 {
+    (void)key;
     TRY(meta_bucket_find(io, client, name, &lookup->bucket));
     lookup->kinds = kinds; /* nothing is set */
     /* For meta_version_find_since: the point is set, and says whether a guard was active. */

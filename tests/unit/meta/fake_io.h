@@ -16,6 +16,12 @@ void io_random(struct io *io, void *out, size_t bytes)
     memset(out, 7, bytes);
 }
 
+unsigned io_reactor_index(struct io *io)
+{
+    (void)io;
+    return 0;
+}
+
 uint64_t io_wall_ms(struct io *io)
 {
     (void)io;

@@ -1,0 +1,16 @@
+/* Connects the caches of a client to its group; see meta/bucket_lookup.h. */
+#include "client_core.h"
+
+#include "bucket_epoch.h"
+
+void meta_client_enable_caches(struct io *io, struct meta_client *client)
+{
+    assert(client->parent == NULL);
+    assert(client->caches == NULL);
+    unsigned count = io_reactor_count(io);
+    struct client_caches *caches = mem_alloc(sizeof *caches + count * sizeof caches->of[0]);
+    caches->get_epoch = bucket_epoch_get;
+    caches->note_demand = bucket_epoch_note_demand;
+    caches->count = count;
+    client->caches = caches;
+}

@@ -1,7 +1,7 @@
 /* See meta/class_names.h. The names are one setting, to which names are only ever appended. */
 #include "meta/class_names.h"
 
-#include "calls.h"
+#include "client_core.h"
 #include "meta/features.h"
 #include "meta/settings.h"
 
@@ -35,7 +35,21 @@ static enum err load(struct io *io, struct meta_client *client, struct bytes *ou
 enum err meta_class_names(struct io *io, struct meta_client *client, struct class_names *out_names)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    return load(io, client, &value, out_names);
+    TRY(load(io, client, &value, out_names));
+    struct client_cache *cache = client_cache_of(io, client);
+    if (cache != NULL && out_names->custom_count > cache->class_names.custom_count)
+        cache->class_names = *out_names;
+    return OK;
+}
+
+enum err meta_class_names_through(struct io *io, struct meta_client *client, uint8_t id,
+                                  struct class_names *out_names)
+{
+    const struct client_cache *cache = client_cache_of(io, client);
+    if (cache == NULL || class_name(&cache->class_names, id) == NULL)
+        return meta_class_names(io, client, out_names);
+    *out_names = cache->class_names;
+    return OK;
 }
 
 const char *class_name(const struct class_names *names, uint8_t id)
@@ -74,6 +88,9 @@ enum err meta_class_find(struct io *io, struct meta_client *client, struct slice
         return OK;
     if (!class_name_is_valid(name))
         return ERR_NOT_FOUND;
+    const struct client_cache *cache = client_cache_of(io, client);
+    if (cache != NULL && find_custom(&cache->class_names, name, out_id))
+        return OK;
     struct class_names names;
     TRY(meta_class_names(io, client, &names));
     return find_custom(&names, name, out_id) ? OK : ERR_NOT_FOUND;

@@ -3,6 +3,7 @@
 #include "calls.h"
 #include "leased_buckets.h"
 #include "meta/catalog.h"
+#include "meta/class_names.h"
 #include "meta/events.h"
 #include "range_cache.h"
 
@@ -10,6 +11,7 @@
 struct client_cache {
     struct leased_buckets *buckets; /* NULL until the first lease */
     bool has_root_replica;          /* a replica of this host answered the last lookup */
+    struct class_names class_names; /* may lack the newest ones */
 };
 
 struct client_caches {

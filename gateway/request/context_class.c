@@ -54,7 +54,8 @@ enum s3_error context_class_load(struct io *io, struct context *context, uint8_t
         return S3_OK;
     if (context->class_names == NULL)
         context->class_names = mem_new(struct class_names);
-    TRY(s3_error_from(meta_class_names(io, context->gateway->options.meta, context->class_names),
+    TRY(s3_error_from(meta_class_names_through(io, context->gateway->options.meta, storage_class,
+                                               context->class_names),
                       "storage class names"));
     if (context_class_name(context, storage_class) == NULL)
         return S3_FAIL(S3_INTERNAL_ERROR, "storage class=%u has no name", storage_class);

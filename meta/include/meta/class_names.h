@@ -13,7 +13,12 @@ struct class_names {
 /* All custom names, in one read of a single row. Works at every feature level. */
 enum err meta_class_names(struct io *io, struct meta_client *client, struct class_names *out_names);
 
-/* The same from the value of SETTING_CLASS_NAMES. */
+/* The same, but names that were added after that of `id` may be missing, which usually spares the
+ * read. */
+enum err meta_class_names_through(struct io *io, struct meta_client *client, uint8_t id,
+                                  struct class_names *out_names);
+
+/* All names from the value of SETTING_CLASS_NAMES. */
 enum err class_names_decode(struct slice value, struct class_names *out_names);
 
 /* The name of any class; NULL for an unused id. */

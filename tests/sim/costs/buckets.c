@@ -3,6 +3,7 @@
 #include "config_history.h"
 #include "cost.h"
 #include "meta/availability.h"
+#include "meta/class_names.h"
 #include "meta/features.h"
 #include "stories.h"
 
@@ -71,6 +72,17 @@ static bool succeeds(struct host *host, struct request request)
 
 /* --- costs --- */
 
+static enum err add_class(struct io *io, struct host *host, void *argument)
+{
+    struct meta_client *meta = node_meta_client(host->node);
+    struct bucket bucket;
+    uint8_t id = 0;
+    (void)argument;
+    TRY(meta_class_add(io, meta, SLICE_LITERAL("COLD"), &id));
+    TRY(meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket));
+    return meta_bucket_class_put(io, meta, bucket.id, id);
+}
+
 /* Each of these makes a request read more of the root's rows. */
 static void configure_bucket(struct host *host)
 {
@@ -83,6 +95,7 @@ static void configure_bucket(struct host *host)
           succeeds(host, (struct request){"PUT", "/bucket?policy", .body = slice_of_text(policy)}));
     CHECK(host->world, succeeds(host, (struct request){"PUT", "/bucket?versioning",
                                                        .body = slice_of_text(versioning)}));
+    CHECK(host->world, on(host, add_class, NULL) == OK);
 }
 
 static void write_and_read(struct host *host, uint32_t count)

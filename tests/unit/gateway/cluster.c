@@ -1040,6 +1040,13 @@ const char *class_name(const struct class_names *names, uint8_t id)
     return storage_class_builtin_name(id);
 }
 
+enum err meta_class_names_through(struct io *io, struct meta_client *client, uint8_t id,
+                                  struct class_names *out_names)
+{
+    (void)id;
+    return meta_class_names(io, client, out_names);
+}
+
 enum err meta_class_find(struct io *io, struct meta_client *client, struct slice name,
                          uint8_t *out_id)
 {

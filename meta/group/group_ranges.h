@@ -5,7 +5,7 @@
  * A host learns of a group from its drives, the root's directory, a caller, a split, or a heartbeat
  * of another host. It opens the group in the background and keeps it until the root stops.
  *
- * Everything is touched on the home reactor only, except `table`. */
+ * Everything is touched on the home reactor only, except the atomic fields. */
 #pragma once
 #include "group_aside.h"
 #include "group_core.h"
@@ -26,10 +26,9 @@ struct range_group {
     bool is_open;      /* its drives were surveyed, and its fibers run */
     bool is_attached;  /* it takes messages and requests */
     bool is_listed;    /* in the directory, when that was last read */
-    bool is_set_aside; /* and shut down; this and the next three: group_retire.h */
+    bool is_set_aside; /* and shut down; this and the next two: group_retire.h */
     _Atomic bool is_retired;
     _Atomic uint64_t lease_until_ns; /* boot_clock_ns */
-    _Atomic uint64_t renewed_ns;     /* when the last early renewal began */
     struct range_hints hints;
     struct fiber_group serving; /* requests of other hosts */
 
@@ -53,6 +52,7 @@ struct group_ranges {
     struct range_group *of[RANGE_GROUPS_MAX];
     uint32_t count;
     _Atomic(struct range_group *) table[RANGE_TABLE_SLOTS]; /* by id; entries are only added */
+    _Atomic uint64_t renewal_due_ns; /* of the ranges' leases (group_retire.h); boot_clock_ns */
 
     struct meta_group_drive drives[META_DRIVES_MAX]; /* the root's; owns the directories */
     uint32_t drive_count;

@@ -33,22 +33,54 @@ static enum err renew(struct io *io, struct range_group *range)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* In the second half of the lease, one caller at a time renews it while the others go on. A busy
- * range so never waits for the root, and a write rarely outlasts the lease that it began with. */
-static void renew_early(struct io *io, struct range_group *range)
+static bool page_has(const struct setting_page *page, uint64_t id)
+{
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (page->settings[i].id == id)
+            return true;
+    }
+    return false;
+}
+
+/* Read one page of the retired groups, and renew the leases of the others in its span of ids.
+ * *from advances, and becomes 0 after the last page. */
+static enum err renew_page(struct io *io, struct group_ranges *ranges, uint64_t *from)
+{
+    struct setting_list_query query = {.kind = SETTING_RETIRED_GROUP, .from = *from};
+    uint64_t asked_ns = boot_clock_ns(io);
+    TRY(meta_group_query(io, ranges->root, &setting_list_query, &query));
+    AUTO(setting_page) page = query.page;
+    uint64_t last = page->truncated ? page->settings[page->count - 1].id : UINT64_MAX;
+    for (uint32_t slot = 0; slot < RANGE_TABLE_SLOTS; slot++) {
+        struct range_group *range = atomic_load(&ranges->table[slot]);
+        if (range != NULL && range->id >= *from && range->id <= last && !page_has(page, range->id))
+            atomic_store(&range->lease_until_ns, asked_ns + RANGE_LEASE_NS);
+    }
+    *from = last + 1;
+    return OK;
+}
+
+/* Twice per lease, one caller renews the leases of all ranges while the others go on. The root's
+ * work so depends on neither the ranges nor the requests of a host, a busy host never waits for it,
+ * and a write rarely outlasts the lease that it began with. */
+static void renew_early(struct io *io, struct group_ranges *ranges)
 {
     uint64_t now_ns = boot_clock_ns(io);
-    uint64_t until_ns = atomic_load(&range->lease_until_ns);
-    uint64_t renewed_ns = atomic_load(&range->renewed_ns);
-    if (now_ns >= until_ns || until_ns - now_ns > RANGE_LEASE_NS / 2 ||
-        now_ns < renewed_ns + EARLY_RENEWAL_NS ||
-        !atomic_compare_exchange_strong(&range->renewed_ns, &renewed_ns, now_ns))
+    uint64_t due_ns = atomic_load(&ranges->renewal_due_ns);
+    if (now_ns < due_ns || !atomic_compare_exchange_strong(&ranges->renewal_due_ns, &due_ns,
+                                                           now_ns + EARLY_RENEWAL_NS))
         return;
     uint64_t former_ns = io_deadline(io);
     uint64_t deadline_ns = io_now_ns(io) + EARLY_RENEWAL_NS;
     if (former_ns == 0 || deadline_ns < former_ns)
         (void)io_set_deadline(io, deadline_ns);
-    (void)renew(io, range); /* the lease has not ended */
+    uint64_t from = 0;
+    enum err err = OK;
+    do
+        err = renew_page(io, ranges, &from);
+    while (err == OK && from != 0);
+    if (err == OK) /* otherwise each range asks for itself once its lease has ended */
+        atomic_store(&ranges->renewal_due_ns, now_ns + RANGE_LEASE_NS / 2);
     (void)io_set_deadline(io, former_ns);
 }
 
@@ -56,7 +88,7 @@ enum err group_range_await_lease(struct io *io, void *context)
 {
     struct range_group *range = context;
     TRY(group_await_lease(io, range->ranges->root));
-    renew_early(io, range);
+    renew_early(io, range->ranges);
     if (!atomic_load(&range->is_retired) &&
         boot_clock_ns(io) >= atomic_load(&range->lease_until_ns))
         TRY(renew(io, range));

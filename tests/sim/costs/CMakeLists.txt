@@ -33,3 +33,4 @@ foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_cha
         a_new_leader_outwaits leases_return)
     shale_sim_test(${story} "quick;full" sim_costs 1 1 ${story})
 endforeach()
+shale_sim_test(range_leases full sim_costs 1 1 the_root_is_not_asked)

@@ -21,6 +21,7 @@ void idle_writes_are_the_same_with_more_objects(struct world *world);
 
 /* buckets.c */
 void the_root_does_no_work_for_keys_of_other_ranges(struct world *world);
+void the_root_is_not_asked_about_each_range(struct world *world);
 void only_busy_hosts_hold_bucket_leases(struct world *world);
 void no_bucket_lease_is_granted_during_an_upgrade(struct world *world);
 void a_bucket_change_revokes_leases_in_a_round_trip(struct world *world);

@@ -98,13 +98,25 @@ void meta_group_receive(struct meta_group *group, struct slice message)
         meta_server_receive(server, message);
 }
 
+static void announce_applied(const struct meta_group *group)
+{
+    if (!group_leads(group))
+        return;
+    raft_announce(group->leader->raft, group->leader->applied);
+    server_wake(group->leader);
+}
+
+/* The asking replica will wait until it has applied the index. The first notice lets it do so during
+ * the round, and the second covers what the leader has applied meanwhile. */
 static enum err serve_read_index(struct io *io, struct meta_group *group, struct slice fields,
                                  struct bytes *out_fields)
 {
     uint64_t index = 0;
     if (fields.bytes > 0)
         return FAIL(ERR_INVALID, "unexpected request fields bytes=%zu", fields.bytes);
+    announce_applied(group);
     TRY(group_read_index(io, group, &index));
+    announce_applied(group);
     encode_varint(out_fields, index);
     return OK;
 }

@@ -466,6 +466,8 @@ enum err group_append(struct meta_server *leader, const struct entry_header *hea
     load_meter_note_command(leader->home, leader->group->load, command);
     TRY(server_propose_entry(leader, header, command, out_index, out_term));
     bucket_grants_note_entry(leader->group, command, *out_index);
+    if (command_peek_type(command) == COMMAND_SPLIT) /* the child needs its followers at once */
+        raft_announce(leader->raft, *out_index);
     return OK;
 }
 

@@ -122,6 +122,7 @@ struct raft {
     uint64_t leader;
     uint64_t commit;
     uint64_t leader_commit;
+    uint64_t announced; /* leader: commits up to here are worth a message of their own */
     uint64_t applied;
 
     /* Durability. Sequences number the writes; hard_sequence is the one with {term, vote}. */

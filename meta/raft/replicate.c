@@ -168,9 +168,9 @@ static bool wants_append(const struct raft *raft, const struct raft_peer *peer)
         return false;
     if (peer->next <= raft->log.last_index || peer->must_send)
         return true;
-    /* Nothing else is on its way that makes this follower hear of the new commit index. */
+    /* Somebody waits for the new commit index, and nothing else is on its way that carries it. */
     return peer->state == RAFT_REPLICATE && peer->inflight_count == 0 &&
-           peer->commit_sent < commit_to_tell(raft);
+           peer->commit_sent < commit_to_tell(raft) && peer->commit_sent < raft->announced;
 }
 
 static bool send_append(struct raft *raft, struct raft_peer *peer)
@@ -286,11 +286,21 @@ void raft_leader_persisted(struct raft *raft)
     advance_commit(raft);
 }
 
+void raft_announce(struct raft *raft, uint64_t index)
+{
+    if (raft->role != RAFT_LEADER || index <= raft->announced)
+        return;
+    raft->announced = index;
+    raft->output.appends_due = true;
+}
+
 static void append_entry(struct raft *raft, enum raft_entry_type type, void *payload, size_t bytes)
 {
     raft_log_append(&raft->log, raft->term, type, payload, bytes);
     raft->uncommitted_bytes += bytes + RAFT_ENTRY_OVERHEAD_BYTES;
     raft->output.appends_due = true;
+    if (type != RAFT_COMMAND)
+        raft->announced = raft->log.last_index;
 }
 
 static enum err append_membership(struct raft *raft, const struct raft_membership *membership)
@@ -310,13 +320,15 @@ static enum err append_membership(struct raft *raft, const struct raft_membershi
     return OK;
 }
 
-static void send_heartbeat(struct raft *raft, const struct raft_peer *peer)
+static void send_heartbeat(struct raft *raft, struct raft_peer *peer)
 {
-    uint64_t commit = commit_to_tell(raft);
+    uint64_t commit = peer->match < commit_to_tell(raft) ? peer->match : commit_to_tell(raft);
+    if (commit > peer->commit_sent)
+        peer->commit_sent = commit;
     raft_send(raft, (struct raft_message){
                         .type = RAFT_HEARTBEAT,
                         .to = peer->id,
-                        .commit = peer->match < commit ? peer->match : commit,
+                        .commit = commit,
                         .round = raft->reads.running ? raft->reads.round : 0,
                     });
 }

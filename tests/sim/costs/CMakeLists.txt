@@ -30,7 +30,7 @@ shale_sim_test(costs_idle_objects "quick;full" sim_costs 1 1 idle_writes_are_the
 
 shale_sim_test(bucket_revocation quick sim_costs 1 1 a_bucket_change_revokes)
 foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_change_outwaits
-        a_new_leader_outwaits leases_return)
+        a_new_leader_outwaits leases_return commit_notices)
     shale_sim_test(${story} "quick;full" sim_costs 1 1 ${story})
 endforeach()
 shale_sim_test(range_leases full sim_costs 1 1 the_root_is_not_asked)

@@ -379,3 +379,28 @@ void leases_return_after_the_proposer_of_a_change_has_crashed(struct world *worl
     await_leases(watch);
     watch_free(watch);
 }
+
+/* --- commit notices --- */
+
+void commit_notices_ride_on_other_messages(struct world *world)
+{
+    struct host *writer = from_leader(world, 1);
+    pass_time(world, 5 * SECOND_NS);
+    struct cost idle = cost_of_idle_minute(world, 10);
+    struct cost start = cost_so_far(world);
+    send_requests(writer, (struct requests){"PUT", 0, 2 * SAMPLE, SMALL, 1});
+    double messages = cost_of_each(cost_since(world, start), idle, 2 * SAMPLE).messages;
+    printf("a lone PUT: %.1f messages\n", messages);
+    (void)fflush(stdout); /* a failed check aborts */
+    /* To the leader and back, and an append and its response for each of the other replicas. */
+    CHECK(world, messages < 2 + 2 * 3 + 0.5);
+
+    /* No replica waits for a heartbeat, which comes every 100 ms. */
+    for (uint32_t i = 0; i < 10 * world->host_count; i++) {
+        send_requests(writer, (struct requests){"PUT", i, 1, SMALL, 1});
+        uint64_t put_ns = sim_now_ns(world->sim);
+        send_requests(&world->hosts[i % world->host_count],
+                      (struct requests){"GET", i, 1, SMALL, 1});
+        CHECK(world, sim_now_ns(world->sim) - put_ns < 10 * MS_NS);
+    }
+}

@@ -25,6 +25,7 @@ int main(int argc, char **argv)
         STORY(a_bucket_change_outwaits_an_unreachable_holder, 3, 1),
         STORY(a_new_leader_outwaits_the_leases_of_its_predecessor, 3, 1),
         STORY(leases_return_after_the_proposer_of_a_change_has_crashed, 3, 1),
+        STORY(commit_notices_ride_on_other_messages, 4, 1),
         STORY(requests_cost_the_same_with_more_objects, 3, 1),
         STORY(requests_cost_the_same_with_more_ranges, 3, 1),
         STORY(only_the_coordinator_asks_the_ranges_for_the_audit, 3, 1),

@@ -28,6 +28,7 @@ void a_bucket_change_revokes_leases_in_a_round_trip(struct world *world);
 void a_bucket_change_outwaits_an_unreachable_holder(struct world *world);
 void a_new_leader_outwaits_the_leases_of_its_predecessor(struct world *world);
 void leases_return_after_the_proposer_of_a_change_has_crashed(struct world *world);
+void commit_notices_ride_on_other_messages(struct world *world);
 
 /* requests.c */
 void requests_cost_the_same_with_more_objects(struct world *world);

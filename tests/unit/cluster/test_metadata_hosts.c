@@ -994,6 +994,7 @@ static void a_stopping_learner_does_not_wait_for_a_leader_that_is_gone(void **st
         if (!world->hosts[i].running)
             host_start(&world->hosts[i]);
     }
+    run_until(world, is_whole, 100, "the voters do not return"); /* a start cannot be stopped */
     world->faults_over = true;
     run_until(world, clients_ended, 100, "clients do not end");
     world_free(world);
@@ -1027,6 +1028,7 @@ static void a_learner_does_not_wait_for_a_leader_that_stepped_down(void **state)
         if (!world->hosts[i].running)
             host_start(&world->hosts[i]);
     }
+    run_until(world, is_whole, 100, "the voters do not return"); /* a start cannot be stopped */
     world->faults_over = true;
     run_until(world, clients_ended, 100, "clients do not end");
     world_free(world);

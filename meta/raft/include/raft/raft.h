@@ -228,6 +228,10 @@ void raft_persisted(struct raft *raft, const struct raft_token *token);
 /* The state store holds everything up to `index` (<= the last committed range's end). */
 void raft_applied(struct raft *raft, uint64_t index);
 
+/* Followers learn of a committed command with the next append or heartbeat. Somebody waits for them
+ * to apply the entries up to `index`, so the leader is to tell them as soon as it can. */
+void raft_announce(struct raft *raft, uint64_t index);
+
 /* Hand leadership to a voter; no proposals meanwhile; given up after RAFT_ELECTION_TICKS.
  * ERR_NOT_LEADER. ERR_INVALID: not another voter. ERR_BUSY: a transfer is going on. */
 enum err raft_transfer_leader(struct raft *raft, uint64_t target);

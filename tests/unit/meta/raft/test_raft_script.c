@@ -9,7 +9,8 @@
  *   persist ID [COUNT] [lost]  pending writes become durable; lost: without telling the replica
  *   redurable ID SEQ GEN TERM LAST   a late or repeated answer of the disk
  *   settle                     deliver, persist and apply until nothing is left
- *   propose ID TEXT, read ID, change ID voters=.. learners=.., transfer ID TARGET
+ *   propose ID TEXT [unannounced], announce ID INDEX
+ *   read ID, change ID voters=.. learners=.., transfer ID TARGET
  *   crash ID [SURVIVORS], restart ID, compact ID INDEX, snapshot FROM->TO, snapshot-failed ID PEER
  *   apply manual|auto|ID, load manual|auto, load-failed ID PEER FIRST
  *   inject TYPE FROM->TO term=.. index=.. log_term=.. commit=.. round=.. entries=TERM:TEXT,..
@@ -218,6 +219,15 @@ static void run_propose(struct group *group, const struct command *command)
     print_result(group, err);
     if (err == OK)
         group_print(group, "  proposed %" PRIu64 "/%" PRIu64 "\n", index, term);
+    if (err == OK && strcmp(word(command, 3), "unannounced") != 0)
+        raft_announce(replica->raft, index);
+    group_drain(group, replica);
+}
+
+static void run_announce(struct group *group, const struct command *command)
+{
+    struct replica *replica = target(group, command, 1);
+    raft_announce(replica->raft, strtoull(word(command, 2), NULL, 10));
     group_drain(group, replica);
 }
 
@@ -398,31 +408,19 @@ static const struct {
     const char *name;
     void (*run)(struct group *group, const struct command *command);
 } verbs[] = {
-    {"group", run_group},
-    {"add", run_add},
-    {"tick", run_tick},
-    {"elect", run_elect},
-    {"deliver", run_packets},
-    {"drop", run_packets},
-    {"dup", run_packets},
-    {"persist", run_persist},
-    {"redurable", run_redurable},
-    {"settle", run_settle},
-    {"propose", run_propose},
-    {"read", run_read},
-    {"change", run_change},
-    {"transfer", run_transfer},
-    {"crash", run_crash},
-    {"restart", run_restart},
-    {"compact", run_compact},
-    {"snapshot", run_snapshot},
-    {"snapshot-failed", run_snapshot_failed},
-    {"apply", run_apply},
-    {"load", run_load},
-    {"load-failed", run_loaded},
-    {"inject", run_inject},
-    {"status", run_status},
-    {"log", run_log},
+    {"group", run_group},         {"add", run_add},
+    {"tick", run_tick},           {"elect", run_elect},
+    {"deliver", run_packets},     {"drop", run_packets},
+    {"dup", run_packets},         {"persist", run_persist},
+    {"redurable", run_redurable}, {"settle", run_settle},
+    {"propose", run_propose},     {"announce", run_announce},
+    {"read", run_read},           {"change", run_change},
+    {"transfer", run_transfer},   {"crash", run_crash},
+    {"restart", run_restart},     {"compact", run_compact},
+    {"snapshot", run_snapshot},   {"snapshot-failed", run_snapshot_failed},
+    {"apply", run_apply},         {"load", run_load},
+    {"load-failed", run_loaded},  {"inject", run_inject},
+    {"status", run_status},       {"log", run_log},
     {"progress", run_progress},
 };
 

@@ -59,8 +59,8 @@ static struct key_position object_find_position(const void *argument)
 static enum err object_find_run(struct lane *lane, struct state *state, void *argument)
 {
     struct object_find_query *query = argument;
-    return state_object_find(lane, state, query->bucket_id, query->key, &query->ref,
-                             query->inline_too, &query->object);
+    return state_object_resume(lane, state, query->bucket_id, query->key, &query->ref,
+                               query->inline_too, &query->found, &query->object);
 }
 
 static void object_find_arguments(struct codec *codec, void *argument)

@@ -2,6 +2,7 @@
 #pragma once
 #include "meta/rewrap.h"
 #include "query.h"
+#include "state_read.h"
 
 enum { EXTENT_PAGE_MAX = 65536 };
 
@@ -12,6 +13,7 @@ struct object_find_query {
     struct version_ref ref;
     bool inline_too;
     struct meta_read_point *point;
+    struct found_version found; /* between the attempts; not sent */
 
     struct object *object;
 };

@@ -1,4 +1,6 @@
 /* Reads of single things, and of what belongs to one object. */
+#include "state_read.h"
+
 #include "bucket_cache.h"
 #include "meta/chunks.h"
 #include "read.h"
@@ -235,19 +237,32 @@ static enum err read_version(struct lane *lane, struct state *state, uint64_t bu
     return version_row_decode(bytes_slice(value), out_row);
 }
 
+static enum err take_found(struct found_version *found, struct bytes *value,
+                           struct version_row *out_row)
+{
+    bytes_append(value, slice_of(found->row, found->bytes));
+    found->bytes = 0;
+    return version_row_decode(bytes_slice(value), out_row);
+}
+
 /* ERR_STALE: the version was replaced or packed between the two reads. */
 static enum err object_read(struct lane *lane, struct state *state, uint64_t bucket_id,
                             struct slice key, const struct version_ref *ref, bool inline_too,
-                            struct object **out_object)
+                            struct found_version *found, struct object **out_object)
 {
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct version_row row;
-    TRY(read_version(lane, state, bucket_id, key, ref, &value, &row));
+    TRY(found->bytes > 0 ? take_found(found, &value, &row)
+                         : read_version(lane, state, bucket_id, key, ref, &value, &row));
     AUTO_VALUE(bytes) inline_value = {.max = ROW_VALUE_BYTES_MAX};
     struct slice inline_bytes = {0};
     if (inline_too && row.layout == LAYOUT_INLINE && row.bytes > 0) {
         struct row_key inline_key = row_key_2(TABLE_INLINE, bucket_id, row.stamp);
         enum err err = read_row(lane, state, &inline_key, &inline_value);
+        if (err == ERR_WOULD_BLOCK && value.bytes <= sizeof found->row) {
+            memcpy(found->row, value.data, value.bytes);
+            found->bytes = (uint16_t)value.bytes;
+        }
         if (err != OK)
             return err == ERR_NOT_FOUND ? ERR_STALE : err;
         TRY(bytes_row_decode(bytes_slice(&inline_value), &inline_bytes));
@@ -270,18 +285,28 @@ static bool key_is_valid(struct slice key)
     return key.bytes > 0 && key.bytes <= META_KEY_BYTES_MAX && slice_find(key, 0) == key.bytes;
 }
 
-enum err state_object_find(struct lane *lane, struct state *state, uint64_t bucket_id,
-                           struct slice key, const struct version_ref *ref, bool inline_too,
-                           struct object **out_object)
+enum err state_object_resume(struct lane *lane, struct state *state, uint64_t bucket_id,
+                             struct slice key, const struct version_ref *ref, bool inline_too,
+                             struct found_version *found, struct object **out_object)
 {
+    if (lane == NULL)
+        found->bytes = 0; /* of an attempt that was abandoned */
     if (!key_is_valid(key))
         return FAIL(ERR_NOT_FOUND, "invalid key");
     for (unsigned i = 0; i < REREADS_MAX; i++) {
-        enum err err = object_read(lane, state, bucket_id, key, ref, inline_too, out_object);
+        enum err err = object_read(lane, state, bucket_id, key, ref, inline_too, found, out_object);
         if (err != ERR_STALE)
             return err;
     }
     return FAIL(ERR_CORRUPT, "version without its inline bytes");
+}
+
+enum err state_object_find(struct lane *lane, struct state *state, uint64_t bucket_id,
+                           struct slice key, const struct version_ref *ref, bool inline_too,
+                           struct object **out_object)
+{
+    return state_object_resume(lane, state, bucket_id, key, ref, inline_too,
+                               &(struct found_version){0}, out_object);
 }
 
 enum err state_upload_find(struct lane *lane, struct state *state, uint64_t bucket_id,

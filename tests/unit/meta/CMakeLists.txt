@@ -10,6 +10,7 @@ shale_unit_test(commands USES kv base PRIVATE meta)
 target_compile_definitions(test_commands PRIVATE
     COMMANDS_FILE="${PROJECT_SOURCE_DIR}/tests/data/commands.txt")
 target_compile_options(test_commands PRIVATE -Wno-missing-field-initializers)
+shale_unit_test(state_read USES base PRIVATE meta kv)
 shale_unit_test(state_reencode USES kv base PRIVATE meta)
 shale_unit_test(reencode_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(references SEEDED USES kv base PRIVATE meta)

@@ -26,7 +26,7 @@ shale_sim_test(leaks_partition "quick;full" sim_costs 1 1 a_partitioned_drive)
 shale_sim_test(leaks_shared "quick;full" sim_costs 1 1 a_shared_block)
 shale_sim_test(costs_idle_ranges "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_16)
 shale_sim_test(costs_idle_ranges_256 full sim_costs 1 1 idle_writes_are_the_same_with_256)
-shale_sim_test(costs_idle_objects "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_more)
+shale_sim_test(costs_idle_writes "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_more)
 
 shale_sim_test(bucket_revocation quick sim_costs 1 1 a_bucket_change_revokes)
 foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_change_outwaits

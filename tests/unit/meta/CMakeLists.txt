@@ -14,8 +14,11 @@ shale_unit_test(state_read USES base PRIVATE meta kv)
 shale_unit_test(state_reencode USES kv base PRIVATE meta)
 shale_unit_test(reencode_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(references SEEDED USES kv base PRIVATE meta)
-target_link_options(test_references PRIVATE
-    LINKER:--wrap=fan_out,--wrap=io_deadline,--wrap=io_set_deadline)
+target_sources(test_state_pack PRIVATE without_io.c)
+foreach(name references state_pack)
+    target_link_options(test_${name} PRIVATE
+        LINKER:--wrap=fan_out,--wrap=io_deadline,--wrap=io_set_deadline)
+endforeach()
 shale_unit_test(state_split USES raft kv base PRIVATE meta)
 shale_unit_test(split_model SEEDED USES kv base PRIVATE meta)
 shale_unit_test(split_buckets USES kv base PRIVATE meta)

@@ -231,8 +231,8 @@ enum err leases_admit_shard(struct io *io, struct storage *storage, const struct
 
 /* --- closing --- */
 
-/* Orphans may lie under a lease that blocks were taken from, and so may deleted blocks that two key
- * ranges shared. Neither is reclaimed until it is closed. The next block opens another. */
+/* Orphans may lie under a lease that blocks were taken from, and are not reclaimed until it is
+ * closed. The next block opens another. */
 static bool is_expired(struct io *io, const struct held_lease *lease)
 {
     uint64_t now_ns = io_now_ns(io);

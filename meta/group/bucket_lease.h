@@ -21,10 +21,10 @@
  * 2. It appends no change until the lease is released or has expired. A holder stops using a lease
  *    before it releases it, and never uses that id again, so late messages can only prolong a wait.
  * 3. A holder counts BUCKET_LEASE_NS from when it asked, on a clock that runs during a pause or a
- *    suspend. The leader counts BUCKET_LEASE_WAIT_NS from the later arrival. That suffices if clocks
- *    run at 0.8 to 1.2 times the true rate, as I87 assumes.
+ *    suspend. The leader counts BUCKET_LEASE_WAIT_NS from the later arrival. That suffices if
+ *    clocks run at 0.8 to 1.2 times the true rate, as I87 assumes.
  * 4. By 1, every later leader was elected after the holder asked. It does not know the leases, and
- *    waits BUCKET_LEASE_WAIT_NS before its first change. So does the leader after a forced recovery.
+ *    waits BUCKET_LEASE_WAIT_NS before its first change. So does the leader after a recovery.
  *    A superseded leader that still runs is stopped by the register's lease, which a cached read
  *    needs like any other (I87).
  * 5. The generation is the term and the index of its last change. Equal generations mean that no
@@ -75,7 +75,7 @@ void bucket_grants_stop(struct meta_group *group);
 /* --- bucket_lease_hold.c: the holder --- (its readers: bucket_epoch.h) */
 
 struct bucket_holder *bucket_holder_new(void);
-/* Stop using the lease, and acquire no other. Does not wait. On the home reactor, as is the next. */
+/* Stop using the lease, and acquire no other. Does not wait. Both are for the home reactor. */
 void bucket_holder_end(struct meta_group *group);
 /* The same, and wait for the holder's fiber. */
 void bucket_holder_stop(struct io *io, struct meta_group *group);

@@ -8,7 +8,7 @@
 #include "runtime/boot_clock.h"
 
 enum {
-    /* Lookups within BUCKET_LEASE_RENEW_NS that are worth a lease. A renewal costs as much as one. */
+    /* Lookups within BUCKET_LEASE_RENEW_NS that are worth a lease. A renewal costs about one. */
     DEMAND_MIN = 4,
     RETRY_MS = 250,
     UPGRADE_RETRY_MS = 5000,

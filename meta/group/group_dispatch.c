@@ -106,8 +106,8 @@ static void announce_applied(const struct meta_group *group)
     server_wake(group->leader);
 }
 
-/* The asking replica will wait until it has applied the index. The first notice lets it do so during
- * the round, and the second covers what the leader has applied meanwhile. */
+/* The asking replica will wait until it has applied the index. The first notice lets it do so
+ * during the round, and the second covers what the leader has applied meanwhile. */
 static enum err serve_read_index(struct io *io, struct meta_group *group, struct slice fields,
                                  struct bytes *out_fields)
 {

@@ -20,8 +20,8 @@ static inline void bucket_lookup_deinit(struct bucket_lookup *lookup)
         bytes_deinit(&lookup->values[kind]);
 }
 
-/* From now on, the client keeps on each reactor what requests need of the root: the names of storage
- * classes, and the buckets while this host is busy. Reads stay linearizable
+/* From now on, the client keeps on each reactor what requests need of the root: the names of
+ * storage classes, and the buckets while this host is busy. Reads stay linearizable
  * (meta/group/bucket_lease.h). Call it before the client is shared. */
 void meta_client_enable_caches(struct io *io, struct meta_client *client);
 

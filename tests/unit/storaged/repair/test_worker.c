@@ -495,9 +495,31 @@ static void a_drive_that_can_return_is_not_gone(void **state)
     peer_start(&peers->hosts[3]);
 }
 
+static bool has_shard_on(const struct node *node, const struct known_block *block, uint64_t host)
+{
+    AUTO(volume_entry) entry = volumes_peek_block(node->storage, block->ref.id);
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++) {
+        if (entry->targets[slot]->host == host)
+            return true;
+    }
+    return false;
+}
+
+/* A volume need not span all hosts. */
+static void put_block_of_host_first(const struct node *node, uint64_t host)
+{
+    unsigned at = 0;
+    while (!has_shard_on(node, &blocks[at], host))
+        assert_true(++at < COUNT);
+    struct known_block first = blocks[0];
+    blocks[0] = blocks[at];
+    blocks[at] = first;
+}
+
 /* Leaves the first block k shards, one of them on `drive`, which belongs to the stopped host 3. */
 static void depend_on_the_stopped_host(struct io *io, struct node *node)
 {
+    put_block_of_host_first(node, peers->hosts[3].id);
     AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
     unsigned spare = entry->volume.parity_shards;
     for (unsigned slot = 0; slot < volume_slots(entry); slot++) {

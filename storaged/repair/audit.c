@@ -398,8 +398,8 @@ static uint64_t hash_conditions(const void *context)
         const struct tolerance_host *host = &audit->layout.hosts[i];
         hash = mix(hash, host->id, host->zone << 32 | host->drives);
     }
-    for (uint8_t i = 0; i < STORAGE_CLASS_COUNT; i++) {
-        struct tolerance target = find_target(storage, i);
+    for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++) {
+        struct tolerance target = find_target(storage, (uint8_t)i);
         hash = mix(hash, hash64_of(slice_of(&target, sizeof target)), i);
     }
     return hash;

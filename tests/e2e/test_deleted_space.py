@@ -46,15 +46,20 @@ def free_mib(disk):
     return status.f_bavail * status.f_frsize >> 20
 
 
+def bytes_written(task):
+    return int(re.search(r"wchar: (\d+)", (task / "io").read_text())[1])
+
+
 def store_bytes_written(server):
-    """By RocksDB's flush and compaction threads. Without io_uring, the counter of the process includes all data."""
-    written = []
-    for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
+    """By RocksDB's flush and compaction threads. They end with their jobs, and then only the process's counter has
+    their bytes. Without io_uring that includes all data, so the other threads are subtracted."""
+    process = Path(f"/proc/{server.process.pid}")
+    written = bytes_written(process)
+    for thread in (process / "task").iterdir():
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if (thread / "comm").read_text().startswith("rocksdb:"):
-                written.append(int(re.search(r"wchar: (\d+)", (thread / "io").read_text())[1]))
-    assert written, "the store has no threads"
-    return sum(written)
+            if not (thread / "comm").read_text().startswith("rocksdb:"):
+                written -= bytes_written(thread)
+    return written
 
 
 def fill(server, disk, size):

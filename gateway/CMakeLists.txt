@@ -24,7 +24,7 @@ add_subdirectory(ops)
 # The S3 API over exchanges: admission, dispatch and error responses.
 shale_library(gateway
     SOURCES bucket_setting.c
-            dispatch.c errors.c expiry.c gateway.c request_metrics.c transition.c
-            website.c
+            dispatch.c errors.c expiry.c expiry_scan.c gateway.c request_metrics.c
+            transition.c website.c
     USES gateway_events gateway_ops PkgConfig::CRYPTO
     EXPORTS gateway_headers)

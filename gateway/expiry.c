@@ -1,450 +1,335 @@
-/* See gateway/expiry.h. This file decides from listings; the metadata service re-checks each
- * decision when it commits the deletion (meta/expire.h). */
+/* See gateway/expiry.h. This file decides when a pass runs, and stores its progress. */
 #include "gateway/expiry.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "expiry_scan.h"
 #include "meta/backup.h"
-#include "meta/best_effort_list.h"
-#include "meta/events.h"
-#include "meta/expire.h"
-#include "runtime/task.h"
-#include "s3/lifecycle.h"
+#include "meta/range_tasks.h"
 #include "transition.h"
 
 #include <inttypes.h>
 
-enum { PAGE_ENTRIES = 500, BUCKETS_PAGE = 1000, PASSES_A_DAY = 24, PAUSE_MS = 5 };
-#define PASS_MS_MIN UINT64_C(1000)
-
-/* What the versions listed so far say about the older versions of the same key. */
-struct key_state {
-    bool is_known; /* false: the key changed under the scan, and the next pass handles it */
-    uint64_t successor_stamp, successor_ms; /* the oldest version so far that remains */
-    uint32_t newer;                         /* noncurrent versions so far that remain */
-    bool has_lone_marker; /* nothing remains so far but the latest version, a delete marker */
+enum {
+    PASSES_A_DAY = 24, /* at most */
+    INTERVAL_MS_MIN = 1000,
+    RETRY_MS_MAX = 60 * 1000,
+    PAUSE_MS = 5,        /* between two pages: clients come first */
+    CHECKPOINT_MS = 500, /* the work that a restart can lose */
+    EXPIRING_RANGES_MAX = 8,
 };
 
-/* One pass over one bucket. */
-struct scan {
-    const struct expiry_options *options;
-    const struct bucket *bucket;
-    struct expiry_preview *preview;    /* NULL: the pass acts */
-    struct transitioner *transitioner; /* not NULL: it moves versions instead of deleting */
-    struct lifecycle *rules;
+struct expiry {
+    struct expiry_options options;
+    struct bucket_names *names;
+    struct transitioner transitioner;
+    /* By kind of work. A turn lasts for one page, so the ranges of a host advance side by side. */
+    struct semaphore turns[RANGE_WORK_TRANSITION + 1];
+};
+
+struct expiry_task {
+    struct range_task range;
+    uint64_t due_ms; /* of the first pass, unless the range changes */
+};
+
+/* What a task knows about one bucket. */
+struct pass {
+    struct expiry *expiry;
+    const struct range_task *task;
+    enum range_work work;
+    const struct key_range *range;
+    struct lifecycle *rules; /* NULL: the bucket has none */
     struct hash128 rules_hash;
-    uint64_t now_ms;
-    uint64_t expired, moved;
-    uint64_t postponed; /* expirations whose event did not fit into its queue */
-    uint64_t unmoved;   /* transitions that failed */
-    enum err unmoved_cause;
-    bool skipped;            /* a key range was unavailable */
-    struct key_bound resume; /* the end of a range that takes no changes */
-    struct bytes key;
-    struct key_state state; /* of `key` */
+    struct lifecycle_schedule schedule;
 };
 
-static void scan_deinit(struct scan *scan)
+static void pass_deinit(struct pass *pass)
 {
-    if (scan->preview == NULL)
-        lifecycle_free(scan->rules);
-    bytes_deinit(&scan->key);
+    lifecycle_free(pass->rules);
 }
 
-/* ERR_NOT_FOUND: the bucket has no rules, which ends the scan. */
-static enum err load_rules(struct io *io, struct scan *scan)
+static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms < b_ms ? a_ms : b_ms;
+}
+
+static uint64_t later(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+static uint64_t interval_ms(const struct expiry *expiry)
+{
+    return later(expiry->options.day_ms / PASSES_A_DAY, INTERVAL_MS_MIN);
+}
+
+/* --- the schedule of a bucket --- */
+
+static enum err load_rules(struct io *io, struct pass *pass, uint64_t bucket_id)
 {
     AUTO_VALUE(bytes) text = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    TRY(meta_bucket_config_find(io, scan->options->meta, scan->bucket->id, BUCKET_CONFIG_LIFECYCLE,
-                                &text));
-    struct hash128 hash = hash128_of(bytes_slice(&text));
-    if (scan->rules != NULL && hash128_equal(&hash, &scan->rules_hash))
-        return OK;
-    lifecycle_free(TAKE(scan->rules));
-    if (lifecycle_load(bytes_slice(&text), &scan->rules) != S3_OK)
-        return FAIL(ERR_CORRUPT, "cannot parse the stored lifecycle configuration bucket=%s",
-                    scan->bucket->name);
-    scan->rules_hash = hash;
+    enum err err = meta_bucket_config_find(io, pass->expiry->options.meta, bucket_id,
+                                           BUCKET_CONFIG_LIFECYCLE, &text);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (lifecycle_load(bytes_slice(&text), &pass->rules) != S3_OK)
+        return FAIL(ERR_CORRUPT, "cannot parse the stored lifecycle rules bucket_id=%" PRIu64,
+                    bucket_id);
+    pass->rules_hash = hash128_of(bytes_slice(&text));
     return OK;
 }
 
-/* A scan can take hours, in which the rules and the coordinator may change. */
-static enum err begin_page(struct io *io, struct scan *scan)
+static enum err store(struct io *io, struct pass *pass, enum schedule_action action)
 {
-    const struct expiry_preview *preview = scan->preview;
-    if (preview != NULL)
-        return preview->entries < preview->entries_max && io_now_ns(io) < preview->until_ns
-                   ? OK
-                   : ERR_LIMIT;
-    if (!scan->options->is_ours(scan->options->context))
-        return ERR_NOT_LEADER;
-    TRY(load_rules(io, scan));
-    if (scan->transitioner != NULL && !lifecycle_has_transitions(scan->rules))
-        return ERR_NOT_FOUND;
-    scan->now_ms = io_wall_ms(io);
-    return OK;
+    return meta_schedule_store(io, pass->expiry->options.meta, pass->task->group, pass->work,
+                               action, &pass->schedule);
 }
 
-static bool is_skipped(const struct scan *scan, struct slice key)
+static bool has_these_rules(const struct pass *pass)
 {
-    return slice_compare(key, key_bound_position(&scan->resume).key) < 0;
+    return hash128_equal(&pass->schedule.rules_hash, &pass->rules_hash) &&
+           pass->schedule.day_ms == pass->expiry->options.day_ms;
 }
 
-/* Continue with the next key range after a change of `key` has failed. Returns `cause` if the
- * bucket has none. */
-static enum err skip_range(struct io *io, struct scan *scan, struct slice key, enum err cause)
+/* When a change since the last pass began can first have an effect. */
+static uint64_t changes_due_ms(const struct pass *pass)
 {
-    AUTO(list_page) page = NULL;
-    struct list_query query = {.bucket_id = scan->bucket->id, .after = key, .max = 1};
-    if (cause != ERR_NO_SPACE && !meta_err_passes(cause))
-        return cause;
-    TRY(meta_version_list_range(io, scan->options->meta, &query, &scan->skipped, &page,
-                                &scan->resume));
-    if (scan->resume.key_bytes == 0)
-        return cause;
-    scan->skipped = true;
-    return OK;
+    const struct lifecycle_schedule *schedule = &pass->schedule;
+    uint64_t since_ms = schedule->changed_ms;
+    if (since_ms == SCHEDULE_NEVER)
+        return SCHEDULE_NEVER;
+    if (pass->work == RANGE_WORK_TRANSITION)
+        return lifecycle_soonest_ms(pass->rules, LIFECYCLE_TRANSITION, since_ms, schedule->day_ms);
+    return earlier(lifecycle_soonest_ms(pass->rules, LIFECYCLE_EXPIRE, since_ms, schedule->day_ms),
+                   lifecycle_soonest_ms(pass->rules, LIFECYCLE_ABORT, since_ms, schedule->day_ms));
 }
 
-/* A refusal is not an error: a client was faster. *out_gone: the version no longer exists. */
-static enum err expire(struct io *io, struct scan *scan, struct expire_request *request,
-                       const struct lifecycle_object *object, bool *out_gone)
+static uint64_t next_pass_ms(const struct pass *pass, uint64_t now_ms)
 {
-    if (scan->preview != NULL) {
-        scan->preview->found(scan->preview->context, request->kind, object);
-        *out_gone = true;
+    const struct lifecycle_schedule *schedule = &pass->schedule;
+    if (schedule->stage != PASS_FINISHED || !has_these_rules(pass))
+        return now_ms;
+    uint64_t due_ms = earlier(schedule->due_ms, changes_due_ms(pass));
+    if (schedule->finished_ms > now_ms + interval_ms(pass->expiry))
+        return due_ms; /* a clock was wrong */
+    return later(due_ms, schedule->finished_ms + interval_ms(pass->expiry));
+}
+
+/* A pass that was interrupted goes on also under new rules, or rules that change often would keep
+ * it from the last keys. Another one then follows. */
+static enum err begin_or_resume(struct io *io, struct pass *pass)
+{
+    struct lifecycle_schedule *schedule = &pass->schedule;
+    if (!has_these_rules(pass))
+        schedule->due_ms = 0;
+    schedule->rules_hash = pass->rules_hash;
+    schedule->day_ms = pass->expiry->options.day_ms;
+    if (schedule->stage != PASS_FINISHED)
         return OK;
-    }
-    if (scan->transitioner != NULL) {
-        *out_gone = true; /* the other pass deletes it, so it is not worth moving */
-        return OK;
-    }
-    if (is_skipped(scan, request->key))
-        return OK;
-    request->bucket_id = scan->bucket->id;
-    request->rules_hash = scan->rules_hash;
-    struct event_origin origin = {.bucket = slice_of_text(scan->bucket->name)};
-    AUTO(meta_client) meta = meta_client_with_origin(scan->options->meta, &origin);
-    enum err err = meta_expire(io, meta, request);
-    *out_gone = err == OK || err == ERR_NOT_FOUND;
-    scan->expired += err == OK;
-    /* The notification rules need not select the other keys, and never select uploads. */
-    if (err == ERR_BUSY && meta_client_full_target(meta) != NULL) {
-        scan->postponed++;
-        return OK;
-    }
-    if (err == ERR_STALE)
-        return load_rules(io, scan);
-    if (*out_gone || err == ERR_PRECONDITION || err == ERR_LOCKED)
-        return OK;
-    return skip_range(io, scan, request->key, err);
+    schedule->stage = PASS_VERSIONS;
+    schedule->cursor.key_bytes = 0;
+    schedule->due_ms = schedule->changed_ms = SCHEDULE_NEVER;
+    return store(io, pass, SCHEDULE_BEGIN);
 }
 
-/* The last entry of a truncated page, whose key goes to `after`; NULL: the listing is complete. */
-static const struct list_entry *end_of_page(struct scan *scan, const struct list_page *page,
-                                            struct bytes *after)
+/* --- a pass --- */
+
+static enum err take_turn(struct io *io, struct pass *pass, struct scan *scan)
 {
-    if (scan->preview != NULL)
-        scan->preview->entries += page->count;
-    if (!page->truncated || page->count == 0)
-        return NULL;
-    const struct list_entry *last = &page->entries[page->count - 1];
-    bytes_clear(after);
-    bytes_append(after, last->key);
-    return last;
+    struct semaphore *turns = &pass->expiry->turns[pass->work];
+    TRY(semaphore_take(io, turns, 1, UINT64_MAX));
+    if (pass->work == RANGE_WORK_TRANSITION)
+        pass->expiry->transitioner.task = pass->task;
+    enum err err = range_task_is_ours(pass->task) ? scan_page(io, scan) : ERR_NOT_LEADER;
+    if (err == OK && scan_should_pause(scan))
+        err = io_sleep_ms(io, PAUSE_MS);
+    semaphore_give(io, turns, 1);
+    return err;
 }
 
-/* --- versions --- */
-
-/* Perform the transition that is due for a version, if any. One that fails does not hold up the
- * others, unless they would fail for the same reason. */
-static enum err transition(struct io *io, struct scan *scan, const struct list_entry *entry,
-                           const struct lifecycle_object *object, struct expire_request *request)
+static enum err scan_pages(struct io *io, struct pass *pass, const struct bucket *bucket)
 {
-    struct meta_client *meta = scan->options->meta;
-    if (scan->transitioner == NULL || entry->is_marker || is_skipped(scan, entry->key))
-        return OK;
-    struct class_names *names = &scan->transitioner->names;
-    if (class_name(names, entry->storage_class) == NULL)
-        TRY(meta_class_names(io, meta, names));
-    const char *present = class_name(names, entry->storage_class);
-    struct lifecycle_age age = {
-        .storage_class = slice_of_text(present != NULL ? present : ""),
-        .is_noncurrent = !entry->is_latest,
-        .since_ms = scan->state.successor_ms, /* of the latest version, its own time */
-        .newer = scan->state.newer,
-    };
-    const struct lifecycle_transition *due =
-        lifecycle_due_transition(scan->rules, object, &age, scan->options->day_ms, scan->now_ms);
-    if (due == NULL || scan->options->defers_transitions(scan->options->context))
-        return OK;
-    request->kind = entry->is_latest ? EXPIRE_CURRENT : EXPIRE_NONCURRENT;
-    request->bucket_id = scan->bucket->id;
-    request->rules_hash = scan->rules_hash;
-    request->successor_stamp = scan->state.successor_stamp;
-    request->newer_min = due->newer_noncurrent;
-    uint8_t target = 0;
-    TRY(meta_class_find(io, meta, due->storage_class, &target));
-    enum err err =
-        transition_run(io, scan->transitioner, scan->bucket, request, entry->storage_class, target);
-    scan->moved += err == OK;
-    if (err == ERR_STALE)
-        return load_rules(io, scan);
-    if (err == OK || err == ERR_NOT_FOUND || err == ERR_PRECONDITION)
-        return OK;
-    if (err == ERR_CANCELED || err == ERR_NO_SPACE || meta_err_passes(err))
-        return skip_range(io, scan, entry->key, err);
-    scan->unmoved++;
-    scan->unmoved_cause = err;
-    return OK;
-}
-
-/* All versions of the key have been listed. */
-static enum err finish_key(struct io *io, struct scan *scan)
-{
-    struct key_state state = scan->state;
-    struct lifecycle_object marker = {.key = bytes_slice(&scan->key),
-                                      .modified_ms = state.successor_ms};
-    scan->state = (struct key_state){.is_known = false};
-    if (!state.has_lone_marker ||
-        !lifecycle_ends_marker(scan->rules, &marker, scan->options->day_ms, scan->now_ms))
-        return OK;
-    struct expire_request request = {
-        .kind = EXPIRE_MARKER, .key = marker.key, .stamp = state.successor_stamp};
-    bool gone = false;
-    return expire(io, scan, &request, &marker, &gone);
-}
-
-static enum err visit_latest(struct io *io, struct scan *scan, const struct list_entry *entry,
-                             const struct lifecycle_object *object, struct expire_request *request)
-{
-    bytes_clear(&scan->key);
-    bytes_append(&scan->key, entry->key);
-    scan->state = (struct key_state){
-        .is_known = true,
-        .successor_stamp = entry->stamp,
-        .successor_ms = entry->modified_ms,
-        .has_lone_marker = entry->is_marker,
-    };
-    if (entry->is_marker)
-        return OK;
-    const struct lifecycle_rule *rule = NULL;
-    uint64_t due_ms = lifecycle_expires_ms(scan->rules, object, scan->options->day_ms, &rule);
-    if (due_ms == 0 || due_ms > scan->now_ms)
-        return transition(io, scan, entry, object, request);
-    request->kind = EXPIRE_CURRENT;
-    bool gone = false;
-    return expire(io, scan, request, object, &gone);
-}
-
-static enum err visit_noncurrent(struct io *io, struct scan *scan, const struct list_entry *entry,
-                                 const struct lifecycle_object *object,
-                                 struct expire_request *request)
-{
-    struct key_state *state = &scan->state;
-    bool gone = false;
-    if (!object_lock_holds(&entry->lock, scan->now_ms) &&
-        lifecycle_ends_noncurrent(scan->rules, object, state->successor_ms, state->newer,
-                                  scan->options->day_ms, scan->now_ms)) {
-        request->kind = EXPIRE_NONCURRENT;
-        request->successor_stamp = state->successor_stamp;
-        request->newer_min = state->newer < EXPIRE_NEWER_MAX ? state->newer : EXPIRE_NEWER_MAX;
-        TRY(expire(io, scan, request, object, &gone));
-    }
-    if (gone)
-        return OK;
-    TRY(transition(io, scan, entry, object, request));
-    state->successor_stamp = entry->stamp;
-    state->successor_ms = entry->modified_ms;
-    state->newer++;
-    state->has_lone_marker = false;
-    return OK;
-}
-
-static enum err visit_version(struct io *io, struct scan *scan, const struct list_entry *entry)
-{
-    if (entry->is_latest)
-        TRY(finish_key(io, scan));
-    else if (!scan->state.is_known)
-        return OK;
-    AUTO(object) found = NULL;
-    struct lifecycle_object object = {
-        .key = entry->key, .bytes = entry->bytes, .modified_ms = entry->modified_ms};
-    struct expire_request request = {.key = entry->key, .stamp = entry->stamp};
-    if (lifecycle_needs_tags(scan->rules) && !entry->is_marker) {
-        struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = entry->stamp};
-        enum err err = meta_version_find(io, scan->options->meta, scan->bucket->id, entry->key,
-                                         &ref, false, &found);
-        if (err != OK)
-            return err == ERR_NOT_FOUND ? OK : err;
-        object.tags = found->tags;
-        request.checks_tags = true;
-        request.tags_hash = hash128_of(found->tags);
-    }
-    return entry->is_latest ? visit_latest(io, scan, entry, &object, &request)
-                            : visit_noncurrent(io, scan, entry, &object, &request);
-}
-
-static enum err scan_versions(struct io *io, struct scan *scan)
-{
-    AUTO_VALUE(bytes) after = {.max = META_KEY_BYTES_MAX};
-    struct list_query query = {.bucket_id = scan->bucket->id, .max = PAGE_ENTRIES};
-    for (bool more = true; more;) {
-        AUTO(list_page) page = NULL;
-        TRY(begin_page(io, scan));
-        query.after = bytes_slice(&after);
-        TRY(meta_version_list_available(io, scan->options->meta, &query, &scan->skipped, &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            TRY(visit_version(io, scan, &page->entries[i]));
-        const struct list_entry *last = end_of_page(scan, page, &after);
-        more = last != NULL;
-        query.after_stamp = more ? last->stamp : 0;
-        TRY(io_sleep_ms(io, PAUSE_MS)); /* clients come first */
-    }
-    return finish_key(io, scan);
-}
-
-/* --- uploads --- */
-
-static enum err scan_uploads(struct io *io, struct scan *scan)
-{
-    AUTO_VALUE(bytes) after = {.max = META_KEY_BYTES_MAX};
-    struct list_query query = {.bucket_id = scan->bucket->id, .max = PAGE_ENTRIES};
-    for (bool more = true; more;) {
-        AUTO(list_page) page = NULL;
-        TRY(begin_page(io, scan));
-        query.after = bytes_slice(&after);
-        TRY(meta_upload_list_available(io, scan->options->meta, &query, &scan->skipped, &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            const struct list_entry *entry = &page->entries[i];
-            struct expire_request request = {
-                .kind = EXPIRE_UPLOAD, .key = entry->key, .stamp = entry->upload_id};
-            struct lifecycle_object upload = {.key = entry->key, .modified_ms = entry->modified_ms};
-            bool gone = false;
-            if (lifecycle_ends_upload(scan->rules, entry->key, entry->modified_ms,
-                                      scan->options->day_ms, scan->now_ms))
-                TRY(expire(io, scan, &request, &upload, &gone));
-        }
-        const struct list_entry *last = end_of_page(scan, page, &after);
-        more = last != NULL;
-        query.after_upload = more ? last->upload_id : 0;
-        TRY(io_sleep_ms(io, PAUSE_MS));
-    }
-    return OK;
-}
-
-/* --- buckets --- */
-
-static enum err scan_bucket(struct io *io, const struct expiry_options *options,
-                            struct transitioner *transitioner, const struct bucket *bucket)
-{
-    AUTO_VALUE(scan)
-    scan = {.options = options,
-            .transitioner = transitioner,
-            .bucket = bucket,
-            .key = {.max = META_KEY_BYTES_MAX}};
-    enum err err = scan_versions(io, &scan);
-    scan.resume.key_bytes = 0;
-    if (transitioner == NULL && (err == OK || err == ERR_NO_SPACE || meta_err_passes(err))) {
-        enum err of_uploads = scan_uploads(io, &scan); /* which may be in other ranges */
-        err = err == OK ? of_uploads : err;
-    }
-    if (scan.moved > 0)
-        log_info("lifecycle: applied transition rules bucket=%s count=%" PRIu64, bucket->name,
-                 scan.moved);
-    if (scan.unmoved > 0)
-        log_warn("lifecycle: cannot move some versions to their storage class; the next pass "
-                 "retries bucket=%s count=%" PRIu64 " cause=%s",
-                 bucket->name, scan.unmoved, err_text(scan.unmoved_cause));
-    if (scan.postponed > 0)
-        log_warn("lifecycle: cannot expire some versions: the queue of a notification target is "
-                 "full; see `shale admin targets` bucket=%s count=%" PRIu64,
-                 bucket->name, scan.postponed);
-    if (scan.skipped)
-        log_warn(
-            "lifecycle: skipped a key range without a leader or space; see `shale admin ranges` "
-            "bucket=%s",
-            bucket->name);
-    if (scan.expired > 0)
-        log_info("lifecycle: applied expiration rules bucket=%s count=%" PRIu64, bucket->name,
-                 scan.expired);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
-enum err expiry_preview(struct io *io, struct meta_client *meta, const struct bucket *bucket,
-                        struct expiry_preview *preview)
-{
-    struct expiry_options options = {.meta = meta, .day_ms = preview->day_ms};
-    AUTO_VALUE(scan)
-    scan = {
-        .options = &options,
+    struct expiry *expiry = pass->expiry;
+    struct scan_options options = {
+        .meta = expiry->options.meta,
         .bucket = bucket,
-        .preview = preview,
-        .rules = preview->rules,
-        .now_ms = preview->at_ms,
-        .key = {.max = META_KEY_BYTES_MAX},
-    };
-    enum err err = scan_versions(io, &scan);
-    if (err == OK && preview->with_uploads)
-        err = scan_uploads(io, &scan);
-    preview->is_complete = err == OK && !scan.skipped;
-    return err == ERR_LIMIT ? OK : err;
+        .rules = pass->rules,
+        .schedule = &pass->schedule,
+        .range = pass->range,
+        .transitioner = pass->work == RANGE_WORK_TRANSITION ? &expiry->transitioner : NULL};
+    AUTO(scan) scan = scan_new(&options);
+    for (uint64_t stored_ns = io_now_ns(io); pass->schedule.stage != PASS_FINISHED;) {
+        if (io_now_ns(io) - stored_ns >= CHECKPOINT_MS * IO_NS_PER_MS) {
+            TRY(store(io, pass, SCHEDULE_ADVANCE));
+            stored_ns = io_now_ns(io);
+        }
+        TRY(take_turn(io, pass, scan));
+    }
+    return OK;
 }
 
-static enum err pass(struct io *io, const struct expiry_options *options,
-                     struct transitioner *transitioner)
+/* ERR_LOCKED: a restore keeps the newest rules (I149), which may have deleted what it brings
+ * back. */
+static enum err check_not_restored(struct io *io, struct meta_client *meta)
 {
-    AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
+    enum err err = meta_restored_find(io, meta, &(struct meta_restored){0});
+    return err == OK ? ERR_LOCKED : err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err run_pass(struct io *io, struct pass *pass)
+{
+    struct expiry *expiry = pass->expiry;
+    struct lifecycle_schedule *schedule = &pass->schedule;
+    struct bucket bucket;
+    TRY(check_not_restored(io, expiry->options.meta));
+    TRY(meta_bucket_of_id(io, expiry->options.meta, expiry->names, schedule->cursor.bucket_id,
+                          &bucket));
+    TRY(begin_or_resume(io, pass));
+    enum err err = scan_pages(io, pass, &bucket);
+    /* A version that cannot move for a long time must not keep passes from the earlier keys. */
+    if (pass->work == RANGE_WORK_TRANSITION && (err == ERR_NO_SPACE || err == ERR_BUSY)) {
+        schedule->stage = PASS_FINISHED;
+        schedule->due_ms = 0;
+    }
+    if (schedule->stage != PASS_FINISHED)
+        return err;
+    schedule->finished_ms = io_wall_ms(io);
+    TRY(store(io, pass, SCHEDULE_ADVANCE));
+    return err;
+}
+
+/* Run the bucket's pass if it is due, and lower *due_ms to the time of the next one. */
+static enum err visit_bucket(struct io *io, struct pass *pass, uint64_t bucket_id, uint64_t *due_ms)
+{
+    TRY(load_rules(io, pass, bucket_id));
+    TRY(meta_schedule_find(io, pass->expiry->options.meta, pass->task->group, bucket_id, pass->work,
+                           &pass->schedule));
+    if (pass->rules == NULL || !scan_is_needed(pass->rules, pass->work, bucket_id, pass->range))
+        return store(io, pass, SCHEDULE_REMOVE);
+    if (next_pass_ms(pass, io_wall_ms(io)) <= io_wall_ms(io))
+        TRY(run_pass(io, pass));
+    *due_ms = earlier(*due_ms, next_pass_ms(pass, io_wall_ms(io)));
+    return OK;
+}
+
+/* --- the task of a range --- */
+
+/* The rules, the bucket or the range have just changed. */
+static bool is_outdated(enum err err)
+{
+    return err == ERR_STALE || err == ERR_MOVED || err == ERR_NOT_FOUND;
+}
+
+static enum err visit_buckets(struct io *io, struct expiry_task *own, enum range_work work)
+{
+    struct expiry *expiry = own->range.owner;
+    AUTO_VALUE(range_buckets) buckets = {0};
+    TRY(meta_range_buckets(io, expiry->options.meta, own->range.group, work, &buckets));
     enum err result = OK;
-    for (bool more = true; more;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, options->meta, slice_of(NULL, 0), bytes_slice(&after),
-                             BUCKETS_PAGE, &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            enum err err = scan_bucket(io, options, transitioner, &page->buckets[i]);
-            if (err == ERR_CANCELED || err == ERR_UNSUPPORTED ||
-                !options->is_ours(options->context))
-                return err;
-            if (err != OK)
-                log_warn("lifecycle: cannot finish a bucket; the next pass starts over bucket=%s "
-                         "cause=%s",
-                         page->buckets[i].name, err_text(err));
-            result = result != OK ? result : err;
-        }
-        more = page->truncated && page->count > 0;
-        bytes_clear(&after);
-        if (more)
-            bytes_append_text(&after, page->buckets[page->count - 1].name);
+    for (uint32_t i = 0; i < buckets.count; i++) {
+        AUTO_VALUE(pass)
+        pass = {.expiry = expiry, .task = &own->range, .work = work, .range = &buckets.range};
+        enum err err = visit_bucket(io, &pass, buckets.of[i].id, &own->due_ms);
+        if (err == ERR_CANCELED || err == ERR_UNSUPPORTED || err == ERR_LOCKED ||
+            err == ERR_MOVED || !range_task_is_ours(&own->range))
+            return err != OK ? err : ERR_NOT_LEADER;
+        if (err != OK && !is_outdated(err))
+            log_warn("lifecycle: cannot finish a bucket; the next pass continues bucket_id=%" PRIu64
+                     " range=%" PRIu64 " cause=%s",
+                     buckets.of[i].id, own->range.group, err_text(err));
+        result = result == OK || (is_outdated(result) && err != OK) ? err : result;
     }
     return result;
 }
 
-static enum err step(struct io *io, struct task *task)
+/* While nothing is due and the range does not change, a step reads and sends nothing. */
+static enum err step(struct io *io, struct task *task, enum range_work work)
 {
-    const struct expiry_options *options = task->owner;
-    uint64_t pause_ms = options->day_ms / PASSES_A_DAY;
-    task->pause_ms = pause_ms < PASS_MS_MIN ? PASS_MS_MIN : pause_ms;
-    if (task->steps == 1 || !options->is_ours(options->context)) /* the first pass waits too */
-        return task_idle(task);
-    /* A restore keeps the newest rules (I149), which may have deleted what it brings back. */
-    enum err err = meta_restored_find(io, options->meta, &(struct meta_restored){0});
-    if (err == OK)
-        return task_idle(task);
-    if (err == ERR_NOT_FOUND)
-        err = pass(io, options, task->state);
+    struct expiry_task *own = range_task_begin(task);
+    uint64_t interval = interval_ms(own->range.owner);
+    enum err err = OK;
+    if (range_task_take_change(&own->range) || own->due_ms <= io_wall_ms(io)) {
+        own->due_ms = SCHEDULE_NEVER;
+        err = visit_buckets(io, own, work);
+    }
+    uint64_t now_ms = io_wall_ms(io);
+    if (err != OK)
+        own->due_ms = 0;
+    bool passes = is_outdated(err) || meta_err_passes(err) || err == ERR_LOCKED;
+    task->pause_ms = err == OK ? earlier(interval, later(own->due_ms, now_ms) - now_ms)
+                     : passes  ? earlier(interval, RETRY_MS_MAX)
+                               : interval;
+    task->pause_ms = err == ERR_MOVED ? INTERVAL_MS_MIN : later(task->pause_ms, INTERVAL_MS_MIN);
     if (err == ERR_UNSUPPORTED)
         log_warn("lifecycle: expiration is paused until all hosts are upgraded");
-    return err;
+    task->is_idle = err == ERR_LOCKED || !range_task_is_ours(&own->range);
+    return is_outdated(err) ? OK : err;
 }
 
-static const struct task_type EXPIRATION_TASK = {
-    .name = "lifecycle-expiration", .step = step, .interval_ms = PASS_MS_MIN};
-static const struct task_type TRANSITION_TASK = {
-    .name = "lifecycle-transition", .step = step, .interval_ms = PASS_MS_MIN};
-
-enum err expiry_start(struct io *io, struct expiry_options *options)
+static enum err expiration_step(struct io *io, struct task *task)
 {
-    struct transitioner *transitioner = mem_new(struct transitioner);
-    transitioner->options = options;
-    TRY(task_start(io, &TRANSITION_TASK, options, transitioner));
-    return task_start(io, &EXPIRATION_TASK, options, NULL);
+    return step(io, task, RANGE_WORK_EXPIRATION);
+}
+
+static enum err transition_step(struct io *io, struct task *task)
+{
+    return step(io, task, RANGE_WORK_TRANSITION);
+}
+
+static const struct task_type TASKS[] = {
+    [RANGE_WORK_EXPIRATION] = TASK("lifecycle-expiration", expiration_step, INTERVAL_MS_MIN),
+    [RANGE_WORK_TRANSITION] = TASK("lifecycle-transition", transition_step, INTERVAL_MS_MIN),
+};
+
+static bool may_run(void *owner)
+{
+    const struct expiry *expiry = owner;
+    return expiry->options.may_run(expiry->options.context);
+}
+
+struct expiry *expiry_start(struct range_tasks *tasks, const struct expiry_options *options)
+{
+    struct expiry *expiry = mem_new(struct expiry);
+    expiry->options = *options;
+    expiry->names = bucket_names_new();
+    expiry->transitioner.options = &expiry->options;
+    for (enum range_work work = RANGE_WORK_EXPIRATION; work <= RANGE_WORK_TRANSITION; work++) {
+        /* The transitioner moves one version at a time. */
+        semaphore_init(&expiry->turns[work],
+                       work == RANGE_WORK_TRANSITION ? 1 : EXPIRING_RANGES_MAX, UINT32_MAX);
+        range_tasks_add(tasks, &(struct range_job){.work = work,
+                                                   .type = &TASKS[work],
+                                                   .state_bytes = sizeof(struct expiry_task),
+                                                   .owner = expiry,
+                                                   .may_run = may_run});
+    }
+    return expiry;
+}
+
+void expiry_free(struct expiry *expiry)
+{
+    if (expiry != NULL)
+        bucket_names_free(expiry->names);
+    mem_free(expiry);
+}
+
+/* --- previews --- */
+
+enum err expiry_preview(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                        struct expiry_preview *preview)
+{
+    struct lifecycle_schedule schedule = {.day_ms = preview->day_ms, .stage = PASS_VERSIONS};
+    AUTO(scan)
+    scan = scan_new(&(struct scan_options){.meta = meta,
+                                           .bucket = bucket,
+                                           .rules = preview->rules,
+                                           .schedule = &schedule,
+                                           .preview = preview});
+    while (schedule.stage != PASS_FINISHED && preview->entries < preview->entries_max &&
+           io_now_ns(io) < preview->until_ns) {
+        TRY(scan_page(io, scan));
+        TRY(io_sleep_ms(io, PAUSE_MS));
+    }
+    preview->is_complete = schedule.stage == PASS_FINISHED && !scan_has_skipped(scan);
+    return OK;
 }

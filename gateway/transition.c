@@ -4,6 +4,7 @@
 
 #include "context.h"
 #include "meta/events.h"
+#include "meta/range_tasks.h"
 #include "meta/relocate.h"
 #include "storaged/rebalance.h"
 
@@ -53,11 +54,10 @@ static enum err renew_intent(struct io *io, struct transition *transition)
 /* Wait while data movement is paused, and until the rate limit allows another block. */
 static enum err await_turn(struct io *io, struct transition *transition)
 {
-    const struct expiry_options *options = transition->transitioner->options;
     uint64_t *unpaid_bytes = &transition->transitioner->unpaid_bytes;
     for (;;) {
         struct rebalance_settings limits = {0};
-        if (!options->is_ours(options->context))
+        if (!range_task_is_ours(transition->transitioner->task))
             return ERR_NOT_LEADER;
         TRY(rebalance_settings_read(io, transition->meta, &limits));
         uint64_t wait_ms = limits.paused ? WAIT_MS_MAX
@@ -122,8 +122,10 @@ static enum err write_copy(struct io *io, struct transition *transition,
     }
     TRY(block_writer_finish(io, writer, &copy, &lease));
     assert(copy.bytes == original->bytes); /* I61 */
+    /* The hosts share the rate limit equally. */
     transition->transitioner->unpaid_bytes +=
-        (uint64_t)copy.bytes * (lease.data_shards + lease.parity_shards) / lease.data_shards;
+        (uint64_t)copy.bytes * range_task_host_count(transition->transitioner->task) *
+        (lease.data_shards + lease.parity_shards) / lease.data_shards;
     /* A client's write may go on without some shards; this one can wait for the next pass. */
     if (copy.missing != 0)
         return FAIL(ERR_FENCED, "the copy of a block lacks shards");

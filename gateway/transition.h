@@ -4,9 +4,12 @@
 #include "gateway/expiry.h"
 #include "meta/class_names.h"
 
-/* What lasts from one transition to the next. Set `options`; the rest starts as zero. */
+struct range_task;
+
+/* What lasts from one transition to the next. Set the first two; the rest starts as zero. */
 struct transitioner {
     const struct expiry_options *options;
+    const struct range_task *task; /* whose turn it is */
     struct class_names names;
     uint64_t unpaid_bytes; /* copied, and not yet waited for under the rate limit */
 };

@@ -8,6 +8,7 @@ shale_headers(meta_headers
             meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h
             meta/lost_found_bucket.h meta/witness.h
             meta/event_streams.h meta/install.h meta/key_copies.h
+            meta/lifecycle_schedule.h meta/range_tasks.h meta/range_work.h
             meta/log_tail.h meta/superseded.h
     EXPORTS runtime kv)
 
@@ -32,6 +33,7 @@ shale_library(meta
             client_repair.c client_setting.c client_volume.c offline.c seal.c
             client_intent.c client_list.c client_route.c range_cache.c client_witness.c
             client_directory.c client_split.c client_range_report.c
+            client_range_work.c client_schedule.c
             all_ranges.c client_collection.c client_lease.c references_block.c references_list.c
             references_volume.c client_free_lists.c
             client_available.c client_deletion.c client_event_streams.c client_install.c

@@ -3,6 +3,7 @@
 
 #include "install_calls.h"
 #include "query_event.h"
+#include "query_split.h"
 
 #include <assert.h>
 
@@ -20,128 +21,111 @@ static enum err query_soon(struct io *io, struct meta_client *client, uint64_t g
 
 /* --- queues --- */
 
-struct event_reader {
-    struct meta_client *client;
-    uint64_t target_id;
-    /* Of the pass over the ranges. The directory is older than every page of the pass, so a range
-     * that it lists had left its parent before the parent's page was read. */
-    struct range_directory *directory;
-    uint32_t next;
-    struct key_bound held_through; /* ranges that start up to here wait for the next pass */
-    bool has_failed;
-    uint64_t failing_since_ns; /* 0: the last complete pass reached every range */
-};
-
-struct event_reader *meta_event_reader_new(struct meta_client *client, uint64_t target_id)
+enum err meta_event_range_targets(struct io *io, struct meta_client *client, uint64_t group,
+                                  struct event_target_list **out_list)
 {
-    struct event_reader *reader = mem_new(struct event_reader);
-    reader->client = client;
-    reader->target_id = target_id;
-    return reader;
-}
-
-void meta_event_reader_free(struct event_reader *reader)
-{
-    if (reader != NULL)
-        range_directory_free(reader->directory);
-    mem_free(reader);
-}
-
-static enum err begin_pass(struct io *io, struct event_reader *reader)
-{
-    range_directory_free(TAKE(reader->directory));
-    TRY(client_ranges(io, reader->client, &reader->directory));
-    if (!reader->has_failed)
-        reader->failing_since_ns = 0;
-    reader->next = 0;
-    reader->has_failed = false;
-    key_bound_set(&reader->held_through, KEY_POSITION_FIRST);
+    struct target_list_query query = {0};
+    TRY(client_query_at(io, client, group, &target_list_query, &query));
+    *out_list = query.list;
     return OK;
 }
 
-static void hold_through(struct event_reader *reader, struct key_position position)
+static enum err read_page(struct io *io, struct meta_client *client, uint64_t group,
+                          uint64_t target_id, struct event_page **out_page)
 {
-    if (key_position_compare(position, key_bound_position(&reader->held_through)) > 0)
-        key_bound_set(&reader->held_through, position);
+    struct event_queue_query query = {.target_id = target_id, .max = EVENT_PAGE_MAX};
+    TRY(query_soon(io, client, group, &event_queue_query, &query));
+    *out_page = query.page;
+    return OK;
 }
 
-/* I101: hold back the ranges that may have later events for the keys of this queue. */
-static enum err hold_successors(struct io *io, struct event_reader *reader,
-                                const struct key_range *range, const struct event_page *page)
+/* ERR_WOULD_BLOCK: `group` may have events of keys from `start` on. The end of the range that asks
+ * does not matter, since it also has events of keys that it has passed on. Sets *out_parent to the
+ * group's own parent. */
+static enum err check_ancestor(struct io *io, struct meta_client *client, uint64_t group,
+                               uint64_t target_id, struct key_position start, uint64_t *out_parent)
 {
-    for (uint32_t i = 0; i < page->count; i++)
-        hold_through(reader, (struct key_position){page->events[i].bucket_id, page->events[i].key});
-    if (page->count < EVENT_PAGE_MAX || range->next_group == 0)
+    AUTO(event_page) page = NULL;
+    TRY(read_page(io, client, group, target_id, &page));
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct event *event = &page->events[i];
+        if (key_position_compare((struct key_position){event->bucket_id, event->key}, start) >= 0)
+            return ERR_WOULD_BLOCK;
+    }
+    if (page->count == EVENT_PAGE_MAX) {
+        struct target_row_query target = {.target_id = target_id};
+        TRY(query_soon(io, client, group, &target_row_query, &target));
+        if (page->events[page->count - 1].position < target.row.split_position)
+            return ERR_WOULD_BLOCK;
+    }
+    struct bounds_query bounds = {0};
+    TRY(query_soon(io, client, group, &bounds_query, &bounds));
+    *out_parent = bounds.bounds.parent;
+    return OK;
+}
+
+static bool is_listed(const struct range_directory *directory, uint64_t group)
+{
+    for (uint32_t i = 0; i < directory->count; i++) {
+        if (directory->entries[i].range.group == group)
+            return true;
+    }
+    return false;
+}
+
+/* Ancestors precede a range in key order. Where the chain of parents breaks, because a group is
+ * down or a recovery has replaced it, every earlier range counts as one. */
+static enum err check_ancestors(struct io *io, struct meta_client *client, uint64_t target_id,
+                                const struct bounds *bounds, bool *out_has_skipped)
+{
+    AUTO(range_directory) directory = NULL;
+    TRY(client_ranges(io, client, &directory));
+    uint64_t wanted = is_listed(directory, bounds->parent) ? bounds->parent : 0;
+    for (uint32_t i = directory->count; i-- > 0;) {
+        const struct key_range *range = &directory->entries[i].range;
+        if (key_bound_compare(&range->start, &bounds->range.start) >= 0 ||
+            (wanted != 0 && range->group != wanted))
+            continue;
+        uint64_t parent = 0;
+        enum err err = check_ancestor(io, client, range->group, target_id,
+                                      key_bound_position(&bounds->range.start), &parent);
+        if (range->group == META_ROOT_GROUP || !err_is_unavailable(err))
+            TRY(err);
+        *out_has_skipped |= err != OK;
+        wanted = wanted != 0 && is_listed(directory, parent) ? parent : 0;
+    }
+    return OK;
+}
+
+/* I101. Ancestors get no new events for the range's keys, so a range that has delivered an event
+ * need never ask again. */
+static enum err await_order(struct io *io, struct meta_client *client, struct event_queue *queue)
+{
+    struct target_row_query target = {.target_id = queue->target_id};
+    TRY(query_soon(io, client, queue->group, &target_row_query, &target));
+    if (target.row.target.backlog.delivered > 0)
         return OK;
-    struct target_row_query query = {.target_id = reader->target_id};
-    TRY(query_soon(io, reader->client, range->group, &target_row_query, &query));
-    if (page->events[page->count - 1].position < query.row.split_position)
-        hold_through(reader, KEY_POSITION_END);
-    return OK;
+    struct bounds_query bounds = {0};
+    bool has_skipped = false;
+    TRY(query_soon(io, client, queue->group, &bounds_query, &bounds));
+    enum err err = check_ancestors(io, client, queue->target_id, &bounds.bounds, &has_skipped);
+    if (!has_skipped)
+        queue->failing_since_ns = 0;
+    else if (queue->failing_since_ns == 0)
+        queue->failing_since_ns = io_now_ns(io);
+    TRY(err);
+    bool waits =
+        has_skipped && io_now_ns(io) - queue->failing_since_ns < EVENT_ORDER_WAIT_MS * IO_NS_PER_MS;
+    return waits ? ERR_WOULD_BLOCK : OK;
 }
 
-static enum err read_range(struct io *io, struct event_reader *reader,
-                           const struct key_range *range, struct event_page **out_page)
+enum err meta_event_queue_read(struct io *io, struct meta_client *client, struct event_queue *queue,
+                               struct event_page **out_page)
 {
-    struct event_queue_query query = {.target_id = reader->target_id, .max = EVENT_PAGE_MAX};
-    TRY(query_soon(io, reader->client, range->group, &event_queue_query, &query));
-    AUTO(event_page) page = query.page;
-    TRY(hold_successors(io, reader, range, page));
-    *out_page = TAKE(page);
-    return OK;
-}
-
-static void note_failure(struct io *io, struct event_reader *reader)
-{
-    reader->has_failed = true;
-    if (reader->failing_since_ns == 0)
-        reader->failing_since_ns = io_now_ns(io);
-    if (io_now_ns(io) - reader->failing_since_ns < EVENT_ORDER_WAIT_MS * IO_NS_PER_MS)
-        hold_through(reader, KEY_POSITION_END);
-}
-
-/* *out_page stays NULL if the rest of the pass has no events. */
-static enum err continue_pass(struct io *io, struct event_reader *reader,
-                              struct event_queue *out_queue, struct event_page **out_page)
-{
-    while (reader->directory != NULL && reader->next < reader->directory->count) {
-        uint32_t index = reader->next++;
-        const struct key_range *range = &reader->directory->entries[index].range;
-        struct key_position held = key_bound_position(&reader->held_through);
-        if (key_position_compare(held, KEY_POSITION_END) == 0)
-            break;
-        /* A range that has to wait is read all the same, since it may hold back further ones. */
-        bool waits =
-            index > 0 && key_position_compare(key_bound_position(&range->start), held) <= 0;
-        AUTO(event_page) page = NULL;
-        enum err err = read_range(io, reader, range, &page);
-        if (index > 0 && err_is_unavailable(err)) {
-            note_failure(io, reader);
-        } else if (err != OK) {
-            range_directory_free(TAKE(reader->directory));
-            return err;
-        } else if (page->count > 0 && !waits) {
-            *out_queue = (struct event_queue){.group = range->group, .index = index};
-            *out_page = TAKE(page);
-            break;
-        }
-    }
-    return OK;
-}
-
-enum err meta_event_reader_next(struct io *io, struct event_reader *reader,
-                                struct event_queue *out_queue, struct event_page **out_page)
-{
-    struct event_queue queue = {.group = META_ROOT_GROUP};
-    struct event_page *page = NULL;
-    TRY(continue_pass(io, reader, &queue, &page));
-    if (page == NULL) {
-        TRY(begin_pass(io, reader));
-        TRY(continue_pass(io, reader, &queue, &page));
-    }
-    *out_queue = queue;
-    *out_page = page != NULL ? page : event_page_new(0);
-    return OK;
+    if (!queue->is_in_order && queue->group != META_ROOT_GROUP)
+        TRY(await_order(io, client, queue));
+    queue->is_in_order = true;
+    return read_page(io, client, queue->group, queue->target_id, out_page);
 }
 
 enum err meta_event_ack(struct io *io, struct meta_client *client, uint64_t group,

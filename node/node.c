@@ -12,6 +12,7 @@
 #include "lost_found_task.h"
 #include "meta/bucket_lookup.h"
 #include "meta/catalog.h"
+#include "meta/range_tasks.h"
 #include "meta/replacement.h"
 #include "node/health.h"
 #include "node/removal.h"
@@ -200,8 +201,7 @@ static enum err start_kms(struct io *io, const struct node_options *options, str
 static bool runs_expiry(void *context)
 {
     const struct node *node = context;
-    return is_steward(context) && readiness_admits_requests(node->readiness) &&
-           time_is_confirmed(context);
+    return readiness_admits_requests(node->readiness) && time_is_confirmed(context);
 }
 
 static bool defers_transitions(void *context)
@@ -209,37 +209,33 @@ static bool defers_transitions(void *context)
     return backup_runner_defers_rewrites(node_backup(context));
 }
 
-static enum err start_expiry(struct io *io, const struct node_options *options, struct node *node)
+static void start_expiry(const struct node_options *options, struct node *node)
 {
-    node->expiry = (struct expiry_options){
+    struct expiry_options expiry = {
         .meta = node->meta_client,
         .day_ms = options->day_ms == 0 ? EXPIRY_DAY_MS : options->day_ms,
         .gateway = node->gateway,
-        .is_ours = runs_expiry,
+        .may_run = runs_expiry,
         .defers_transitions = defers_transitions,
         .context = node,
     };
-    return node->reads_only ? OK : expiry_start(io, &node->expiry);
+    node->expiry = expiry_start(node->range_tasks, &expiry);
 }
 
-static enum err start_events(struct io *io, const struct node_options *options, struct node *node)
+static void start_events(const struct node_options *options, struct node *node)
 {
-    if (node->reads_only || options->event_transport == NULL)
-        return OK;
-    node->events = (struct event_dispatcher_options){.meta = node->meta_client,
-                                                     .transport = options->event_transport,
-                                                     .region = options->s3.region,
-                                                     .is_ours = is_steward,
-                                                     .context = node};
-    return event_dispatcher_start(io, &node->events);
+    struct event_dispatcher_options events = {.meta = node->meta_client,
+                                              .transport = options->event_transport,
+                                              .region = options->s3.region};
+    if (options->event_transport != NULL)
+        node->events = event_dispatcher_start(node->range_tasks, &events);
 }
 
 /* While a recovery awaits consent, the operator may still choose another history. */
 static bool runs_packer(void *context)
 {
     const struct node *node = context;
-    return is_steward(context) && readiness_admits_requests(node->readiness) &&
-           !node_has_recovery_hold(node);
+    return readiness_admits_requests(node->readiness) && !node_has_recovery_hold(node);
 }
 
 static enum err start_packer(struct io *io, const struct node_options *options, struct node *node)
@@ -248,9 +244,22 @@ static enum err start_packer(struct io *io, const struct node_options *options, 
                                     .node = node,
                                     .storage = node->storage_client,
                                     .metrics = node->metrics,
-                                    .is_coordinator = runs_packer,
+                                    .tasks = node->range_tasks,
+                                    .may_run = runs_packer,
+                                    .is_coordinator = is_steward,
                                     .context = node};
-    return node->reads_only ? OK : packer_start(io, &packer, &node->packer);
+    return packer_start(io, &packer, &node->packer);
+}
+
+static enum err start_range_tasks(struct io *io, const struct node_options *options,
+                                  struct node *node)
+{
+    if (node->reads_only)
+        return OK;
+    TRY(range_tasks_start(io, node->metadata.group, &node->range_tasks));
+    start_expiry(options, node);
+    start_events(options, node);
+    return start_packer(io, options, node);
 }
 
 static enum err start_backups(struct io *io, struct node *node)
@@ -375,14 +384,12 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (node->cluster.cluster != NULL)
         node_traffic_serve(node->cluster.cluster, node->gateway);
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
-    TRY(start_expiry(io, options, node));
     if (!node->reads_only)
         TRY(start_backups(io, node));
     if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
         TRY(lost_found_start(io, node, options->kv, is_steward));
     TRY(checker_start(io, node, is_steward, &node->checker));
-    TRY(start_events(io, options, node));
-    TRY(start_packer(io, options, node));
+    TRY(start_range_tasks(io, options, node));
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(node_health_start(io, node, node->metrics));
     node->serves_since_ns = io_now_ns(io);
@@ -552,14 +559,15 @@ void node_stop(struct io *io, struct node *node)
     task_stop(io, &LOST_FOUND_TASK, node);
     task_stop(io, NULL, node->checker);
     task_stop(io, NULL, node->packer);
+    range_tasks_stop(io, node->range_tasks);
+    event_dispatcher_stop(io, TAKE(node->events));
+    expiry_free(TAKE(node->expiry));
+    range_tasks_free(TAKE(node->range_tasks));
     range_coordinator_stop(io, TAKE(node->ranges));
     catalog_merger_stop(io, TAKE(node->merger));
     task_stop(io, NULL, node->kms);
     readiness_stop(io, node->readiness);
     task_stop(io, NULL, &node->root_sync);
-    task_cancel(io, NULL, &node->events);
-    task_stop(io, NULL, &node->expiry);
-    task_stop(io, NULL, &node->events);
     task_stop(io, &GATEWAY_EXPIRY_TASK, node);
     upgrade_stop(io, node->upgrade);
     node_recovery_stop(io, node->recovery);

@@ -42,9 +42,10 @@ struct node {
     struct root_sync root_sync; /* in a cluster */
     struct io *home;
     uint64_t serves_since_ns;
-    struct fiber_group spreading; /* the seal key, to drives that joined */
-    struct expiry_options expiry;
-    struct event_dispatcher_options events;
+    struct fiber_group spreading;    /* the seal key, to drives that joined */
+    struct range_tasks *range_tasks; /* unless it only reads */
+    struct expiry *expiry;
+    struct event_dispatcher *events;
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };

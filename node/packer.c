@@ -7,13 +7,12 @@
 #include "base/mem.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
-#include "meta/ranges.h"
+#include "meta/range_tasks.h"
 #include "meta/voters.h"
 #include "node/health.h"
 #include "pack_agreement.h"
 #include "pack_draft.h"
 #include "pack_policy.h"
-#include "runtime/task.h"
 #include "storaged/audit.h"
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
@@ -24,8 +23,8 @@ enum {
     PASS_INTERVAL_MS_MAX = 3600 * 1000,
     REFRESH_MS_MAX = 60 * 1000, /* between two looks at the flags of the other hosts */
     RETRY_MS_MAX = 5000,
-    PAUSE_MS = 5, /* between two pages or steps: clients come first */
-    BUCKETS_PAGE = 1000,
+    PAUSE_MS = 5,            /* between two pages or steps: clients come first */
+    FACTS_AGE_MS_MAX = 5000, /* at the start of a pass */
     LOADERS = 8, /* fibers that read candidates, so that their reads share round trips */
     POOL_BYTES = 32 << 20,
 };
@@ -36,20 +35,35 @@ struct packer {
     struct buf_pool *pool;
     struct pack_agreement agreement;
     struct pack_facts facts; /* as of the last call of decide */
-    enum packing_state state;
-    bool queue_is_built;
-    uint64_t since_ns; /* the next pass is an interval later */
+    uint64_t decided_ns;
+    enum packing_state state, reported;
+    uint32_t built_level; /* at which the queues were found complete */
+    uint64_t since_ns;    /* the coordinator decides again an interval later */
+    bool has_settled;     /* the other hosts have had time to publish their flags */
+    struct bucket_names *names;
+    struct fiber_mutex turn; /* one pack at a time bounds the memory and the load */
     struct gauge *state_gauge;
     struct counter *packs, *objects, *failures;
 };
 
+struct pack_task {
+    struct range_task range;
+    /* When the oldest version that still waits was queued. 0: the next step tries again. */
+    uint64_t queued_ms;
+    uint64_t passed_ns; /* the end of the last pass; the next is an interval later */
+};
+
 /* --- the policy --- */
 
-static void set_state(struct packer *packer, enum packing_state state)
+/* Only the coordinator reports, so that the cluster has one state. */
+static void report_state(struct packer *packer)
 {
-    if (state != packer->state && state != PACKING_INACTIVE)
+    const struct packer_options *options = &packer->options;
+    bool reports = options->is_coordinator(options->context) && options->may_run(options->context);
+    enum packing_state state = reports ? packer->state : PACKING_INACTIVE;
+    if (state != packer->reported && state != PACKING_INACTIVE)
         log_info("pack: %s", packing_state_text(state));
-    packer->state = state;
+    packer->reported = state;
     gauge_set(packer->state_gauge, state);
 }
 
@@ -78,22 +92,23 @@ static enum err read_facts(struct io *io, struct packer *packer)
 /* A pass can take hours, so this is repeated for every pack. */
 static enum err decide(struct io *io, struct packer *packer)
 {
-    if (!packer->options.is_coordinator(packer->options.context)) {
-        set_state(packer, PACKING_INACTIVE);
-        return ERR_NOT_LEADER;
-    }
     TRY(read_facts(io, packer));
-    set_state(packer, pack_policy_state(&packer->facts));
+    packer->decided_ns = io_now_ns(io);
+    packer->state = pack_policy_state(&packer->facts);
+    report_state(packer);
     return OK;
 }
 
 /* --- storing a pack --- */
 
 /* The policy knows only targets. This judges the drives that the block is really on (I86). */
-static enum err check_safety(struct io *io, struct packer *packer, const struct pack_draft *draft)
+static enum err check_safety(struct io *io, struct pack_task *task, const struct pack_draft *draft)
 {
+    struct packer *packer = task->range.owner;
     AUTO(audit) audit = NULL;
     struct block_audit block;
+    if (!range_task_is_ours(&task->range))
+        return ERR_NOT_LEADER;
     TRY(decide(io, packer));
     TRY(audit_open(io, node_storage(packer->options.node), &audit));
     TRY(audit_blocks(io, audit, &draft->block, 1, &block));
@@ -121,11 +136,13 @@ static enum err await_rate_limit(struct io *io, const struct packer *packer, uin
     return OK;
 }
 
-static enum err store(struct io *io, struct packer *packer, struct pack_draft *draft)
+static enum err store(struct io *io, struct pack_task *task, struct pack_draft *draft)
 {
-    uint32_t bytes = draft->bytes;
+    struct packer *packer = task->range.owner;
+    /* The hosts share the rate limit equally. */
+    uint64_t bytes = (uint64_t)draft->bytes * range_task_host_count(&task->range);
     TRY(pack_draft_write(io, draft));
-    TRY(check_safety(io, packer, draft));
+    TRY(check_safety(io, task, draft));
     TRY(pack_draft_commit(io, draft));
     counter_add(packer->packs, 1);
     counter_add(packer->objects, draft->count);
@@ -203,7 +220,7 @@ static void load_fiber(struct io *io, void *argument)
     }
 }
 
-static enum err add_page(struct io *io, struct packer *packer, struct pack_draft *draft,
+static enum err add_page(struct io *io, struct pack_task *task, struct pack_draft *draft,
                          const struct pack_queue_page *page)
 {
     AUTO(load) load = mem_new(struct load);
@@ -216,16 +233,18 @@ static enum err add_page(struct io *io, struct packer *packer, struct pack_draft
     load_fiber(io, load);
     fiber_group_wait(io, &loaders);
     TRY(load->err);
-    if (load->unreadable > 0)
+    if (load->unreadable > 0) {
+        task->queued_ms = 0;
         log_warn("pack: cannot read some objects of sparse packs; see `shale admin status` "
                  "bucket=%s count=%u",
                  draft->bucket->name, load->unreadable);
+    }
     for (uint32_t i = 0; i < page->count; i++) {
         struct slice stored = bytes_slice(&load->stored[i]);
         if (stored.bytes == 0)
             continue;
         if (!pack_draft_has_room(draft, stored.bytes))
-            TRY(store(io, packer, draft));
+            TRY(store(io, task, draft));
         pack_draft_add(draft, &page->candidates[i], stored);
     }
     return OK;
@@ -233,17 +252,26 @@ static enum err add_page(struct io *io, struct packer *packer, struct pack_draft
 
 /* --- passes --- */
 
+static bool is_due(struct io *io, const struct packer *packer, uint64_t queued_ms)
+{
+    uint64_t now_ms = io_wall_ms(io);
+    return queued_ms <= now_ms &&
+           now_ms - queued_ms >= packer->agreement.agreed.delay_s * UINT64_C(1000);
+}
+
 /* Remove the candidates that are too young. Returns the inline bytes of the others. */
-static uint64_t keep_due(struct pack_queue_page *page, uint64_t now_ms, uint64_t delay_ms)
+static uint64_t keep_due(struct io *io, struct pack_task *task, struct pack_queue_page *page)
 {
     uint64_t bytes = 0;
     uint32_t count = 0;
     for (uint32_t i = 0; i < page->count; i++) {
         struct pack_candidate candidate = page->candidates[i];
-        if (candidate.queued_ms > now_ms || now_ms - candidate.queued_ms < delay_ms)
-            continue;
-        bytes += candidate.inline_bytes;
-        page->candidates[count++] = candidate;
+        if (is_due(io, task->range.owner, candidate.queued_ms)) {
+            bytes += candidate.inline_bytes;
+            page->candidates[count++] = candidate;
+        } else if (candidate.queued_ms < task->queued_ms) {
+            task->queued_ms = candidate.queued_ms;
+        }
     }
     page->count = count;
     return bytes;
@@ -257,16 +285,20 @@ static bool is_worth_storing(const struct packer *packer, const struct pack_draf
     return draft->has_packed || draft->bytes + more_bytes >= packer->options.pack.bytes_min;
 }
 
-static enum err scan_queue(struct io *io, struct packer *packer, struct pack_draft *draft,
+static enum err scan_queue(struct io *io, struct pack_task *task, struct pack_draft *draft,
                            struct slice from, bool repack)
 {
+    const struct packer *packer = task->range.owner;
     AUTO_VALUE(bytes) key = {.max = META_KEY_BYTES_MAX};
     struct pack_queue_position after = {
         .repack = repack, .bucket_id = draft->bucket->id, .key = from};
     for (;;) {
         AUTO(pack_queue_page) page = NULL;
-        if (repack && backup_runner_defers_rewrites(node_backup(packer->options.node)))
+        if (repack ? backup_runner_defers_rewrites(node_backup(packer->options.node))
+                   : packer->state != PACKING_ACTIVE) {
+            task->queued_ms = 0; /* the obstacle can end without a change in the range */
             return OK;
+        }
         TRY(meta_pack_queue_list(io, packer->meta, &after, &page));
         if (page->count == 0)
             return OK;
@@ -274,103 +306,49 @@ static enum err scan_queue(struct io *io, struct packer *packer, struct pack_dra
         bytes_append(&key, page->candidates[page->count - 1].key);
         after.key = bytes_slice(&key);
         after.stamp = page->candidates[page->count - 1].stamp;
-        uint64_t bytes =
-            keep_due(page, io_wall_ms(io), packer->agreement.agreed.delay_s * UINT64_C(1000));
+        uint64_t bytes = keep_due(io, task, page);
         if (repack || page->truncated || is_worth_storing(packer, draft, bytes))
-            TRY(add_page(io, packer, draft, page));
+            TRY(add_page(io, task, draft, page));
         if (!page->truncated)
             return OK;
         TRY(io_sleep_ms(io, PAUSE_MS));
     }
 }
 
-static enum err pack_range(struct io *io, struct packer *packer, struct pack_draft *draft,
-                           struct slice from)
+static enum err pack_queues(struct io *io, struct pack_task *task, struct pack_draft *draft,
+                            struct slice from)
 {
-    TRY(scan_queue(io, packer, draft, from, true));
-    if (packer->state == PACKING_ACTIVE)
-        TRY(scan_queue(io, packer, draft, from, false));
-    return is_worth_storing(packer, draft, 0) ? store(io, packer, draft) : OK;
+    TRY(scan_queue(io, task, draft, from, true));
+    TRY(scan_queue(io, task, draft, from, false));
+    return is_worth_storing(task->range.owner, draft, 0) ? store(io, task, draft) : OK;
 }
 
-/* Pack the part of a bucket that lies in one key range, since only its group can commit the pack.
- * Damage, refusals and the loss of that group concern this part. Any other error would recur in the
- * next. */
-static enum err visit_range(struct io *io, struct packer *packer, const struct bucket *bucket,
-                            const struct key_range *range)
+/* Pack the part of a bucket that lies in the range. Damage and refusals concern this bucket. Any
+ * other error would recur in the next. */
+static enum err visit_bucket(struct io *io, struct pack_task *task, const struct key_range *range,
+                             uint64_t bucket_id)
 {
+    struct packer *packer = task->range.owner;
     struct key_position start = key_bound_position(&range->start);
+    struct bucket bucket = {.id = bucket_id};
     struct pack_draft draft = {.meta = packer->meta,
                                .storage = packer->options.storage,
                                .pool = packer->pool,
-                               .bucket = bucket};
-    enum err err = pack_range(io, packer, &draft,
-                              start.bucket_id == bucket->id ? start.key : slice_of(NULL, 0));
+                               .bucket = &bucket};
+    enum err err = meta_bucket_of_id(io, packer->meta, packer->names, bucket_id, &bucket);
+    if (err == OK)
+        err = pack_queues(io, task, &draft,
+                          start.bucket_id == bucket_id ? start.key : slice_of(NULL, 0));
     pack_draft_reset(io, &draft);
-    bool is_unavailable = err == ERR_TIMEOUT || err == ERR_OUTCOME_UNKNOWN || err == ERR_BUSY;
-    if (is_unavailable && range->group != META_ROOT_GROUP) {
-        counter_add(packer->failures, 1);
-        return OK;
-    }
-    if (err != ERR_CORRUPT && err != ERR_INVALID)
+    if (err != ERR_CORRUPT && err != ERR_INVALID && err != ERR_NOT_FOUND)
         return err;
+    task->queued_ms = 0;
+    if (err == ERR_NOT_FOUND) /* it was deleted, or a recovered root has yet to learn of it */
+        return OK;
     counter_add(packer->failures, 1);
     log_warn(
         "pack: cannot pack the objects of a bucket; they stay where they are bucket=%s cause=%s",
-        bucket->name, err_text(err));
-    return OK;
-}
-
-/* The keys of a range that splits during the pass are packed in the next. */
-static enum err visit_bucket(struct io *io, struct packer *packer, const struct bucket *bucket,
-                             const struct range_directory *directory)
-{
-    struct key_position first = {.bucket_id = bucket->id};
-    for (uint32_t i = 0; i < directory->count; i++) {
-        const struct key_range *range = &directory->entries[i].range;
-        if (range->start.bucket_id == bucket->id || key_range_contains(range, first))
-            TRY(visit_range(io, packer, bucket, range));
-    }
-    return OK;
-}
-
-static enum err build_queue(struct io *io, struct packer *packer)
-{
-    while (!packer->queue_is_built) {
-        enum err err = meta_pack_queue_build(io, packer->meta);
-        if (err == ERR_TIMEOUT) /* the next pass completes it */
-            return OK;
-        if (err != ERR_EXISTS)
-            TRY(err);
-        packer->queue_is_built = err == ERR_EXISTS;
-        TRY(io_sleep_ms(io, PAUSE_MS));
-    }
-    return OK;
-}
-
-static enum err run_pass(struct io *io, struct packer *packer)
-{
-    AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, packer->meta, &level));
-    if (!level_has(level, FEATURE_PACKS))
-        return OK;
-    TRY(decide(io, packer));
-    if (packer->state == PACKING_ACTIVE)
-        TRY(build_queue(io, packer));
-    AUTO(range_directory) directory = NULL;
-    TRY(meta_ranges_list(io, packer->meta, &directory));
-    for (bool more = pack_policy_repacks(packer->state); more;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, packer->meta, slice_of(NULL, 0), bytes_slice(&after), BUCKETS_PAGE,
-                             &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            TRY(visit_bucket(io, packer, &page->buckets[i], directory));
-        more = page->truncated && page->count > 0;
-        bytes_clear(&after);
-        if (more)
-            bytes_append_text(&after, page->buckets[page->count - 1].name);
-    }
+        bucket.name, err_text(err));
     return OK;
 }
 
@@ -380,32 +358,128 @@ static uint64_t half_delay_ms(struct pack_flags flags, uint64_t ms_max)
     return ms < ms_max ? ms : ms_max;
 }
 
-static enum err step(struct io *io, struct task *task)
+static enum err take_turn(struct io *io, struct pack_task *task,
+                          const struct range_buckets *buckets)
 {
-    struct packer *packer = task->owner;
-    struct pack_agreement *agreement = &packer->agreement;
-    enum err err = pack_agreement_refresh(io, agreement);
-    uint64_t interval_ms = half_delay_ms(agreement->agreed, PASS_INTERVAL_MS_MAX);
-    task->pause_ms = half_delay_ms(agreement->own, err == OK ? REFRESH_MS_MAX : RETRY_MS_MAX);
-    if (err == ERR_UNSUPPORTED) /* the others get an interval in which to publish their flags */
-        packer->since_ns = io_now_ns(io);
-    if (!packer->options.is_coordinator(packer->options.context)) {
-        set_state(packer, PACKING_INACTIVE);
-        return task_idle(task);
+    struct packer *packer = task->range.owner;
+    uint64_t age_ms_max = half_delay_ms(packer->agreement.agreed, FACTS_AGE_MS_MAX) / 2;
+    if (packer->decided_ns == 0 || io_now_ns(io) - packer->decided_ns > age_ms_max * IO_NS_PER_MS)
+        TRY(decide(io, packer));
+    if (!pack_policy_repacks(packer->state)) {
+        task->queued_ms = 0;
+        return OK;
     }
-    if (err != ERR_UNSUPPORTED && io_now_ns(io) - packer->since_ns < interval_ms * IO_NS_PER_MS)
+    for (uint32_t i = 0; i < buckets->count; i++)
+        TRY(visit_bucket(io, task, &buckets->range, buckets->of[i].id));
+    return OK;
+}
+
+static enum err run_pass(struct io *io, struct pack_task *task)
+{
+    struct packer *packer = task->range.owner;
+    AUTO_VALUE(range_buckets) buckets = {0};
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, packer->meta, &level));
+    if (!level_has(level, FEATURE_PACKS))
+        return ERR_UNSUPPORTED;
+    TRY(meta_range_buckets(io, packer->meta, task->range.group, RANGE_WORK_PACKING, &buckets));
+    if (buckets.count == 0)
+        return OK;
+    TRY(fiber_mutex_lock(io, &packer->turn));
+    enum err err = take_turn(io, task, &buckets);
+    fiber_mutex_unlock(io, &packer->turn);
+    return err;
+}
+
+/* While nothing is due and nothing is queued, a step reads and sends nothing. */
+static enum err range_step(struct io *io, struct task *task)
+{
+    struct pack_task *own = range_task_begin(task);
+    struct packer *packer = own->range.owner;
+    /* The agreed delay can fall at any time, but not below this host's. */
+    task->pause_ms = half_delay_ms(packer->agreement.own, REFRESH_MS_MAX);
+    uint64_t interval_ms = half_delay_ms(packer->agreement.agreed, PASS_INTERVAL_MS_MAX);
+    if (own->passed_ns != 0 && io_now_ns(io) - own->passed_ns < interval_ms * IO_NS_PER_MS)
         return task_skip(task);
-    TRY(err);
-    err = run_pass(io, packer);
-    packer->since_ns = io_now_ns(io);
-    if (err != OK && err != ERR_CANCELED && err != ERR_NOT_LEADER) {
+    if (!range_task_take_change(&own->range) && own->queued_ms != 0 &&
+        !is_due(io, packer, own->queued_ms))
+        return OK;
+    own->queued_ms = UINT64_MAX;
+    enum err err = run_pass(io, own);
+    own->passed_ns = io_now_ns(io);
+    if (err != OK)
+        own->queued_ms = 0;
+    if (err == ERR_MOVED || !range_task_is_ours(&own->range))
+        return task_idle(task);
+    if (err != OK && err != ERR_CANCELED && err != ERR_UNSUPPORTED) {
         counter_add(packer->failures, 1);
-        log_info("pack: pass ended early; the next one continues cause=%s", err_text(err));
+        log_info("pack: pass ended early; the next one continues range=%" PRIu64 " cause=%s",
+                 own->range.group, err_text(err));
     }
     return err;
 }
 
-static const struct task_type PACK_TASK = TASK("packing", step, REFRESH_MS_MAX);
+static const struct task_type PACK_TASK = TASK("packing", range_step, REFRESH_MS_MAX);
+
+static bool may_pack(void *owner)
+{
+    const struct packer *packer = owner;
+    return packer->has_settled && packer->options.may_run(packer->options.context);
+}
+
+/* --- the host's task --- */
+
+/* A higher level can add to what is built. */
+static enum err build_queue(struct io *io, struct packer *packer, uint32_t level)
+{
+    while (packer->built_level != level) {
+        enum err err = meta_pack_queue_build(io, packer->meta);
+        if (err == ERR_TIMEOUT) /* the next step completes it */
+            return OK;
+        if (err == ERR_EXISTS)
+            packer->built_level = level;
+        else
+            TRY(err);
+        TRY(io_sleep_ms(io, PAUSE_MS));
+    }
+    return OK;
+}
+
+static enum err coordinate(struct io *io, struct packer *packer)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, packer->meta, &level));
+    if (!level_has(level, FEATURE_PACKS))
+        return OK;
+    TRY(decide(io, packer));
+    return packer->state == PACKING_ACTIVE ? build_queue(io, packer, level) : OK;
+}
+
+static enum err host_step(struct io *io, struct task *task)
+{
+    struct packer *packer = task->owner;
+    const struct packer_options *options = &packer->options;
+    struct pack_agreement *agreement = &packer->agreement;
+    enum err err = pack_agreement_refresh(io, agreement);
+    task->pause_ms = half_delay_ms(agreement->own, err == OK ? REFRESH_MS_MAX : RETRY_MS_MAX);
+    if (err == ERR_UNSUPPORTED) /* the others get an interval in which to publish their flags */
+        packer->since_ns = io_now_ns(io);
+    uint64_t interval_ms = half_delay_ms(
+        agreement->agreed, packer->has_settled ? PASS_INTERVAL_MS_MAX : REFRESH_MS_MAX);
+    bool is_due = io_now_ns(io) - packer->since_ns >= interval_ms * IO_NS_PER_MS;
+    packer->has_settled |= is_due && err == OK;
+    report_state(packer);
+    if (!options->is_coordinator(options->context) || !options->may_run(options->context))
+        return task_idle(task);
+    if (err != ERR_UNSUPPORTED && !is_due)
+        return task_skip(task);
+    TRY(err);
+    err = coordinate(io, packer);
+    packer->since_ns = io_now_ns(io);
+    return err;
+}
+
+static const struct task_type POLICY_TASK = TASK("packing-policy", host_step, REFRESH_MS_MAX);
 
 enum err packer_start(struct io *io, const struct packer_options *options,
                       struct packer **out_packer)
@@ -417,6 +491,7 @@ enum err packer_start(struct io *io, const struct packer_options *options,
         .meta = node_meta_client(options->node),
         .pool = buf_pool_new(POOL_BYTES),
         .since_ns = io_now_ns(io),
+        .names = bucket_names_new(),
         .state_gauge = metrics_gauge(
             metrics, "shale_packing_state", NULL,
             "Packing of small objects: 0 not on this host, 1 active, 2 paused, 3 would save no "
@@ -433,16 +508,24 @@ enum err packer_start(struct io *io, const struct packer_options *options,
     pack->bytes_min = pack->bytes_min != 0 ? pack->bytes_min : PACK_BYTES_MIN_DEFAULT;
     struct pack_flags own = {.mode = pack->mode, .delay_s = pack->delay_s};
     packer->agreement = (struct pack_agreement){.node = options->node, .own = own, .agreed = own};
-    set_state(packer, PACKING_INACTIVE);
+    fiber_mutex_init(&packer->turn);
+    gauge_set(packer->state_gauge, PACKING_INACTIVE);
     *out_packer = packer;
     if (!host_roles_include(storage_host_roles(node_storage(options->node), 0), HOST_ROLE_META))
         return OK;
-    return task_start(io, &PACK_TASK, packer, NULL);
+    range_tasks_add(options->tasks, &(struct range_job){.work = RANGE_WORK_PACKING,
+                                                        .type = &PACK_TASK,
+                                                        .state_bytes = sizeof(struct pack_task),
+                                                        .owner = packer,
+                                                        .may_run = may_pack});
+    return task_start(io, &POLICY_TASK, packer, NULL);
 }
 
 void packer_free(struct packer *packer)
 {
-    if (packer != NULL)
-        buf_pool_free(packer->pool);
+    if (packer == NULL)
+        return;
+    buf_pool_free(packer->pool);
+    bucket_names_free(packer->names);
     mem_free(packer);
 }

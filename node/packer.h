@@ -1,13 +1,15 @@
 /* The packer moves small objects from the metadata into erasure-coded blocks (meta/pack.h).
  *
- * It runs on the coordinator and keeps no state of its own: each pass reads the queues of every
- * bucket, and the metadata checks each move when it commits. Two packers that overlap during a
- * change of leader only waste work. All from reactor 0. */
+ * The leader of each key range packs the objects of that range. It keeps no state of its own: each
+ * pass reads the range's queues, and the metadata checks each move when it commits. Two packers
+ * that overlap during a change of leader only waste work. The coordinator builds the queues and
+ * reports the policy's decision. All from reactor 0. */
 #pragma once
 #include "node/node.h"
 #include "node/pack_options.h"
 
 struct packer;
+struct range_tasks;
 struct storage_client;
 
 struct packer_options {
@@ -15,12 +17,14 @@ struct packer_options {
     struct node *node;
     struct storage_client *storage;
     struct metrics *metrics;
+    struct range_tasks *tasks;
+    bool (*may_run)(void *context); /* this host is fit to pack */
     bool (*is_coordinator)(void *context);
     void *context;
 };
 
-/* Start the task, whose owner *out_packer is also set on failure. Stopping it abandons a pack
- * that is in progress. */
+/* Start the host's task, whose owner *out_packer is also set on failure, and add the job to
+ * `tasks`. Stopping those abandons a pack that is in progress. */
 enum err packer_start(struct io *io, const struct packer_options *options,
                       struct packer **out_packer);
 /* After the storage has stopped, because abandoned reads hold its buffers. Accepts NULL. */

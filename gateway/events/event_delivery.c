@@ -7,6 +7,7 @@
 #include "event_sending.h"
 #include "gateway/event_format.h"
 #include "meta/event_streams.h"
+#include "meta/range_tasks.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,13 +18,26 @@ enum {
     ROUND_MS = 2000, /* no send starts later, so that progress is committed and visible */
     METADATA_TIMEOUT_MS = 5000,
     ROUND_FAILURES_MAX = EVENT_SENDS_MAX, /* without a success: the target is probably down */
-    RANGE_ACKS_MAX = 2, /* attempts; the other ranges must not wait for one that is down */
+    RANGE_ACKS_MAX = 2,   /* attempts; the other ranges must not wait for one that is down */
+    QUEUE_RETRY_MS = 250, /* if a range is down, or waits for an ancestor */
+    IDLE_MS = 3600 * 1000,
     NO_EVENT = EVENT_PAGE_MAX,
+};
+
+/* The target's queue in one range, from its first event until it is found empty. */
+struct pending {
+    struct list_node node;
+    struct event_queue queue;
+    uint64_t retry_ns;
+    bool is_announced; /* again, since its last read began */
+    /* After failures, the next round begins with the chains from this position on, so that events
+     * that the target always rejects cannot keep the others from being tried. */
+    uint64_t resume_position;
 };
 
 /* Events are named by their index in the page. A chain is the events of one key. */
 struct round {
-    struct event_queue queue;
+    struct pending *pending;
     struct event_page *page;
     struct class_names classes;
     uint16_t successors[EVENT_PAGE_MAX]; /* the next event of the same chain, or NO_EVENT */
@@ -32,27 +46,32 @@ struct round {
     uint64_t until_ns;
     uint64_t delivered[EVENT_PAGE_MAX]; /* positions */
     uint32_t delivered_count, failures;
+    enum err err; /* of the metadata, while the sender was opened */
 };
 
 struct delivery {
     const struct event_dispatcher_options *options;
+    const struct range_tasks *tasks;
     struct event_target target;
-    struct event_reader *reader;
+    struct list pendings;        /* in the order of their turns */
     struct event_sender *sender; /* NULL until a round needs it */
-    struct signal wanted;
-    bool has_work, is_stopped, has_ended;
+    bool is_stopped;             /* the round sends no more; the sender is closed after it */
+    uint64_t backoff_ms, paused_until_ns;
     uint64_t failing_group; /* whose queue had the latest failures; 0: delivery has resumed */
-    struct fiber *fibers[EVENT_SENDS_MAX]; /* the first runs the rounds, the others help to send */
-    /* After failures, the next round begins with the chains from this position on, so that events
-     * that the target always rejects cannot keep the others from being tried. By queue. */
-    uint64_t resume_positions[META_RANGES_MAX];
+    /* Only these are canceled, so the task can always acknowledge. The first opens the sender. */
+    struct fiber *fibers[EVENT_SENDS_MAX];
     struct bytes error;
     struct round round;
 };
 
+static uint64_t group_of(const struct round *round)
+{
+    return round->pending->queue.group;
+}
+
 static bool is_active(const struct delivery *delivery)
 {
-    return !delivery->is_stopped && delivery->options->is_ours(delivery->options->context);
+    return !delivery->is_stopped && range_tasks_serve(delivery->tasks, group_of(&delivery->round));
 }
 
 /* --- sending one page --- */
@@ -113,7 +132,7 @@ static enum err send_event(struct io *io, struct delivery *delivery, uint16_t in
     int bytes =
         snprintf(id, sizeof id, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64,
                  event->time_ms, event->term, event->index, delivery->target.id, event->position);
-    uint64_t group = delivery->round.queue.group;
+    uint64_t group = group_of(&delivery->round);
     if (group != META_ROOT_GROUP) /* both sides of a split continue the same counters */
         (void)snprintf(id + bytes, sizeof id - (size_t)bytes, "-%" PRIx64, group); /* it fits */
     struct event_message message = {.body = bytes_slice(&body), .id = id};
@@ -159,7 +178,7 @@ static void help_send(struct io *io, void *argument)
 static void send_page(struct io *io, struct delivery *delivery)
 {
     struct round *round = &delivery->round;
-    uint64_t *resume_position = &delivery->resume_positions[round->queue.index];
+    uint64_t *resume_position = &round->pending->resume_position;
     build_chains(round, *resume_position);
     round->until_ns = io_now_ns(io) + ROUND_MS * IO_NS_PER_MS;
     struct fiber_group helpers;
@@ -172,6 +191,27 @@ static void send_page(struct io *io, struct delivery *delivery)
     fiber_group_wait(io, &helpers);
     bool is_cut_short = round->failures > 0 && round->started_chains < round->chain_count;
     *resume_position = is_cut_short ? round->page->events[next_head(round)].position : 0;
+}
+
+static void open_and_send(struct io *io, void *argument)
+{
+    struct delivery *delivery = argument;
+    const struct event_dispatcher_options *options = delivery->options;
+    struct round *round = &delivery->round;
+    enum err err = OK;
+    delivery->fibers[0] = io_self(io);
+    (void)io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_MS * IO_NS_PER_MS);
+    if (delivery->sender == NULL)
+        err = event_sender_open(io, options->meta, options->transport,
+                                slice_of_text(delivery->target.name), &delivery->sender,
+                                &delivery->error);
+    if (err == OK)
+        send_page(io, delivery);
+    else if (err == ERR_IO || err == ERR_MISMATCH)
+        round->failures = delivery->is_stopped ? 0 : 1;
+    else
+        round->err = err; /* not the target's fault */
+    delivery->fibers[0] = NULL;
 }
 
 /* --- rounds --- */
@@ -197,8 +237,8 @@ static void log_outcome(struct delivery *delivery)
         log_warn("events: cannot deliver to a target; retrying with backoff target=%s cause=%.*s",
                  delivery->target.name, SLICE_PRINT(bytes_slice(&delivery->error)));
     if (is_failing) {
-        delivery->failing_group = delivery->round.queue.group;
-    } else if (delivery->failing_group == delivery->round.queue.group) {
+        delivery->failing_group = group_of(&delivery->round);
+    } else if (delivery->failing_group == group_of(&delivery->round)) {
         log_info("events: delivery has resumed target=%s", delivery->target.name);
         delivery->failing_group = 0;
     }
@@ -219,104 +259,144 @@ static enum err acknowledge(struct io *io, struct delivery *delivery)
     log_outcome(delivery);
     for (unsigned attempts = 1;; attempts++) {
         begin_metadata_call(io);
-        enum err err = meta_event_ack(io, delivery->options->meta, round->queue.group, &ack);
-        bool gives_up = round->queue.group != META_ROOT_GROUP && attempts == RANGE_ACKS_MAX;
+        enum err err = meta_event_ack(io, delivery->options->meta, group_of(round), &ack);
+        bool gives_up = group_of(round) != META_ROOT_GROUP && attempts == RANGE_ACKS_MAX;
         if (err == OK || err == ERR_NOT_FOUND || gives_up || !is_active(delivery))
             return err;
         TRY(io_sleep_ms(io, BACKOFF_MS_MIN));
     }
 }
 
+/* ERR_NOT_FOUND: the queue is empty, or its target is gone. */
 static enum err run_round(struct io *io, struct delivery *delivery)
 {
-    const struct event_dispatcher_options *options = delivery->options;
+    struct meta_client *meta = delivery->options->meta;
     struct round *round = &delivery->round;
     AUTO(event_page) page = NULL;
-    *round = (struct round){.page = NULL};
     begin_metadata_call(io);
-    TRY(meta_event_reader_next(io, delivery->reader, &round->queue, &page));
+    TRY(meta_event_queue_read(io, meta, &round->pending->queue, &page));
     if (page->count == 0)
-        return OK;
-    begin_metadata_call(io); /* an unavailable range may have used up the time */
+        return ERR_NOT_FOUND;
+    begin_metadata_call(io); /* an unavailable ancestor may have used up the time */
     if (has_transition(page))
-        TRY(meta_class_names(io, options->meta, &round->classes));
-    enum err err = OK;
-    if (delivery->sender == NULL)
-        err = event_sender_open(io, options->meta, options->transport,
-                                slice_of_text(delivery->target.name), &delivery->sender,
-                                &delivery->error);
-    if (err != OK && err != ERR_IO && err != ERR_MISMATCH)
-        return err; /* not the target's fault */
+        TRY(meta_class_names(io, meta, &round->classes));
+    if (delivery->is_stopped)
+        return OK;
+    struct fiber_group sending;
+    fiber_group_init(&sending);
     round->page = page;
-    if (err == OK)
-        send_page(io, delivery);
-    else
-        round->failures++;
+    enum err err = fiber_group_spawn(io, &sending, open_and_send, delivery);
+    fiber_group_wait(io, &sending);
     round->page = NULL;
+    TRY(err);
+    TRY(round->err);
     return acknowledge(io, delivery);
 }
 
-static void run_rounds(struct io *io, void *argument)
+static void back_off(struct io *io, struct delivery *delivery)
 {
-    struct delivery *delivery = argument;
-    const struct round *round = &delivery->round;
-    uint64_t backoff_ms = BACKOFF_MS_MIN;
-    AUTO(event_reader) reader = meta_event_reader_new(delivery->options->meta, delivery->target.id);
-    delivery->reader = reader;
-    delivery->fibers[0] = io_self(io);
-    while (!delivery->is_stopped && !io_canceled(io)) {
-        if (!delivery->has_work) {
-            io_set_deadline(io, 0);
-            (void)signal_wait(io, &delivery->wanted, 0); /* the loop checks why it ended */
-            continue;
-        }
-        enum err err = run_round(io, delivery);
-        if (err == OK && round->delivered_count > 0)
-            backoff_ms = BACKOFF_MS_MIN;
-        if (err == OK && round->failures == 0) {
-            delivery->has_work = round->delivered_count > 0;
-            continue;
-        }
-        uint64_t wake_ns = io_now_ns(io) + backoff_ms * IO_NS_PER_MS;
-        if (delivery->sender != NULL && delivery->sender->paused_until_ns > wake_ns)
-            wake_ns = delivery->sender->paused_until_ns;
-        (void)io_sleep_until(io, wake_ns); /* canceled: the loop ends */
-        backoff_ms = 2 * backoff_ms < BACKOFF_MS_MAX ? 2 * backoff_ms : BACKOFF_MS_MAX;
-    }
-    delivery->fibers[0] = NULL;
-    if (delivery->sender != NULL)
-        delivery->sender->close(io, delivery->sender);
-    delivery->has_ended = true;
+    if (delivery->round.delivered_count > 0)
+        delivery->backoff_ms = BACKOFF_MS_MIN;
+    if (delivery->round.failures == 0)
+        return;
+    uint64_t until_ns = io_now_ns(io) + delivery->backoff_ms * IO_NS_PER_MS;
+    uint64_t asked_ns = delivery->sender != NULL ? delivery->sender->paused_until_ns : 0;
+    delivery->paused_until_ns = asked_ns > until_ns ? asked_ns : until_ns;
+    delivery->backoff_ms =
+        2 * delivery->backoff_ms < BACKOFF_MS_MAX ? 2 * delivery->backoff_ms : BACKOFF_MS_MAX;
 }
+
+static enum err take_turn(struct io *io, struct delivery *delivery, struct pending *pending)
+{
+    delivery->round = (struct round){.pending = pending};
+    pending->is_announced = false;
+    enum err err = run_round(io, delivery);
+    back_off(io, delivery);
+    list_remove(&delivery->pendings, &pending->node);
+    if (err == ERR_NOT_FOUND && !pending->is_announced) {
+        mem_free(pending);
+        return OK;
+    }
+    list_push_back(&delivery->pendings, &pending->node);
+    if (err == OK || err == ERR_NOT_FOUND)
+        return OK;
+    pending->retry_ns = io_now_ns(io) + QUEUE_RETRY_MS * IO_NS_PER_MS;
+    return err == ERR_WOULD_BLOCK ? OK : err;
+}
+
+/* Forgets the ranges that have another leader now. NULL: none is due before *next_ns. */
+static struct pending *find_turn(struct io *io, struct delivery *delivery, uint64_t *next_ns)
+{
+    LIST_EACH(struct pending, pending, &delivery->pendings, node)
+    {
+        if (!range_tasks_serve(delivery->tasks, pending->queue.group)) {
+            list_remove(&delivery->pendings, &pending->node);
+            mem_free(pending);
+            continue;
+        }
+        uint64_t due_ns = pending->retry_ns > delivery->paused_until_ns ? pending->retry_ns
+                                                                        : delivery->paused_until_ns;
+        if (due_ns <= io_now_ns(io))
+            return pending;
+        if (*next_ns == 0 || due_ns < *next_ns)
+            *next_ns = due_ns;
+    }
+    return NULL;
+}
+
+static void close_sender(struct io *io, struct task *task)
+{
+    struct delivery *delivery = task->owner;
+    struct event_sender *sender = TAKE(delivery->sender);
+    if (sender != NULL)
+        sender->close(io, sender);
+}
+
+/* A target that fails is reported in its own status, and is no failure of the task. */
+static enum err deliver(struct io *io, struct task *task)
+{
+    struct delivery *delivery = task->owner;
+    task->subject = delivery->target.name;
+    if (delivery->is_stopped) { /* the target was updated */
+        delivery->is_stopped = false;
+        delivery->backoff_ms = BACKOFF_MS_MIN;
+        delivery->paused_until_ns = 0;
+        close_sender(io, task);
+    }
+    struct pending *pending = delivery->is_stopped ? NULL : find_turn(io, delivery, &task->next_ns);
+    if (pending == NULL)
+        return delivery_is_idle(delivery) ? task_idle(task) : task_skip(task);
+    task->next_ns = io_now_ns(io);
+    return take_turn(io, delivery, pending);
+}
+
+static const struct task_type DELIVERY_TASK =
+    TASK("event-delivery", deliver, IDLE_MS, .finish = close_sender, .completes_step = true);
 
 /* --- life cycle --- */
 
 struct delivery *delivery_start(struct io *io, const struct event_dispatcher_options *options,
-                                const struct event_target *target, struct fiber_group *group)
+                                const struct range_tasks *tasks, const struct event_target *target)
 {
     struct delivery *delivery = mem_new(struct delivery);
     delivery->options = options;
+    delivery->tasks = tasks;
     delivery->target = *target;
+    delivery->backoff_ms = BACKOFF_MS_MIN;
     delivery->error.max = EVENT_ERROR_BYTES_MAX;
-    signal_init(&delivery->wanted);
-    if (fiber_group_spawn(io, group, run_rounds, delivery) == OK)
+    list_init(&delivery->pendings);
+    if (task_start(io, &DELIVERY_TASK, delivery, NULL) == OK)
         return delivery;
     mem_free(delivery);
     return NULL;
 }
 
-const struct event_target *delivery_target(const struct delivery *delivery)
+uint64_t delivery_target_id(const struct delivery *delivery)
 {
-    return &delivery->target;
+    return delivery->target.id;
 }
 
-void delivery_wake(struct io *io, struct delivery *delivery)
-{
-    delivery->has_work = true;
-    signal_wake_all(io, &delivery->wanted);
-}
-
-void delivery_stop(struct io *io, struct delivery *delivery)
+static void stop_sends(struct io *io, struct delivery *delivery)
 {
     delivery->is_stopped = true;
     for (unsigned i = 0; i < EVENT_SENDS_MAX; i++) {
@@ -325,16 +405,53 @@ void delivery_stop(struct io *io, struct delivery *delivery)
     }
 }
 
-bool delivery_has_ended(const struct delivery *delivery)
+static void announce(struct delivery *delivery, uint64_t group)
 {
-    return delivery->has_ended;
+    LIST_EACH(struct pending, pending, &delivery->pendings, node)
+    {
+        if (pending->queue.group == group) {
+            pending->is_announced = true;
+            return;
+        }
+    }
+    struct pending *pending = mem_new(struct pending);
+    pending->queue = (struct event_queue){.group = group, .target_id = delivery->target.id};
+    list_push_back(&delivery->pendings, &pending->node);
 }
 
-void delivery_free(struct delivery *delivery)
+void delivery_update(struct io *io, struct delivery *delivery, uint64_t group,
+                     const struct event_target *target)
 {
-    if (delivery == NULL)
-        return;
-    assert(delivery->has_ended);
+    bool is_newer = target->revision > delivery->target.revision;
+    if (is_newer) {
+        delivery->target.revision = target->revision;
+        stop_sends(io, delivery);
+    }
+    if (target->backlog.events > 0)
+        announce(delivery, group);
+    if (is_newer || target->backlog.events > 0)
+        task_wake(io, &DELIVERY_TASK, delivery);
+}
+
+bool delivery_is_idle(const struct delivery *delivery)
+{
+    return list_empty(&delivery->pendings);
+}
+
+void delivery_cancel(struct io *io, struct delivery *delivery)
+{
+    stop_sends(io, delivery);
+    task_cancel(io, &DELIVERY_TASK, delivery);
+}
+
+void delivery_stop(struct io *io, struct delivery *delivery)
+{
+    delivery_cancel(io, delivery);
+    task_stop(io, &DELIVERY_TASK, delivery);
+    LIST_EACH(struct pending, pending, &delivery->pendings, node)
+    {
+        mem_free(pending);
+    }
     bytes_deinit(&delivery->error);
     mem_free(delivery);
 }

@@ -1,111 +1,116 @@
-/* See gateway/event_dispatcher.h. This file keeps one delivery for each target. */
+/* See gateway/event_dispatcher.h. The task of each range hands its backlogs to the deliveries, of
+ * which this file keeps one for each target. */
 #include "gateway/event_dispatcher.h"
 
 #include "event_delivery.h"
-#include "runtime/task.h"
+#include "meta/event_streams.h"
+#include "meta/range_tasks.h"
 
 enum {
-    /* Polling bounds the latency of an event. It costs one read for all targets together. */
-    POLL_MS = 50,
-    POLL_QUIET_MS = 200,
-    POLL_UNUSED_MS = 1000, /* without targets */
-    QUIET_AFTER_MS = 60 * 1000,
+    IDLE_MS = 3600 * 1000, /* a task is woken when a queue gets its first event */
+    POLL_MS = 200,         /* while range_task_must_poll */
+    POLL_UNUSED_MS = 2000, /* likewise, without targets */
+    RETRY_MS_MAX = 5000,
     LIST_TIMEOUT_MS = 5000,
 };
 
-struct dispatcher {
-    const struct event_dispatcher_options *options;
+struct event_dispatcher {
+    struct event_dispatcher_options options;
+    const struct range_tasks *tasks;
     struct delivery *deliveries[EVENT_TARGETS_MAX]; /* in no order; NULL: a free slot */
-    struct fiber_group fibers;
-    uint64_t busy_until_ns;
 };
 
-/* `list` is NULL if this host delivers to no target. */
-static bool is_current(const struct event_target_list *list, const struct event_target *target)
+static bool is_listed(const struct event_target_list *list, uint64_t id)
 {
-    for (uint32_t i = 0; list != NULL && i < list->count; i++) {
-        if (list->targets[i].id == target->id)
-            return list->targets[i].revision == target->revision;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->targets[i].id == id)
+            return true;
     }
     return false;
 }
 
-static void stop_outdated(struct io *io, struct dispatcher *dispatcher,
-                          const struct event_target_list *list)
+/* A range may merely not have installed the target, so a delivery that has work stays. */
+static void stop_removed(struct io *io, struct event_dispatcher *dispatcher,
+                         const struct event_target_list *list)
 {
     for (unsigned i = 0; i < EVENT_TARGETS_MAX; i++) {
-        struct delivery *delivery = dispatcher->deliveries[i];
-        if (delivery == NULL)
-            continue;
-        if (delivery_has_ended(delivery))
-            delivery_free(TAKE(dispatcher->deliveries[i]));
-        else if (!is_current(list, delivery_target(delivery)))
-            delivery_stop(io, delivery);
+        const struct delivery *delivery = dispatcher->deliveries[i];
+        if (delivery != NULL && delivery_is_idle(delivery) &&
+            !is_listed(list, delivery_target_id(delivery)))
+            delivery_stop(io, TAKE(dispatcher->deliveries[i]));
     }
 }
 
-/* If the target's previous delivery is still ending, or no slot or fiber is free, a later poll
- * tries again. */
-static void wake(struct io *io, struct dispatcher *dispatcher, const struct event_target *target)
+/* ERR_BUSY: no slot or fiber is free. */
+static enum err hand_over(struct io *io, struct event_dispatcher *dispatcher, uint64_t group,
+                          const struct event_target *target)
 {
-    struct delivery **free_slot = NULL;
+    struct delivery **slot = NULL;
     for (unsigned i = 0; i < EVENT_TARGETS_MAX; i++) {
         struct delivery *delivery = dispatcher->deliveries[i];
         if (delivery == NULL) {
-            free_slot = &dispatcher->deliveries[i];
-        } else if (delivery_target(delivery)->id == target->id) {
-            delivery_wake(io, delivery);
-            return;
+            slot = &dispatcher->deliveries[i];
+        } else if (delivery_target_id(delivery) == target->id) {
+            delivery_update(io, delivery, group, target);
+            return OK;
         }
     }
-    if (free_slot == NULL)
-        return;
-    *free_slot = delivery_start(io, dispatcher->options, target, &dispatcher->fibers);
-    if (*free_slot != NULL)
-        delivery_wake(io, *free_slot);
-}
-
-static enum err poll_targets(struct io *io, struct task *task)
-{
-    struct dispatcher *dispatcher = task->state;
-    const struct event_dispatcher_options *options = dispatcher->options;
-    if (!options->is_ours(options->context)) {
-        stop_outdated(io, dispatcher, NULL);
-        return task_idle(task);
-    }
-    AUTO(event_target_list) list = NULL;
-    TRY(meta_event_target_list(io, options->meta, &list));
-    stop_outdated(io, dispatcher, list);
-    for (uint32_t i = 0; i < list->count; i++) {
-        if (list->targets[i].backlog.events > 0) {
-            dispatcher->busy_until_ns = io_now_ns(io) + QUIET_AFTER_MS * IO_NS_PER_MS;
-            wake(io, dispatcher, &list->targets[i]);
-        }
-    }
-    if (list->count == 0)
-        task->pause_ms = POLL_UNUSED_MS;
-    else if (io_now_ns(io) < dispatcher->busy_until_ns)
-        task->pause_ms = POLL_MS;
+    if (target->backlog.events == 0)
+        return OK;
+    if (slot != NULL)
+        *slot = delivery_start(io, &dispatcher->options, dispatcher->tasks, target);
+    if (slot == NULL || *slot == NULL)
+        return FAIL(ERR_BUSY, "cannot start a delivery target=%s", target->name);
+    delivery_update(io, *slot, group, target);
     return OK;
 }
 
-static void stop_deliveries(struct io *io, struct task *task)
+static enum err dispatch(struct io *io, struct task *task)
 {
-    struct dispatcher *dispatcher = task->state;
-    stop_outdated(io, dispatcher, NULL);
-    fiber_group_wait(io, &dispatcher->fibers);
-    for (unsigned i = 0; i < EVENT_TARGETS_MAX; i++)
-        delivery_free(dispatcher->deliveries[i]);
+    struct range_task *own = range_task_begin(task);
+    struct event_dispatcher *dispatcher = own->owner;
+    AUTO(event_target_list) list = NULL;
+    (void)range_task_take_change(own); /* this step covers it */
+    TRY(meta_event_range_targets(io, dispatcher->options.meta, own->group, &list));
+    stop_removed(io, dispatcher, list);
+    enum err result = OK;
+    for (uint32_t i = 0; i < list->count; i++) {
+        enum err err = hand_over(io, dispatcher, own->group, &list->targets[i]);
+        result = result != OK ? result : err;
+    }
+    if (range_task_must_poll(own))
+        task->pause_ms = list->count > 0 ? POLL_MS : POLL_UNUSED_MS;
+    return result;
 }
 
 static const struct task_type DISPATCH_TASK =
-    TASK("event-dispatch", poll_targets, POLL_QUIET_MS, .finish = stop_deliveries,
-         .delay_ms = POLL_MS, .timeout_ms = LIST_TIMEOUT_MS);
+    TASK("event-dispatch", dispatch, IDLE_MS, .retry_ms = POLL_MS, .retry_ms_max = RETRY_MS_MAX,
+         .timeout_ms = LIST_TIMEOUT_MS);
 
-enum err event_dispatcher_start(struct io *io, struct event_dispatcher_options *options)
+struct event_dispatcher *event_dispatcher_start(struct range_tasks *tasks,
+                                                const struct event_dispatcher_options *options)
 {
-    struct dispatcher *dispatcher = mem_new(struct dispatcher);
-    dispatcher->options = options;
-    fiber_group_init(&dispatcher->fibers);
-    return task_start(io, &DISPATCH_TASK, options, dispatcher);
+    struct event_dispatcher *dispatcher = mem_new(struct event_dispatcher);
+    dispatcher->options = *options;
+    dispatcher->tasks = tasks;
+    range_tasks_add(tasks, &(struct range_job){.work = RANGE_WORK_EVENTS,
+                                               .type = &DISPATCH_TASK,
+                                               .state_bytes = sizeof(struct range_task),
+                                               .owner = dispatcher});
+    return dispatcher;
+}
+
+void event_dispatcher_stop(struct io *io, struct event_dispatcher *dispatcher)
+{
+    if (dispatcher == NULL)
+        return;
+    for (unsigned i = 0; i < EVENT_TARGETS_MAX; i++) {
+        if (dispatcher->deliveries[i] != NULL)
+            delivery_cancel(io, dispatcher->deliveries[i]);
+    }
+    for (unsigned i = 0; i < EVENT_TARGETS_MAX; i++) {
+        if (dispatcher->deliveries[i] != NULL)
+            delivery_stop(io, dispatcher->deliveries[i]);
+    }
+    mem_free(dispatcher);
 }

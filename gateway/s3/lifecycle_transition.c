@@ -80,16 +80,6 @@ enum s3_error lifecycle_check_transitions(const struct lifecycle_rule *rule,
 
 /* --- evaluation --- */
 
-bool lifecycle_has_transitions(const struct lifecycle *lifecycle)
-{
-    for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
-        const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        if (rule->enabled && rule->transitions.count + rule->noncurrent_transitions.count > 0)
-            return true;
-    }
-    return false;
-}
-
 static bool is_large_enough(const struct lifecycle *lifecycle, const struct lifecycle_rule *rule,
                             uint64_t bytes, unsigned rank)
 {

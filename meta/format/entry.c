@@ -398,6 +398,13 @@ static void walk_expire(struct codec *codec, struct command *command)
     walk_reason(codec, &command->expire);
 }
 
+static void walk_schedule(struct codec *codec, struct command *command)
+{
+    CODEC_NUMBER(codec, command->schedule.work, RANGE_WORK_TRANSITION);
+    CODEC_NUMBER(codec, command->schedule.action, SCHEDULE_REMOVE);
+    codec_slice(codec, &command->schedule.row, SCHEDULE_BYTES_MAX);
+}
+
 static void walk_rewrap(struct codec *codec, struct command *command)
 {
     struct command_rewrap *rewrap = &command->rewrap;

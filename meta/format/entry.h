@@ -20,6 +20,7 @@
 #include "meta/relocate.h"
 #include "meta/rewrap.h"
 #include "rows.h"
+#include "schedule_rows.h"
 #include "split_rows.h"
 #include "usage_rows.h"
 
@@ -151,6 +152,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(EVENT_ACCESS, 116, event, KEY(event), 8, DATA)                                               \
     X(PACK_QUEUE_BUILD, 117, nothing, GROUP, 9, METADATA)                                          \
     X(PACK_COMMIT, 118, pack, KEY(pack), 9, METADATA)                                              \
+    X(SCHEDULE, 170, schedule, GROUP, 11, DELETE) /* of lifecycle passes */                        \
     X(BLOCK_STAGE_KEYED, 119, stage, KEY(stage), 10, DATA)                                         \
     X(INTENT_DROP_KEYED, 120, keyed_intent, KEY(intent), 10, RECLAIM)                              \
     X(INTENT_RENEW_KEYED, 121, keyed_intent, KEY(intent), 10, METADATA)                            \
@@ -430,6 +432,7 @@ struct command {
         struct expire_request expire;
         struct relocation relocate; /* owns its blocks after decoding */
         struct pack_commit pack;    /* owns its members after decoding */
+        struct command_schedule schedule;
         struct quota_change quota;
         struct command_upload upload;
         struct command_tag tag;

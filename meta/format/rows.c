@@ -413,6 +413,11 @@ static void walk_pack_row(struct codec *codec, struct pack_row *row)
     codec_number(codec, &row->live_bytes, UINT64_MAX);
     if (row->state == 0 || row->live_bytes == 0)
         codec_fail(codec);
+    if (codec_reading(codec) ? codec->in.rest.bytes == 0 : row->small_in == 0)
+        return;
+    codec_number(codec, &row->small_in, UINT64_MAX);
+    if (row->small_in == 0)
+        codec_fail(codec);
 }
 
 #define DEFINE_ROW(type) DEFINE_ROW_CODEC(type, walk_##type)

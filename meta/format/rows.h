@@ -73,6 +73,8 @@ enum row_table {
     TABLE_SCOPE = 0x5e,         /* install_rows.h */
     TABLE_REPLICA_HOLDS = 0x5f, /* replaced_rows.h, as is the next */
     TABLE_REPLACED = 0x60,
+    TABLE_SCHEDULE = 0x68,   /* schedule_rows.h */
+    TABLE_SMALL_PACK = 0x69, /* state_pack.h */
 };
 
 enum {
@@ -289,11 +291,12 @@ struct pack_queue_row {
 enum pack_state {
     PACK_FILLING = 1, /* its intent is open, so it may gain members */
     PACK_DENSE = 2,
-    PACK_SPARSE = 3, /* less than half was live at some time; its members are queued */
+    PACK_SPARSE = 3, /* less than half was live, or it is being merged; its members are queued */
 };
 struct pack_row {
     enum pack_state state;
     uint64_t live_bytes; /* the sum over its members, copies included; never 0 */
+    uint64_t small_in;   /* the bucket under which TABLE_SMALL_PACK lists it; 0: none */
 };
 
 /* One pair per row type. Encoders append; the caller's `out` is large enough

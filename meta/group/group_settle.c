@@ -1,6 +1,7 @@
 /* Matching applied entries with the proposals that wait for them. */
 #include "base/mem.h"
 #include "group_core.h"
+#include "group_tasks.h"
 
 struct confirmation {
     struct meta_group *group;
@@ -106,6 +107,7 @@ void group_settle_batch(struct io *io, struct meta_group *group, const struct ap
 {
     settle_own(io, group, batch);
     settle_foreign(group, batch);
+    group_tasks_note_batch(io, group, batch);
     enum fate opening = group->session_opening
                             ? fate_of(batch, group->opening.index, group->opening.term)
                             : FATE_OPEN;

@@ -10,6 +10,7 @@
 #include "query_install.h"
 #include "query_object.h"
 #include "query_pack.h"
+#include "query_range_work.h"
 #include "query_references.h"
 #include "query_refused.h"
 #include "query_split.h"
@@ -84,6 +85,8 @@ static const struct query_type *const types[] = {
     [74] = &event_feed_query,
 
     [90] = &pack_queue_query,
+    [190] = &range_buckets_query,
+    [191] = &schedule_query,
 
     [177] = &witness_query,
 

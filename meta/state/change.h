@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "kv/kv.h"
 #include "meta/events.h"
+#include "meta/range_work.h"
 #include "rows.h"
 #include "usage_rows.h"
 
@@ -26,6 +27,11 @@ struct open_buckets {
     _Atomic uint32_t config_kinds;
     _Atomic bool any_quota;                /* likewise */
     bool knows_pack_queue, has_pack_queue; /* whether the row of TABLE_PACK_BUILD exists */
+    /* No lifecycle schedule of the bucket has a later `changed_ms`. Placed like `ids`. */
+    struct noted_change {
+        uint64_t bucket_id, changed_ms;
+    } noted[OPEN_BUCKETS_MAX];
+    _Atomic uint64_t work_indexes[RANGE_WORK_KINDS]; /* state_range_work.h */
 };
 
 /* Neighbouring block ids that the store has as unwritten: nothing refers to them, and their lease
@@ -78,7 +84,8 @@ struct change {
     /* counters as the entry leaves them */
     struct applied_row applied;
     struct change_usage usage;
-    struct event event; /* state_events.h; EVENT_NONE: the entry changes no version */
+    struct event event;  /* state_events.h; EVENT_NONE: the entry changes no version */
+    uint64_t version_ms; /* when the version of that event was modified */
 };
 
 void change_deinit(struct change *change);

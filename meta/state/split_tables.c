@@ -32,6 +32,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_PACK_QUEUE:
     case TABLE_PACK:
     case TABLE_REPACK_QUEUE:
+    case TABLE_SMALL_PACK:
     case TABLE_SHARED_BLOCK:
     case TABLE_SHARED_MANIFEST:
         return FATE_DERIVED;
@@ -39,6 +40,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_BUCKET_CONFIG:
     case TABLE_BUCKET_USAGE:
     case TABLE_SCOPE:
+    case TABLE_SCHEDULE:
         return FATE_BUCKET;
     case TABLE_SESSION:
     case TABLE_RESULT:

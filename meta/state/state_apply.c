@@ -12,6 +12,7 @@
 #include "state_recovery.h"
 #include "state_removal.h"
 #include "state_replaced.h"
+#include "state_schedule.h"
 #include "state_split.h"
 #include "state_usage.h"
 #include "state_witness.h"
@@ -110,6 +111,8 @@ static enum err judge(struct change *change, const struct command *command, stru
         err = usage_commit(change, result);
     if (err == ERR_QUOTA)
         result->kind = RESULT_NOTHING;
+    if (err == OK)
+        err = schedules_note_command(change, command);
     if (err == OK)
         err = events_commit(change, command, result);
     if (err == OK)

@@ -5,6 +5,7 @@
 #include "meta/event_envelope.h"
 #include "meta/features.h"
 #include "read.h"
+#include "state_range_work.h"
 #include "state_split.h"
 
 #include <assert.h>
@@ -24,6 +25,7 @@ void event_note(struct change *change, enum event_type type, uint64_t bucket_id,
                                    .bytes = row->bytes,
                                    .etag = row->etag,
                                    .storage_class = row->storage_class};
+    change->version_ms = row->modified_ms;
 }
 
 void event_note_expired(struct change *change)
@@ -76,8 +78,10 @@ static enum err append(struct change *change, struct target_row *row, const stru
     event_row_add_envelope(&value, rule);
     struct row_key key = row_key_2(TABLE_EVENT, row->target.id, ++row->last_position);
     change_put(change, &key, &value);
-    if (backlog->events == 0)
+    if (backlog->events == 0) {
         backlog->oldest_ms = event->time_ms;
+        range_work_note(change, RANGE_WORK_EVENTS); /* a delivery goes on until it finds none */
+    }
     backlog->events++;
     assert(backlog->events <= row->target.backlog_max); /* I71 */
     backlog->bytes += value.bytes;

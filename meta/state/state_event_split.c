@@ -2,6 +2,7 @@
 #include "state_events.h"
 
 #include "apply.h"
+#include "state_range_work.h"
 
 /* --- splits --- */
 
@@ -108,6 +109,7 @@ static enum err remove_unlisted(struct change *change, const struct event_target
 enum err events_install_targets(struct change *change, const struct event_target *targets,
                                 uint32_t count)
 {
+    range_work_note(change, RANGE_WORK_EVENTS);
     TRY(remove_unlisted(change, targets, count));
     for (uint32_t i = 0; i < count; i++) {
         struct target_row row = {.last_position = 0};

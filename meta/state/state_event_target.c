@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "read.h"
+#include "state_range_work.h"
 
 #include <assert.h>
 
@@ -146,6 +147,7 @@ static enum err apply_target_put(struct change *change, const struct command_tar
     struct row_key key = config_key(target);
     struct target_config_row config = {.target_id = row.target.id, .sealed = command->sealed};
     CHANGE_WRITE(change, &key, target_config_row, &config);
+    range_work_note(change, RANGE_WORK_EVENTS);
     return OK;
 }
 
@@ -161,6 +163,7 @@ enum err apply_target_remove(struct change *change, const struct command_target 
     change_delete(change, &key);
     key = row_key_1(TABLE_EVENT_TARGET, row.target.id);
     change_delete(change, &key);
+    range_work_note(change, RANGE_WORK_EVENTS);
     return OK;
 }
 

@@ -3,15 +3,21 @@
 
 #include "base/crc.h"
 #include "meta/chunks.h"
+#include "meta/features.h"
 #include "read_owned.h"
 #include "sharing.h"
+#include "state_range_work.h"
 #include "state_replaced.h"
 #include "state_split.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
-enum { BUILD_ROWS_PER_ENTRY = 1024 };
+enum {
+    BUILD_ROWS_PER_ENTRY = 1024,
+    SMALL_PACKS_MAX = 64, /* of one bucket; merging keeps them below 30 */
+};
 
 /* --- the queues --- */
 
@@ -42,6 +48,7 @@ static void enqueue(struct change *change, uint64_t bucket_id, struct slice key,
                                     .inline_bytes =
                                         row->layout == LAYOUT_INLINE ? member_bytes(row) : 0};
     CHANGE_WRITE(change, &at, pack_queue_row, &queued);
+    range_work_note(change, RANGE_WORK_PACKING);
 }
 
 static void dequeue(struct change *change, uint64_t bucket_id, struct slice key,
@@ -129,29 +136,6 @@ static enum err build_step(struct change *change, struct row_key *cursor)
     return change->broken;
 }
 
-/* See meta_pack_queue_build. */
-static enum err apply_pack_queue_build(struct change *change)
-{
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key key = row_key_table(TABLE_PACK_BUILD);
-    struct row_key cursor = row_key_table(TABLE_CURRENT);
-    struct slice stored = {0};
-    enum err err = CHANGE_READ(change, &key, bytes_row, &value, &stored);
-    if (err != ERR_NOT_FOUND) {
-        TRY(err);
-        if (stored.bytes == 0)
-            return FAIL(ERR_EXISTS, "the pack queue is complete");
-        if (stored.bytes > sizeof cursor.data)
-            return change_check(change, FAIL(ERR_CORRUPT, "cursor of the pack queue is too long"));
-        memcpy(cursor.data, stored.data, stored.bytes);
-        cursor.bytes = stored.bytes;
-    }
-    TRY(build_step(change, &cursor));
-    CHANGE_WRITE(change, &key, bytes_row, row_key_slice(&cursor));
-    change->open_buckets->knows_pack_queue = false;
-    return OK;
-}
-
 /* --- members --- */
 
 static struct row_key pack_key(struct block_id id)
@@ -178,11 +162,17 @@ static enum err enqueue_referrer(struct change *change, const struct change_scan
     return OK;
 }
 
-/* Less than half of the pack is live and copies count, so there are fewer than 4,096 members. */
-static enum err enqueue_members(struct change *change, struct block_id id)
+static struct row_key members_prefix(struct block_id id)
 {
     struct row_key prefix = row_key_referrer(id, (struct referrer){.kind = REFERRER_VERSION});
     prefix.bytes -= sizeof(uint64_t);
+    return prefix;
+}
+
+/* Less than 4 MiB of the pack is live and copies count, so there are fewer than 4,096 members. */
+static enum err enqueue_members(struct change *change, struct block_id id)
+{
+    struct row_key prefix = members_prefix(id);
     struct change_scan scan;
     change_scan_init(&scan, change, &prefix);
     while (change_scan_next(&scan))
@@ -191,16 +181,45 @@ static enum err enqueue_members(struct change *change, struct block_id id)
     return change->broken;
 }
 
-static enum err pack_write(struct change *change, const struct block_ref *block,
-                           struct pack_row pack)
+static struct row_key small_pack_key(uint64_t bucket_id, struct block_id id)
 {
-    assert(pack.live_bytes > 0); /* I85 */
-    if (pack.state == PACK_DENSE && 2 * pack.live_bytes < block->bytes) {
-        pack.state = PACK_SPARSE;
-        TRY(enqueue_members(change, block->id));
-    }
-    struct row_key key = pack_key(block->id);
-    CHANGE_WRITE(change, &key, pack_row, &pack);
+    return row_key_3(TABLE_SMALL_PACK, bucket_id, id.volume, id.sequence);
+}
+
+/* The caller writes or deletes the row. */
+static void unlist_small(struct change *change, struct block_id id, struct pack_row *pack)
+{
+    if (pack->small_in == 0)
+        return;
+    struct row_key key = small_pack_key(pack->small_in, id);
+    change_delete(change, &key);
+    pack->small_in = 0;
+}
+
+static void pack_put(struct change *change, struct block_id id, const struct pack_row *pack)
+{
+    assert(pack->live_bytes > 0); /* I85 */
+    assert(pack->small_in == 0 || pack->state == PACK_DENSE);
+    struct row_key key = pack_key(id);
+    CHANGE_WRITE(change, &key, pack_row, pack);
+}
+
+/* The caller writes the row. */
+static enum err mark_sparse(struct change *change, struct block_id id, struct pack_row *pack)
+{
+    pack->state = PACK_SPARSE;
+    unlist_small(change, id, pack);
+    return enqueue_members(change, id);
+}
+
+static enum err pack_write(struct change *change, const struct block_ref *block,
+                           struct pack_row *pack)
+{
+    if (pack->state == PACK_DENSE && 2 * pack->live_bytes < block->bytes)
+        TRY(mark_sparse(change, block->id, pack));
+    if (pack->live_bytes >= PACK_SMALL_BYTES) /* copies have made it grow */
+        unlist_small(change, block->id, pack);
+    pack_put(change, block->id, pack);
     return OK;
 }
 
@@ -224,7 +243,7 @@ enum err pack_add_member(struct change *change, uint64_t bucket_id, struct slice
     if (pack.state == PACK_SPARSE)
         enqueue(change, bucket_id, key, row, change->wall_ms);
     pack.live_bytes += member_bytes(row);
-    return pack_write(change, &block, pack);
+    return pack_write(change, &block, &pack);
 }
 
 enum err pack_remove_member(struct change *change, uint64_t bucket_id, struct slice key,
@@ -241,6 +260,7 @@ enum err pack_remove_member(struct change *change, uint64_t bucket_id, struct sl
     if (pack.live_bytes == 0) {
         struct row_key at = pack_key(block.id);
         change_delete(change, &at);
+        unlist_small(change, block.id, &pack);
         return blocks_unlink(change, row->blocks, referrer_of(row));
     }
     /* Other members remain. Searching for one would step over the tombstones of all former ones. */
@@ -248,7 +268,85 @@ enum err pack_remove_member(struct change *change, uint64_t bucket_id, struct sl
     change_delete(change, &referrer);
     struct row_key mark = sharing_block_key(block.id);
     TRY(sharing_note_drop(change, &mark));
-    return pack_write(change, &block, pack);
+    return pack_write(change, &block, &pack);
+}
+
+/* --- merging small packs --- */
+
+struct small_pack {
+    struct block_id id;
+    struct pack_row row;
+};
+
+/* A total order, so that every replica sorts alike. */
+static int compare_sizes(const void *first, const void *second)
+{
+    const struct small_pack *a = first;
+    const struct small_pack *b = second;
+    if (a->row.live_bytes != b->row.live_bytes)
+        return a->row.live_bytes < b->row.live_bytes ? -1 : 1;
+    if (a->id.volume != b->id.volume)
+        return a->id.volume < b->id.volume ? -1 : 1;
+    return (a->id.sequence > b->id.sequence) - (a->id.sequence < b->id.sequence);
+}
+
+static enum err read_small(struct change *change, struct slice key, struct small_pack *out_pack)
+{
+    uint64_t numbers[3];
+    TRY(row_key_read_numbers(key, TABLE_SMALL_PACK, 3, numbers));
+    out_pack->id = (struct block_id){.volume = numbers[1], .sequence = numbers[2]};
+    return pack_read(change, out_pack->id, &out_pack->row);
+}
+
+/* Queue the smallest packs of the bucket if together they are PACK_MERGE_FACTOR times as large as
+ * any of them. Those that remain therefore grow geometrically, and one merge has about as many
+ * members as a sparse pack can have. *has_merged is set, or left as it is. */
+static enum err merge_small(struct change *change, uint64_t bucket_id, bool *has_merged)
+{
+    struct small_pack packs[SMALL_PACKS_MAX];
+    uint32_t count = 0;
+    struct row_key prefix = row_key_1(TABLE_SMALL_PACK, bucket_id);
+    struct change_scan scan;
+    change_scan_init(&scan, change, &prefix);
+    while (count < SMALL_PACKS_MAX && change_scan_next(&scan))
+        (void)change_check(change, read_small(change, scan.key, &packs[count++])); /* ends it */
+    change_scan_deinit(&scan);
+    TRY(change->broken);
+    qsort(packs, count, sizeof packs[0], compare_sizes);
+    uint32_t merged = 0;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += packs[i].row.live_bytes;
+        merged = bytes >= PACK_MERGE_FACTOR * packs[i].row.live_bytes ? i + 1 : merged;
+    }
+    for (uint32_t i = 0; i < merged; i++) {
+        TRY(mark_sparse(change, packs[i].id, &packs[i].row));
+        pack_put(change, packs[i].id, &packs[i].row);
+        *has_merged = true;
+    }
+    return OK;
+}
+
+/* If the pack is small, list it under the bucket of its first member, and merge what is due. */
+static enum err list_small(struct change *change, struct block_id id, struct pack_row pack,
+                           bool *has_merged)
+{
+    if (pack.state != PACK_DENSE || pack.live_bytes >= PACK_SMALL_BYTES || pack.small_in != 0 ||
+        !change_has_feature(change, FEATURE_RANGE_TASKS))
+        return change->broken;
+    struct row_key prefix = members_prefix(id);
+    struct referrer_row member = {.bucket_id = 0};
+    struct change_scan scan;
+    change_scan_init(&scan, change, &prefix);
+    enum err err = change_scan_next(&scan) ? referrer_row_decode(scan.value, &member)
+                                           : FAIL(ERR_CORRUPT, "pack has no member");
+    change_scan_deinit(&scan);
+    TRY(change_check(change, err));
+    pack.small_in = member.bucket_id;
+    pack_put(change, id, &pack);
+    struct row_key key = small_pack_key(member.bucket_id, id);
+    CHANGE_WRITE(change, &key, bytes_row, slice_of(NULL, 0));
+    return merge_small(change, member.bucket_id, has_merged);
 }
 
 enum err pack_finish(struct change *change, const struct block_ref *block)
@@ -258,7 +356,71 @@ enum err pack_finish(struct change *change, const struct block_ref *block)
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     pack.state = PACK_DENSE;
-    return pack_write(change, block, pack);
+    TRY(pack_write(change, block, &pack));
+    return list_small(change, block->id, pack, &(bool){false});
+}
+
+/* --- building the queue and the list of small packs --- */
+
+static enum err list_scanned(struct change *change, const struct change_scan *scan,
+                             bool *has_merged)
+{
+    uint64_t numbers[2];
+    struct pack_row pack;
+    TRY(row_key_read_numbers(scan->key, TABLE_PACK, 2, numbers));
+    TRY(pack_row_decode(scan->value, &pack));
+    return list_small(change, (struct block_id){.volume = numbers[0], .sequence = numbers[1]}, pack,
+                      has_merged);
+}
+
+/* As build_step, for the packs that are older than the list. */
+static enum err list_step(struct change *change, struct row_key *cursor)
+{
+    struct row_key prefix = row_key_table(TABLE_PACK);
+    struct change_scan scan;
+    bool has_merged = false;
+    bool has_more = true;
+    change_scan_init(&scan, change, &prefix);
+    change_scan_after(&scan, cursor);
+    for (uint32_t rows = 0; has_more && !has_merged && rows < BUILD_ROWS_PER_ENTRY; rows++)
+        has_more = change_scan_next(&scan) &&
+                   change_check(change, list_scanned(change, &scan, &has_merged)) == OK;
+    *cursor = has_more ? scan.last : (struct row_key){.bytes = 0};
+    change_scan_deinit(&scan);
+    return change->broken;
+}
+
+/* Take a step from the cursor whose key is `tag` alone. ERR_EXISTS: it is at the end. */
+static enum err advance(struct change *change, enum row_table tag, enum row_table first,
+                        enum err (*step)(struct change *, struct row_key *))
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key key = row_key_table(tag);
+    struct row_key cursor = row_key_table(first);
+    struct slice stored = {0};
+    enum err err = CHANGE_READ(change, &key, bytes_row, &value, &stored);
+    if (err != ERR_NOT_FOUND) {
+        TRY(err);
+        if (stored.bytes == 0)
+            return FAIL(ERR_EXISTS, "the pack queue is complete");
+        if (stored.bytes > sizeof cursor.data)
+            return change_check(change, FAIL(ERR_CORRUPT, "cursor of the pack queue is too long"));
+        memcpy(cursor.data, stored.data, stored.bytes);
+        cursor.bytes = stored.bytes;
+    }
+    TRY(step(change, &cursor));
+    CHANGE_WRITE(change, &key, bytes_row, row_key_slice(&cursor));
+    change->open_buckets->knows_pack_queue = false;
+    return OK;
+}
+
+/* See meta_pack_queue_build. */
+static enum err apply_pack_queue_build(struct change *change)
+{
+    enum err err = advance(change, TABLE_PACK_BUILD, TABLE_CURRENT, build_step);
+    if (err != ERR_EXISTS || !change_has_feature(change, FEATURE_RANGE_TASKS))
+        return err;
+    return advance(change, TABLE_SMALL_PACK, TABLE_PACK, list_step);
 }
 
 /* --- committing --- */

@@ -1,7 +1,8 @@
 /* The pack queues and the live bytes of packs; see meta/pack.h.
  *
  * Once it is built, TABLE_PACK_QUEUE holds exactly the inline versions above PACK_INLINE_BYTES_MAX.
- * TABLE_REPACK_QUEUE always holds exactly the members of sparse packs (I85). */
+ * TABLE_REPACK_QUEUE always holds exactly the members of sparse packs (I85).
+ * TABLE_SMALL_PACK lists the packs that wait for enough others to be merged with. */
 #pragma once
 #include "apply.h"
 

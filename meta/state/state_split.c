@@ -6,7 +6,9 @@
 #include "state_backup.h"
 #include "state_events.h"
 #include "state_range_recovery.h"
+#include "state_range_work.h"
 #include "state_replaced.h"
+#include "state_schedule.h"
 #include "state_usage.h"
 
 #include <assert.h>
@@ -30,6 +32,11 @@ void bounds_write(struct change *change, const struct bounds *bounds)
 {
     struct row_key key = row_key_table(TABLE_BOUNDS);
     CHANGE_WRITE(change, &key, bounds, bounds);
+    if (key_bound_compare(&bounds->range.end, &change->bounds->range.end) <= 0)
+        return;
+    schedules_drop_all(change); /* only a recovery widens a range */
+    for (enum range_work work = 0; work <= RANGE_WORK_PACKING; work++)
+        range_work_note(change, work);
 }
 
 /* --- when a group can split --- */

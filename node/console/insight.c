@@ -171,7 +171,6 @@ void console_preview_lifecycle(struct io *io, struct console_request *request)
     uint64_t day_ms = request->console->options.day_ms;
     struct expiry_preview preview = {
         .rules = rules,
-        .with_uploads = aborts_uploads(rules),
         .day_ms = day_ms != 0 ? day_ms : EXPIRY_DAY_MS,
         .entries_max = PREVIEW_ENTRIES_MAX,
         .until_ns = io_now_ns(io) + PREVIEW_NS_MAX,

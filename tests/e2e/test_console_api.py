@@ -425,7 +425,8 @@ def test_a_lifecycle_preview_reports_and_deletes_nothing(root, s3, bucket):
 
     def preview(days):
         found = root.ok("POST", "api/lifecycle-preview", asked | {"days_ahead": days})
-        assert (found["scanned"], found["complete"], found["count"]) == (6, True, len(found["items"]))
+        # "keep" is outside the rule's prefix.
+        assert (found["scanned"], found["complete"], found["count"]) == (5, True, len(found["items"]))
         return found["bytes"], {(item["kind"], item["key"]) for item in found["items"]}
 
     early = {("noncurrent", "logs/a"), ("noncurrent", "logs/b"), ("upload", "logs/c")}

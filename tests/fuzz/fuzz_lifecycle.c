@@ -7,6 +7,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
 enum { DAY_MS = 86400000, WRITTEN_BYTES_MAX = 4 << 20 };
 
+static bool is_covered(const struct lifecycle *rules, enum lifecycle_action action,
+                       struct slice key)
+{
+    struct slice prefixes[LIFECYCLE_RULES_MAX];
+    uint32_t count = lifecycle_prefixes(rules, action, prefixes);
+    uint32_t matches = 0;
+    for (uint32_t i = 0; i < count; i++)
+        matches += slice_starts_with(key, prefixes[i]);
+    assert(matches <= 1);
+    return matches == 1;
+}
+
 static void ask(const struct lifecycle *rules, struct slice key)
 {
     struct lifecycle_object object = {.key = key, .bytes = key.bytes, .modified_ms = DAY_MS};
@@ -14,6 +26,14 @@ static void ask(const struct lifecycle *rules, struct slice key)
     uint64_t expires_ms = lifecycle_expires_ms(rules, &object, DAY_MS, &rule);
     assert((expires_ms == 0) == (rule == NULL));
     assert(rule == NULL || rule->enabled);
+    /* A pass looks in the right place, and neither too late for an old object nor for a new one. */
+    if (rule != NULL) {
+        assert(is_covered(rules, LIFECYCLE_EXPIRE, key));
+        assert(lifecycle_next_ms(rules, LIFECYCLE_EXPIRE, &object,
+                                 &(struct lifecycle_age){.since_ms = DAY_MS}, DAY_MS,
+                                 0) == expires_ms);
+        assert(lifecycle_soonest_ms(rules, LIFECYCLE_EXPIRE, DAY_MS, DAY_MS) <= expires_ms);
+    }
     /* A version that has made its transition makes no other at the same time. */
     for (unsigned noncurrent = 0; noncurrent < 2; noncurrent++) {
         struct lifecycle_age age = {.is_noncurrent = noncurrent, .since_ms = DAY_MS, .newer = 1};
@@ -22,7 +42,7 @@ static void ask(const struct lifecycle *rules, struct slice key)
             lifecycle_due_transition(rules, &large, &age, DAY_MS, UINT64_MAX);
         if (due == NULL)
             continue;
-        assert(lifecycle_has_transitions(rules));
+        assert(is_covered(rules, LIFECYCLE_TRANSITION, key));
         age.storage_class = due->storage_class;
         assert(lifecycle_due_transition(rules, &large, &age, DAY_MS, UINT64_MAX) == NULL);
     }

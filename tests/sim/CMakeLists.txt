@@ -111,6 +111,7 @@ shale_sim_seeds(growth_pack "quick;full" 3001 sim_cluster --pack --growth --faul
 shale_sim_test(cluster_splits_0 quick sim_cluster --splits --faults 2 --seeds 1 --base 1)
 shale_sim_seeds(splits_versions "quick;full" 3011
                 sim_cluster --splits --pack --encrypt --versions --faults 3)
+shale_sim_seeds(splits_events "quick;full" 1 sim_cluster --splits --events --faults 3)
 shale_sim_seeds(splits_roles "quick;full" 1 sim_cluster --splits --roles --gateways --faults 3)
 shale_sim_seeds(splits_growth "quick;full" 1 sim_cluster --splits --growth --faults 3)
 shale_sim_test(fencing "quick;full" sim_fencing)

@@ -1,5 +1,5 @@
-/* Delivers the queued events of all targets (meta/events.h). The host of the metadata leader does
- * it, and the next leader starts again from the oldest unacknowledged events.
+/* Delivers the queued events of all targets (meta/events.h). The leader of each key range does it
+ * for that range, and the next leader starts again from the oldest unacknowledged events.
  *
  * An event is sent only after all earlier events of its key were confirmed by the target or have
  * left the queue (I70). That holds for each host by itself, so a deposed leader that is still
@@ -7,12 +7,17 @@
 #pragma once
 #include "gateway/event_sender.h"
 
+struct event_dispatcher;
+struct range_tasks;
+
 struct event_dispatcher_options {
     struct meta_client *meta;
     const struct event_transport *transport;
-    const char *region;             /* as in struct event_format */
-    bool (*is_ours)(void *context); /* whether this host delivers now; does not wait */
-    void *context;
+    const char *region; /* as in struct event_format */
 };
-/* Start the task, whose owner is `options` (runtime/task.h). ERR_BUSY. */
-enum err event_dispatcher_start(struct io *io, struct event_dispatcher_options *options);
+/* Add the job to `tasks` (meta/range_tasks.h). */
+struct event_dispatcher *event_dispatcher_start(struct range_tasks *tasks,
+                                                const struct event_dispatcher_options *options);
+/* After range_tasks_stop and before range_tasks_free: end the sends, acknowledge what the targets
+ * have confirmed, and free the dispatcher. Accepts NULL. */
+void event_dispatcher_stop(struct io *io, struct event_dispatcher *dispatcher);

@@ -1,6 +1,6 @@
-/* Ends what the lifecycle rules of buckets say: objects, old versions, lone delete markers, uploads
- * that nobody completes. One host does it, the one that leads the metadata; whoever takes over
- * begins anew, which finds what is left.
+/* Applies the lifecycle rules of buckets: it deletes objects, noncurrent versions, lone delete
+ * markers and abandoned uploads. The leader of each key range does it for the keys of that range,
+ * and its successor continues from the stored schedule (meta/lifecycle_schedule.h).
  *
  * The same host performs transitions to other storage classes, in passes of their own, so that
  * copying data never delays an expiration. */
@@ -12,23 +12,26 @@
 
 #define EXPIRY_DAY_MS UINT64_C(86400000)
 
+struct expiry;
 struct gateway;
+struct range_tasks;
 
 struct expiry_options {
     struct meta_client *meta;
     struct gateway *gateway; /* transitions use its storage client and its memory for bodies */
-    uint64_t day_ms; /* the length of a day, for tests; rules are looked at 24 times in one */
-    bool (*is_ours)(void *context);            /* this host does it */
+    uint64_t day_ms; /* the length of a day, for tests; a bucket gets at most 24 passes in one */
+    bool (*may_run)(void *context);            /* this host is ready, and knows the time */
     bool (*defers_transitions)(void *context); /* they wait for a later pass */
     void *context;
 };
-/* Start the tasks, whose owner is `options` (runtime/task.h). ERR_BUSY. */
-enum err expiry_start(struct io *io, struct expiry_options *options);
+/* Add the jobs to `tasks` (meta/range_tasks.h). */
+struct expiry *expiry_start(struct range_tasks *tasks, const struct expiry_options *options);
+/* After range_tasks_stop. Accepts NULL. */
+void expiry_free(struct expiry *expiry);
 
 /* One pass over a bucket that reports instead of deleting. */
 struct expiry_preview {
     struct lifecycle *rules; /* borrowed; they need not be stored */
-    bool with_uploads;
     uint64_t day_ms;
     uint64_t at_ms; /* the time at which the pass is assumed to run */
     /* No further page of a listing is read after either limit. */

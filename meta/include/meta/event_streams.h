@@ -1,31 +1,31 @@
-/* Reading events (meta/events.h) from all key ranges: the queues of a target, and the feed.
+/* Reading events (meta/events.h): the queues of a key range, and the feed of all ranges.
  *
- * Each range has its own queue and feed. At a split the events stay with the parent, which precedes
- * its child in key order, so reading the ranges in that order keeps the order of each key (I101). A
- * reader or watch is used by one fiber, and borrows its client. Errors: meta/client.h. */
+ * Each range has its own queues and feed. At a split the events stay with the parent, so the child
+ * waits for them to keep the order of each key (I101). A queue or watch is used by one fiber, and a
+ * watch borrows its client. Errors: meta/client.h. */
 #pragma once
 #include "meta/events.h"
 #include "meta/key_range.h"
 
-/* --- the queues of one target --- */
+/* --- the queues of one range --- */
 
-/* For so long an unavailable range holds back the later ones, whose earlier events it may have. */
+/* For so long an unavailable range holds back its descendants, whose earlier events it may have. */
 enum { EVENT_ORDER_WAIT_MS = 15000 };
 
-struct event_reader;
-struct event_reader *meta_event_reader_new(struct meta_client *client, uint64_t target_id);
-/* Accepts NULL. */
-void meta_event_reader_free(struct event_reader *reader);
-DEFINE_AUTO(event_reader, meta_event_reader_free)
+/* The targets that a group knows, with the backlogs of that group alone. */
+enum err meta_event_range_targets(struct io *io, struct meta_client *client, uint64_t group,
+                                  struct event_target_list **out_list);
 
 struct event_queue {
-    uint64_t group;
-    uint32_t index; /* in key order, below META_RANGES_MAX */
+    uint64_t group, target_id;
+    /* The rest starts as zero. */
+    bool is_in_order;          /* no ancestor has to go first any more */
+    uint64_t failing_since_ns; /* 0: the last attempt reached every ancestor */
 };
-/* The oldest events of the next queue that has any, in order, at most EVENT_PAGE_MAX. The queues
- * take turns. The page is empty if none has events that may be delivered now. */
-enum err meta_event_reader_next(struct io *io, struct event_reader *reader,
-                                struct event_queue *out_queue, struct event_page **out_page);
+/* The oldest events, in order, at most EVENT_PAGE_MAX. ERR_WOULD_BLOCK: an ancestor may have
+ * earlier events of the range's keys; ask again later. */
+enum err meta_event_queue_read(struct io *io, struct meta_client *client, struct event_queue *queue,
+                               struct event_page **out_page);
 /* Remove delivered events from a group's queue. ERR_NOT_FOUND: the target was removed. */
 enum err meta_event_ack(struct io *io, struct meta_client *client, uint64_t group,
                         const struct event_ack *ack);

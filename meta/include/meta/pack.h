@@ -3,7 +3,8 @@
  * A small version is written inline, and waits in the pack queue of its bucket. The packer
  * (node/packer.c) writes queued versions into a block, stages the block under an intent, switches
  * the versions to it in batches and drops the intent. Each version is then a referrer of the block.
- * When less than half of a pack is live, its versions enter a second queue, to be repacked.
+ * When less than half of a pack is live, its versions enter a second queue, to be repacked. From
+ * FEATURE_RANGE_TASKS, small packs of one bucket are merged by treating them as sparse together.
  *
  *     inline, queued --> packed --(pack is sparse)--> packed, queued --> packed elsewhere
  *
@@ -15,13 +16,16 @@
 enum {
     PACK_INLINE_BYTES_MAX = 1 << 10, /* a version of up to this size stays inline */
     PACK_BYTES_MAX = 8 << 20,
+    PACK_SMALL_BYTES = 1 << 20,   /* a pack with fewer live bytes is merged with others, */
+    PACK_MERGE_FACTOR = 4,        /* once that yields one of so many times its size */
     PACK_COMMIT_MEMBERS_MAX = 64, /* bounds the time for which one entry delays the next */
     PACK_QUEUE_PAGE_MAX = 256,
 };
 
 /* One bounded step towards a complete queue of inline versions. From the first on, every write
- * maintains the queue, and the steps add the versions that existed before. ERR_EXISTS: it is
- * complete. ERR_TIMEOUT: it is complete in the key ranges that are available. */
+ * maintains the queue, and the steps add the versions that existed before. Further steps
+ * find the small packs of earlier releases. ERR_EXISTS: it is complete. ERR_TIMEOUT: it is complete
+ * in the key ranges that are available. */
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client);
 
 struct pack_candidate {

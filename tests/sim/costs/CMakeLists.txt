@@ -5,6 +5,7 @@ add_executable(sim_costs
                buckets.c
                cost.c
                idle.c
+               lifecycle.c
                requests.c
                status.c
                ../sim_encryption.c ../sim_request.c ../sim_story.c ../sim_story_ranges.c)
@@ -34,3 +35,16 @@ foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_cha
     shale_sim_test(${story} "quick;full" sim_costs 1 1 ${story})
 endforeach()
 shale_sim_test(range_leases full sim_costs 1 1 the_root_is_not_asked)
+foreach(story expiring_costs_the_same_with_more_objects
+        expiring_costs_the_same_with_8_ranges
+        rules_that_are_not_due_read_no_objects
+        expiring_keeps_up_with_32_connections
+        deleting_the_rules_stops_a_pass
+        the_versions_of_one_key_expire_in_one_pass
+        a_pass_completes_on_a_host_that_keeps_restarting
+        a_slow_writer_leaves_few_packs
+        empty_event_queues_cost_nothing
+        updating_a_target_repeats_no_confirmed_event)
+    shale_sim_test(costs_${story} "quick;full" sim_costs 1 1 ${story})
+endforeach()
+shale_sim_test(costs_expiring_256_ranges full sim_costs 1 1 expiring_costs_the_same_with_256_ranges)

@@ -30,6 +30,19 @@ void a_new_leader_outwaits_the_leases_of_its_predecessor(struct world *world);
 void leases_return_after_the_proposer_of_a_change_has_crashed(struct world *world);
 void commit_notices_ride_on_other_messages(struct world *world);
 
+/* lifecycle.c */
+void expiring_costs_the_same_with_more_objects(struct world *world);
+void expiring_costs_the_same_with_8_ranges(struct world *world);
+void expiring_costs_the_same_with_256_ranges(struct world *world);
+void rules_that_are_not_due_read_no_objects(struct world *world);
+void expiring_keeps_up_with_32_connections(struct world *world);
+void deleting_the_rules_stops_a_pass(struct world *world);
+void the_versions_of_one_key_expire_in_one_pass(struct world *world);
+void a_pass_completes_on_a_host_that_keeps_restarting(struct world *world);
+void a_slow_writer_leaves_few_packs(struct world *world);
+void empty_event_queues_cost_nothing(struct world *world);
+void updating_a_target_repeats_no_confirmed_event(struct world *world);
+
 /* requests.c */
 void requests_cost_the_same_with_more_objects(struct world *world);
 void requests_cost_the_same_with_more_ranges(struct world *world);

@@ -110,8 +110,6 @@ unsigned lifecycle_class_rank(struct slice storage_class);
  * S3_INVALID_REQUEST, S3_INVALID_ARGUMENT. */
 enum s3_error lifecycle_check_transitions(const struct lifecycle_rule *rule,
                                           struct s3_failure *failure);
-/* Whether any enabled rule has a transition. */
-bool lifecycle_has_transitions(const struct lifecycle *lifecycle);
 
 /* What a transition looks at besides the object. */
 struct lifecycle_age {
@@ -127,3 +125,22 @@ const struct lifecycle_transition *lifecycle_due_transition(const struct lifecyc
                                                             const struct lifecycle_object *object,
                                                             const struct lifecycle_age *age,
                                                             uint64_t day_ms, uint64_t now_ms);
+
+/* --- where and when a pass has to look (lifecycle_schedule.c) --- */
+
+enum lifecycle_action { LIFECYCLE_EXPIRE, LIFECYCLE_ABORT, LIFECYCLE_TRANSITION };
+
+/* The prefixes of the enabled rules that have such an action, sorted, and without those that a
+ * shorter one covers. `out` has room for one for each rule, and borrows from the rules. Returns
+ * their number. */
+uint32_t lifecycle_prefixes(const struct lifecycle *lifecycle, enum lifecycle_action action,
+                            struct slice *out);
+/* No such action falls due for this version or upload after `now_ms` and before the result, which
+ * is UINT64_MAX if none ever does. */
+uint64_t lifecycle_next_ms(const struct lifecycle *lifecycle, enum lifecycle_action action,
+                           const struct lifecycle_object *object, const struct lifecycle_age *age,
+                           uint64_t day_ms, uint64_t now_ms);
+/* The earliest time at which a version, delete marker or upload from `since_ms` can make such an
+ * action due, for itself or for an older version. UINT64_MAX: never. */
+uint64_t lifecycle_soonest_ms(const struct lifecycle *lifecycle, enum lifecycle_action action,
+                              uint64_t since_ms, uint64_t day_ms);

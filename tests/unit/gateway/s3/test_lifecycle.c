@@ -354,6 +354,79 @@ static void the_coldest_due_class_wins(void **state)
     }
 }
 
+#define UNDER(prefix) "<Filter><Prefix>" prefix "</Prefix></Filter>"
+#define ABORT(days)                                                                                \
+    "<AbortIncompleteMultipartUpload><DaysAfterInitiation>" days                                   \
+    "</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
+#define COOL(days, name)                                                                           \
+    "<Transition><Days>" days "</Days><StorageClass>" name "</StorageClass></Transition>"
+#define OLD_VERSIONS(limit) "<NoncurrentVersionExpiration>" limit "</NoncurrentVersionExpiration>"
+
+static void a_pass_lists_each_covered_key_once(void **state)
+{
+    (void)state;
+    AUTO(lifecycle)
+    rules = parse(RULES(RULE(UNDER("tmp/") AFTER("1")) RULE(UNDER("logs/old/") AFTER("1"))
+                            RULE(UNDER("logs/") AFTER("9")) RULE(UNDER("up/") ABORT(
+                                "1")) "<Rule><Status>Disabled</Status>" ALL AFTER("1") "</Rule>"));
+    struct slice prefixes[5];
+    assert_int_equal(lifecycle_prefixes(rules, LIFECYCLE_EXPIRE, prefixes), 2);
+    assert_true(slice_equal_text(prefixes[0], "logs/"));
+    assert_true(slice_equal_text(prefixes[1], "tmp/"));
+    assert_int_equal(lifecycle_prefixes(rules, LIFECYCLE_ABORT, prefixes), 1);
+    assert_true(slice_equal_text(prefixes[0], "up/"));
+    assert_int_equal(lifecycle_prefixes(rules, LIFECYCLE_TRANSITION, prefixes), 0);
+}
+
+static void the_next_pass_is_due_with_the_next_action(void **state)
+{
+    (void)state;
+    AUTO(lifecycle)
+    rules = parse(RULES(RULE(UNDER("a") AFTER("30") COOL("0", "STANDARD_IA") COOL("10", "GLACIER")
+                                 OLD_VERSIONS("<NoncurrentDays>3</NoncurrentDays>") ABORT("7"))));
+    static const struct {
+        enum lifecycle_action action;
+        bool is_noncurrent;
+        uint64_t now_ms, next_ms;
+    } cases[] = {
+        {LIFECYCLE_EXPIRE, false, NOON, 131 * DAY},
+        {LIFECYCLE_EXPIRE, true, NOON, 104 * DAY},
+        {LIFECYCLE_EXPIRE, true, 104 * DAY, UINT64_MAX},
+        {LIFECYCLE_ABORT, false, NOON, 108 * DAY},
+        {LIFECYCLE_TRANSITION, false, NOON, 101 * DAY},
+        {LIFECYCLE_TRANSITION, false, 101 * DAY, 111 * DAY},
+        {LIFECYCLE_TRANSITION, true, NOON, UINT64_MAX},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct lifecycle_age age = {.is_noncurrent = cases[i].is_noncurrent, .since_ms = NOON};
+        struct lifecycle_object object = {.key = SLICE_LITERAL("a")};
+        assert_int_equal(
+            lifecycle_next_ms(rules, cases[i].action, &object, &age, DAY, cases[i].now_ms),
+            cases[i].next_ms);
+        object.key = SLICE_LITERAL("b");
+        assert_int_equal(lifecycle_next_ms(rules, cases[i].action, &object, &age, DAY, NOON),
+                         UINT64_MAX);
+    }
+    assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_EXPIRE, NOON, DAY), 104 * DAY);
+    assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_ABORT, NOON, DAY), 108 * DAY);
+    assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_TRANSITION, NOON, DAY), 101 * DAY);
+}
+
+static void a_write_has_an_effect_at_once_if_versions_are_counted(void **state)
+{
+    (void)state;
+    static const char *const cases[] = {
+        RULES(RULE(ALL "<Expiration>" MARKER("true") "</Expiration>")),
+        RULES(RULE(ALL OLD_VERSIONS("<NoncurrentDays>9</NoncurrentDays>"
+                                    "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"))),
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        AUTO(lifecycle) rules = parse(cases[i]);
+        assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_EXPIRE, NOON, DAY), NOON);
+        assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_ABORT, NOON, DAY), UINT64_MAX);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +439,9 @@ int main(void)
         cmocka_unit_test(markers_and_uploads_end),
         cmocka_unit_test(transitions_are_validated),
         cmocka_unit_test(the_coldest_due_class_wins),
+        cmocka_unit_test(a_pass_lists_each_covered_key_once),
+        cmocka_unit_test(the_next_pass_is_due_with_the_next_action),
+        cmocka_unit_test(a_write_has_an_effect_at_once_if_versions_are_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

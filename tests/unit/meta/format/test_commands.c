@@ -312,6 +312,11 @@ static void split_root(struct history *history)
     PIN(KEY_COPY, .catalog = {.rows = TEXT});
     struct lease_found lease = {history->lease.volume, history->lease.from, history->lease.to};
     PIN(LEASES_CLOSING, .leases = {&lease, 1});
+
+    AUTO_VALUE(bytes) row = {.max = SCHEDULE_BYTES_MAX};
+    lifecycle_schedule_encode(
+        &row, &(struct lifecycle_schedule){0, {{7}}, 300, PASS_UPLOADS, {id, 1, "a"}, 4, 5, 6});
+    PIN(SCHEDULE, .schedule = {RANGE_WORK_TRANSITION, SCHEDULE_BEGIN, bytes_slice(&row)});
 }
 
 static void commands_keep_their_bytes_and_effects(void **unused)

@@ -669,19 +669,34 @@ static void expect_next(uint32_t *counts, const struct event *event)
     assert_int_equal(event->bytes, ++counts[key]);
 }
 
-/* Acknowledges at most `max` events of a page, like a round that is cut short. */
-static uint32_t deliver(struct event_reader *reader, uint32_t *counts, uint32_t max)
+/* The queues of the ranges, as their leaders keep them. */
+struct queues {
+    struct event_queue of[STORES_MAX];
+};
+
+/* The last range that may deliver does so, since an ancestor that went first would prove nothing.
+ * Acknowledges at most `max` events of a page, like a round that is cut short. */
+static uint32_t deliver(struct queues *queues, uint32_t *counts, uint32_t max)
 {
     AUTO(event_page) page = NULL;
-    struct event_queue queue;
+    struct event_queue *queue = NULL;
     uint64_t positions[EVENT_PAGE_MAX];
-    EXPECT_OK(meta_event_reader_next(NULL, reader, &queue, &page));
     struct event_ack ack = {.target_id = find_target().id, .positions = positions};
+    for (uint32_t i = the.cluster.count; page == NULL || page->count == 0;) {
+        if (i == 0)
+            return 0;
+        queue = &queues->of[--i];
+        queue->group = the.cluster.stores[i].group;
+        queue->target_id = ack.target_id;
+        event_page_free(TAKE(page));
+        enum err err = meta_event_queue_read(NULL, the.client, queue, &page);
+        assert_true(err == OK || err == ERR_WOULD_BLOCK || queue->group == the.down_group);
+    }
     for (; ack.count < page->count && ack.count < max; ack.count++) {
         expect_next(counts, &page->events[ack.count]);
         positions[ack.count] = page->events[ack.count].position;
     }
-    EXPECT_OK(meta_event_ack(NULL, the.client, queue.group, &ack));
+    EXPECT_OK(meta_event_ack(NULL, the.client, queue->group, &ack));
     return ack.count;
 }
 
@@ -698,7 +713,7 @@ static void events_are_delivered_once_and_in_order_across_splits(void **state)
     add_target();
     EXPECT_OK(set_rules(find_target().id));
     EXPECT_OK(meta_event_watch_open(NULL, the.client, the.bucket.id, &watch));
-    AUTO(event_reader) reader = meta_event_reader_new(the.client, find_target().id);
+    struct queues queues = {0};
     for (unsigned i = 0; i < backlog; i++) /* so that the first page has no key of the child */
         put_next(written, 0);
     for (unsigned round = 0; round < 4; round++) {
@@ -706,11 +721,11 @@ static void events_are_delivered_once_and_in_order_across_splits(void **state)
             put_next(written, i % KEY_COUNT);
         if (round < 3)
             split(splits[round]);
-        backlog -= deliver(reader, delivered, 7);
+        backlog -= deliver(&queues, delivered, 7);
         assert_int_equal(find_target().backlog.events, backlog);
     }
     while (backlog > 0) {
-        uint32_t count = deliver(reader, delivered, backlog > 100 ? 100 : 2);
+        uint32_t count = deliver(&queues, delivered, backlog > 100 ? 100 : 2);
         assert_true(count > 0);
         backlog -= count;
     }
@@ -739,14 +754,32 @@ static void a_range_that_waits_for_its_parent_holds_back_its_own_child(void **st
     open_unsplit();
     add_target();
     EXPECT_OK(set_rules(find_target().id));
-    AUTO(event_reader) reader = meta_event_reader_new(the.client, find_target().id);
+    struct queues queues = {0};
     put_next(written, 1);
     split("g");
     put_next(written, KEY_COUNT - 1);
     split("p");
     put_next(written, KEY_COUNT - 1);
     for (unsigned i = 0; i < 3; i++)
-        assert_int_equal(deliver(reader, delivered, 1), 1);
+        assert_int_equal(deliver(&queues, delivered, 1), 1);
+    close_world();
+}
+
+static void a_range_waits_also_for_keys_that_it_has_passed_on(void **state)
+{
+    (void)state;
+    uint32_t written[KEY_COUNT] = {0};
+    uint32_t delivered[KEY_COUNT] = {0};
+    struct queues queues = {0};
+    open_unsplit();
+    add_target();
+    EXPECT_OK(set_rules(find_target().id));
+    put_next(written, KEY_COUNT - 1);
+    split("g");
+    put_next(written, KEY_COUNT - 1);
+    split("p");
+    for (unsigned i = 0; i < 2; i++)
+        assert_int_equal(deliver(&queues, delivered, 1), 1);
     close_world();
 }
 
@@ -758,12 +791,29 @@ static void an_unavailable_range_delays_other_events_only_for_a_while(void **sta
     open_world();
     add_target();
     EXPECT_OK(set_rules(find_target().id));
-    AUTO(event_reader) reader = meta_event_reader_new(the.client, find_target().id);
+    struct queues queues = {0};
     put_next(written, KEY_COUNT - 1);
     the.down_group = cluster_owner(&the.cluster, position_of("h"))->group;
-    assert_int_equal(deliver(reader, delivered, 1), 0);
+    assert_int_equal(deliver(&queues, delivered, 1), 0);
     the.cluster.wall_ms += EVENT_ORDER_WAIT_MS;
-    assert_int_equal(deliver(reader, delivered, 1), 1);
+    assert_int_equal(deliver(&queues, delivered, 1), 1);
+    close_world();
+}
+
+static void an_unavailable_range_delays_no_events_of_other_families(void **state)
+{
+    (void)state;
+    uint32_t written[KEY_COUNT] = {0};
+    uint32_t delivered[KEY_COUNT] = {0};
+    struct queues queues = {0};
+    open_unsplit();
+    split("p");
+    split("g"); /* it precedes the other child, but never had its keys */
+    add_target();
+    EXPECT_OK(set_rules(find_target().id));
+    put_next(written, KEY_COUNT - 1);
+    the.down_group = cluster_owner(&the.cluster, position_of("h"))->group;
+    assert_int_equal(deliver(&queues, delivered, 1), 1);
     close_world();
 }
 
@@ -864,7 +914,9 @@ int main(void)
         cmocka_unit_test(ranges_never_exceed_a_quota_together),
         cmocka_unit_test(events_are_delivered_once_and_in_order_across_splits),
         cmocka_unit_test(a_range_that_waits_for_its_parent_holds_back_its_own_child),
+        cmocka_unit_test(a_range_waits_also_for_keys_that_it_has_passed_on),
         cmocka_unit_test(an_unavailable_range_delays_other_events_only_for_a_while),
+        cmocka_unit_test(an_unavailable_range_delays_no_events_of_other_families),
         cmocka_unit_test(a_target_with_a_backlog_in_any_range_stays),
         cmocka_unit_test(a_setting_that_was_read_holds_for_every_key),
         cmocka_unit_test(a_client_that_knows_of_no_split_finds_every_backlog),

@@ -116,9 +116,8 @@ static uint64_t delete_version(struct world *world, uint64_t stamp)
 static struct event_page *queued(struct world *world)
 {
     struct event_page *page = NULL;
-    struct event_queue queue;
-    AUTO(event_reader) reader = meta_event_reader_new(world->client, find(world, NAME).id);
-    assert_int_equal(meta_event_reader_next(NULL, reader, &queue, &page), OK);
+    struct event_queue queue = {.group = META_ROOT_GROUP, .target_id = find(world, NAME).id};
+    assert_int_equal(meta_event_queue_read(NULL, world->client, &queue, &page), OK);
     return page;
 }
 

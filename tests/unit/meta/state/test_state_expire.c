@@ -2,6 +2,7 @@
 #include "fixture.h"
 #include "meta/expire.h"
 #include "meta/features.h"
+#include "meta/lifecycle_schedule.h"
 #include "recount.h"
 
 FIXTURE_SERVER
@@ -246,6 +247,104 @@ static void nothing_is_proposed_while_an_older_host_is_a_member(void **state)
     world_deinit(&world);
 }
 
+/* --- schedules (I170) --- */
+
+static struct lifecycle_schedule schedule_of(struct world *world)
+{
+    struct lifecycle_schedule schedule;
+    assert_int_equal(meta_schedule_find(NULL, world->client, META_ROOT_GROUP, world->bucket_id,
+                                        RANGE_WORK_EXPIRATION, &schedule),
+                     OK);
+    return schedule;
+}
+
+static enum err store(struct world *world, enum schedule_action action,
+                      struct lifecycle_schedule *schedule)
+{
+    return meta_schedule_store(NULL, world->client, META_ROOT_GROUP, RANGE_WORK_EXPIRATION, action,
+                               schedule);
+}
+
+static struct lifecycle_schedule begin_pass(struct world *world)
+{
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_RANGE_TASKS), OK);
+    struct lifecycle_schedule schedule = schedule_of(world);
+    assert_int_equal(store(world, SCHEDULE_BEGIN, &schedule), OK);
+    assert_int_equal(schedule_of(world).changed_ms, SCHEDULE_NEVER);
+    return schedule;
+}
+
+static void a_schedule_records_every_change_that_can_make_something_due(void **state)
+{
+    struct world *world = *state;
+    uint64_t old = put(world); /* before there is a schedule to record it */
+    struct lifecycle_schedule schedule = begin_pass(world);
+    uint64_t latest = put(world);
+    AUTO(object) object = NULL;
+    assert_int_equal(meta_object_find(NULL, world->client, world->bucket_id, KEY, false, &object),
+                     OK);
+    assert_int_equal(store(world, SCHEDULE_ADVANCE, &schedule), OK);
+    assert_int_equal(schedule_of(world).changed_ms, object->modified_ms);
+    tag(world, old, SLICE_LITERAL("tags"));
+    assert_int_equal(schedule_of(world).changed_ms, 0);
+
+    (void)begin_pass(world);
+    delete_version(world, latest); /* the old version is current again */
+    assert_int_equal(schedule_of(world).changed_ms, 0);
+
+    (void)begin_pass(world);
+    uint64_t marker = delete_version(world, 0);
+    assert_in_range(schedule_of(world).changed_ms, object->modified_ms, SCHEDULE_NEVER - 1);
+
+    (void)begin_pass(world);
+    assert_int_equal(expire(world, noncurrent(old, marker, 0)), OK);
+    assert_int_equal(schedule_of(world).changed_ms, SCHEDULE_NEVER);
+    struct upload_create upload = {.bucket_id = world->bucket_id, .key = KEY};
+    assert_int_equal(meta_upload_create(NULL, world->client, &upload, &(uint64_t){0}), OK);
+    assert_in_range(schedule_of(world).changed_ms, object->modified_ms, SCHEDULE_NEVER - 1);
+}
+
+static void a_deposed_leader_cannot_end_the_pass_of_its_successor(void **state)
+{
+    struct world *world = *state;
+    struct lifecycle_schedule deposed = begin_pass(world);
+    (void)put(world);
+    struct lifecycle_schedule successor = begin_pass(world);
+    assert_int_equal(store(world, SCHEDULE_ADVANCE, &deposed), ERR_STALE);
+    assert_int_equal(store(world, SCHEDULE_ADVANCE, &successor), OK);
+}
+
+static uint32_t buckets_with_work(struct world *world)
+{
+    AUTO_VALUE(range_buckets) buckets = {0};
+    assert_int_equal(
+        meta_range_buckets(NULL, world->client, META_ROOT_GROUP, RANGE_WORK_EXPIRATION, &buckets),
+        OK);
+    return buckets.count;
+}
+
+static void a_schedule_is_found_until_it_is_removed(void **state)
+{
+    struct world *world = *state;
+    struct lifecycle_schedule schedule = begin_pass(world);
+    configure(world, BUCKET_CONFIG_LIFECYCLE, slice_of(NULL, 0));
+    assert_int_equal(buckets_with_work(world), 1);
+    assert_int_equal(store(world, SCHEDULE_REMOVE, &schedule), OK);
+    assert_int_equal(buckets_with_work(world), 0);
+    configure(world, BUCKET_CONFIG_LIFECYCLE, RULES);
+    assert_int_equal(buckets_with_work(world), 1);
+}
+
+static void a_pass_that_began_before_the_upgrade_stores_nothing(void **state)
+{
+    struct world *world = *state;
+    struct lifecycle_schedule schedule = schedule_of(world);
+    assert_int_equal(store(world, SCHEDULE_BEGIN, &schedule), OK);
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_RANGE_TASKS), OK);
+    assert_int_equal(store(world, SCHEDULE_ADVANCE, &schedule), OK);
+    assert_int_equal(schedule_of(world).revision, 0);
+}
+
 #define VERSIONED(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -259,6 +358,10 @@ int main(void)
         VERSIONED(only_a_lone_delete_marker_is_removed),
         VERSIONED(changed_or_deleted_rules_stop_every_kind),
         VERSIONED(a_legal_hold_placed_meanwhile_saves_a_version),
+        VERSIONED(a_schedule_records_every_change_that_can_make_something_due),
+        VERSIONED(a_deposed_leader_cannot_end_the_pass_of_its_successor),
+        VERSIONED(a_schedule_is_found_until_it_is_removed),
+        VERSIONED(a_pass_that_began_before_the_upgrade_stores_nothing),
         cmocka_unit_test(nothing_is_proposed_while_an_older_host_is_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

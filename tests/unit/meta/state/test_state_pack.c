@@ -1,6 +1,7 @@
 /* Packing in the state machine: it changes only where the bytes of a version are (I84), and the
  * queues and live bytes equal a recount (I85). */
 #include "base/crc.h"
+#include "calls.h"
 #include "fixture.h"
 #include "meta/backup.h"
 #include "meta/chunks.h"
@@ -361,6 +362,52 @@ static void the_queue_finds_versions_that_move_while_it_is_built(void **state)
     assert_int_equal(listed, KEYS + 1);
 }
 
+static void write_a_pack(struct world *world, unsigned number)
+{
+    AUTO_STRING key = mem_format("k%04u", number);
+    (void)put(world, slice_of_text(key), BYTES);
+    pack_all(world, false);
+}
+
+static void small_packs_are_merged_with_few_rewrites(void **state)
+{
+    enum { PACKS = 64 }; /* PACK_MERGE_FACTOR to the power of 3 */
+    struct world *world = *state;
+    uint32_t rewritten = 0;
+    EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_RANGE_TASKS));
+    build_queue(world);
+    for (unsigned i = 0; i < PACKS; i++) {
+        write_a_pack(world, i);
+        for (uint32_t queued = 0; (queued = rows_of(world, TABLE_REPACK_QUEUE)) > 0;) {
+            AUTO_VALUE(draft) draft = {0};
+            assert_true(prepare(world, true, 0, &draft));
+            EXPECT_OK(meta_pack_commit(NULL, world->client, &draft.commit));
+            drop_intent(world, &draft);
+            rewritten += queued;
+        }
+        assert_in_range(rows_of(world, TABLE_PACK), 1, 3 * (PACK_MERGE_FACTOR - 1));
+    }
+    assert_in_range(rewritten, PACKS, 3 * PACKS);
+    for (unsigned i = 0; i < PACKS; i++) {
+        AUTO_STRING key = mem_format("k%04u", i);
+        erase(world, slice_of_text(key), LATEST);
+    }
+    assert_int_equal(count_rows(world, row_key_1(TABLE_SMALL_PACK, world->bucket_id)), 0);
+}
+
+static void small_packs_of_an_earlier_release_are_merged_after_the_upgrade(void **state)
+{
+    struct world *world = *state;
+    build_queue(world);
+    for (unsigned i = 0; i < 2 * PACK_MERGE_FACTOR; i++)
+        write_a_pack(world, i);
+    assert_int_equal(rows_of(world, TABLE_REPACK_QUEUE) + rows_of(world, TABLE_SMALL_PACK), 0);
+    EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_RANGE_TASKS));
+    build_queue(world);
+    pack_all(world, true);
+    assert_int_equal(rows_of(world, TABLE_PACK), 1);
+}
+
 /* --- random histories --- */
 
 enum { STEPS = 600, SEEDS = 4 };
@@ -474,6 +521,10 @@ static void run_history(struct world *world, uint64_t seed)
                 drop_intent(world, &drafts[i]);
             draft_deinit(&drafts[i]);
         }
+        struct command release = {.type = COMMAND_HOLDS,
+                                  .holds = {HOLDS_RELEASE_REPLACED, UINT64_MAX}};
+        if (rows_of(world, TABLE_REPLACED) > 0)
+            EXPECT_OK(client_command(NULL, world->client, &release));
         expect_rows_match_versions(world);
     }
 }
@@ -484,6 +535,9 @@ static void queues_and_live_bytes_equal_a_recount(void **unused)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         void *world = NULL;
         (void)set_up(&world);
+        if (seed % 2 == 0) /* small packs are merged */
+            EXPECT_OK(meta_feature_level_raise(NULL, ((struct world *)world)->client,
+                                               FEATURE_RANGE_TASKS));
         run_history(world, seed);
         (void)tear_down(&world);
     }
@@ -514,6 +568,8 @@ int main(void)
         TEST(a_backup_holds_a_pack_that_was_rewritten),
         TEST(a_transition_renames_the_class_of_a_packed_version),
         TEST(the_queue_finds_versions_that_move_while_it_is_built),
+        TEST(small_packs_are_merged_with_few_rewrites),
+        TEST(small_packs_of_an_earlier_release_are_merged_after_the_upgrade),
         cmocka_unit_test(nothing_is_packed_below_level_9),
         cmocka_unit_test(queues_and_live_bytes_equal_a_recount),
     };

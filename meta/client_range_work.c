@@ -1,0 +1,181 @@
+/* See meta/range_work.h. */
+#include "meta/range_work.h"
+
+#include "calls.h"
+#include "meta/features.h"
+#include "query_object.h"
+#include "query_range_work.h"
+#include "runtime/sync.h"
+
+#include <stdlib.h>
+
+enum { BUCKETS_PAGE = 1000 };
+
+struct bucket_name {
+    uint64_t id;
+    char name[META_BUCKET_NAME_BYTES_MAX + 1];
+};
+
+struct bucket_names {
+    struct fiber_mutex loading;
+    struct bucket_name *of; /* by id */
+    uint32_t count;
+};
+
+/* --- names --- */
+
+struct bucket_names *bucket_names_new(void)
+{
+    struct bucket_names *names = mem_new(struct bucket_names);
+    fiber_mutex_init(&names->loading);
+    return names;
+}
+
+void bucket_names_free(struct bucket_names *names)
+{
+    if (names != NULL)
+        mem_free(names->of);
+    mem_free(names);
+}
+DEFINE_AUTO(bucket_names, bucket_names_free)
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return compare_numbers(((const struct bucket_name *)a)->id,
+                           ((const struct bucket_name *)b)->id);
+}
+
+static enum err load_names(struct io *io, struct meta_client *client, struct bucket_names *names)
+{
+    AUTO(bucket_names) loaded = bucket_names_new();
+    for (bool more = true; more;) {
+        AUTO(bucket_page) page = NULL;
+        const char *after = loaded->count > 0 ? loaded->of[loaded->count - 1].name : "";
+        TRY(meta_bucket_list(io, client, slice_of(NULL, 0), slice_of_text(after), BUCKETS_PAGE,
+                             &page));
+        loaded->of = mem_resize(loaded->of, (loaded->count + page->count + 1) * sizeof *loaded->of);
+        for (uint32_t i = 0; i < page->count; i++) {
+            struct bucket_name *name = &loaded->of[loaded->count++];
+            name->id = page->buckets[i].id;
+            memcpy(name->name, page->buckets[i].name, sizeof name->name);
+        }
+        more = page->truncated && page->count > 0;
+    }
+    qsort(loaded->of, loaded->count, sizeof *loaded->of, compare_ids);
+    mem_free(names->of);
+    names->of = TAKE(loaded->of);
+    names->count = loaded->count;
+    return OK;
+}
+
+static bool find_name(const struct bucket_names *names, uint64_t id, struct bucket *out_bucket)
+{
+    const struct bucket_name *found = names->count == 0
+                                          ? NULL
+                                          : bsearch(&(struct bucket_name){.id = id}, names->of,
+                                                    names->count, sizeof *names->of, compare_ids);
+    if (found == NULL)
+        return false;
+    *out_bucket = (struct bucket){.id = id};
+    memcpy(out_bucket->name, found->name, sizeof found->name);
+    return true;
+}
+
+enum err meta_bucket_of_id(struct io *io, struct meta_client *client, struct bucket_names *names,
+                           uint64_t id, struct bucket *out_bucket)
+{
+    if (find_name(names, id, out_bucket))
+        return OK;
+    TRY(fiber_mutex_lock(io, &names->loading));
+    enum err err = find_name(names, id, out_bucket) ? OK : load_names(io, client, names);
+    fiber_mutex_unlock(io, &names->loading);
+    TRY(err);
+    return find_name(names, id, out_bucket) ? OK : ERR_NOT_FOUND;
+}
+
+/* --- the buckets of a range --- */
+
+void range_buckets_deinit(struct range_buckets *buckets)
+{
+    mem_free(TAKE(buckets->of));
+}
+
+static void make_room(struct range_buckets *buckets, uint32_t count)
+{
+    buckets->of = mem_resize(buckets->of, (buckets->count + count + 1) * sizeof *buckets->of);
+}
+
+static enum err ask_group(struct io *io, struct meta_client *client, uint64_t group,
+                          enum range_work work, struct range_buckets *buckets)
+{
+    for (uint64_t from = 0;;) {
+        struct range_buckets_query query = {.work = work, .from = from};
+        TRY(client_query_at(io, client, group, &range_buckets_query, &query));
+        buckets->range = query.range;
+        make_room(buckets, query.count);
+        for (uint32_t i = 0; i < query.count; i++)
+            buckets->of[buckets->count++] = query.of[i];
+        if (query.next <= from)
+            return OK;
+        from = query.next;
+    }
+}
+
+/* Hosts of an earlier release do not know the query. */
+static enum err ask_root(struct io *io, struct meta_client *client, uint64_t group,
+                         struct range_buckets *buckets)
+{
+    AUTO(range_directory) directory = NULL;
+    AUTO(bucket_names) all = bucket_names_new();
+    TRY(meta_ranges_list(io, client, &directory));
+    for (uint32_t i = 0; i < directory->count; i++) {
+        if (directory->entries[i].range.group == group)
+            buckets->range = directory->entries[i].range;
+    }
+    if (buckets->range.group != group)
+        return ERR_MOVED;
+    TRY(load_names(io, client, all));
+    make_room(buckets, all->count);
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (key_range_meets_scope(&buckets->range, all->of[i].id))
+            buckets->of[buckets->count++] = (struct range_bucket){.id = all->of[i].id};
+    }
+    return OK;
+}
+
+static int compare_turns(const void *first, const void *second)
+{
+    const struct range_bucket *a = first;
+    const struct range_bucket *b = second;
+    return a->finished_ms != b->finished_ms ? compare_numbers(a->finished_ms, b->finished_ms)
+                                            : compare_numbers(a->id, b->id);
+}
+
+enum err meta_range_buckets(struct io *io, struct meta_client *client, uint64_t group,
+                            enum range_work work, struct range_buckets *buckets)
+{
+    assert(work <= RANGE_WORK_PACKING);
+    enum err err = client_require_level(io, client, FEATURE_RANGE_TASKS);
+    if (err == ERR_UNSUPPORTED)
+        return ask_root(io, client, group, buckets);
+    TRY(err);
+    TRY(ask_group(io, client, group, work, buckets));
+    qsort(buckets->of, buckets->count, sizeof *buckets->of, compare_turns);
+    return OK;
+}
+
+enum err meta_range_list(struct io *io, struct meta_client *client, const struct key_range *range,
+                         bool uploads, const struct list_query *query, struct list_page **out_page)
+{
+    assert(query->max <= META_LIST_MAX);
+    struct key_list_query keys = {.subject = uploads ? LIST_UPLOADS : LIST_VERSIONS,
+                                  .list = *query};
+    TRY(client_query_in(io, client, range, &key_list_query, &keys));
+    *out_page = keys.page;
+    return OK;
+}

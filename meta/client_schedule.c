@@ -1,0 +1,42 @@
+/* See meta/lifecycle_schedule.h. */
+#include "meta/lifecycle_schedule.h"
+
+#include "calls.h"
+#include "meta/features.h"
+#include "query_range_work.h"
+
+enum err meta_schedule_find(struct io *io, struct meta_client *client, uint64_t group,
+                            uint64_t bucket_id, enum range_work work,
+                            struct lifecycle_schedule *out_schedule)
+{
+    assert(work <= RANGE_WORK_TRANSITION);
+    struct schedule_query query = {.bucket_id = bucket_id, .work = work};
+    enum err err = client_require_level(io, client, FEATURE_RANGE_TASKS);
+    if (err == OK)
+        err = client_query_at(io, client, group, &schedule_query, &query);
+    if (err != ERR_UNSUPPORTED && err != ERR_NOT_FOUND)
+        TRY(err);
+    *out_schedule = query.schedule;
+    out_schedule->cursor.bucket_id = bucket_id;
+    return OK;
+}
+
+enum err meta_schedule_store(struct io *io, struct meta_client *client, uint64_t group,
+                             enum range_work work, enum schedule_action action,
+                             struct lifecycle_schedule *schedule)
+{
+    assert(work <= RANGE_WORK_TRANSITION);
+    /* A pass that began below the level has no record of the changes since then. */
+    if (action != SCHEDULE_BEGIN && schedule->revision == 0)
+        return OK;
+    AUTO_VALUE(bytes) row = {.max = SCHEDULE_BYTES_MAX};
+    lifecycle_schedule_encode(&row, schedule);
+    struct command command = {
+        .type = COMMAND_SCHEDULE,
+        .schedule = {.work = work, .action = action, .row = bytes_slice(&row)}};
+    struct result result;
+    enum err err = client_propose_to(io, client, group, &command, &result);
+    if (err == OK)
+        schedule->revision = result.written.stamp;
+    return err == ERR_UNSUPPORTED ? OK : err;
+}

@@ -1,0 +1,249 @@
+/* See meta/range_tasks.h. A group is named by its position: 0 is the root, and the others follow in
+ * the order in which this host has learned of them. */
+#include "group_tasks.h"
+
+#include "group_ranges.h"
+#include "meta/features.h"
+#include "meta/range_tasks.h"
+#include "server_core.h"
+#include "state_range_work.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    SUPERVISE_MS = 1000,
+    GATHER_MS = 20, /* after a wake-up, so that a busy host pays for many changes at once */
+};
+
+struct range_tasks {
+    struct meta_group *root;
+    struct range_job jobs[RANGE_WORK_KINDS]; /* `type` NULL: there is none */
+    uint64_t stepped_ns;                     /* when the last step of the supervisor ended */
+    bool is_running[RANGE_GROUPS_MAX + 1];   /* scratch space of a step */
+};
+
+/* --- who runs the tasks of a group --- */
+
+static const struct meta_group *group_at(const struct range_tasks *tasks, uint32_t position)
+{
+    return position == 0 ? tasks->root : tasks->root->ranges->of[position - 1]->group;
+}
+
+static bool runs_on_leaders(const struct range_tasks *tasks)
+{
+    return level_has(tasks->root->feature_level, FEATURE_RANGE_TASKS);
+}
+
+/* A host that is alone keeps its tasks through an election among its drives. */
+static bool leads(const struct meta_group *group)
+{
+    return group->hosts == NULL || meta_group_leading_host(group) == group->peers.own_host;
+}
+
+/* A group that the directory lacks may belong to a history that a recovery has abandoned. */
+static bool is_in_use(const struct meta_group *group)
+{
+    return group->range == NULL ||
+           (group->range->is_listed && !atomic_load(&group->range->is_retired));
+}
+
+static bool serves(const struct range_tasks *tasks, const struct meta_group *group)
+{
+    return is_in_use(group) && leads(runs_on_leaders(tasks) ? group : tasks->root);
+}
+
+static bool may_run(const struct range_job *job)
+{
+    return job->may_run == NULL || job->may_run(job->owner);
+}
+
+bool range_task_is_ours(const struct range_task *task)
+{
+    return serves(task->tasks, group_at(task->tasks, task->position)) && may_run(task->job);
+}
+
+bool range_tasks_serve(const struct range_tasks *tasks, uint64_t group)
+{
+    if (group == META_ROOT_GROUP)
+        return serves(tasks, tasks->root);
+    const struct range_group *range = group_ranges_find(tasks->root->ranges, group);
+    return range != NULL && serves(tasks, range->group);
+}
+
+uint32_t range_task_host_count(const struct range_task *task)
+{
+    const struct range_tasks *tasks = task->tasks;
+    uint64_t hosts[META_HOSTS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; runs_on_leaders(tasks) && i <= group_range_count(tasks->root); i++) {
+        uint64_t host = meta_group_leading_host(group_at(tasks, i));
+        uint32_t at = 0;
+        while (at < count && hosts[at] != host)
+            at++;
+        if (at == count && count < META_HOSTS_MAX && host != 0)
+            hosts[count++] = host;
+    }
+    return count > 0 ? count : 1;
+}
+
+/* --- changes --- */
+
+/* A new leader's state may have been opened after the last change, so its term counts as one. An
+ * entry counts once it is applied, because only then will a query see it. */
+static struct range_version version_of(const struct range_task *task)
+{
+    const struct meta_server *leader = group_at(task->tasks, task->position)->leader;
+    if (!group_replica_leads(leader))
+        return task->seen;
+    uint64_t index = state_work_index(leader->state, task->job->work);
+    return (struct range_version){.term = leader->term,
+                                  .index = index < leader->applied ? index : leader->applied};
+}
+
+static bool has_changed(const struct range_task *task)
+{
+    struct range_version version = version_of(task);
+    return version.term != task->seen.term || version.index != task->seen.index;
+}
+
+bool range_task_must_poll(const struct range_task *task)
+{
+    return !runs_on_leaders(task->tasks);
+}
+
+bool range_task_take_change(struct range_task *task)
+{
+    bool changed = !task->is_watching || has_changed(task);
+    task->seen = version_of(task);
+    task->is_watching = !range_task_must_poll(task);
+    return changed;
+}
+
+/* --- the supervisor --- */
+
+void *range_task_begin(struct task *task)
+{
+    struct range_task *own = task->state;
+    task->subject = own->subject;
+    return own;
+}
+
+/* A task owns itself, so that it can be canceled by itself. */
+static void start_task(struct io *io, const struct range_tasks *tasks, const struct range_job *job,
+                       uint32_t position)
+{
+    const struct range_group *range = group_at(tasks, position)->range;
+    struct range_task *task = mem_alloc(job->state_bytes);
+    *task = (struct range_task){.group = range != NULL ? range->id : META_ROOT_GROUP,
+                                .owner = job->owner,
+                                .tasks = tasks,
+                                .job = job,
+                                .position = position};
+    (void)snprintf(task->subject, sizeof task->subject, "range %" PRIu64, task->group); /* fits */
+    (void)task_start(io, job->type, task, task); /* or the next step tries again */
+}
+
+/* NULL: the task is not one of this job. */
+static struct range_task *task_of_job(const struct task *task, const struct range_job *job)
+{
+    struct range_task *own = task->type == job->type ? task->state : NULL;
+    return own != NULL && own->job == job ? own : NULL;
+}
+
+static void supervise_job(struct io *io, struct range_tasks *tasks, const struct range_job *job)
+{
+    uint32_t count = group_range_count(tasks->root) + 1;
+    bool is_fit = may_run(job);
+    memset(tasks->is_running, 0, count * sizeof tasks->is_running[0]);
+    LIST_EACH(struct task, task, task_all(io), node)
+    {
+        struct range_task *own = task_of_job(task, job);
+        if (own == NULL)
+            continue;
+        tasks->is_running[own->position] = true; /* a successor waits for its end */
+        if (!is_fit || !serves(tasks, group_at(tasks, own->position)))
+            task_cancel(io, job->type, own);
+        else if (job->work == RANGE_WORK_EVENTS && has_changed(own))
+            task_wake(io, job->type, own);
+    }
+    for (uint32_t i = 0; is_fit && i < count; i++) {
+        if (!tasks->is_running[i] && serves(tasks, group_at(tasks, i)))
+            start_task(io, tasks, job, i);
+    }
+}
+
+static enum err supervise(struct io *io, struct task *task)
+{
+    struct range_tasks *tasks = *(struct range_tasks **)task->state;
+    if (io_now_ns(io) < tasks->stepped_ns + SUPERVISE_MS * IO_NS_PER_MS)
+        TRY(io_sleep_ms(io, GATHER_MS));
+    task->is_woken = false;
+    for (unsigned i = 0; i < RANGE_WORK_KINDS; i++) {
+        if (tasks->jobs[i].type != NULL)
+            supervise_job(io, tasks, &tasks->jobs[i]);
+    }
+    tasks->stepped_ns = io_now_ns(io);
+    return OK;
+}
+
+static struct task *find_any_task(struct io *io, const struct range_tasks *tasks, bool is_stopping)
+{
+    LIST_EACH(struct task, task, task_all(io), node)
+    {
+        for (unsigned i = 0; i < RANGE_WORK_KINDS; i++) {
+            if (task_of_job(task, &tasks->jobs[i]) != NULL && task->is_stopping == is_stopping)
+                return task;
+        }
+    }
+    return NULL;
+}
+
+/* All are canceled first, so that their waits end side by side. */
+static void stop_all(struct io *io, struct task *supervisor)
+{
+    const struct range_tasks *tasks = *(struct range_tasks **)supervisor->state;
+    const struct task *task = NULL;
+    while ((task = find_any_task(io, tasks, false)) != NULL)
+        task_cancel(io, task->type, task->owner);
+    while ((task = find_any_task(io, tasks, true)) != NULL)
+        task_stop(io, task->type, task->owner);
+}
+
+static const struct task_type SUPERVISOR_TASK =
+    TASK("range-tasks", supervise, SUPERVISE_MS, .finish = stop_all, .delay_ms = GATHER_MS);
+
+void group_tasks_note_batch(struct io *io, struct meta_group *group,
+                            const struct applied_batch *batch)
+{
+    if (group->leader != NULL &&
+        state_work_index(group->leader->state, RANGE_WORK_EVENTS) >= batch->first_index)
+        task_wake(io, &SUPERVISOR_TASK, group->range != NULL ? group->range->ranges->root : group);
+}
+
+enum err range_tasks_start(struct io *io, struct meta_group *root, struct range_tasks **out_tasks)
+{
+    struct range_tasks *tasks = mem_new(struct range_tasks);
+    tasks->root = root;
+    *out_tasks = tasks;
+    /* The root owns the supervisor, so that any group can wake it. */
+    return task_start(io, &SUPERVISOR_TASK, root, mem_copy(out_tasks, sizeof *out_tasks));
+}
+
+void range_tasks_add(struct range_tasks *tasks, const struct range_job *job)
+{
+    assert(tasks->jobs[job->work].type == NULL);
+    assert(job->state_bytes >= sizeof(struct range_task));
+    tasks->jobs[job->work] = *job;
+}
+
+void range_tasks_stop(struct io *io, struct range_tasks *tasks)
+{
+    if (tasks != NULL)
+        task_stop(io, &SUPERVISOR_TASK, tasks->root);
+}
+
+void range_tasks_free(struct range_tasks *tasks)
+{
+    mem_free(tasks);
+}

@@ -269,6 +269,11 @@ static void walk_packed(struct codec *codec, struct version_row *row)
         codec_fail(codec);
 }
 
+static bool continues(const struct codec *codec, bool has_more_to_write)
+{
+    return codec_reading(codec) ? codec->in.rest.bytes > 0 : has_more_to_write;
+}
+
 static void walk_version_row(struct codec *codec, struct version_row *row)
 {
     walk_version_head(codec, row);
@@ -285,6 +290,12 @@ static void walk_version_row(struct codec *codec, struct version_row *row)
     if (row->layout == LAYOUT_PACKED)
         walk_packed(codec, row);
     if (codec_reading(codec) && row->layout == 0)
+        codec_fail(codec);
+    if (row->layout != LAYOUT_INLINE || !continues(codec, row->body.bytes > 0))
+        return;
+    codec_slice(codec, &row->body, ROW_BODY_BYTES_MAX);
+    if (row->bytes == 0 || row->bytes > ROW_BODY_BYTES_MAX ||
+        row->body.bytes != chunks_bytes_of(row->bytes, row->encryption))
         codec_fail(codec);
 }
 
@@ -307,11 +318,6 @@ static void walk_acl(struct codec *codec, struct slice *acl)
     codec_slice(codec, acl, META_ACL_BYTES_MAX);
     if (acl->bytes == 0)
         codec_fail(codec);
-}
-
-static bool continues(const struct codec *codec, bool has_more_to_write)
-{
-    return codec_reading(codec) ? codec->in.rest.bytes > 0 : has_more_to_write;
 }
 
 static void walk_upload_row(struct codec *codec, struct upload_row *row)

@@ -211,6 +211,10 @@ struct lease_row {
     uint64_t to, epoch, holder, boot;
 };
 
+/* Inline data of up to this size, as stored, is part of the version's row. A GET then needs one
+ * lookup, and a listing reads at most three times as much. */
+enum { ROW_BODY_BYTES_MAX = 256 };
+
 /* What a listing shows comes first, so that it reads no further. */
 struct version_row {
     bool has_id, is_marker; /* as in struct object */
@@ -228,7 +232,12 @@ struct version_row {
     struct slice encryption; /* as in struct object */
     struct slice blocks;     /* LAYOUT_BLOCKS: BLOCK_REF_BYTES each. LAYOUT_PACKED: the pack */
     struct pack_slot pack;   /* LAYOUT_PACKED */
+    struct slice body;       /* LAYOUT_INLINE: the stored bytes, unless TABLE_INLINE has them */
 };
+static inline bool version_row_has_inline_row(const struct version_row *row)
+{
+    return row->layout == LAYOUT_INLINE && row->bytes > 0 && row->body.bytes == 0;
+}
 /* False for an inline, packed or empty version, whose storage class is only a name. */
 static inline bool version_row_has_blocks(const struct version_row *row)
 {

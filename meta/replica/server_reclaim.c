@@ -15,6 +15,13 @@ enum {
 };
 #define SPARE_BYTES_MAX (UINT64_C(512) << 20) /* a stop waits for the copies */
 
+/* Of the rows that can hold the data of an object. */
+static uint64_t count_deletes(const struct meta_server *server)
+{
+    return kv_delete_count(server->kv, TABLE_CURRENT) + kv_delete_count(server->kv, TABLE_HISTORY) +
+           kv_delete_count(server->kv, TABLE_INLINE);
+}
+
 /* The store compacts only what is in its files, and the log is cut only behind that. */
 static bool await_flush(struct io *io, struct meta_server *server)
 {
@@ -78,10 +85,11 @@ struct reclaimer {
     /* Only deleted objects count. Every write deletes rows of other tables, and a compaction for
      * those would copy all objects and free nothing. */
     uint64_t deletes_seen;
-    uint64_t batch_deletes; /* that were new at the last attempt */
-    uint64_t tick_deletes;  /* the count at the last tick */
-    unsigned ticks;         /* since the last attempt */
-    unsigned retry_ticks;   /* until an unfinished attempt is repeated; 0: there is none */
+    uint64_t inline_deletes; /* when the blob files, which hold only that table, were last done */
+    uint64_t batch_deletes;  /* that were new at the last attempt */
+    uint64_t tick_deletes;   /* the count at the last tick */
+    unsigned ticks;          /* since the last attempt */
+    unsigned retry_ticks;    /* until an unfinished attempt is repeated; 0: there is none */
     bool is_short;
 };
 
@@ -107,7 +115,8 @@ static bool is_due(const struct reclaimer *reclaimer, uint64_t deletes)
 static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
 {
     struct meta_server *server = reclaimer->server;
-    uint64_t deletes = kv_delete_count(server->kv, TABLE_INLINE);
+    uint64_t deletes = count_deletes(server);
+    uint64_t inline_deletes = kv_delete_count(server->kv, TABLE_INLINE);
     reclaimer->ticks++;
     bool due = is_due(reclaimer, deletes);
     reclaimer->tick_deletes = deletes;
@@ -126,10 +135,14 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     reclaimer->deletes_seen = deletes;
     reclaimer->ticks = 0;
     reclaimer->retry_ticks = 0;
+    if (inline_deletes == reclaimer->inline_deletes)
+        return;
     enum err err = reclaimer->lane == NULL ? lane_new(io, "meta-reclaim", 1, &reclaimer->lane) : OK;
     if (err == OK)
         err = reclaim(io, server, reclaimer->lane);
-    if (err != OK) {
+    if (err == OK) {
+        reclaimer->inline_deletes = inline_deletes;
+    } else {
         reclaimer->retry_ticks = retry_ticks < PATIENT_TICKS ? retry_ticks : PATIENT_TICKS;
         log_debug("meta: space reclamation postponed cause=%s", err_text(err));
     }
@@ -146,7 +159,8 @@ void server_reclaim_fiber(struct io *io, void *argument)
     struct meta_server *server = argument;
     struct reclaimer reclaimer = {
         .server = server,
-        .deletes_seen = kv_delete_count(server->kv, TABLE_INLINE),
+        .deletes_seen = count_deletes(server),
+        .inline_deletes = UINT64_MAX,
         .retry_ticks = PATIENT_TICKS, /* objects may have been deleted before the start */
     };
     for (;;) {

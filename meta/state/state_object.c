@@ -1,5 +1,6 @@
 /* Versions of objects: put, copy, tag, delete. */
 #include "apply.h"
+#include "meta/features.h"
 #include "sharing.h"
 #include "state_events.h"
 #include "state_pack.h"
@@ -80,7 +81,7 @@ enum err version_release(struct change *change, uint64_t bucket_id, struct slice
     switch (row->layout) {
     case LAYOUT_INLINE: {
         struct row_key at = row_key_2(TABLE_INLINE, bucket_id, row->stamp);
-        if (row->bytes > 0)
+        if (version_row_has_inline_row(row))
             change_delete(change, &at);
         return pack_dequeue_inline(change, bucket_id, key, row);
     }
@@ -149,7 +150,10 @@ static enum err put_contents(struct change *change, const struct command_put *co
     if (command->use_count == 0) {
         row->layout = LAYOUT_INLINE;
         struct row_key key = row_key_2(TABLE_INLINE, command->bucket_id, row->stamp);
-        if (command->bytes > 0)
+        if (command->bytes > 0 && command->inline_bytes.bytes <= ROW_BODY_BYTES_MAX &&
+            change_has_feature(change, FEATURE_BODIES_IN_ROWS))
+            row->body = command->inline_bytes;
+        if (version_row_has_inline_row(row))
             CHANGE_WRITE(change, &key, bytes_row, command->inline_bytes);
         /* An object may turn out empty or short after an intent was made for it. */
         return blocks_claim(change, command, (struct referrer){0});
@@ -204,7 +208,7 @@ static enum err copy_contents(struct change *change, const struct command_copy *
     assert(change_owns(change, command->source_bucket_id, command->source_key)); /* I92 */
     switch (row->layout) {
     case LAYOUT_INLINE: {
-        if (row->bytes == 0)
+        if (!version_row_has_inline_row(row))
             return OK;
         struct row_key from = row_key_2(TABLE_INLINE, command->source_bucket_id, source->stamp);
         struct row_key to = row_key_2(TABLE_INLINE, command->bucket_id, row->stamp);

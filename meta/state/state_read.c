@@ -255,8 +255,8 @@ static enum err object_read(struct lane *lane, struct state *state, uint64_t buc
     TRY(found->bytes > 0 ? take_found(found, &value, &row)
                          : read_version(lane, state, bucket_id, key, ref, &value, &row));
     AUTO_VALUE(bytes) inline_value = {.max = ROW_VALUE_BYTES_MAX};
-    struct slice inline_bytes = {0};
-    if (inline_too && row.layout == LAYOUT_INLINE && row.bytes > 0) {
+    struct slice inline_bytes = inline_too ? row.body : (struct slice){0};
+    if (inline_too && version_row_has_inline_row(&row)) {
         struct row_key inline_key = row_key_2(TABLE_INLINE, bucket_id, row.stamp);
         enum err err = read_row(lane, state, &inline_key, &inline_value);
         if (err == ERR_WOULD_BLOCK && value.bytes <= sizeof found->row) {

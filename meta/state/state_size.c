@@ -43,7 +43,7 @@ static enum err read_sample(const struct span *span, const struct row_key *to,
         if (span->table != TABLE_UPLOAD)
             TRY(version_row_decode(kv_iterator_value(iterator), &row));
         sample.row_bytes += kv_iterator_key(iterator).bytes + kv_iterator_value(iterator).bytes;
-        sample.inline_bytes += row.layout == LAYOUT_INLINE ? row.bytes : 0;
+        sample.inline_bytes += version_row_has_inline_row(&row) ? row.bytes : 0;
         kv_iterator_next(iterator);
     }
     sample.is_complete = !kv_iterator_valid(iterator);

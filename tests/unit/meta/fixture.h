@@ -242,3 +242,17 @@ static inline unsigned world_expand(struct world *world)
         assert_int_equal(meta_free_list(NULL, world->client, 0, 1, &page), OK);
     }
 }
+
+/* The rows whose keys begin with `from`. */
+static inline uint32_t count_rows(struct world *world, struct row_key from)
+{
+    struct row_key to = from;
+    uint32_t count = 0;
+    row_key_next_prefix(&to);
+    AUTO(kv_iterator) iterator = kv_iterator_new(the_lane(), world->server->kv, NULL,
+                                                 row_key_slice(&from), row_key_slice(&to));
+    for (kv_iterator_seek(iterator, row_key_slice(&from)); kv_iterator_valid(iterator);
+         kv_iterator_next(iterator))
+        count++;
+    return count;
+}

@@ -147,6 +147,8 @@ static uint32_t crc_of(struct store *store, unsigned key, const struct version_r
 {
     if (version->layout == LAYOUT_PACKED || version->bytes == 0)
         return version->pack.crc;
+    if (version->body.bytes > 0)
+        return crc32c_update(0, version->body);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct row_key at = row_key_2(TABLE_INLINE, position_of(key).bucket_id, version->stamp);
     struct slice stored;

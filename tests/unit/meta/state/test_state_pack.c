@@ -105,19 +105,6 @@ static void set_versioning(struct world *world, uint8_t versioning)
                                      BUCKET_CONFIG_VERSIONING, slice_of(&versioning, 1)));
 }
 
-static uint32_t count_rows(struct world *world, struct row_key from)
-{
-    struct row_key to = from;
-    uint32_t count = 0;
-    row_key_next_prefix(&to);
-    AUTO(kv_iterator) iterator = kv_iterator_new(the_lane(), world->server->kv, NULL,
-                                                 row_key_slice(&from), row_key_slice(&to));
-    for (kv_iterator_seek(iterator, row_key_slice(&from)); kv_iterator_valid(iterator);
-         kv_iterator_next(iterator))
-        count++;
-    return count;
-}
-
 static uint32_t rows_of(struct world *world, enum row_table table)
 {
     return count_rows(world, row_key_table(table));

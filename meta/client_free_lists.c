@@ -136,7 +136,7 @@ static enum err find_due_lists(struct io *io, struct round *round)
     TRY(group_visit_led(io, client->root, note_led_group, round));
     if (!round->is_coordinator)
         return OK;
-    enum err err = client_require_level(io, client, FEATURE_ORPHAN_QUEUE);
+    enum err err = client_require_level(io, client, FEATURE_INCREMENTAL_GC);
     if (err != ERR_UNSUPPORTED)
         return err;
     bool is_split = false;

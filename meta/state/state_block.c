@@ -211,7 +211,7 @@ static enum err block_release(struct change *change, const struct block_ref *ref
     bool is_exclusive = change->drop_mode == DROP_OWN && (marks & MARK_SHARED) == 0;
     if (is_exclusive)
         return block_free(change, ref->id);
-    if (was_own && change_has_feature(change, FEATURE_ORPHAN_QUEUE))
+    if (was_own && change_has_feature(change, FEATURE_INCREMENTAL_GC))
         return free_list_add(change, (struct free_row){.block = ref->id, .is_shared = true});
     return change->broken;
 }

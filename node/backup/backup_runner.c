@@ -261,7 +261,7 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
     run->store->expected_bytes = last_bytes > tried_bytes ? last_bytes : tried_bytes;
     /* The previous release cannot read continuation files. */
     AUTO(backup_store) continuation = NULL;
-    if (level_has(header.format_version, FEATURE_RANGE_BACKUPS))
+    if (level_has(header.format_version, FEATURE_BACKUP_CONTINUATION))
         err = backup_runner_open(io, run->runner, &run->view.config, &continuation,
                                  run->store->cause);
     source.continuation = continuation;

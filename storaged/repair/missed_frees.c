@@ -86,7 +86,7 @@ enum err missed_frees_mark(struct io *io, struct storage *storage, const struct 
     uint32_t level = 0;
     if (count > 0)
         TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_ORPHAN_QUEUE))
+    if (!level_has(level, FEATURE_INCREMENTAL_GC))
         return OK;
     AUTO_VALUE(marks) marks = {0};
     bool has_added = false;

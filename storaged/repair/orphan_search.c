@@ -107,7 +107,7 @@ static enum err poll_metadata(struct io *io, struct storage *storage)
     uint64_t now_ns = io_now_ns(io);
     if (search->poll_ns == 0)
         search->periodic_ns = now_ns;
-    if (!level_has(level, FEATURE_ORPHAN_QUEUE))
+    if (!level_has(level, FEATURE_INCREMENTAL_GC))
         search->periodic_until_ns = now_ns + UPGRADE_S * IO_NS_PER_S;
     bool is_periodic = search->periodic_ns < search->periodic_until_ns &&
                        now_ns >= search->periodic_ns + PERIODIC_S * IO_NS_PER_S;

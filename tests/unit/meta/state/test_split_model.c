@@ -708,7 +708,7 @@ static uint32_t run_seed(uint64_t seed)
         cluster_configure(&model->sides[side], VERSIONED_BUCKET, BUCKET_CONFIG_VERSIONING,
                           slice_of(&suspended, 1));
     uint8_t level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
-    model->lists_shared = level_has(level, FEATURE_ORPHAN_QUEUE);
+    model->lists_shared = level_has(level, FEATURE_INCREMENTAL_GC);
     struct command_setting setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)};
     EXPECT_OK(cluster_propose(&model->sides[SPLIT], COMMAND(SETTING_PUT, .setting = setting)).err);
     model->backup.is_enabled = seed % 2 == 0;

@@ -10,21 +10,15 @@ struct visit {
     void *context;
 };
 
-static void visit_group(const struct visit *visit, const struct meta_group *group, uint64_t id)
-{
-    if (group_leads(group))
-        visit->fn(visit->context, id, group->leader->applied, group->leader->state);
-}
-
 static void visit_at_home(struct io *io, void *argument)
 {
     (void)io; /* nothing waits */
     const struct visit *visit = argument;
-    visit_group(visit, visit->root, META_ROOT_GROUP);
-    for (uint32_t i = 0; i < group_range_count(visit->root); i++) {
-        const struct range_group *range = visit->root->ranges->of[i];
-        if (range->is_listed && !atomic_load(&range->is_retired))
-            visit_group(visit, range->group, range->id);
+    for (uint32_t i = 0; i <= group_range_count(visit->root); i++) {
+        const struct meta_group *group = group_at(visit->root, i);
+        if (group_is_in_use(group) && group_leads(group))
+            visit->fn(visit->context, group->range != NULL ? group->range->id : META_ROOT_GROUP,
+                      group->leader->applied, group->leader->state);
     }
 }
 

@@ -95,6 +95,17 @@ static inline uint32_t group_range_count(const struct meta_group *group)
 {
     return group->ranges == NULL ? 0 : group->ranges->count;
 }
+/* Position 0 is the root, and the ranges follow in the order in which this host learned of them. */
+static inline struct meta_group *group_at(struct meta_group *root, uint32_t position)
+{
+    return position == 0 ? root : root->ranges->of[position - 1]->group;
+}
+/* A group that the directory lacks may belong to a history that a recovery has abandoned. */
+static inline bool group_is_in_use(const struct meta_group *group)
+{
+    return group->range == NULL ||
+           (group->range->is_listed && !atomic_load(&group->range->is_retired));
+}
 static inline struct group_ranges *group_ranges_of(const struct meta_group *group)
 {
     return group->range != NULL ? group->range->ranges : group->ranges;

@@ -1,5 +1,4 @@
-/* See meta/range_tasks.h. A group is named by its position: 0 is the root, and the others follow in
- * the order in which this host has learned of them. */
+/* See meta/range_tasks.h. A group is named by its position, as in group_at. */
 #include "group_tasks.h"
 
 #include "group_ranges.h"
@@ -25,11 +24,6 @@ struct range_tasks {
 
 /* --- who runs the tasks of a group --- */
 
-static const struct meta_group *group_at(const struct range_tasks *tasks, uint32_t position)
-{
-    return position == 0 ? tasks->root : tasks->root->ranges->of[position - 1]->group;
-}
-
 static bool runs_on_leaders(const struct range_tasks *tasks)
 {
     return level_has(tasks->root->feature_level, FEATURE_RANGE_TASKS);
@@ -41,16 +35,9 @@ static bool leads(const struct meta_group *group)
     return group->hosts == NULL || meta_group_leading_host(group) == group->peers.own_host;
 }
 
-/* A group that the directory lacks may belong to a history that a recovery has abandoned. */
-static bool is_in_use(const struct meta_group *group)
-{
-    return group->range == NULL ||
-           (group->range->is_listed && !atomic_load(&group->range->is_retired));
-}
-
 static bool serves(const struct range_tasks *tasks, const struct meta_group *group)
 {
-    return is_in_use(group) && leads(runs_on_leaders(tasks) ? group : tasks->root);
+    return group_is_in_use(group) && leads(runs_on_leaders(tasks) ? group : tasks->root);
 }
 
 static bool may_run(const struct range_job *job)
@@ -60,7 +47,7 @@ static bool may_run(const struct range_job *job)
 
 bool range_task_is_ours(const struct range_task *task)
 {
-    return serves(task->tasks, group_at(task->tasks, task->position)) && may_run(task->job);
+    return serves(task->tasks, group_at(task->tasks->root, task->position)) && may_run(task->job);
 }
 
 bool range_tasks_serve(const struct range_tasks *tasks, uint64_t group)
@@ -77,7 +64,7 @@ uint32_t range_task_host_count(const struct range_task *task)
     uint64_t hosts[META_HOSTS_MAX];
     uint32_t count = 0;
     for (uint32_t i = 0; runs_on_leaders(tasks) && i <= group_range_count(tasks->root); i++) {
-        uint64_t host = meta_group_leading_host(group_at(tasks, i));
+        uint64_t host = meta_group_leading_host(group_at(tasks->root, i));
         uint32_t at = 0;
         while (at < count && hosts[at] != host)
             at++;
@@ -93,7 +80,7 @@ uint32_t range_task_host_count(const struct range_task *task)
  * entry counts once it is applied, because only then will a query see it. */
 static struct range_version version_of(const struct range_task *task)
 {
-    const struct meta_server *leader = group_at(task->tasks, task->position)->leader;
+    const struct meta_server *leader = group_at(task->tasks->root, task->position)->leader;
     if (!group_replica_leads(leader))
         return task->seen;
     uint64_t index = state_work_index(leader->state, task->job->work);
@@ -133,7 +120,7 @@ void *range_task_begin(struct task *task)
 static void start_task(struct io *io, const struct range_tasks *tasks, const struct range_job *job,
                        uint32_t position)
 {
-    const struct range_group *range = group_at(tasks, position)->range;
+    const struct range_group *range = group_at(tasks->root, position)->range;
     struct range_task *task = mem_alloc(job->state_bytes);
     *task = (struct range_task){.group = range != NULL ? range->id : META_ROOT_GROUP,
                                 .owner = job->owner,
@@ -162,13 +149,13 @@ static void supervise_job(struct io *io, struct range_tasks *tasks, const struct
         if (own == NULL)
             continue;
         tasks->is_running[own->position] = true; /* a successor waits for its end */
-        if (!is_fit || !serves(tasks, group_at(tasks, own->position)))
+        if (!is_fit || !serves(tasks, group_at(tasks->root, own->position)))
             task_cancel(io, job->type, own);
         else if (job->work == RANGE_WORK_EVENTS && has_changed(own))
             task_wake(io, job->type, own);
     }
     for (uint32_t i = 0; is_fit && i < count; i++) {
-        if (!tasks->is_running[i] && serves(tasks, group_at(tasks, i)))
+        if (!tasks->is_running[i] && serves(tasks, group_at(tasks->root, i)))
             start_task(io, tasks, job, i);
     }
 }

@@ -183,11 +183,27 @@ static enum err tick_start(struct io *io, struct storage *storage, struct drive 
     return task_start(io, &type, storage, tick);
 }
 
+static enum err check_writes(struct io *io, struct task *task)
+{
+    struct drive *drive = *(struct drive **)task->state;
+    task->subject = drive->directory;
+    drive_check_writes(io, drive);
+    return atomic_load(&drive->health.fenced) ? task_done(task) : OK;
+}
+
+/* Apart from the tick, so that a stop need not wait for a write that hangs. */
+static enum err write_check_start(struct io *io, struct storage *storage, struct drive *drive)
+{
+    static const struct task_type type = TASK(
+        "drive-write-check", check_writes, DRIVE_WRITE_CHECK_MS, .delay_ms = DRIVE_WRITE_CHECK_MS);
+    return task_start(io, &type, storage, mem_copy(&drive, sizeof(struct drive *)));
+}
+
 /* For the drives that have joined. After an error, the next call continues. */
 static enum err start_drive_tasks(struct io *io, struct storage *storage)
 {
     static enum err (*const starts[])(struct io *, struct storage *, struct drive *) = {
-        tick_start, inventory_start, scrub_start, compaction_start};
+        tick_start, write_check_start, inventory_start, scrub_start, compaction_start};
     const uint32_t kinds = sizeof starts / sizeof starts[0];
     for (uint32_t *at = &storage->drive_task_count;
          *at < kinds * atomic_load(&storage->drive_count); (*at)++)

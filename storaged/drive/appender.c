@@ -26,14 +26,6 @@ void appender_deinit(struct appender *appender)
         drive_segment_release(appender->drive, TAKE(appender->open[mode].segment));
 }
 
-/* After a failed write nobody knows what is on the medium, so it is never tried again. No space and
- * no room for another operation are another thing: nothing was promised. A canceled write is the
- * end of this process's life. */
-static bool write_is_undefined(enum err err)
-{
-    return err != OK && err != ERR_NO_SPACE && err != ERR_BUSY && err != ERR_CANCELED;
-}
-
 /* Blocks for this append and some more, never more than 1 % of what is free. The file has its
  * length then, so writes to it go on beside each other.
  *

@@ -211,12 +211,23 @@ void drive_close(struct io *io, struct drive *drive);
 void drive_fence(struct drive *drive, const char *why, enum err cause);
 /* ERR_FENCED, or OK. A drive that hangs is as good as fenced while it does. */
 enum err drive_check(const struct drive *drive);
+/* After a failed write nobody knows what is on the medium, so it is never tried again. No space and
+ * no room for another operation are another thing: nothing was promised. A canceled write is the
+ * end of this process's life. */
+static inline bool write_is_undefined(enum err err)
+{
+    return err != OK && err != ERR_NO_SPACE && err != ERR_BUSY && err != ERR_CANCELED;
+}
 /* Around each durable write, which is to wait up to IO_PATIENCE_NS: a drive that answers after a
  * while goes on as it was, one whose writes were given up could not. */
 void drive_write_begin(struct io *io, struct drive *drive);
 void drive_write_end(struct io *io, struct drive *drive);
 /* Every second: whether it hangs, from what its writes tell. True: that changed. */
 bool drive_judge_hanging(struct io *io, struct drive *drive);
+/* Write a test block, unless another write has just completed. A drive that fails or hangs only on
+ * writes is otherwise not noticed while it is idle. */
+enum { DRIVE_WRITE_CHECK_MS = 20 * 1000 };
+void drive_check_writes(struct io *io, struct drive *drive);
 /* Fences a drive whose superblock is not in its place any more. */
 void drive_check_mount(struct io *io, struct drive *drive);
 struct drive_contents drive_contents_of(struct drive *drive);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 
 #define HANGS_NS (10 * IO_NS_PER_S) /* without an answer to any write */
+enum { TEST_BLOCK_BYTES = 4096 };
 
 enum err drive_check(const struct drive *drive)
 {
@@ -37,6 +38,24 @@ bool drive_judge_hanging(struct io *io, struct drive *drive)
                         : "drive: responding again directory=%s",
                   drive->directory);
     return true;
+}
+
+/* The block follows the copies in the superblock's file. No release reads it, and a file of its own
+ * could reappear in a directory that the operator has just emptied. */
+void drive_check_writes(struct io *io, struct drive *drive)
+{
+    uint64_t heard_ns = atomic_load(&drive->heard_ns);
+    if (drive_check(drive) != OK || io_now_ns(io) < heard_ns + IO_NS_PER_S)
+        return;
+    AUTO(buf) buf = buf_new(TEST_BLOCK_BYTES);
+    io_random(io, buf->data, TEST_BLOCK_BYTES); /* some storage skips zeros and unchanged data */
+    struct io_part part = {.buf = buf, .bytes = TEST_BLOCK_BYTES};
+    drive_write_begin(io, drive);
+    (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
+    enum err err = io_write(io, drive->lock, &part, 1, SUPERBLOCK_BYTES, WRITE_DURABLE);
+    drive_write_end(io, drive);
+    if (write_is_undefined(err))
+        drive_fence(drive, "write check", err);
 }
 
 void drive_fence(struct drive *drive, const char *why, enum err cause)

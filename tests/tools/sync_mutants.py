@@ -120,6 +120,7 @@ EXEMPT = {
     "meta/group/group_replace.c move_in": "storing the incarnation then syncs the same directory",
     "meta/log/log.c delete_segment": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_index.c drive_index_condemn": "an index that is forgotten to be damaged is found so again",
+    "storaged/drive/drive_health.c drive_check_writes": "it tests the drive; nothing reads the block",
     "storaged/drive/drive.c remove_notes": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_file.c drive_file_remove": "the next start removes the file again",
     "cli/offline_main.c close_output": "a copy for the operator, from drives that stay as they are",

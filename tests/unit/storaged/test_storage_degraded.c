@@ -475,12 +475,42 @@ static void the_loss_of_a_drive_is_announced_before_its_replacement_appears(void
     many_free(many);
 }
 
+static void fail_while_idle(struct io *io, struct node *node)
+{
+    const struct sim_fault faults[] = {{.prefix = "/d0", .write_fails = true},
+                                       {.prefix = "/d1", .sync_fails = true}};
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
+        assert_int_equal(io_sleep_ms(io, 120 * 1000), OK); /* until nothing is left to flush */
+        assert_int_equal(status_at(io, node, faults[i].prefix).state, DRIVE_STATE_OK);
+        sim_set_fault(node->machine, &faults[i]);
+        assert_int_equal(io_sleep_ms(io, 22 * 1000), OK);
+        assert_int_equal(status_at(io, node, faults[i].prefix).state, DRIVE_STATE_FENCED);
+        sim_clear_faults(node->machine);
+    }
+    node_stop(io, node);
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(status_at(io, node, "/d2").state, DRIVE_STATE_OK);
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void an_idle_drive_that_fails_only_on_writes_is_fenced(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 6);
+    node_run(&many->node, fail_while_idle);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_get_narrower_never_weaker),
         cmocka_unit_test(a_block_in_flight_goes_on_without_one_drive),
         cmocka_unit_test(a_small_block_is_written_again_on_drives_that_work),
+        cmocka_unit_test(an_idle_drive_that_fails_only_on_writes_is_fenced),
         cmocka_unit_test(no_space_on_one_drive_fails_no_block),
         cmocka_unit_test(reads_do_not_wait_for_a_drive_that_hangs),
         cmocka_unit_test(a_long_block_is_written_on_while_its_drive_syncs),

@@ -13,6 +13,9 @@ set_target_properties(sim_costs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BI
 target_include_directories(sim_costs PRIVATE ..)
 target_link_libraries(sim_costs PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
 
+shale_sim_test(costs_requests_objects "quick;full" sim_costs 1 1 requests_cost_the_same_with_more)
+shale_sim_test(costs_requests_16 "quick;full" sim_costs 1 1 requests_cost_the_same_with_16)
+shale_sim_test(costs_requests_256 full sim_costs 1 1 requests_cost_the_same_with_256)
 shale_sim_test(costs_audit "quick;full" sim_costs 1 1 only_the_coordinator_asks)
 shale_sim_test(costs_idle_objects full sim_costs 1 1 idle_minute_costs_the_same_with_more_objects)
 shale_sim_test(costs_idle_hosts full sim_costs 1 1 an_idle_host_costs_the_same_with_more_hosts)

@@ -1,38 +1,92 @@
-/* The cost of a request depends on neither the number of objects nor that of key ranges. */
+/* The cost of a request depends on neither the number of objects nor that of key ranges.
+ *
+ * Periodic work comes in bursts that dwarf a batch of requests, and idle.c and collection.c measure
+ * it. Each count here is therefore the median of several batches. */
 #include "cost.h"
 #include "stories.h"
 
+#include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-enum { SAMPLE = 256, BLOCK_BYTES = 20000, KINDS = 4 };
+enum {
+    BATCHES = 7,
+    BATCH = 32, /* requests through each host */
+    SAMPLE = BATCHES * BATCH,
+    BLOCK_BYTES = 20000,
+    KINDS = 4,
+    SETTLE_S = 12, /* for the Ticks that follow writes */
+};
 
 static const struct requests kinds[KINDS] = {{.method = "PUT", .bytes = SMALL},
                                              {.method = "GET", .bytes = SMALL},
                                              {.method = "PUT", .bytes = BLOCK_BYTES},
                                              {.method = "GET", .bytes = BLOCK_BYTES}};
 
+static int compare_doubles(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static double median_at(const struct cost costs[BATCHES], size_t offset)
+{
+    double values[BATCHES];
+    for (uint32_t i = 0; i < BATCHES; i++)
+        memcpy(&values[i], (const char *)&costs[i] + offset, sizeof values[i]);
+    qsort(values, BATCHES, sizeof values[0], compare_doubles);
+    return values[BATCHES / 2];
+}
+
+static struct cost median_of(const struct cost costs[BATCHES])
+{
+    return (struct cost){.messages = median_at(costs, offsetof(struct cost, messages)),
+                         .bytes_sent = median_at(costs, offsetof(struct cost, bytes_sent)),
+                         .reads = median_at(costs, offsetof(struct cost, reads)),
+                         .bytes_written = median_at(costs, offsetof(struct cost, bytes_written))};
+}
+
 /* Each host sends a share, so that it does not matter which ones lead. */
 static struct cost cost_of_request(struct world *world, struct requests kind, uint32_t first,
                                    struct cost idle)
 {
-    struct cost start = cost_so_far(world);
-    for (uint32_t i = 0; i < world->host_count; i++) {
-        kind.first = first + i * SAMPLE;
-        kind.count = SAMPLE;
-        send_requests(&world->hosts[i], kind);
+    struct cost costs[BATCHES];
+    kind.first = first;
+    kind.count = BATCH;
+    for (uint32_t batch = 0; batch < BATCHES; batch++) {
+        struct cost start = cost_so_far(world);
+        for (uint32_t i = 0; i < world->host_count; i++, kind.first += BATCH)
+            send_requests(&world->hosts[i], kind);
+        costs[batch] =
+            cost_of_each(cost_since(world, start), idle, (uint64_t)world->host_count * BATCH);
     }
-    return cost_of_each(cost_since(world, start), idle, (uint64_t)world->host_count * SAMPLE);
+    return median_of(costs);
+}
+
+/* Per minute. Only heartbeats are even enough to be subtracted. */
+static struct cost cost_of_heartbeats(struct world *world)
+{
+    struct cost costs[BATCHES];
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        struct cost start = cost_so_far(world);
+        pass_time(world, SECOND_NS / 5);
+        costs[i] = cost_since(world, start);
+    }
+    struct cost median = median_of(costs);
+    return (struct cost){.messages = 300 * median.messages, .bytes_sent = 300 * median.bytes_sent};
 }
 
 static void measure(struct world *world, uint32_t first, struct cost out[KINDS])
 {
     /* Hosts learn the ranges with their first requests. */
     (void)cost_of_request(world, kinds[0], first, (struct cost){0});
-    pass_time(world, 10 * SECOND_NS);
-    struct cost idle = cost_of_idle_minute(world, 10);
-    for (uint32_t i = 0; i < KINDS; i++)
+    (void)cost_of_idle_minute(world, SETTLE_S);
+    struct cost idle = cost_of_heartbeats(world);
+    for (uint32_t i = 0; i < KINDS; i++) {
         out[i] = cost_of_request(world, kinds[i], first + (1 + i / 2) * world->host_count * SAMPLE,
                                  idle);
+        if (strcmp(kinds[i].method, "PUT") == 0)
+            (void)cost_of_idle_minute(world, SETTLE_S);
+    }
 }
 
 static void compare(const struct world *world, const struct cost small[KINDS],
@@ -56,12 +110,22 @@ void requests_cost_the_same_with_more_objects(struct world *world)
     compare(world, small, large);
 }
 
-void requests_cost_the_same_with_more_ranges(struct world *world)
+static void compare_ranges(struct world *world, uint32_t count)
 {
     struct cost small[KINDS];
     struct cost large[KINDS];
     measure(world, 0, small);
-    split_evenly(&world->hosts[0], 256);
+    split_evenly(&world->hosts[0], count);
     measure(world, 3 * world->host_count * SAMPLE, large);
     compare(world, small, large);
+}
+
+void requests_cost_the_same_with_16_ranges(struct world *world)
+{
+    compare_ranges(world, 16);
+}
+
+void requests_cost_the_same_with_256_ranges(struct world *world)
+{
+    compare_ranges(world, 256);
 }

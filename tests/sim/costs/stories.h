@@ -45,7 +45,8 @@ void updating_a_target_repeats_no_confirmed_event(struct world *world);
 
 /* requests.c */
 void requests_cost_the_same_with_more_objects(struct world *world);
-void requests_cost_the_same_with_more_ranges(struct world *world);
+void requests_cost_the_same_with_16_ranges(struct world *world);
+void requests_cost_the_same_with_256_ranges(struct world *world);
 
 /* status.c */
 void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world);

@@ -75,8 +75,10 @@ static enum err load_any_quota(struct lane *lane, struct state *state)
 enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
 {
     AUTO(state) state = mem_new(struct state);
-    *state = (struct state){
-        .kv = kv, .batch = kv_batch_new(kv), .membership = {.max = MEMBERSHIP_BYTES_MAX}};
+    *state = (struct state){.kv = kv,
+                            .batch = kv_batch_new(kv),
+                            .membership = {.max = MEMBERSHIP_BYTES_MAX},
+                            .sizes = {.mutex = PTHREAD_MUTEX_INITIALIZER}};
     bucket_cache_init(&state->buckets);
     TRY(load_applied(lane, state));
     atomic_store(&state->catalog_index, state->applied.index);

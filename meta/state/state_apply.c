@@ -67,6 +67,7 @@ static enum err change_commit(struct state *state, struct change *change)
     if (has_buckets)
         bucket_cache_write_begin(&state->buckets);
     TRY(kv_write(change->lane, state->kv, state->batch)); /* failed: the cache stays shut */
+    size_cache_note_change(&state->sizes, change);
     if (has_buckets)
         bucket_cache_write_end(&state->buckets);
     if (change_has_table(change, TABLE_BOUNDS))

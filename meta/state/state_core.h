@@ -6,6 +6,7 @@
 #include "session.h"
 #include "split_rows.h"
 #include "state.h"
+#include "state_size.h"
 #include "volume_feed.h"
 
 /* Readers take no lock, so former bounds stay allocated. There are three for each split. */
@@ -24,6 +25,7 @@ struct state {
     struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
     struct volume_feed volume_feed;
     struct event_feed event_feed;
+    struct size_cache sizes;
     struct bytes membership;
     _Atomic uint64_t catalog_index;
     _Atomic(struct bounds_version *) bounds; /* NULL: bounds_whole */

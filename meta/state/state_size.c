@@ -2,13 +2,15 @@
  *
  * A table with few rows in the range is read, so that deleted rows do not count. Of a larger one
  * the store estimates the span. Inline bytes are not in key order, so the first rows serve as a
- * sample of how much they add. */
+ * sample of how much they add. Samples are kept until one of the tables changes. */
+#include "state_size.h"
 #include "read.h"
+#include "state_core.h"
 #include "state_split.h"
 
 enum { SAMPLE_ROWS_MAX = 512, BISECTIONS_MAX = 256 };
 
-static const enum row_table tables[] = {TABLE_CURRENT, TABLE_HISTORY, TABLE_UPLOAD};
+static const enum row_table tables[SIZED_TABLES] = {TABLE_CURRENT, TABLE_HISTORY, TABLE_UPLOAD};
 
 /* The rows of one table that the group owns. */
 struct span {
@@ -20,11 +22,6 @@ struct span {
     bool is_sampled; /* it has more than SAMPLE_ROWS_MAX rows */
 };
 
-struct sample {
-    uint64_t row_bytes, inline_bytes;
-    bool is_complete;
-};
-
 static struct kv_iterator *span_open(const struct span *span, const struct row_key *to)
 {
     struct kv_iterator *iterator =
@@ -34,9 +31,9 @@ static struct kv_iterator *span_open(const struct span *span, const struct row_k
 }
 
 static enum err read_sample(const struct span *span, const struct row_key *to,
-                            struct sample *out_sample)
+                            struct size_sample *out_sample)
 {
-    struct sample sample = {0};
+    struct size_sample sample = {0};
     AUTO(kv_iterator) iterator = span_open(span, to);
     for (uint32_t rows = 0; rows < SAMPLE_ROWS_MAX && kv_iterator_valid(iterator); rows++) {
         struct version_row row = {0};
@@ -51,10 +48,39 @@ static enum err read_sample(const struct span *span, const struct row_key *to,
     return kv_iterator_error(iterator);
 }
 
+void size_cache_note_change(struct size_cache *cache, const struct change *change)
+{
+    bool has_changed = false;
+    for (size_t i = 0; i < SIZED_TABLES; i++)
+        has_changed |= change_has_table(change, tables[i]);
+    if (has_changed)
+        atomic_fetch_add(&cache->changes, 1);
+}
+
+static enum err get_sample(struct size_cache *cache, const struct key_range *range, size_t table,
+                           const struct span *span, struct size_sample *out_sample)
+{
+    /* Read before the rows, so that a concurrent change invalidates the sample. */
+    uint64_t changes = atomic_load(&cache->changes);
+    struct kept_sample *kept = &cache->kept[table];
+    pthread_mutex_lock(&cache->mutex);
+    bool is_current = kept->range == range && kept->changes == changes;
+    *out_sample = kept->sample;
+    pthread_mutex_unlock(&cache->mutex);
+    if (is_current)
+        return OK;
+    TRY(read_sample(span, &span->to, out_sample));
+    pthread_mutex_lock(&cache->mutex);
+    *kept = (struct kept_sample){.range = range, .changes = changes, .sample = *out_sample};
+    pthread_mutex_unlock(&cache->mutex);
+    return OK;
+}
+
 /* Fills in `span`, and adds its bytes with the inline ones to *total. */
 static enum err measure(struct lane *lane, struct state *state, const struct key_range *range,
-                        enum row_table table, struct span *span, uint64_t *total)
+                        size_t index, struct span *span, uint64_t *total)
 {
+    enum row_table table = tables[index];
     struct key_position start = key_bound_position(&range->start);
     struct key_position end = key_bound_position(&range->end);
     *span = (struct span){.lane = lane,
@@ -62,8 +88,8 @@ static enum err measure(struct lane *lane, struct state *state, const struct key
                           .table = table,
                           .from = row_key_name_prefix(table, start.bucket_id, start.key),
                           .to = row_key_name_prefix(table, end.bucket_id, end.key)};
-    struct sample sample;
-    TRY(read_sample(span, &span->to, &sample));
+    struct size_sample sample;
+    TRY(get_sample(&state->sizes, range, index, span, &sample));
     span->is_sampled = !sample.is_complete;
     span->bytes = sample.row_bytes;
     if (span->is_sampled) {
@@ -80,9 +106,9 @@ static enum err measure(struct lane *lane, struct state *state, const struct key
 enum err state_size_estimate(struct lane *lane, struct state *state, uint64_t *out_bytes)
 {
     uint64_t total = 0;
-    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+    for (size_t i = 0; i < SIZED_TABLES; i++) {
         struct span span;
-        TRY(measure(lane, state, &state_bounds(state)->range, tables[i], &span, &total));
+        TRY(measure(lane, state, &state_bounds(state)->range, i, &span, &total));
     }
     *out_bytes = total;
     return OK;
@@ -119,7 +145,7 @@ static struct row_key key_between(const struct row_key *low, const struct row_ke
 static enum err bytes_before(const struct span *span, const struct row_key *key,
                              uint64_t *out_bytes)
 {
-    struct sample sample = {0};
+    struct size_sample sample = {0};
     if (span->is_sampled)
         sample.row_bytes =
             kv_span_bytes(span->lane, span->kv, row_key_slice(&span->from), row_key_slice(key));
@@ -187,10 +213,10 @@ enum err state_size_middle(struct lane *lane, struct state *state, struct key_bo
 {
     const struct key_range *range = &state_bounds(state)->range;
     uint64_t largest = 0; /* of the tables that have a middle */
-    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+    for (size_t i = 0; i < SIZED_TABLES; i++) {
         struct span span;
         uint64_t bytes = 0;
-        TRY(measure(lane, state, range, tables[i], &span, &bytes));
+        TRY(measure(lane, state, range, i, &span, &bytes));
         enum err err = bytes > largest ? find_middle(&span, out_middle) : ERR_NOT_FOUND;
         if (err == OK)
             largest = bytes;

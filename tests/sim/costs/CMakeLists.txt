@@ -8,6 +8,7 @@ add_executable(sim_costs
                lifecycle.c
                requests.c
                status.c
+               transfers.c
                ../sim_encryption.c ../sim_request.c ../sim_story.c ../sim_story_ranges.c)
 set_target_properties(sim_costs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 target_include_directories(sim_costs PRIVATE ..)
@@ -16,6 +17,9 @@ target_link_libraries(sim_costs PRIVATE node cluster gateway s3 meta storaged kv
 shale_sim_test(costs_requests_objects "quick;full" sim_costs 1 1 requests_cost_the_same_with_more)
 shale_sim_test(costs_requests_16 "quick;full" sim_costs 1 1 requests_cost_the_same_with_16)
 shale_sim_test(costs_requests_256 full sim_costs 1 1 requests_cost_the_same_with_256)
+shale_sim_test(download_local "quick;full" sim_costs 1 1 a_download_fetches)
+shale_sim_test(download_slow "quick;full" sim_costs 1 1 a_download_does_not_wait)
+shale_sim_test(download_corrupt "quick;full" sim_costs 1 4 a_download_replaces)
 shale_sim_test(costs_audit "quick;full" sim_costs 1 1 only_the_coordinator_asks)
 shale_sim_test(costs_idle_objects full sim_costs 1 1 idle_minute_costs_the_same_with_more_objects)
 shale_sim_test(costs_idle_hosts full sim_costs 1 1 an_idle_host_costs_the_same_with_more_hosts)

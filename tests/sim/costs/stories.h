@@ -52,3 +52,8 @@ void requests_cost_the_same_with_256_ranges(struct world *world);
 void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world);
 void an_idle_minute_costs_the_same_with_more_objects(struct world *world);
 void an_idle_host_costs_the_same_with_more_hosts(struct world *world);
+
+/* transfers.c */
+void a_download_fetches_only_what_its_host_lacks(struct world *world);
+void a_download_does_not_wait_for_a_slow_local_shard(struct world *world);
+void a_download_replaces_a_corrupt_local_shard(struct world *world);

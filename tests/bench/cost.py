@@ -16,6 +16,8 @@ import sys
 import tempfile
 import time
 
+from processes import processor_seconds
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
@@ -33,19 +35,14 @@ def completed(server: harness.Server, operation: str) -> float:
     return sum(map(float, re.findall(pattern, server.admin("/metrics")[1], re.M)))
 
 
-def processor_seconds(server: harness.Server) -> float:
-    fields = pathlib.Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def sample(server: harness.Server, load: subprocess.Popen[bytes], operation: str) -> float:
     """Microseconds per request, over a window that excludes the load's preparation and clean-up."""
     while completed(server, operation) == 0:
         assert load.poll() is None, "shale bench ended before the first request"
         time.sleep(0.1)
-    requests, seconds = completed(server, operation), processor_seconds(server)
+    requests, seconds = completed(server, operation), processor_seconds(server.process.pid)
     time.sleep(WINDOW_SECONDS)
-    return 1e6 * (processor_seconds(server) - seconds) / (completed(server, operation) - requests)
+    return 1e6 * (processor_seconds(server.process.pid) - seconds) / (completed(server, operation) - requests)
 
 
 def measure(binary: pathlib.Path, size: str) -> list[float]:

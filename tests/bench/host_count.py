@@ -19,7 +19,8 @@ import tempfile
 import time
 from typing import NamedTuple
 
-from cost import completed, harness, processor_seconds
+from cost import completed, harness
+from processes import processor_seconds
 
 # isort: split
 from cluster import Cluster  # on the path that cost adds
@@ -43,7 +44,7 @@ def written_bytes(host: harness.Server) -> int:
 
 def totals(cluster: Cluster) -> Totals:
     puts = sum(completed(host, "put") for host in cluster.hosts)
-    processor = sum(map(processor_seconds, cluster.hosts))
+    processor = processor_seconds(*(host.pid for host in cluster.hosts))
     return Totals(time.monotonic(), processor, sum(map(written_bytes, cluster.hosts)), puts)
 
 

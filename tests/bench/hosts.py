@@ -21,6 +21,8 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from processes import processor_seconds
+
 ADDRESS = "10.99.0.1"  # MinIO takes several processes on 127.0.0.1 for a mistake
 KEYS = {"AWS_ACCESS_KEY_ID": "benchaccess", "AWS_SECRET_ACCESS_KEY": "benchsecretbench", "AWS_REGION": "us-east-1"}
 LOADS = "4KiB:32,4KiB:1,1MiB:32,16MiB:8"
@@ -121,11 +123,6 @@ def serving(setup: Setup, program: str) -> Iterator[list[int]]:
                 host.wait()
 
 
-def processor_seconds(pid: int) -> float:
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def cores_between(samples: list[tuple[float, float]], start: float, end: float) -> float:
     inside = [sample for sample in samples if start <= sample[0] <= end]
     return (inside[-1][1] - inside[0][1]) / (inside[-1][0] - inside[0][0])
@@ -137,7 +134,7 @@ def measure(setup: Setup, pids: list[int], size: str, connections: str) -> dict[
     flags = f"--size={size}", f"--connections={connections}", f"--seconds={setup.seconds}"
     load = start_load(setup, "--operations=put,get", *flags)
     while load.poll() is None:
-        samples.append((time.monotonic() - started, sum(map(processor_seconds, pids))))
+        samples.append((time.monotonic() - started, processor_seconds(*pids)))
         time.sleep(SAMPLE_SECONDS)
     output, errors = load.communicate()
     if load.returncode != 0:

@@ -14,8 +14,9 @@ import sys
 import tempfile
 import time
 
-from cost import harness, processor_seconds
+from cost import harness
 from host_count import written_bytes
+from processes import processor_seconds
 
 # isort: split
 from wire import eventually  # on the path that cost adds
@@ -50,7 +51,7 @@ def prepare(cluster: Cluster, ranges: int) -> None:
 
 def report(cluster: Cluster, seconds: int) -> bool:
     """Whether every host meets the goals."""
-    before = [(written_bytes(host), processor_seconds(host)) for host in cluster.hosts]
+    before = [(written_bytes(host), processor_seconds(host.pid)) for host in cluster.hosts]
     time.sleep(seconds)
     print("host  written, KiB/s  resident, MiB  threads  of one core")
     meets_goals = True
@@ -58,7 +59,7 @@ def report(cluster: Cluster, seconds: int) -> bool:
         written_kib = (written_bytes(host) - written) / 1024 / seconds
         resident_mib = host.status_kib("VmRSS") / 1024
         threads = len(list(pathlib.Path(f"/proc/{host.pid}/task").iterdir()))
-        share = (processor_seconds(host) - processor) / seconds
+        share = (processor_seconds(host.pid) - processor) / seconds
         print(f"{number:4}{written_kib:16.1f}{resident_mib:15.0f}{threads:9}{share:13.1%}")
         meets_goals &= written_kib < GOAL_WRITTEN_KIB and resident_mib < GOAL_RESIDENT_MIB
     return meets_goals

@@ -24,7 +24,8 @@ import time
 import urllib.parse
 from collections.abc import Callable, Iterable, Iterator
 
-from cost import harness, processor_seconds
+from cost import harness
+from processes import processor_seconds
 
 BUCKET = "counted"
 FILLED = "filled"  # an empty bucket that marks a complete fill
@@ -106,19 +107,19 @@ def run(url: str, requests: Iterable[str]) -> None:
 
 def settle(server: harness.Server) -> None:
     for _ in range(SETTLE_SECONDS_MAX):
-        before = processor_seconds(server)
+        before = processor_seconds(server.process.pid)
         time.sleep(1)
-        if processor_seconds(server) - before < IDLE_SHARE:
+        if processor_seconds(server.process.pid) - before < IDLE_SHARE:
             return
     raise TimeoutError("the server does not become idle")
 
 
 def microseconds(server: harness.Server, operation: str, count: int) -> float:
     request, requests = OPERATIONS[operation]
-    before = processor_seconds(server)
+    before = processor_seconds(server.process.pid)
     run(server.url, (request(random.randrange(count)) for _ in range(requests)))
     settle(server)
-    return 1e6 * (processor_seconds(server) - before) / requests
+    return 1e6 * (processor_seconds(server.process.pid) - before) / requests
 
 
 def fill(server: harness.Server, count: int) -> None:

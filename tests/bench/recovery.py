@@ -8,7 +8,6 @@ these ranges. The time is that of the whole command, including the check of all 
 
 import argparse
 import json
-import os
 import pathlib
 import shutil
 import statistics
@@ -16,6 +15,8 @@ import subprocess
 import sys
 import tempfile
 import time
+
+from processes import processor_seconds
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from server import BINARY
@@ -25,11 +26,6 @@ from cluster import SECRET, Cluster
 
 KEYS = [f"{number:04}" for number in range(512)]
 BODY_REPEATS = 5000
-
-
-def processor_seconds(cluster):
-    fields = [pathlib.Path(f"/proc/{host.pid}/stat").read_text().rsplit(")", 1)[1].split() for host in cluster.hosts]
-    return sum(int(one[11]) + int(one[12]) for one in fields) / os.sysconf("SC_CLK_TCK")
 
 
 def prepare(cluster, count):
@@ -58,9 +54,9 @@ def measure(count):
         try:
             prepare(cluster.start(), count)
             command = [BINARY, "recover", "--cluster", cluster.list, "--accept-loss"]
-            began, used = time.monotonic(), processor_seconds(cluster)
+            began, used = time.monotonic(), processor_seconds(*(host.pid for host in cluster.hosts))
             said = subprocess.check_output(command, env={"SHALE_CLUSTER_SECRET": SECRET}, text=True)
-            result = time.monotonic() - began, processor_seconds(cluster) - used
+            result = time.monotonic() - began, processor_seconds(*(host.pid for host in cluster.hosts)) - used
             assert said.count(" continues as ") == count, said
             s3 = cluster.hosts[0].client()
             for key in KEYS:

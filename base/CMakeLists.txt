@@ -4,7 +4,7 @@ shale_library(base
     HEADERS base/err.h base/own.h base/mem.h base/slice.h base/bytes.h base/list.h base/buf.h
             base/codec.h base/encode.h base/crc.h base/hash.h base/hmac.h base/log.h base/md5.h
             base/sha256.h base/secret_file.h base/size.h base/text.h base/host_role.h
-            base/report.h base/text_list.h base/aead.h
+            base/report.h base/text_list.h base/aead.h base/compare.h
     USES PkgConfig::ISAL PkgConfig::XXHASH Threads::Threads
     EXPORTS PkgConfig::CRYPTO)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")

@@ -1,6 +1,7 @@
 /* See meta/range_work.h. */
 #include "meta/range_work.h"
 
+#include "base/compare.h"
 #include "calls.h"
 #include "meta/features.h"
 #include "query_object.h"
@@ -39,15 +40,9 @@ void bucket_names_free(struct bucket_names *names)
 }
 DEFINE_AUTO(bucket_names, bucket_names_free)
 
-static int compare_numbers(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 static int compare_ids(const void *a, const void *b)
 {
-    return compare_numbers(((const struct bucket_name *)a)->id,
-                           ((const struct bucket_name *)b)->id);
+    return compare_u64(((const struct bucket_name *)a)->id, ((const struct bucket_name *)b)->id);
 }
 
 static enum err load_names(struct io *io, struct meta_client *client, struct bucket_names *names)
@@ -152,8 +147,8 @@ static int compare_turns(const void *first, const void *second)
 {
     const struct range_bucket *a = first;
     const struct range_bucket *b = second;
-    return a->finished_ms != b->finished_ms ? compare_numbers(a->finished_ms, b->finished_ms)
-                                            : compare_numbers(a->id, b->id);
+    return a->finished_ms != b->finished_ms ? compare_u64(a->finished_ms, b->finished_ms)
+                                            : compare_u64(a->id, b->id);
 }
 
 enum err meta_range_buckets(struct io *io, struct meta_client *client, uint64_t group,

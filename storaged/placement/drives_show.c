@@ -1,4 +1,5 @@
 /* The state of drives as others see it: words, slowness, gauges. */
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -29,13 +30,6 @@ enum drive_state drives_state(const struct known_drive *known)
     return budget_refuses_data(drive->health.space) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }
 
-static int compare_ns(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left;
-    uint64_t b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
 /* Of the drives that serve and were read enough. Returns their number. */
 static uint32_t sort_p99_ns(const struct storage *storage, uint64_t out[STORAGE_TARGETS_MAX])
 {
@@ -45,7 +39,7 @@ static uint32_t sort_p99_ns(const struct storage *storage, uint64_t out[STORAGE_
         if (target_is_ok(target) && atomic_load(&target->read_latency.known))
             out[count++] = atomic_load(&target->read_latency.p99_ns);
     }
-    qsort(out, count, sizeof *out, compare_ns);
+    qsort(out, count, sizeof *out, compare_u64_at);
     return count;
 }
 

@@ -1,6 +1,7 @@
 /* See audit_sample.h. */
 #include "audit_sample.h"
 
+#include "base/compare.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
@@ -28,13 +29,6 @@ void volume_ids_add(struct volume_ids *list, uint64_t id)
 void volume_ids_deinit(struct volume_ids *list)
 {
     mem_free(list->ids);
-}
-
-static int compare_ids(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left;
-    uint64_t b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
 }
 
 void audit_sample_deinit(struct audit_sample *sample)
@@ -122,7 +116,7 @@ static bool has_witness(const struct stratum *stratum)
 {
     const struct volume_ids *volumes = &stratum->volumes;
     return volumes->count > 0 && bsearch(&stratum->witness, volumes->ids, volumes->count,
-                                         sizeof *volumes->ids, compare_ids) != NULL;
+                                         sizeof *volumes->ids, compare_u64_at) != NULL;
 }
 
 void audit_sample_choose(const struct audit_sample *sample, struct volume_ids *out_ids)
@@ -139,7 +133,7 @@ void audit_sample_choose(const struct audit_sample *sample, struct volume_ids *o
             volume_ids_add(out_ids, stratum->volumes.ids[j]);
     }
     if (out_ids->count > 0)
-        qsort(out_ids->ids, out_ids->count, sizeof *out_ids->ids, compare_ids);
+        qsort(out_ids->ids, out_ids->count, sizeof *out_ids->ids, compare_u64_at);
 }
 
 void audit_sample_cover(struct audit_sample *sample, uint64_t volume,

@@ -176,8 +176,10 @@ enum s3_error authorize_request(struct io *io, struct context *context)
                    ? authorize_operation(io, context, &(struct request_details){0})
                    : S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
     enum s3_error error = context_bucket(io, context);
-    if (error == S3_NO_SUCH_BUCKET && !caller_is_known(context))
-        return S3_FAIL(S3_ACCESS_DENIED, "anonymous request"); /* do not reveal bucket names */
+    if (error == S3_NO_SUCH_BUCKET && !caller_is_known(context)) {
+        s3_failure_deinit(&context->failure); /* its details tell that the bucket is missing */
+        return S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
+    }
     TRY(error);
     if (row->reads_body || decision_is_foregone(context, &context->bucket))
         return S3_OK;

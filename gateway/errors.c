@@ -1,4 +1,5 @@
 /* The answer to a refused request (S3 API Reference, "Error Responses", "REST error responses"). */
+#include "bucket_region.h"
 #include "cross_origin.h"
 #include "dispatch.h"
 #include "version_id.h"
@@ -93,6 +94,11 @@ void error_answer(struct io *io, struct context *context, enum s3_error error)
         exchange_header_text(exchange, "Last-Modified", modified);
     }
     unsigned status = s3_error_status(error);
+    /* SDKs discover the region with an unsigned HeadBucket. The bucket's own region would tell
+     * that it exists. */
+    if (status == 403 && context->request != NULL &&
+        s3_request_operation(context->request) == S3_OP_HEAD_BUCKET)
+        exchange_header_text(exchange, "x-amz-bucket-region", gateway_region(context->gateway));
     if (status == 503)
         exchange_header_format(exchange, "Retry-After", "%d", RETRY_AFTER_SECONDS);
     if (context->failure.allow[0] != '\0')

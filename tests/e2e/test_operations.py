@@ -8,6 +8,7 @@ import email.header
 import email.utils
 import hashlib
 import http.client
+import json
 import time
 
 import botocore.exceptions
@@ -38,6 +39,34 @@ def body_of(s3, bucket, key, **named):
 
 
 # Buckets
+
+
+@pytest.mark.parametrize("region", [None, "eu-central-1"])
+def test_an_unsigned_head_bucket_names_a_region_and_reveals_no_bucket(new_server, region):
+    server = new_server(flags=["--region", region] if region else []).start()
+    own = region or "eu-west-3"
+
+    def put(signed_for, key=None, query=(), body=""):
+        signer = wire.Signer(server.signer.access_key, server.signer.secret_key, signed_for)
+        assert request(server, "PUT", "present", key, query, body=body.encode(), signer=signer).status in (200, 204)
+
+    constraint = f"<LocationConstraint>{own}</LocationConstraint>"
+    put(own, body=f"<CreateBucketConfiguration>{constraint}</CreateBucketConfiguration>")
+
+    def head(bucket):
+        with Connection(server) as connection:
+            connection.send(connection.head("HEAD", f"/{bucket}", {"host": connection.host}))
+            answer = connection.read_answer("HEAD")
+        return answer.status, answer.headers["x-amz-bucket-region"], answer.headers["Content-Length"]
+
+    status, discovered, _ = head("present")
+    assert (status, discovered) == (403, region or "us-east-1")
+    assert head("missing") == head("present")
+    put(discovered, "k")
+
+    allow = {"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::present"}
+    put(own, query=[("policy", "")], body=json.dumps({"Version": "2012-10-17", "Statement": [allow]}))
+    assert head("present")[:2] == (200, own)
 
 
 def test_bucket_life(s3):

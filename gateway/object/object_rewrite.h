@@ -1,7 +1,7 @@
 /* Writing the bytes of one object into another object or a part. */
 #pragma once
-#include "body.h"
 #include "object_read.h"
+#include "object_writer.h"
 
 /* Append the reader's range to `writer` and finish it. Fills what object_writer_finish and
  * object_writer_digests fill, with a checksum of `algorithm`. */

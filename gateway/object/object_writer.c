@@ -1,10 +1,9 @@
-/* See body.h. Bytes are kept inline until they outgrow META_INLINE_BYTES_MAX; then they go to
- * blocks, one after the other. A finished block is staged when the next one begins, so that it
+/* See object_writer.h. Bytes are kept inline until they outgrow META_INLINE_BYTES_MAX; then they go
+ * to blocks, one after the other. A finished block is staged when the next one begins, so that it
  * counts as live for repair and collection; the last one is named by the commit entry alone. */
-#include "body.h"
+#include "object_writer.h"
 
 #include "base/mem.h"
-#include "encryption.h"
 #include "gateway/chunk_cipher.h"
 
 enum {

@@ -3,7 +3,6 @@
  * them again. So does a source in another key range (copy_across.h). */
 #include "attributes.h"
 #include "authorize.h"
-#include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "context_events.h"
@@ -11,6 +10,7 @@
 #include "copy_source.h"
 #include "elements.h"
 #include "object_rewrite.h"
+#include "object_writer.h"
 #include "operations.h"
 #include "protection.h"
 #include "quota_check.h"

@@ -1,11 +1,11 @@
 /* PutObject: check, stream, verify, make durable, commit, answer. */
 #include "attributes.h"
-#include "body.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
 #include "context_events.h"
 #include "encryption.h"
 #include "imported.h"
+#include "object_writer.h"
 #include "operations.h"
 #include "protection.h"
 #include "quota_check.h"

@@ -1,8 +1,8 @@
 /* UploadPart: as PutObject, but what is committed is a part. */
-#include "body.h"
 #include "context_class.h"
 #include "encryption.h"
 #include "multipart.h"
+#include "object_writer.h"
 #include "operations.h"
 #include "quota_check.h"
 

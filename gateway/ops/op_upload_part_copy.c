@@ -1,10 +1,10 @@
 /* UploadPartCopy: a part made of another object's bytes, which are read and written again. */
-#include "body.h"
 #include "context_class.h"
 #include "copy_source.h"
 #include "elements.h"
 #include "multipart.h"
 #include "object_rewrite.h"
+#include "object_writer.h"
 #include "operations.h"
 #include "quota_check.h"
 #include "s3/chunked.h"

@@ -1,8 +1,7 @@
 /* GET, HEAD, PUT, DELETE, COPY of objects: ranges, parts, conditions, and what happens when a
  * service below fails at any point. */
-#include "body.h"
 #include "cluster.h"
-#include "encryption.h"
+#include "object_writer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

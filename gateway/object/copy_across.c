@@ -1,9 +1,9 @@
 /* See copy_across.h. */
 #include "copy_across.h"
 
-#include "body.h"
 #include "context_events.h"
 #include "object_read.h"
+#include "object_writer.h"
 #include "quota_check.h"
 
 struct across {

@@ -85,12 +85,8 @@ static enum s3_error copy_whole(struct io *io, struct across *across, const stru
     };
     AUTO(object_writer) writer = NULL;
     TRY(write_range(io, across, (struct range){.bytes = object->bytes}, 0, 0, &put, &writer));
-    storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_object_put(io, context_event_client(context), &put, out_written);
-    storage_demand_end(io, context->gateway->options.storage);
-    TRY(context_written(context, &order->conditions, err, "object copy"));
-    object_writer_committed(writer);
-    return S3_OK;
+    enum err err = object_writer_commit(io, writer, &put, out_written);
+    return context_written(context, &order->conditions, err, "object copy");
 }
 
 /* --- objects with several parts; their checksums are never masked here --- */
@@ -104,11 +100,10 @@ static enum s3_error copy_part(struct io *io, struct across *across, uint64_t up
     AUTO(object_writer) writer = NULL;
     TRY(write_range(io, across, (struct range){.offset = offset, .bytes = part->bytes}, upload_id,
                     part->number, &put, &writer));
-    enum err err = meta_part_put(io, across->meta, upload_id, part->number, &put, &written);
+    enum err err = object_writer_commit(io, writer, &put, &written);
     if (err == ERR_NOT_FOUND)
         return S3_FAIL(S3_SLOW_DOWN, "the upload of a copy was aborted");
     TRY(s3_error_from(err, "part put"));
-    object_writer_committed(writer);
     part->id = written.stamp;
     return S3_OK;
 }

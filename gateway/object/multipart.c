@@ -2,9 +2,32 @@
 #include "multipart.h"
 
 #include "base/text.h"
+#include "imported.h"
+#include "quota_check.h"
 #include "upload_text.h"
 
 #include <inttypes.h>
+
+enum s3_error multipart_create(struct io *io, struct context *context, struct object_draft *draft,
+                               uint64_t *out_upload_id)
+{
+    /* An object that the object quota has no room for would be refused only at completion. */
+    TRY(quota_check(io, context, s3_request_key(context->request), 0, 0, 0));
+    TRY(encryption_create_key(io, context, &draft->encryption));
+    struct upload_create create = {
+        .bucket_id = context->bucket.id,
+        .key = s3_request_key(context->request),
+        .attributes = bytes_slice(&draft->attributes),
+        .tags = bytes_slice(&draft->tags),
+        .checksum_algorithm = (uint8_t)draft->checksum,
+        .checksum_type = (uint8_t)draft->checksum_type,
+        .protection = draft->protection,
+        .storage_class = draft->storage_class,
+        .encryption = bytes_slice(&draft->encryption.envelope),
+    };
+    enum err err = meta_upload_create(io, context->gateway->options.meta, &create, out_upload_id);
+    return context_written(context, &(struct write_conditions){0}, err, "upload create");
+}
 
 enum s3_error multipart_missing(struct context *context)
 {
@@ -40,6 +63,22 @@ enum s3_error multipart_part_number(struct context *context, uint32_t *out_numbe
                                 "Part number must be an integer between 1 and 10000, inclusive.");
     *out_number = (uint32_t)number;
     return S3_OK;
+}
+
+enum s3_error multipart_abort(struct io *io, struct context *context)
+{
+    if (imported_is_requested(context)) {
+        AUTO(upload) upload = NULL;
+        TRY(multipart_find(io, context, &upload));
+        TRY(imported_check_upload(io, context, upload));
+    }
+    uint64_t id;
+    TRY(multipart_id(context, &id));
+    enum err err = meta_upload_abort(io, context->gateway->options.meta, context->bucket.id,
+                                     s3_request_key(context->request), id);
+    if (err == ERR_NOT_FOUND)
+        return multipart_missing(context);
+    return s3_error_from(err, "upload abort");
 }
 
 struct algorithm_text multipart_algorithm_text(enum checksum_algorithm algorithm)

@@ -1,6 +1,12 @@
-/* What the operations on multipart uploads have in common. */
+/* Multipart uploads of the request's key. See object_draft.h for the conventions. */
 #pragma once
-#include "context.h"
+#include "object_draft.h"
+
+struct object_writer;
+
+/* Begin an upload that will make a version like `draft`. S3_QUOTA_EXCEEDED. */
+enum s3_error multipart_create(struct io *io, struct context *context, struct object_draft *draft,
+                               uint64_t *out_upload_id);
 
 /* The upload that the query of the request names, in context->bucket. S3_NO_SUCH_UPLOAD. */
 enum s3_error multipart_find(struct io *io, struct context *context, struct upload **out_upload);
@@ -10,6 +16,19 @@ enum s3_error multipart_id(struct context *context, uint64_t *out_upload_id);
 enum s3_error multipart_missing(struct context *context);
 /* partNumber, 1..META_PARTS_MAX. S3_INVALID_ARGUMENT. */
 enum s3_error multipart_part_number(struct context *context, uint32_t *out_number);
+
+/* Receive the body and commit it as a part. `encryption` was opened for the upload's data. The
+ * checksum of the result is the one that the client sent, else the one that the part keeps.
+ * S3_NO_SUCH_UPLOAD; S3_INVALID_REQUEST: not the upload's checksum algorithm; errors of body.h. */
+enum s3_error multipart_put_part(struct io *io, struct context *context,
+                                 const struct upload *upload, const struct encryption *encryption,
+                                 uint32_t number, struct object_stored *out_stored);
+/* object_writer_commit for a part of the request's upload. S3_NO_SUCH_UPLOAD. */
+enum s3_error multipart_commit_part(struct io *io, struct context *context,
+                                    struct object_writer *writer, const struct object_put *put,
+                                    struct object_written *out_written);
+/* Abort the request's upload. S3_NO_SUCH_UPLOAD. */
+enum s3_error multipart_abort(struct io *io, struct context *context);
 
 /* Every part keeps a checksum of one algorithm, so that the whole object gets one: the upload's, or
  * when its creator named none S3's default, of which answers about the upload do not speak. */

@@ -4,6 +4,7 @@
 #include "object_writer.h"
 
 #include "base/mem.h"
+#include "context_events.h"
 #include "gateway/chunk_cipher.h"
 
 enum {
@@ -288,15 +289,28 @@ void object_writer_digests(struct io *io, const struct object_writer *writer, co
     put->checksum = encryption_convert_checksum(writer->encryption, &put->etag, &plain);
 }
 
-void object_writer_committed(struct object_writer *writer)
+enum err object_writer_commit(struct io *io, struct object_writer *writer,
+                              const struct object_put *put, struct object_written *out_written)
 {
-    writer->intent = 0;
+    const struct gateway_options *options = &writer->context->gateway->options;
+    if (writer->upload_id != 0) {
+        TRY(meta_part_put(io, options->meta, writer->upload_id, writer->part_number, put,
+                          out_written));
+    } else {
+        storage_demand_begin(io, options->storage);
+        enum err err = meta_object_put(io, context_event_client(writer->context), put, out_written);
+        storage_demand_end(io, options->storage);
+        TRY(err);
+    }
+    writer->intent = 0; /* the staged blocks belong to the object now */
     block_writer_free(TAKE(writer->finished));
+    return OK;
 }
 
-enum s3_error body_to_object(struct io *io, struct context *context, struct body_reader *reader,
-                             struct object_writer *writer)
+static enum s3_error append_body(struct io *io, struct object_writer *writer,
+                                 struct body_reader *reader)
 {
+    struct context *context = writer->context;
     uint64_t expected = body_reader_expected_bytes(reader);
     for (;;) {
         size_t bytes = piece_bytes(context, expected, writer->plain_bytes);
@@ -311,23 +325,11 @@ enum s3_error body_to_object(struct io *io, struct context *context, struct body
     }
 }
 
-static struct checksum checksum_to_keep(const struct body_reader *reader,
-                                        const struct digest_values *values)
+enum s3_error object_writer_receive(struct io *io, struct object_writer *writer,
+                                    struct body_reader *reader, struct object_put *put,
+                                    struct digest_values *out_values)
 {
-    struct checksum checksum = body_reader_checksum(reader);
-    if (checksum.algorithm == CHECKSUM_NONE)
-        checksum = digest_checksum(values, CHECKSUM_CRC64NVME);
-    return checksum;
-}
-
-enum s3_error body_store(struct io *io, struct context *context, struct body_reader *reader,
-                         struct object_writer *writer, struct object_put *put)
-{
-    struct digest_values values;
-    TRY(body_to_object(io, context, reader, writer));
+    TRY(append_body(io, writer, reader));
     TRY(object_writer_finish(io, writer, put)); /* first: hashing goes on while drives write */
-    TRY(body_reader_finish(io, reader, &values));
-    struct checksum checksum = checksum_to_keep(reader, &values);
-    object_writer_digests(io, writer, values.md5, &checksum, put);
-    return S3_OK;
+    return body_reader_finish(io, reader, out_values);
 }

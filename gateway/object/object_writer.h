@@ -24,14 +24,13 @@ enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
  * digests of the plaintext. `md5` is not read if the ETag is random. */
 void object_writer_digests(struct io *io, const struct object_writer *writer, const uint8_t *md5,
                            const struct checksum *checksum, struct object_put *put);
-/* The put was committed: staged blocks belong to the object now. */
-void object_writer_committed(struct object_writer *writer);
+/* Commit `put` as the object, with its event, or as the part. Errors of meta_object_put and
+ * meta_part_put. */
+enum err object_writer_commit(struct io *io, struct object_writer *writer,
+                              const struct object_put *put, struct object_written *out_written);
 
-/* Pump the request's body into a writer: the loop of PutObject and UploadPart. */
-enum s3_error body_to_object(struct io *io, struct context *context, struct body_reader *reader,
-                             struct object_writer *writer);
-/* All of PutObject and PostObject between head and commit: the body is complete, verified and
- * durable; fills what object_writer_finish fills, the ETag, and the checksum to keep: the client's,
- * else S3's default, which `reader` was made to expect. */
-enum s3_error body_store(struct io *io, struct context *context, struct body_reader *reader,
-                         struct object_writer *writer, struct object_put *put);
+/* Write the whole body and finish: on S3_OK it is complete, verified and durable. Fills what
+ * object_writer_finish fills; `out_values` are the digests that `reader` was made to compute. */
+enum s3_error object_writer_receive(struct io *io, struct object_writer *writer,
+                                    struct body_reader *reader, struct object_put *put,
+                                    struct digest_values *out_values);

@@ -14,6 +14,6 @@ shale_module(gateway_ops
             op_ownership.c op_post_object.c op_preflight.c op_put_acl.c op_put_bucket_cors.c
             op_put_bucket_policy.c op_put_bucket_tagging.c op_put_bucket_versioning.c
             op_put_object.c op_put_object_tagging.c op_put_public_access_block.c op_restore_object.c
-            op_security_token.c op_upload_part.c op_upload_part_copy.c
+            op_security_token.c op_upload_part.c op_upload_part_copy.c stored_headers.c
     USES gateway_events PkgConfig::CRYPTO
     EXPORTS gateway_object)

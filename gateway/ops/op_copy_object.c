@@ -273,14 +273,11 @@ static enum s3_error rewrite(struct io *io, struct context *context, struct copy
     TRY(object_rewrite(io, context, reader, writer, algorithm_of_copy(copy, source), &put));
 
     struct object_written written;
-    storage_demand_begin(io, context->gateway->options.storage);
-    err = meta_object_put(io, context_event_client(context), &put, &written);
-    storage_demand_end(io, context->gateway->options.storage);
+    err = object_writer_commit(io, writer, &put, &written);
     *out_stale = in_place && (err == ERR_PRECONDITION || err == ERR_NOT_FOUND);
     if (*out_stale)
         return S3_SLOW_DOWN;
     TRY(context_written(context, &copy->conditions, err, "object copy"));
-    object_writer_committed(writer);
     version_id_written(context, &written);
     lifecycle_written_header(io, context, put.tags, put.bytes, &written);
     put.checksum = encryption_convert_checksum(&copy->encryption, &put.etag, &put.checksum);

@@ -1,24 +1,17 @@
 /* PostObject, a browser's upload: read the fields, check who signed their policy and that it allows
  * them, then do what PutObject does with the file, whose end must be seen before it is there. */
 #include "access.h"
-#include "attributes.h"
 #include "authorize.h"
-#include "bucket_lifecycle.h"
-#include "context_class.h"
-#include "context_events.h"
 #include "elements.h"
-#include "encryption.h"
 #include "form_body.h"
-#include "object_writer.h"
+#include "object_put.h"
 #include "operations.h"
-#include "protection.h"
-#include "quota_check.h"
 #include "s3/body.h"
 #include "s3/name.h"
 #include "s3/post_policy.h"
 #include "s3/uri.h"
+#include "stored_headers.h"
 #include "tag_set.h"
-#include "version_id.h"
 
 enum { LOCATION_BYTES_MAX = S3_HEADER_LINE_BYTES_MAX + 3 * S3_KEY_BYTES_MAX };
 
@@ -173,21 +166,22 @@ static enum s3_error answer_document(struct io *io, struct context *context, str
     return context_respond_xml(io, context, 201, &document);
 }
 
-static enum s3_error answer(struct io *io, struct context *context, const struct object_put *put)
+static enum s3_error answer(struct io *io, struct context *context,
+                            const struct object_stored *stored)
 {
     struct slice redirect = field(context, "success_action_redirect");
     struct slice status = field(context, "success_action_status");
     if (redirect.data == NULL)
         redirect = field(context, "redirect"); /* its former name */
-    context_etag_header(context, &put->etag);
-    context_checksum_headers(context, &put->checksum, 0, put->checksum.type);
+    context_etag_header(context, &stored->etag);
+    context_checksum_headers(context, &stored->checksum, 0, stored->checksum.type);
     if (is_redirect(redirect))
-        return answer_redirect(io, context, redirect, &put->etag);
+        return answer_redirect(io, context, redirect, &stored->etag);
     AUTO_VALUE(bytes) location = {.max = LOCATION_BYTES_MAX};
     append_location(&location, context);
     exchange_header(context->exchange, "Location", bytes_slice(&location));
     if (slice_equal_text(status, "201"))
-        return answer_document(io, context, bytes_slice(&location), &put->etag);
+        return answer_document(io, context, bytes_slice(&location), &stored->etag);
     return context_respond_empty(io, context, slice_equal_text(status, "200") ? 200 : 204);
 }
 
@@ -196,45 +190,14 @@ enum s3_error op_post_object(struct io *io, struct context *context)
     AUTO(s3_form) form = NULL;
     TRY(form_of_head(context, &form));
     AUTO(form_body) body = NULL;
-    AUTO_VALUE(bytes) tags = {.max = TAGS_BYTES_MAX};
-    TRY(read_fields(io, context, &form, &tags, &body));
+    AUTO_VALUE(object_draft) draft = {.tags.max = TAGS_BYTES_MAX};
+    TRY(read_fields(io, context, &form, &draft.tags, &body));
     TRY(context_refuse_unsupported(context));
     TRY(check_checksum_names(context));
-    struct object_put put = {0};
-    TRY(context_class_requested(io, context, &put.storage_class));
-    AUTO_VALUE(encryption) encryption = {0};
-    TRY(encryption_requested(io, context, &encryption));
-    AUTO_VALUE(bytes) acl = {0};
-    TRY(protection_read(io, context, &acl, &put.protection));
-    AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
-    TRY(attributes_from_request(context, &attributes));
-
-    AUTO(body_reader) reader = NULL;
-    struct body_expectation expectation = {
-        .md5 = !encryption_hides_digests(&encryption),
-        .checksum = CHECKSUM_CRC64NVME,
-        .form = body,
-    };
-    TRY(body_reader_new(io, context, &expectation, &reader));
-    TRY(quota_check_form(io, context, s3_request_key(context->request),
-                         body_reader_expected_bytes(reader)));
-    TRY(encryption_create_key(io, context, &encryption));
-    AUTO(object_writer) writer = NULL;
-    TRY(object_writer_new(io, context, s3_request_key(context->request), 0, 0, put.storage_class,
-                          &encryption, body_reader_expected_bytes(reader), &writer));
-    TRY(body_store(io, context, reader, writer, &put));
-
-    put.attributes = bytes_slice(&attributes);
-    put.tags = bytes_slice(&tags);
-    struct object_written written;
-    storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_object_put(io, context_event_client(context), &put, &written);
-    storage_demand_end(io, context->gateway->options.storage);
-    TRY(context_written(context, &put.conditions, err, "object post"));
-    object_writer_committed(writer);
-    version_id_written(context, &written);
-    lifecycle_written_header(io, context, put.tags, put.bytes, &written);
-    put.checksum = encryption_convert_checksum(&encryption, &put.etag, &put.checksum);
-    encryption_headers(context, &encryption);
-    return answer(io, context, &put);
+    TRY(object_draft_read(io, context, &draft));
+    struct object_stored stored;
+    TRY(object_put(io, context, &draft, body, &stored));
+    stored_headers(io, context, &stored);
+    encryption_headers(context, &draft.encryption);
+    return answer(io, context, &stored);
 }

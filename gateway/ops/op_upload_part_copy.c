@@ -74,13 +74,7 @@ static enum s3_error copy_range(struct io *io, struct context *context, struct p
                           copy->part_number, copy->upload->storage_class, &copy->encryption,
                           range.bytes, &writer));
     TRY(object_rewrite(io, context, reader, writer, multipart_algorithm(copy->upload), &copy->put));
-    enum err err = meta_part_put(io, context->gateway->options.meta, copy->upload->id,
-                                 copy->part_number, &copy->put, &copy->written);
-    if (err == ERR_NOT_FOUND)
-        return multipart_missing(context);
-    TRY(s3_error_from(err, "part put"));
-    object_writer_committed(writer);
-    return S3_OK;
+    return multipart_commit_part(io, context, writer, &copy->put, &copy->written);
 }
 
 static enum s3_error answer(struct io *io, struct context *context, const struct part_copy *copy)

@@ -662,10 +662,8 @@ static void write_pieces(struct io *io, void *argument)
     assert_int_equal(object_writer_finish(io, writer, &order), S3_OK);
     assert_int_equal(order.bytes, offset);
     assert_int_equal(order.block_count, 1);
-    storage_demand_begin(io, context.gateway->options.storage);
-    assert_int_equal(meta_object_put(io, context.gateway->options.meta, &order, &written), OK);
-    storage_demand_end(io, context.gateway->options.storage);
-    object_writer_committed(writer);
+    context.event_client = context.gateway->options.meta; /* there is no request to name */
+    assert_int_equal(object_writer_commit(io, writer, &order, &written), OK);
     writing->done = true;
 }
 

@@ -1,0 +1,11 @@
+/* Storing the body of a request as an object. See object_draft.h for the conventions. */
+#pragma once
+#include "object_draft.h"
+
+struct form_body;
+
+/* Receive the body, or the file of `form` unless that is NULL, and commit it under the request's
+ * key once it is verified and durable. The object keeps the checksum that the client sent, else the
+ * draft's, else a CRC64NVME. Errors of body.h, quota_check and context_written. */
+enum s3_error object_put(struct io *io, struct context *context, struct object_draft *draft,
+                         struct form_body *form, struct object_stored *out_stored);

@@ -73,11 +73,6 @@ enum s3_error copy_source_find(struct io *io, struct context *context,
         TRY(authorize_source(io, context, &source->bucket, &found));
     TRY(encryption_open_source(io, context, &source->bucket, source->name.key, object, encryption));
     TRY(check_conditions(context, object));
-    exchange_remove_header(context->exchange, "x-amz-copy-source-version-id"); /* of a prior try */
-    if (object->shows_id) {
-        struct version_id id = version_id_of(object->has_id, object->stamp);
-        exchange_header_text(context->exchange, "x-amz-copy-source-version-id", id.text);
-    }
     *out_object = TAKE(object);
     return S3_OK;
 }

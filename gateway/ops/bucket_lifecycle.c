@@ -77,16 +77,6 @@ void lifecycle_header(struct io *io, struct context *context, const struct lifec
                            SLICE_PRINT(bytes_slice(&id)));
 }
 
-void lifecycle_written_header(struct io *io, struct context *context, struct slice tags,
-                              uint64_t bytes, const struct object_written *written)
-{
-    lifecycle_header(io, context,
-                     &(struct lifecycle_object){.key = s3_request_key(context->request),
-                                                .tags = tags,
-                                                .bytes = bytes,
-                                                .modified_ms = written->modified_ms});
-}
-
 void lifecycle_abort_headers(struct io *io, struct context *context, uint64_t created_ms)
 {
     const struct lifecycle_rule *rule = NULL;

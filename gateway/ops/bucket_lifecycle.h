@@ -13,9 +13,5 @@ void lifecycle_cache_free(struct lifecycle_cache *cache);
 void lifecycle_header(struct io *io, struct context *context,
                       const struct lifecycle_object *object);
 
-/* The same for a version of the request's key that has just been committed. */
-void lifecycle_written_header(struct io *io, struct context *context, struct slice tags,
-                              uint64_t bytes, const struct object_written *written);
-
 /* x-amz-abort-date and x-amz-abort-rule-id, if a rule will abort an upload of the request's key. */
 void lifecycle_abort_headers(struct io *io, struct context *context, uint64_t created_ms);

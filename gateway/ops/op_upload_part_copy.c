@@ -8,6 +8,7 @@
 #include "operations.h"
 #include "quota_check.h"
 #include "s3/chunked.h"
+#include "stored_headers.h"
 
 #include <inttypes.h>
 
@@ -48,6 +49,7 @@ static enum s3_error open_source(struct io *io, struct context *context,
         AUTO(object) object = NULL;
         AUTO_VALUE(encryption) encryption = {0};
         TRY(copy_source_find(io, context, &copy->source, &encryption, &object));
+        copy_source_header(context, object);
         TRY(source_range(context, object, out_range));
         enum err err =
             object_reader_open(io, context, object, &encryption, *out_range, guard, out_reader);

@@ -22,8 +22,8 @@ struct xml_writer listing_begin(struct context *context, const struct listing *l
 /* Limit, Delimiter, EncodingType and IsTruncated. */
 void listing_parameters(struct xml_writer *xml, const struct listing *listing,
                         const struct list_page *page);
-/* Key, LastModified, ETag, checksum kind, Size, Owner (unless `owner` is NULL) and StorageClass,
- * for which context_class_load_page comes first. */
+/* Key, LastModified, ETag, checksum kind, Size, Owner (unless `owner` is NULL) and StorageClass
+ * of an entry of object_list. */
 void listing_object(struct xml_writer *xml, const struct context *context,
                     const struct list_entry *entry, const char *owner);
 /* The common prefixes of the page, which stand behind its keys. */

@@ -3,8 +3,7 @@
 
 #include "attributes.h"
 #include "base/mem.h"
-#include "decision.h"
-#include "s3/policy_operation.h"
+#include "object_list.h"
 #include "s3/tagging.h"
 
 #include <ctype.h>
@@ -19,21 +18,6 @@ void listing_details_deinit(struct listing_details *details)
 {
     bytes_deinit(&details->xml);
     mem_free(details->ends);
-}
-
-static enum s3_error is_allowed(struct io *io, struct context *context, enum s3_operation operation,
-                                const struct request_details *details, bool *out_allowed)
-{
-    const struct s3_operation_policy *row = s3_operation_policy(operation);
-    struct decision decision = {.allowed = true};
-    if (!decision_is_foregone(context, &context->bucket)) {
-        AUTO_VALUE(policy_values)
-        values = decision_values(io, context, &context->bucket, row->keys, details);
-        struct s3_policy_question question = decision_question(&values, row->action);
-        TRY(decision_make(&question, &decision));
-    }
-    *out_allowed = decision.allowed;
-    return S3_OK;
 }
 
 /* The name becomes that of an element, so one that XML cannot express is left out. mc looks up user
@@ -67,45 +51,19 @@ static enum s3_error write_tags(struct xml_writer *xml, struct slice encoded)
     return S3_OK;
 }
 
-static void update_entry(struct list_entry *entry, const struct object *object)
-{
-    entry->modified_ms = object->modified_ms;
-    entry->bytes = object->bytes;
-    entry->etag = object->etag;
-    entry->checksum_algorithm = object->checksum.algorithm;
-    entry->checksum_type = object->checksum.type;
-    entry->storage_class = object->storage_class;
-}
-
 static enum s3_error load_entry(struct io *io, struct context *context, struct list_entry *entry,
                                 struct bytes *out)
 {
-    struct version_ref version = {.choice = VERSION_LATEST};
     AUTO(object) object = NULL;
-    if (s3_request_operation(context->request) == S3_OP_LIST_OBJECT_VERSIONS)
-        version = entry->has_id ? (struct version_ref){VERSION_STAMPED, entry->stamp}
-                                : (struct version_ref){VERSION_NULL, 0};
-    enum err err = meta_version_find(io, context->gateway->options.meta, context->bucket.id,
-                                     entry->key, &version, false, &object);
-    if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
-        return S3_OK; /* deleted since it was listed */
-    TRY(s3_error_from(err, "listed object"));
-    if (object->stamp != entry->stamp)
-        update_entry(entry, object);
-
-    struct request_details details = {.key = entry->key, .version = &version, .object = object};
+    bool shows_attributes = false;
+    TRY(object_list_details(io, context, entry, &object, &shows_attributes));
     struct xml_writer xml = xml_fragment(out);
-    bool allowed = false;
-    TRY(is_allowed(io, context, S3_OP_HEAD_OBJECT, &details, &allowed));
-    if (allowed) {
+    if (shows_attributes) {
         xml_open(&xml, "UserMetadata");
         attributes_for_each(object->attributes, write_attribute, &xml);
         xml_close(&xml);
     }
-    if (object->tags.bytes == 0)
-        return S3_OK;
-    TRY(is_allowed(io, context, S3_OP_GET_OBJECT_TAGGING, &details, &allowed));
-    return allowed ? write_tags(&xml, object->tags) : S3_OK;
+    return object != NULL && object->tags.bytes > 0 ? write_tags(&xml, object->tags) : S3_OK;
 }
 
 enum s3_error listing_details_load(struct io *io, struct context *context, struct list_page *page,

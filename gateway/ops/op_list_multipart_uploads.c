@@ -2,6 +2,7 @@
 #include "context_class.h"
 #include "elements.h"
 #include "listing.h"
+#include "object_list.h"
 #include "operations.h"
 #include "owner.h"
 #include "upload_text.h"
@@ -69,11 +70,9 @@ enum s3_error op_list_multipart_uploads(struct io *io, struct context *context)
     TRY(read_markers(context, &listing.query, &upload_marker));
 
     AUTO(list_page) page = NULL;
-    TRY(s3_error_from(meta_upload_list(io, context->gateway->options.meta, &listing.query, &page),
-                      "upload list"));
+    TRY(object_list(io, context, &listing.query, &page));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
-    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, upload_marker, page, &document);
     return context_respond_xml(io, context, 200, &document);
 }

@@ -1,8 +1,8 @@
 /* ListObjectVersions: every version and delete marker, the newest of a key first. */
-#include "context_class.h"
 #include "elements.h"
 #include "listing.h"
 #include "listing_details.h"
+#include "object_list.h"
 #include "operations.h"
 #include "owner.h"
 #include "version_id.h"
@@ -100,13 +100,11 @@ enum s3_error op_list_object_versions(struct io *io, struct context *context)
     TRY(take_version_marker(io, context, &listing));
 
     AUTO(list_page) page = NULL;
-    TRY(s3_error_from(meta_version_list(io, context->gateway->options.meta, &listing.query, &page),
-                      "version list"));
+    TRY(object_list(io, context, &listing.query, &page));
     AUTO_VALUE(listing_details) details = {0};
     TRY(listing_details_load(io, context, page, &details));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
-    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, page, &details, &document);
     return context_respond_xml(io, context, 200, &document);
 }

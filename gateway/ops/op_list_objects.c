@@ -1,6 +1,6 @@
 /* ListObjects, the first version. */
-#include "context_class.h"
 #include "listing.h"
+#include "object_list.h"
 #include "operations.h"
 
 static void write_answer(struct context *context, const struct listing *listing,
@@ -32,13 +32,9 @@ enum s3_error op_list_objects(struct io *io, struct context *context)
     TRY(listing_key(context, "marker", &listing.query.after));
 
     AUTO(list_page) page = NULL;
-    storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_object_list(io, context->gateway->options.meta, &listing.query, &page);
-    storage_demand_end(io, context->gateway->options.storage);
-    TRY(s3_error_from(err, "object list"));
+    TRY(object_list(io, context, &listing.query, &page));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
-    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, page, &document);
     return context_respond_xml(io, context, 200, &document);
 }

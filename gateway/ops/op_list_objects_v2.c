@@ -1,8 +1,8 @@
 /* ListObjectsV2. */
-#include "context_class.h"
 #include "listing.h"
 #include "listing_details.h"
 #include "listing_token.h"
+#include "object_list.h"
 #include "operations.h"
 
 struct position {
@@ -85,15 +85,11 @@ static enum s3_error list(struct io *io, struct context *context, struct positio
     TRY(check_optional_attributes(context));
 
     AUTO(list_page) page = NULL;
-    storage_demand_begin(io, context->gateway->options.storage);
-    enum err err = meta_object_list(io, context->gateway->options.meta, &listing.query, &page);
-    storage_demand_end(io, context->gateway->options.storage);
-    TRY(s3_error_from(err, "object list"));
+    TRY(object_list(io, context, &listing.query, &page));
     AUTO_VALUE(listing_details) details = {0};
     TRY(listing_details_load(io, context, page, &details));
 
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
-    TRY(context_class_load_page(io, context, page));
     write_answer(context, &listing, position, owner, page, &details, &document);
     return context_respond_xml(io, context, 200, &document);
 }

@@ -1,0 +1,36 @@
+/* See object_delete.h. */
+#include "object_delete.h"
+
+#include "authorize.h"
+#include "context_events.h"
+#include "imported.h"
+#include "object_lock.h"
+
+enum s3_error object_delete(struct io *io, struct context *context,
+                            const struct object_deletion *deletion,
+                            struct version_deleted *out_deleted)
+{
+    struct version_ref ref = deletion->version;
+    struct request_details details = {
+        .key = deletion->key, .version = &ref, .if_match = deletion->if_match};
+    if (s3_request_operation(context->request) == S3_OP_DELETE_OBJECTS)
+        TRY(authorize_operation(io, context, &details));
+    if (ref.choice == VERSION_LATEST)
+        ref.choice = VERSION_CURRENT;
+    else
+        TRY(object_lock_check_time(io, context));
+    struct write_conditions conditions = deletion->conditions;
+    conditions.bypass = object_lock_bypasses(context);
+    if (imported_is_requested(context) && ref.choice != VERSION_CURRENT)
+        return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
+                           "An imported delete marker cannot name a version.");
+    AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
+    TRY(imported_conditions(io, context, &conditions));
+    TRY(imported_add_origin(io, context, &attributes));
+    conditions.import.marker_attributes = bytes_slice(&attributes);
+    storage_demand_begin(io, context->gateway->options.storage);
+    enum err err = meta_version_delete(io, context_event_client(context), context->bucket.id,
+                                       deletion->key, &ref, &conditions, out_deleted);
+    storage_demand_end(io, context->gateway->options.storage);
+    return context_written(context, &conditions, err, "object delete");
+}

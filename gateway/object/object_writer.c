@@ -6,9 +6,11 @@
 #include "base/mem.h"
 #include "context_events.h"
 #include "gateway/chunk_cipher.h"
+#include "quota_check.h"
 
 enum {
     BODY_PIECE_BYTES_MIN = 4 << 10,
+    GROWTH_CHECK_BYTES = 8 << 20, /* of a body of unknown length, between calls of check_growth */
 };
 /* Well below the 15 minutes after which the metadata gives an intent up. */
 #define INTENT_RENEW_NS (180 * IO_NS_PER_S)
@@ -40,6 +42,12 @@ struct object_writer {
     uint64_t renewed_ns; /* when it was staged or renewed last */
 };
 
+static void set_length(struct object_writer *writer, uint64_t plain_bytes)
+{
+    bool has_overhead = writer->encryptor != NULL && plain_bytes != UINT64_MAX;
+    writer->expected_bytes = has_overhead ? chunks_stored_bytes(plain_bytes) : plain_bytes;
+}
+
 enum s3_error object_writer_new(struct io *io, struct context *context, struct slice key,
                                 uint64_t upload_id, uint32_t part_number, uint8_t storage_class,
                                 const struct encryption *encryption, uint64_t bytes_expected,
@@ -51,7 +59,6 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
     writer->upload_id = upload_id;
     writer->part_number = part_number;
     writer->storage_class = storage_class;
-    writer->expected_bytes = bytes_expected;
     writer->inline_bytes.max = META_INLINE_BYTES_MAX;
     writer->encryption = encryption;
     if (encryption->settings.mode != SSE_NONE) {
@@ -60,9 +67,8 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
         io_random(io, salt, sizeof salt);
         writer->encryptor = chunk_encryptor_new(encryption->data_key.bytes, salt, part_number);
         writer->inline_bytes.max = META_INLINE_ENCRYPTED_BYTES_MAX;
-        if (bytes_expected != UINT64_MAX)
-            writer->expected_bytes = chunks_stored_bytes(bytes_expected);
     }
+    set_length(writer, bytes_expected);
     *out_writer = writer;
     return S3_OK;
 }
@@ -307,17 +313,36 @@ enum err object_writer_commit(struct io *io, struct object_writer *writer,
     return OK;
 }
 
+/* Repeat the checks that admitted the request, so that a stream that cannot be committed does not
+ * go on filling the drives. */
+static enum s3_error check_growth(struct io *io, struct object_writer *writer)
+{
+    struct context *context = writer->context;
+    TRY(s3_error_from(storage_await_space(io, context->gateway->options.storage), "space"));
+    return quota_check(io, context, writer->key, writer->upload_id, writer->part_number,
+                       writer->plain_bytes);
+}
+
 static enum s3_error append_body(struct io *io, struct object_writer *writer,
                                  struct body_reader *reader)
 {
     struct context *context = writer->context;
     uint64_t expected = body_reader_expected_bytes(reader);
+    uint64_t checked_bytes = 0;
     for (;;) {
+        if (expected == UINT64_MAX && writer->plain_bytes - checked_bytes >= GROWTH_CHECK_BYTES) {
+            TRY(check_growth(io, writer));
+            checked_bytes = writer->plain_bytes;
+        }
         size_t bytes = piece_bytes(context, expected, writer->plain_bytes);
         AUTO(buf) buf = NULL;
         TRY(context_buf(io, context, bytes, &buf));
         size_t got = 0;
         TRY(body_reader_fill(io, reader, buf, 0, bytes, &got));
+        /* A block of unknown length reserves the maximum and has the widest stripes. A stream that
+         * ends in its first piece is spared both. */
+        if (expected == UINT64_MAX && got < bytes)
+            set_length(writer, writer->plain_bytes + got);
         if (got > 0)
             TRY(object_writer_append(io, writer, buf, 0, got));
         if (got < bytes)

@@ -30,7 +30,8 @@ enum err object_writer_commit(struct io *io, struct object_writer *writer,
                               const struct object_put *put, struct object_written *out_written);
 
 /* Write the whole body and finish: on S3_OK it is complete, verified and durable. Fills what
- * object_writer_finish fills; `out_values` are the digests that `reader` was made to compute. */
+ * object_writer_finish fills; `out_values` are the digests that `reader` was made to compute. A
+ * body of unknown length is checked against the quota and the free space as it grows. */
 enum s3_error object_writer_receive(struct io *io, struct object_writer *writer,
                                     struct body_reader *reader, struct object_put *put,
                                     struct digest_values *out_values);

@@ -14,8 +14,9 @@ struct body_expectation {
 };
 
 /* Reads the headers (Content-Length, Content-MD5, x-amz-checksum-*, x-amz-sdk-checksum-algorithm,
- * x-amz-trailer, x-amz-content-sha256, x-amz-decoded-content-length). S3_MISSING_CONTENT_LENGTH,
- * S3_INVALID_DIGEST, S3_INVALID_REQUEST (two checksums ...), S3_ENTITY_TOO_LARGE (> 5 GiB). */
+ * x-amz-trailer, x-amz-content-sha256, x-amz-decoded-content-length). S3_MISSING_CONTENT_LENGTH
+ * (and not chunked), S3_INVALID_DIGEST, S3_INVALID_REQUEST (two checksums ...), S3_ENTITY_TOO_LARGE
+ * (> 5 GiB). */
 enum s3_error body_reader_new(struct io *io, struct context *context,
                               const struct body_expectation *expectation,
                               struct body_reader **out_reader);
@@ -24,7 +25,8 @@ DEFINE_AUTO(body_reader, body_reader_free)
 /* Payload length when known before reading (of a form: the most it can be), else UINT64_MAX. */
 uint64_t body_reader_expected_bytes(const struct body_reader *reader);
 /* Fill buf at `offset` with up to `bytes` payload bytes, fewer only at the end (0 = ended). Digests
- * are fed, the MD5 while the caller goes on: those bytes do not change afterwards. */
+ * are fed, the MD5 while the caller goes on: those bytes do not change afterwards.
+ * S3_ENTITY_TOO_LARGE: a body of unknown length has passed 5 GiB. */
 enum s3_error body_reader_fill(struct io *io, struct body_reader *reader, struct buf *buf,
                                size_t offset, size_t bytes, size_t *out_bytes);
 /* After fill returned 0: all signatures, lengths and digests agree, else the S3 error. Only then

@@ -150,7 +150,7 @@ static enum s3_error start_chunked(struct io *io, struct body_reader *reader,
         .signing = mode == S3_CHUNKED_UNSIGNED_TRAILER
                        ? NULL
                        : s3_request_chunk_signing(reader->context->request),
-        .has_decoded_bytes = true,
+        .has_decoded_bytes = payload->decoded_bytes != UINT64_MAX,
         .decoded_bytes = payload->decoded_bytes,
         .refuse_small_chunks = reader->context->gateway->options.s3.refuse_small_chunks,
         .trailer_names = payload->trailer_names,
@@ -159,6 +159,12 @@ static enum s3_error start_chunked(struct io *io, struct body_reader *reader,
     TRY(context_buf(io, reader->context, context_piece_bytes(reader->context) / STAGING_SHARE,
                     &reader->staging));
     return s3_chunked_new(&options, &reader->context->failure, &reader->chunked);
+}
+
+static enum s3_error too_large(struct body_reader *reader)
+{
+    s3_failure_add(&reader->context->failure, "MaxSizeAllowed", SLICE_LITERAL("5368709120"));
+    return S3_FAIL(S3_ENTITY_TOO_LARGE, "body");
 }
 
 static enum s3_error start_payload(struct io *io, struct body_reader *reader)
@@ -181,17 +187,14 @@ static enum s3_error start_payload(struct io *io, struct body_reader *reader)
         break;
     case S3_PAYLOAD_UNSIGNED:
     case S3_PAYLOAD_SIGNED:
-        if (!framing->has_content_length)
-            return S3_FAIL(S3_MISSING_CONTENT_LENGTH, "no Content-Length");
-        reader->expected_bytes = framing->content_length;
+        if (framing->has_content_length)
+            reader->expected_bytes = framing->content_length;
         break;
     }
-    if (reader->chunked != NULL && !framing->has_content_length && !framing->chunked)
+    if (!framing->has_content_length && !framing->chunked)
         return S3_FAIL(S3_MISSING_CONTENT_LENGTH, "no Content-Length and not chunked");
-    if (reader->expected_bytes != UINT64_MAX && reader->expected_bytes > S3_BODY_BYTES_MAX) {
-        s3_failure_add(&reader->context->failure, "MaxSizeAllowed", SLICE_LITERAL("5368709120"));
-        return S3_FAIL(S3_ENTITY_TOO_LARGE, "body");
-    }
+    if (reader->expected_bytes != UINT64_MAX && reader->expected_bytes > S3_BODY_BYTES_MAX)
+        return too_large(reader);
     return S3_OK;
 }
 
@@ -249,7 +252,8 @@ static enum s3_error fill_plain(struct io *io, struct body_reader *reader, uint8
     if (want == 0)
         return S3_OK;
     TRY(body_transport_error(exchange_read(io, reader->context->exchange, dst, want, out_bytes)));
-    if (*out_bytes == 0)
+    /* Without a length, the transport reports the end only after HTTP's last chunk. */
+    if (*out_bytes == 0 && reader->expected_bytes != UINT64_MAX)
         return S3_FAIL(S3_INCOMPLETE_BODY, "body ended early");
     return S3_OK;
 }
@@ -309,7 +313,7 @@ enum s3_error body_reader_fill(struct io *io, struct body_reader *reader, struct
         }
         reader->payload_bytes += got;
         if (reader->payload_bytes > S3_BODY_BYTES_MAX)
-            return S3_FAIL(S3_ENTITY_TOO_LARGE, "body");
+            return too_large(reader);
     }
     *out_bytes = filled;
     if (reader->pooled == 0 || filled == 0)

@@ -46,10 +46,12 @@ static enum s3_error parse_decoded_length(const struct s3_request *request,
     const struct view_header *header = view_find(request, "x-amz-decoded-content-length");
     if (!is_chunked(payload->mode))
         return S3_OK;
-    /* Required of every aws-chunked request: S3 API Reference, "Signature Calculations for the
-     * Authorization Header: Transferring Payload in Multiple Chunks". */
-    if (header == NULL)
-        return S3_FAIL(S3_MISSING_CONTENT_LENGTH, "no x-amz-decoded-content-length");
+    /* Amazon requires the header. The last chunk marks the end without it, and is signed in the
+     * signed modes. */
+    if (header == NULL) {
+        payload->decoded_bytes = UINT64_MAX;
+        return S3_OK;
+    }
     if (text_parse_u64(header->value, INT64_MAX, &payload->decoded_bytes) != OK)
         return S3_FAIL(S3_MISSING_CONTENT_LENGTH, "x-amz-decoded-content-length is not a number");
     return S3_OK;

@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import io
 import os
 import random
 import signal
@@ -429,3 +430,15 @@ def test_memory_per_connection_is_bounded(https):
     for connection in connections:
         connection.close()
     assert used < 160, f"{used:.0f} KiB a connection"
+
+
+def test_boto3_uploads_a_stream_that_cannot_seek(https, noise):
+    class Pipe:
+        read = io.BytesIO(noise[: 3 << 20]).read
+
+    s3, sent = https.client(), []
+    s3.create_bucket(Bucket="streams")
+    s3.meta.events.register("before-send.s3.PutObject", lambda request, **_: sent.append(request.headers))
+    s3.put_object(Bucket="streams", Key="k", Body=Pipe())
+    assert not {"content-length", "x-amz-decoded-content-length"} & {name.lower() for name in sent[0]}
+    assert s3.get_object(Bucket="streams", Key="k")["Body"].read() == noise[: 3 << 20]

@@ -317,12 +317,9 @@ def test_aws_chunked_is_no_content_encoding(server, bucket):
         assert (answer.body, answer.headers["Content-Encoding"]) == (b"abc", "gzip")
 
 
-def test_a_body_without_length_is_refused(server, bucket):
+def test_a_body_without_length_or_chunks_is_refused(server, bucket):
     with Connection(server) as connection:
-        answer = connection.request(
-            "PUT", encode_path(bucket, "k"), headers={"transfer-encoding": "chunked"},
-            body=[b"3\r\nabc\r\n0\r\n\r\n"], payload=wire.UNSIGNED,
-        )  # fmt: skip
+        answer = connection.request("PUT", encode_path(bucket, "k"), body=[], payload=wire.UNSIGNED)
     assert (answer.status, answer.code) == (411, "MissingContentLength")
     assert request(server, "HEAD", bucket, "k").status == 404
 
@@ -437,10 +434,13 @@ def test_signed_chunks(server, bucket, noise, size):
 
 
 @pytest.mark.parametrize("mode", [wire.CHUNKS_SIGNED, wire.CHUNKS_UNSIGNED_TRAILER])
-def test_chunks_have_a_decoded_length_and_any_size(server, bucket, noise, mode):
+def test_chunks_need_no_decoded_length_and_have_any_size(server, bucket, noise, mode):
     trailer = [("x-amz-checksum-crc32", checksum("CRC32", noise[:9000]))]
     trailer = trailer if mode == wire.CHUNKS_UNSIGNED_TRAILER else None
-    answer = put_in_chunks(server, bucket, "k", [noise[:9000]], mode, trailer, decoded=None)
+    answer = put_in_chunks(server, bucket, "stream", [noise[:9000]], mode, trailer, decoded=None)
+    assert answer.status == 200, answer
+    assert request(server, "GET", bucket, "stream").body == noise[:9000]
+    answer = put_in_chunks(server, bucket, "k", [noise[:9000]], mode, trailer, decoded="12x")
     assert (answer.status, answer.code) == (411, "MissingContentLength")
     answer = put_in_chunks(server, bucket, "k", [noise[at : at + 8] for at in range(0, 9000, 8)], mode, trailer)
     assert answer.status == 200, answer

@@ -85,7 +85,7 @@ enum s3_payload_mode {
 struct s3_payload {
     enum s3_payload_mode mode;
     uint8_t sha256[32];         /* S3_PAYLOAD_SIGNED only */
-    uint64_t decoded_bytes;     /* x-amz-decoded-content-length; chunked modes only */
+    uint64_t decoded_bytes;     /* x-amz-decoded-content-length or UINT64_MAX; chunked modes only */
     struct slice trailer_names; /* x-amz-trailer, trailer modes only; empty otherwise */
 };
 

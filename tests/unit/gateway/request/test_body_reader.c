@@ -61,20 +61,29 @@ static const struct put_case {
       .trailer = "x-amz-checksum-crc32",
       .trailer_value = HELLO_CRC32,
       .without_decoded_length = true},
-     411,
-     "MissingContentLength"},
+     200,
+     ""},
     {"signed chunks without a decoded length",
      {.mode = S3_PAYLOAD_CHUNKS_SIGNED, .without_decoded_length = true},
-     411,
-     "MissingContentLength"},
+     200,
+     ""},
     {"digests by header",
      {.headers = {"content-md5", HELLO_MD5, "x-amz-checksum-crc32", HELLO_CRC32}},
      200,
      ""},
-    {"unsigned without a length",
-     {.mode = S3_PAYLOAD_UNSIGNED, .without_length = true},
-     411,
-     "MissingContentLength"},
+    {"unsigned without a length", {.mode = S3_PAYLOAD_UNSIGNED, .without_length = true}, 200, ""},
+    {"signed without a length", {.without_length = true}, 200, ""},
+    {"signed without a length, and short",
+     {.without_length = true, .cut_bytes = 1},
+     400,
+     "XAmzContentSHA256Mismatch"},
+    {"signed chunks without any length, and without the last chunk",
+     {.mode = S3_PAYLOAD_CHUNKS_SIGNED,
+      .without_decoded_length = true,
+      .without_length = true,
+      .cut_bytes = sizeof "0;chunk-signature=\r\n\r\n" - 1 + 64},
+     400,
+     "IncompleteBody"},
     {"another payload hash",
      {.content_sha256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
      400,
@@ -185,6 +194,8 @@ static void a_long_body_arrives_unchanged_in_every_mode(void **state)
                          .read_bytes_max = 33333},
             };
             put_case(&put, slice_of(big, BIG_BYTES - 1));
+            put.call.without_length = put.call.without_decoded_length = true;
+            put_case(&put, slice_of(big, BIG_BYTES - (size_t)i)); /* also ending with a piece */
         }
 }
 

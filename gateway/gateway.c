@@ -14,12 +14,12 @@
 #include "hash_pool.h"
 #include "meta/range_outage.h"
 #include "operations.h"
+#include "protocol.h"
 #include "request_metrics.h"
 #include "runtime/sync.h"
 #include "s3/body.h"
 #include "s3/policy.h"
 #include "web_identity.h"
-#include "website.h"
 
 #include <openssl/crypto.h>
 
@@ -156,13 +156,10 @@ static enum s3_error admit(struct io *io, struct context *context)
     return access_authenticate(io, context);
 }
 
-static enum s3_error handle(struct io *io, struct context *context, struct website_visit *visit)
+static enum s3_error handle_s3(struct io *io, struct context *context, void *state)
 {
+    (void)state;
     const struct gateway_options *options = &context->gateway->options;
-    if (options->ready != NULL && !options->ready(options->ready_context))
-        return S3_FAIL(S3_SERVICE_UNAVAILABLE, "not ready");
-    if (visit != NULL)
-        return website_respond(io, context, visit);
     TRY(s3_request_new(&context->exchange->head, &options->s3, &context->failure,
                        &context->request));
     const struct operation *operation = dispatch_find(s3_request_operation(context->request));
@@ -180,6 +177,22 @@ static enum s3_error handle(struct io *io, struct context *context, struct websi
     if (operation->frees)
         storage_expect_space(io, options->storage);
     return operation->run(io, context);
+}
+
+static void respond_s3_error(struct io *io, struct context *context, void *state,
+                             enum s3_error error)
+{
+    (void)state;
+    error_answer(io, context, error);
+}
+
+static enum s3_error handle(struct io *io, struct context *context, const struct protocol *protocol,
+                            void *state)
+{
+    const struct gateway_options *options = &context->gateway->options;
+    if (options->ready != NULL && !options->ready(options->ready_context))
+        return S3_FAIL(S3_SERVICE_UNAVAILABLE, "not ready");
+    return protocol->handle(io, context, state);
 }
 
 static void context_deinit(struct context *context)
@@ -217,9 +230,8 @@ static void explain_unavailable_range(struct context *context)
                           "its replicas is online."); /* the caller has the code */
 }
 
-/* `visit` is NULL for a request to the S3 API. */
-static void serve(struct io *io, struct gateway *gateway, struct exchange *exchange,
-                  struct website_visit *visit)
+void protocol_serve(struct io *io, struct gateway *gateway, struct exchange *exchange,
+                    const struct protocol *protocol, void *state)
 {
     struct gateway_reactor *reactor = &gateway->reactors[io_reactor_index(io)];
     struct context context = {
@@ -233,7 +245,7 @@ static void serve(struct io *io, struct gateway *gateway, struct exchange *excha
     uint64_t until_ns = io_now_ns(io) + QUEUE_NS_MAX;
     enum err taken = semaphore_take(io, &reactor->slots, 1, until_ns);
     enum s3_error error =
-        taken == OK ? handle(io, &context, visit) : s3_error_from(taken, "request slot");
+        taken == OK ? handle(io, &context, protocol, state) : s3_error_from(taken, "request slot");
     context_guard_end(io, &context); /* before an error is sent to a client that may be slow */
     bool has_slot = taken == OK;
     if (has_slot && access_is_failed_login(error)) {
@@ -243,10 +255,8 @@ static void serve(struct io *io, struct gateway *gateway, struct exchange *excha
     }
     if (error == S3_SLOW_DOWN && !context_explain_full_queue(&context))
         explain_unavailable_range(&context);
-    if (error != S3_OK && visit != NULL)
-        website_respond_error(io, &context, visit, error);
-    else if (error != S3_OK)
-        error_answer(io, &context, error);
+    if (error != S3_OK)
+        protocol->respond_error(io, &context, state, error);
     drop_intents(io, &context);
     record(io, &context, error);
     fiber_group_wait(io, &context.fibers);
@@ -258,14 +268,8 @@ static void serve(struct io *io, struct gateway *gateway, struct exchange *excha
 
 void gateway_serve(struct io *io, struct gateway *gateway, struct exchange *exchange)
 {
-    serve(io, gateway, exchange, NULL);
-}
-
-void gateway_serve_website(struct io *io, struct gateway *gateway,
-                           const struct website_domains *domains, struct exchange *exchange)
-{
-    AUTO(website_visit) visit = website_visit_new(domains);
-    serve(io, gateway, exchange, visit);
+    static const struct protocol s3 = {.handle = handle_s3, .respond_error = respond_s3_error};
+    protocol_serve(io, gateway, exchange, &s3, NULL);
 }
 
 struct login_limiter *gateway_login_limiter(const struct gateway *gateway)

@@ -1,6 +1,7 @@
-/* See website.h. */
-#include "website.h"
-
+/* The website endpoint. Each object that it looks at becomes an anonymous GetObject that is built
+ * from the key and a few of the client's headers. Policies, ACLs and the public access block thus
+ * apply as in the S3 API, and the client's query, signature and x-amz-* headers have no effect. */
+#include "s3/website.h"
 #include "attributes.h"
 #include "authorize.h"
 #include "base/mem.h"
@@ -8,6 +9,7 @@
 #include "dispatch.h"
 #include "encryption.h"
 #include "operations.h"
+#include "protocol.h"
 
 #include <stdio.h>
 
@@ -29,18 +31,8 @@ struct website_visit {
     struct inner_head requested; /* of context->request */
 };
 
-struct website_visit *website_visit_new(const struct website_domains *domains)
+static void website_visit_free(struct website_visit *visit)
 {
-    struct website_visit *visit = mem_new(struct website_visit);
-    visit->domains = domains;
-    visit->stored.max = META_BUCKET_CONFIG_BYTES_MAX;
-    return visit;
-}
-
-void website_visit_free(struct website_visit *visit)
-{
-    if (visit == NULL)
-        return;
     website_target_deinit(&visit->target);
     bytes_deinit(&visit->stored);
     bytes_deinit(&visit->requested.target);
@@ -269,8 +261,9 @@ static enum s3_error preflight(struct io *io, struct context *context, struct we
     return error;
 }
 
-enum s3_error website_respond(struct io *io, struct context *context, struct website_visit *visit)
+static enum s3_error handle(struct io *io, struct context *context, void *state)
 {
+    struct website_visit *visit = state;
     const struct s3_head *head = &context->exchange->head;
     bool is_preflight = slice_equal_text(head->method, "OPTIONS");
     if (!is_preflight && !slice_equal_text(head->method, "GET") &&
@@ -321,9 +314,10 @@ static void send_error_page(struct io *io, struct context *context,
     (void)exchange_respond(io, exchange, status, bytes_slice(&page)); /* or the client left */
 }
 
-void website_respond_error(struct io *io, struct context *context, struct website_visit *visit,
-                           enum s3_error error)
+/* With the bucket's error document, or else with a built-in page. */
+static void respond_error(struct io *io, struct context *context, void *state, enum s3_error error)
 {
+    struct website_visit *visit = state;
     struct exchange *exchange = context->exchange;
     if (exchange->responded || error == S3_NOT_MODIFIED)
         return error_answer(io, context, error); /* neither has a body */
@@ -340,4 +334,15 @@ void website_respond_error(struct io *io, struct context *context, struct websit
         }
     }
     send_error_page(io, context, &visit->target, error);
+}
+
+void gateway_serve_website(struct io *io, struct gateway *gateway,
+                           const struct website_domains *domains, struct exchange *exchange)
+{
+    static const struct protocol website = {.handle = handle, .respond_error = respond_error};
+    struct website_visit *visit = mem_new(struct website_visit);
+    visit->domains = domains;
+    visit->stored.max = META_BUCKET_CONFIG_BYTES_MAX;
+    protocol_serve(io, gateway, exchange, &website, visit);
+    website_visit_free(visit);
 }

@@ -383,10 +383,14 @@ static enum s3_error check_parent(struct io *io, struct context *context)
                : S3_FAIL(S3_INVALID_TOKEN, "the session's parent key was removed");
 }
 
-static enum s3_error authenticate_session(struct io *io, struct context *context)
+/* --- the caller: first who it claims to be, then, once that is proven, what it may do --- */
+
+static enum s3_error identify_session(struct io *io, struct context *context,
+                                      const struct s3_credential *credential,
+                                      struct slice *out_secret)
 {
     const struct cached_session *session = NULL;
-    TRY(find_session(io, context, s3_request_credential(context->request), &session));
+    TRY(find_session(io, context, credential, &session));
     memcpy(context->access_key, session->access_key, sizeof context->access_key);
     memcpy(context->account, session->parent, sizeof context->account);
     memcpy(context->user, session->user, sizeof context->user);
@@ -395,12 +399,45 @@ static enum s3_error authenticate_session(struct io *io, struct context *context
     context->session = session->claims;
     if (session->policy != NULL)
         context->session_policy = s3_policy_ref(session->policy);
-    TRY(s3_auth_verify(context->request, slice_of_text(session->secret_key),
-                       &reactor_of(io, context)->signing, io_wall_ms(io), &context->failure));
-    TRY(check_revocations(io, context));
-    TRY(check_parent(io, context));
-    context->is_root = context->user[0] == '\0';
-    return context->is_root ? S3_OK : find_permissions(io, context);
+    *out_secret = slice_of_text(session->secret_key);
+    return S3_OK;
+}
+
+/* Fill in who the credential names, which grants nothing yet. The secret is empty if the key is
+ * unknown. It and *out_key, which stays NULL for a session, are valid until the next wait. */
+static enum s3_error identify(struct io *io, struct context *context,
+                              const struct s3_credential *credential,
+                              const struct identity **out_key, struct slice *out_secret)
+{
+    if (credential->session_token.bytes > 0)
+        return identify_session(io, context, credential, out_secret);
+    TRY(find_identity(io, context, credential->access_key, out_key));
+    const struct identity *key = *out_key;
+    if (key == NULL)
+        return S3_OK;
+    memcpy(context->access_key, key->access_key, sizeof context->access_key);
+    memcpy(context->user, key->user, sizeof context->user);
+    context->key_id = key->id;
+    context->user_id = key->user_id;
+    *out_secret = slice_of_text(key->secret_key);
+    return S3_OK;
+}
+
+/* The identified caller has proven that the credential is its own, in whatever way. Check that the
+ * credential is still in force, and load the caller's rights. `key` is that of `identify`. */
+static enum s3_error load_caller(struct io *io, struct context *context, const struct identity *key)
+{
+    if (key != NULL) {
+        TRY(apply_key_limits(io, context, key));
+        context->is_root = key->root;
+        memcpy(context->account, context->access_key, sizeof context->account);
+    } else {
+        assert(context->session.kind != SESSION_NONE); /* no proof matches an unknown key */
+        TRY(check_revocations(io, context));
+        TRY(check_parent(io, context));
+        context->is_root = context->user[0] == '\0';
+    }
+    return context->user[0] == '\0' ? S3_OK : find_permissions(io, context);
 }
 
 enum s3_error access_authenticate(struct io *io, struct context *context)
@@ -408,27 +445,12 @@ enum s3_error access_authenticate(struct io *io, struct context *context)
     const struct s3_credential *credential = s3_request_credential(context->request);
     if (credential->kind == S3_AUTH_ANONYMOUS)
         return s3_request_accept_anonymous(context->request, &context->failure);
-    if (credential->session_token.bytes > 0)
-        return authenticate_session(io, context);
-    const struct identity *identity = NULL;
-    TRY(find_identity(io, context, credential->access_key, &identity));
+    const struct identity *key = NULL;
     struct slice secret = {0};
-    bool is_root = false;
-    if (identity != NULL) {
-        secret = slice_of_text(identity->secret_key);
-        is_root = identity->root;
-        memcpy(context->access_key, identity->access_key, sizeof context->access_key);
-        memcpy(context->user, identity->user, sizeof context->user);
-        context->key_id = identity->id;
-        context->user_id = identity->user_id;
-    }
+    TRY(identify(io, context, credential, &key, &secret));
     TRY(s3_auth_verify(context->request, secret, &reactor_of(io, context)->signing, io_wall_ms(io),
                        &context->failure));
-    assert(identity != NULL); /* no signature matches an unknown key */
-    TRY(apply_key_limits(io, context, identity));
-    context->is_root = is_root;
-    memcpy(context->account, context->access_key, sizeof context->account);
-    return context->user[0] == '\0' ? S3_OK : find_permissions(io, context);
+    return load_caller(io, context, key);
 }
 
 bool access_is_failed_login(enum s3_error error)

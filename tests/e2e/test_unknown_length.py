@@ -175,3 +175,20 @@ def test_a_stream_is_refused_beyond_5_gib_in_bounded_memory(new_server):
     assert sent > 5 * 1024
     assert server.status_kib("VmHWM") < peak_kib + (32 << 10)
     assert request(server, "HEAD", "bucket", "k").status == 404
+
+
+@pytest.mark.full
+def test_erasure_coded_streams_survive_the_loss_of_a_host(new_cluster, noise):
+    cluster = new_cluster(3, 1).start()
+    cluster.wait_until_whole()
+    writer, reader, _ = cluster.hosts
+    assert request(writer, "PUT", "bucket").status == 200
+    data = noise * 9
+    sizes = INLINE + 1, MIB, 3 * MIB + 1, 64 * MIB + 1
+    for size in sizes:
+        assert stream(writer, "bucket", f"plain-{size}", data[:size]).status == 200
+        assert stream(writer, "bucket", f"sealed-{size}", data[:size], headers={SSE: "AES256"}).status == 200
+    writer.kill9()
+    assert eventually(lambda: request(reader, "GET", "bucket", f"plain-{MIB}").status == 200, 60)
+    for kind, size in itertools.product(("plain", "sealed"), sizes):
+        assert request(reader, "GET", "bucket", f"{kind}-{size}").body == data[:size], (kind, size)

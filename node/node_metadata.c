@@ -53,6 +53,7 @@ static enum err list_drives(const struct node_metadata *metadata, struct group_d
         out->drives[i] = (struct meta_group_drive){.directory = out->paths[i],
                                                    .budget = status->budget,
                                                    .usable = is_usable(status),
+                                                   .hangs = status->state == DRIVE_STATE_HANGING,
                                                    .full = status->full && others,
                                                    .tight = status->tight && others};
         memcpy(out->drives[i].drive, status->id.bytes, sizeof out->drives[i].drive);

@@ -40,6 +40,7 @@ static void add_drive(struct reconciler *r, const struct meta_group_drive *wante
     *drive = (struct group_drive){.directory = mem_format("%s", wanted->directory),
                                   .budget = budget_ref(wanted->budget),
                                   .usable = wanted->usable,
+                                  .hangs = wanted->hangs,
                                   .full = wanted->full,
                                   .listed = true,
                                   .unknown = true,
@@ -71,6 +72,7 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
         drive->budget = budget_ref(drives[i].budget);
         drive->listed = true;
         drive->usable = drives[i].usable;
+        drive->hangs = drives[i].hangs;
         drive->full = drives[i].full || (drive->full && drives[i].tight);
     }
     group_reconcile_wake(group);

@@ -35,10 +35,13 @@ void host_word_walk(struct codec *codec, struct host_word *word)
     codec_count(codec, &word->replica_count, GROUP_REPLICAS_MAX, sizeof(uint64_t) + 1);
     for (uint32_t i = 0; i < word->replica_count; i++) {
         codec_u64(codec, &word->replicas[i].id);
-        uint32_t fullness = 2u * word->replicas[i].space + word->replicas[i].full;
-        CODEC_NUMBER(codec, fullness, 2 * SPACE_FOR_NOTHING + 1);
-        word->replicas[i].full = fullness % 2 != 0;
-        word->replicas[i].space = fullness / 2;
+        enum { HANGS = 2 * (SPACE_FOR_NOTHING + 1) };
+        uint32_t state =
+            HANGS * word->replicas[i].hangs + 2u * word->replicas[i].space + word->replicas[i].full;
+        CODEC_NUMBER(codec, state, 2 * HANGS - 1);
+        word->replicas[i].full = state % 2 != 0;
+        word->replicas[i].space = state % HANGS / 2;
+        word->replicas[i].hangs = state >= HANGS;
         if (codec_reading(codec) && word->replicas[i].id == 0)
             codec_fail(codec);
     }
@@ -113,7 +116,8 @@ static void describe_replicas(const struct meta_group *group, struct host_word *
         word->replicas[word->replica_count++] = (struct host_replica){
             .id = id,
             .full = group_replica_is_full(group, server),
-            .space = reports_space(group) ? group_replica_space(group, id) : SPACE_FOR_ALL};
+            .space = reports_space(group) ? group_replica_space(group, id) : SPACE_FOR_ALL,
+            .hangs = reports_space(group) && r->drives[i]->hangs};
     }
 }
 

@@ -20,6 +20,7 @@ struct host_replica {
     uint64_t id;
     bool full;                /* its drive is */
     enum replica_space space; /* reported from feature level 11 */
+    bool hangs;               /* its drive does; likewise */
 };
 /* The part of a heartbeat that every release understands. */
 struct host_word {

@@ -24,6 +24,7 @@ struct group_drive {
     uint8_t drive[16];
     struct budget *budget; /* a reference, or NULL */
     bool usable;
+    bool hangs;
     bool full;      /* takes no new replica, and gives its own away */
     bool listed;    /* else it is gone, and goes from here too when its replica is closed */
     bool unknown;   /* may hold a replica that was not looked for yet */

@@ -36,14 +36,37 @@ static const struct raft_membership *newest_membership(const struct meta_group *
     return newest;
 }
 
+/* Such a replica may still send heartbeats, but can acknowledge no entry. */
+static bool hangs_here(const struct meta_group *group, const struct meta_server *server)
+{
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        if (r->drives[i]->server == server)
+            return r->drives[i]->hangs;
+    }
+    return false;
+}
+
+/* `replica` 0: any of the host's. */
+static bool runs_there(const struct meta_group *group, const struct group_host *host,
+                       uint64_t replica)
+{
+    for (uint32_t i = 0; i < host->word.replica_count; i++) {
+        const struct host_replica *reported = &host->word.replicas[i];
+        if (reported->hangs && (replica == 0 || reported->id == replica))
+            return false;
+    }
+    return group_host_is_here(group, host);
+}
+
 static struct meta_voter locate(const struct meta_group *group, uint64_t replica)
 {
     const struct meta_server *server = group_replica(group, replica);
     if (server != NULL)
-        return (struct meta_voter){.runs = !server->failed};
+        return (struct meta_voter){.runs = !server->failed && !hangs_here(group, server)};
     const struct group_host *host = group_host_of_replica(group, replica);
     if (host != NULL)
-        return (struct meta_voter){.host = host->id, .runs = group_host_is_here(group, host)};
+        return (struct meta_voter){.host = host->id, .runs = runs_there(group, host, replica)};
     return (struct meta_voter){.host = group->hosts == NULL ? 0 : replica};
 }
 
@@ -89,7 +112,7 @@ static void adopt_reported(const struct meta_group *group, struct meta_voter_set
             *voter = (struct meta_voter){.host = 0, .runs = false};
         else if (!is_led)
             voter->runs =
-                host != NULL && group_host_is_here(group, host) && host->word.replica_count > 0;
+                host != NULL && runs_there(group, host, 0) && host->word.replica_count > 0;
         voter->is_full &= voter->runs;
     }
 }

@@ -130,6 +130,23 @@ static void an_idle_voter_is_counted_soon_after_its_drive_fills(struct world *wo
     sim_clear_faults(host->machine);
 }
 
+static void an_idle_voter_on_a_hanging_drive_does_not_count(struct world *world)
+{
+    struct host *gateway = start_gateway(world);
+    split_at(&world->hosts[0], "m");
+    pass_time(world, 20 * SECOND_NS);
+    struct host *host = by_role(world, (uint32_t)world->seed);
+    sim_set_fault(host->machine,
+                  &(struct sim_fault){.prefix = "/d1", .sync_latency_ns = 60 * SECOND_NS});
+    pass_time(world, 35 * SECOND_NS);
+    CHECK(world, reports(gateway, REDUNDANCY_BELOW_TARGET, 0));
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, reports(&world->hosts[i], REDUNDANCY_BELOW_TARGET, 0));
+    sim_clear_faults(host->machine);
+    pass_time(world, 70 * SECOND_NS);
+    CHECK(world, reports(gateway, REDUNDANCY_OK, 1));
+}
+
 /* --- a failed drive --- */
 
 struct renaming {
@@ -308,6 +325,7 @@ static const struct story stories[] = {
     STORY(every_host_lists_a_failed_drive_until_it_is_replaced, 4, 2),
     STORY(hosts_wait_until_one_has_the_seal_key, 3, 1),
     STORY(an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced, 3, 1),
+    STORY(an_idle_voter_on_a_hanging_drive_does_not_count, 3, 1),
     STORY(an_idle_voter_is_counted_soon_after_its_drive_fills, 3, 1),
 };
 

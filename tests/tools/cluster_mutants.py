@@ -384,7 +384,7 @@ MUTANTS = (
     Mutant("status-takes-drives-for-hosts", "storaged/placement/tolerance.c",
            "(int32_t)spare, failures_survived(hosts, spare),",
            "(int32_t)spare, (int32_t)spare,", promise("status")),
-    Mutant("status-counts-dead-voters", "meta/group/group_voters.c", ".runs = group_host_is_here(group, host)",
+    Mutant("status-counts-dead-voters", "meta/group/group_voters.c", ".runs = runs_there(group, host, replica)",
            ".runs = true", promise("status")),
     Mutant("reencode-switches-early", "storaged/repair/reencode.c", "if (job->waiting > 0)", "if (false)",
            ("test_reencode",)),

@@ -36,6 +36,7 @@ struct meta_group_drive {
     const char *directory; /* DIR/meta; the DIR exists while usable */
     uint8_t drive[16];     /* of its superblock: another id is another drive, also in its place */
     bool usable;
+    bool hangs; /* keeps its replica, which does not count as running meanwhile */
     bool full;  /* keeps its replica until there is a place for it on another drive */
     bool tight; /* still counts as full if it was: replicas must not come and go with their size */
     struct budget *budget; /* runtime/budget.h; NULL: each replica has its own */

@@ -8,7 +8,7 @@ struct meta_voter_set {
     uint32_t count;
     struct meta_voter {
         uint64_t host; /* 0: this host. Of a voter whose host is not known: its replica id */
-        bool runs;     /* here, or reported by its host within the last two seconds */
+        bool runs;     /* here, or reported within the last two seconds; its drive does not hang */
         bool is_full;  /* it runs, but lacks space for its log or its store */
     } of[META_VOTER_SET_MAX];
 };

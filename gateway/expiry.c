@@ -6,6 +6,7 @@
 #include "expiry_scan.h"
 #include "meta/backup.h"
 #include "meta/range_tasks.h"
+#include "meta/recovery.h"
 #include "transition.h"
 
 #include <inttypes.h>
@@ -168,11 +169,13 @@ static enum err scan_pages(struct io *io, struct pass *pass, const struct bucket
     return OK;
 }
 
-/* ERR_LOCKED: a restore keeps the newest rules (I149), which may have deleted what it brings
- * back. */
-static enum err check_not_restored(struct io *io, struct meta_client *meta)
+/* ERR_LOCKED: a recovery awaits acceptance. It may have lost a legal hold, a tag or a change of the
+ * rules, and a restore keeps the newest rules (I149), which may have deleted what it brings back. */
+static enum err check_not_recovered(struct io *io, struct meta_client *meta)
 {
-    enum err err = meta_restored_find(io, meta, &(struct meta_restored){0});
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, meta, &recovery));
+    enum err err = recovery.holds ? OK : meta_restored_find(io, meta, &(struct meta_restored){0});
     return err == OK ? ERR_LOCKED : err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -181,7 +184,7 @@ static enum err run_pass(struct io *io, struct pass *pass)
     struct expiry *expiry = pass->expiry;
     struct lifecycle_schedule *schedule = &pass->schedule;
     struct bucket bucket;
-    TRY(check_not_restored(io, expiry->options.meta));
+    TRY(check_not_recovered(io, expiry->options.meta));
     TRY(meta_bucket_of_id(io, expiry->options.meta, expiry->names, schedule->cursor.bucket_id,
                           &bucket));
     TRY(begin_or_resume(io, pass));

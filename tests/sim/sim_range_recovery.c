@@ -268,6 +268,43 @@ static void blocks_of_lost_writes_stay_until_the_loss_is_accepted(struct world *
     CHECK(world, has(first, "/bucket/large", 2, LARGE));
 }
 
+static enum err put_expiration(struct io *io, struct host *host, void *argument)
+{
+    struct requester requester = {.sim = host->world->sim, .node = host->node, .at_once = true};
+    struct request request = {
+        .method = "PUT",
+        .target = "/bucket?lifecycle",
+        .body = SLICE_LITERAL("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"
+                              "<Expiration><Days>1</Days></Expiration></Rule>"
+                              "</LifecycleConfiguration>")};
+    struct memory_exchange memory;
+    unsigned status = 0;
+    (void)argument;
+    request_perform(io, &requester, &request, &memory, &status);
+    memory_exchange_deinit(&memory);
+    return status == 200 ? OK : ERR_INVALID;
+}
+
+/* The recovery may have lost a change that protected the object. */
+static void nothing_expires_in_a_recovered_range_until_the_loss_is_accepted(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    split_at(first, "m");
+    CHECK(world, on(first, put_expiration, NULL) == OK);
+    pass_time(world, 5 * SECOND_NS);
+    stop_all(world);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    world->day_ms = 1000;
+    start_and_unite(world, 0, 3);
+    recover_key(&world->hosts[2], "m");
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, has(first, "/bucket/small", 1, SMALL));
+    accept_recovery(first);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, lacks(first, "/bucket/small"));
+}
+
 /* The old majority returns after the group was retired, but before it was replaced. */
 static void a_retired_group_never_serves_again(struct world *world)
 {
@@ -623,6 +660,7 @@ static void a_replaced_voter_is_kept_until_the_child_that_it_missed_serves(struc
 static const struct story stories[] = {
     STORY(the_last_host_recovers_every_range, 3, 1),
     STORY(blocks_of_lost_writes_stay_until_the_loss_is_accepted, 3, 1),
+    STORY(nothing_expires_in_a_recovered_range_until_the_loss_is_accepted, 3, 1),
     STORY(a_retired_group_never_serves_again, 3, 1),
     STORY(a_recovery_without_space_changes_nothing, 3, 1),
     STORY(a_recovered_root_learns_what_the_ranges_know, 3, 1),

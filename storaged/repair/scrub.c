@@ -143,9 +143,13 @@ static enum err report_record(struct io *io, const struct scrubbing *scrubbing,
     TRY(has_moved_away(io, scrubbing, &record->key, place.epoch, &has_moved));
     if (has_moved)
         return OK;
-    log_error("scrub: a stored record is damaged directory=%s segment=%" PRIu64 " offset=%" PRIu64,
-              scrubbing->drive->directory, record->segment, record->offset);
-    count_error(scrubbing);
+    /* A block that is only presumed to be live may have been punched just before a crash. */
+    if (!block_is_presumed(&ref)) {
+        log_error("scrub: a stored record is damaged directory=%s segment=%" PRIu64
+                  " offset=%" PRIu64,
+                  scrubbing->drive->directory, record->segment, record->offset);
+        count_error(scrubbing);
+    }
     report(io, scrubbing, &ref, record->key.slot);
     return OK;
 }

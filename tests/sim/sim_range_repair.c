@@ -349,6 +349,33 @@ static void lost_shards_are_mended_while_a_range_is_down(struct world *world)
     CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/x", 3, LARGE));
 }
 
+static uint64_t count_of(const struct host *host, const char *name)
+{
+    return counter_value(metrics_counter(host->metrics, name, NULL, ""));
+}
+
+/* Without its range, such a record cannot be told from one that was punched before a crash. */
+static void an_unreadable_record_of_a_down_range_is_mended_without_alarm(struct world *world)
+{
+    struct host *host = &world->hosts[0];
+    CHECK(world, call_s3(host, "DELETE", "/bucket/large", 0, 0) == 204);
+    pass_time(world, 10 * SECOND_NS);
+    struct host *last = take_range_down(world);
+    for (unsigned segment = 1; segment < 8; segment++) {
+        AUTO_STRING path = mem_format("/d1/segments/%016x.seg", segment);
+        for (uint64_t at = 20000; at < UINT64_C(2) * LARGE; at += 20000)
+            (void)sim_flip_bit(host->machine, path, 8 * at); /* most files do not exist */
+    }
+    CHECK(world, on(host, scrub, NULL) == OK);
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, count_of(host, "shale_scrub_errors_total") == 0);
+    bring_range_back(last);
+    stop(&world->hosts[1]);
+    CHECK(world, has(last, "/bucket/x", 3, LARGE));
+    start(&world->hosts[1]);
+    wait_until(world, is_united, world);
+}
+
 /* --- removing hosts (I133) --- */
 
 static uint64_t id_of(const struct host *host)
@@ -531,6 +558,7 @@ static const struct story stories[] = {
     STORY(a_write_that_a_repair_has_missed_starts_again, 3, 1),
     STORY(a_write_that_a_reencoding_has_missed_starts_again, 3, 1),
     STORY(a_late_commit_finds_its_block_rebuilt, 3, 1),
+    STORY(an_unreadable_record_of_a_down_range_is_mended_without_alarm, 3, 1),
     STORY(lost_shards_are_mended_while_a_range_is_down, 3, 1),
 };
 

@@ -85,6 +85,12 @@ enum err import_admit(struct change *change, uint64_t bucket_id, struct slice ke
                       enum bucket_versioning *versioning);
 
 /* --- state_version.c --- */
+/* Replace `before` by `after` in the current or history row `at`; NULL is no row. Every change of a
+ * version that the group owns goes through here, and is counted in the bucket's usage. The contents
+ * are the caller's to share or release. */
+void version_store(struct change *change, uint64_t bucket_id, struct slice key,
+                   const struct row_key *at, const struct version_row *before,
+                   const struct version_row *after);
 enum err apply_version_delete(struct change *change, const struct command_delete *command,
                               struct result *result);
 /* What was asked for before this version was written counts instead of the bucket's default, unless

@@ -5,7 +5,6 @@
 #include "state_events.h"
 #include "state_pack.h"
 #include "state_split.h"
-#include "state_usage.h"
 
 #include <assert.h>
 
@@ -108,7 +107,6 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
                          const struct version *old, const struct write_conditions *conditions,
                          struct version_row *row, struct result *result)
 {
-    assert(change_owns(change, bucket_id, key)); /* I90 */
     assert(row->stamp == change->applied.stamp); /* I14 */
     bool is_import = conditions->kind == CONDITION_IMPORT;
     row->modified_ms = time_of_successor(change, old, conditions);
@@ -131,11 +129,8 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
         .until_ms = retains ? row->modified_ms + lock.days * DAY_MS : 0,
     };
     struct row_key row_key = row_key_current(bucket_id, key);
-    CHANGE_WRITE(change, &row_key, version_row, row);
+    version_store(change, bucket_id, key, &row_key, old->exists ? &old->row : NULL, row);
     TRY(pack_enqueue_inline(change, bucket_id, key, row));
-    if (old->exists)
-        usage_note_version(change, bucket_id, &row_key, USAGE_REMOVE, &old->row);
-    usage_note_version(change, bucket_id, &row_key, USAGE_ADD, row);
     event_note(change, row->upload_id != 0 ? EVENT_CREATED_MULTIPART : EVENT_CREATED_PUT, bucket_id,
                key, row);
     result_version(result, row->stamp, row->modified_ms, versioning);
@@ -288,8 +283,9 @@ static enum err apply_object_tag(struct change *change, const struct command_tag
                             &key));
     event_note(change, command->tags.bytes > 0 ? EVENT_TAGGING_PUT : EVENT_TAGGING_DELETE,
                command->bucket_id, command->key, &version.row);
-    version.row.tags = command->tags;
-    CHANGE_WRITE(change, &key, version_row, &version.row);
+    struct version_row row = version.row;
+    row.tags = command->tags;
+    version_store(change, command->bucket_id, command->key, &key, &version.row, &row);
     return OK;
 }
 
@@ -302,8 +298,9 @@ static enum err apply_version_acl(struct change *change, const struct command_ac
                             &key));
     if (!slice_equal(version.row.acl, command->acl)) /* as at Amazon */
         event_note(change, EVENT_ACL_PUT, command->bucket_id, command->key, &version.row);
-    version.row.acl = command->acl;
-    CHANGE_WRITE(change, &key, version_row, &version.row);
+    struct version_row row = version.row;
+    row.acl = command->acl;
+    version_store(change, command->bucket_id, command->key, &key, &version.row, &row);
     return OK;
 }
 
@@ -312,7 +309,6 @@ static enum err apply_version_acl(struct change *change, const struct command_ac
 static enum err delete_version(struct change *change, const struct command_delete *command,
                                const struct version *old, struct result *result)
 {
-    assert(change_owns(change, command->bucket_id, command->key)); /* I90 */
     struct row_key key = row_key_current(command->bucket_id, command->key);
     enum bucket_versioning versioning = VERSIONING_NEVER;
     TRY(version_judge(old, &command->conditions));
@@ -320,10 +316,8 @@ static enum err delete_version(struct change *change, const struct command_delet
     const struct import_request *import = &command->conditions.import;
     if (command->conditions.kind == CONDITION_IMPORT)
         TRY(import_admit(change, command->bucket_id, command->key, old, import, &versioning));
-    if (old->exists) {
-        change_delete(change, &key);
-        usage_note_version(change, command->bucket_id, &key, USAGE_REMOVE, &old->row);
-    }
+    if (old->exists)
+        version_store(change, command->bucket_id, command->key, &key, &old->row, NULL);
     if (versioning == VERSIONING_NEVER) {
         result->kind = RESULT_DELETED;
         result->deleted = old->exists;

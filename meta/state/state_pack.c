@@ -468,7 +468,7 @@ static enum err move_member(struct change *change, uint64_t bucket_id, struct sl
     row.layout = LAYOUT_PACKED;
     row.blocks = blocks;
     row.pack = member->slot;
-    CHANGE_WRITE(change, &at, version_row, &row);
+    version_store(change, bucket_id, member->key, &at, &version.row, &row);
     return pack_add_member(change, bucket_id, member->key, &row);
 }
 

@@ -130,7 +130,7 @@ static enum err relocate_version(struct change *change, const struct relocation 
         TRY(apply_intent_drop(change, command->intent));
         TRY(replaced_hold_version(change, command->reason.bucket_id, command->reason.key, old));
     }
-    CHANGE_WRITE(change, key, version_row, &row);
+    version_store(change, command->reason.bucket_id, command->reason.key, key, old, &row);
     event_note(change, EVENT_TRANSITION, command->reason.bucket_id, command->reason.key, &row);
     return OK;
 }

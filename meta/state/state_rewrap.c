@@ -17,8 +17,9 @@ static enum err rewrap_version(struct change *change, const struct stored_envelo
     struct row_key key;
     TRY(version_find_object(change, stored->bucket_id, stored->key, &ref, &version, &key));
     if (slice_equal(version.row.encryption, stored->envelope)) {
-        version.row.encryption = stored->replacement;
-        CHANGE_WRITE(change, &key, version_row, &version.row);
+        struct version_row row = version.row;
+        row.encryption = stored->replacement;
+        version_store(change, stored->bucket_id, stored->key, &key, &version.row, &row);
     }
     return OK;
 }

@@ -12,14 +12,32 @@
 
 #include <assert.h>
 
+void version_store(struct change *change, uint64_t bucket_id, struct slice key,
+                   const struct row_key *at, const struct version_row *before,
+                   const struct version_row *after)
+{
+    assert(change_owns(change, bucket_id, key)); /* I90 */
+    if (after != NULL)
+        CHANGE_WRITE(change, at, version_row, after);
+    else
+        change_delete(change, at);
+    if (before != NULL && after != NULL && before->stamp == after->stamp) {
+        assert(before->bytes == after->bytes); /* I37 */
+        return;
+    }
+    if (before != NULL)
+        usage_note_version(change, bucket_id, at, USAGE_REMOVE, before);
+    if (after != NULL)
+        usage_note_version(change, bucket_id, at, USAGE_ADD, after);
+}
+
 /* --- the history --- */
 
 static void keep(struct change *change, uint64_t bucket_id, struct slice key,
                  const struct version_row *row)
 {
     struct row_key at = row_key_history(bucket_id, key, row->stamp);
-    CHANGE_WRITE(change, &at, version_row, row);
-    usage_note_version(change, bucket_id, &at, USAGE_ADD, row);
+    version_store(change, bucket_id, key, &at, NULL, row);
     if (row->has_id)
         return;
     struct row_key null_key = row_key_null(bucket_id, key);
@@ -30,8 +48,7 @@ static void forget(struct change *change, uint64_t bucket_id, struct slice key,
                    const struct version_row *row)
 {
     struct row_key at = row_key_history(bucket_id, key, row->stamp);
-    change_delete(change, &at);
-    usage_note_version(change, bucket_id, &at, USAGE_REMOVE, row);
+    version_store(change, bucket_id, key, &at, row, NULL);
     if (row->has_id)
         return;
     struct row_key null_key = row_key_null(bucket_id, key);
@@ -180,13 +197,14 @@ static enum err apply_version_lock(struct change *change, const struct command_l
         return err == ERR_NOT_FOUND ? FAIL(ERR_INVALID, "bucket has no object lock") : err;
     TRY(version_find_object(change, command->bucket_id, command->key, &command->ref, &version,
                             &key));
+    struct version_row row = version.row;
     if (command->sets_hold)
-        version.row.lock.hold = command->lock.hold;
+        row.lock.hold = command->lock.hold;
     else
-        TRY(change_retention(change, command, &version.row.lock));
+        TRY(change_retention(change, command, &row.lock));
     if (!command->sets_hold)
-        event_note(change, EVENT_RETENTION_PUT, command->bucket_id, command->key, &version.row);
-    CHANGE_WRITE(change, &key, version_row, &version.row);
+        event_note(change, EVENT_RETENTION_PUT, command->bucket_id, command->key, &row);
+    version_store(change, command->bucket_id, command->key, &key, &version.row, &row);
     return OK;
 }
 
@@ -224,8 +242,7 @@ static enum err promote(struct change *change, uint64_t bucket_id, struct slice 
     enum err err = found ? change_check(change, version_row_decode(scan.value, &row)) : OK;
     if (found && err == OK && !row.is_marker) {
         struct row_key current = row_key_current(bucket_id, key);
-        CHANGE_WRITE(change, &current, version_row, &row);
-        usage_note_version(change, bucket_id, &current, USAGE_ADD, &row);
+        version_store(change, bucket_id, key, &current, NULL, &row);
         forget(change, bucket_id, key, &row);
         err = pack_enqueue_inline(change, bucket_id, key, &row); /* see build_step */
     }
@@ -237,16 +254,13 @@ static enum err delete_found(struct change *change, const struct command_delete 
                              const struct row_key *at, const struct version *found)
 {
     const struct version_row *row = &found->row;
-    assert(!is_locked(change, &row->lock, true));                  /* I29 */
-    assert(change_owns(change, command->bucket_id, command->key)); /* I90 */
+    assert(!is_locked(change, &row->lock, true)); /* I29 */
     struct row_key current = row_key_current(command->bucket_id, command->key);
     bool was_current = slice_equal(row_key_slice(at), row_key_slice(&current));
-    if (was_current) {
-        change_delete(change, at);
-        usage_note_version(change, command->bucket_id, at, USAGE_REMOVE, row);
-    } else {
+    if (was_current)
+        version_store(change, command->bucket_id, command->key, at, row, NULL);
+    else
         forget(change, command->bucket_id, command->key, row);
-    }
     TRY(version_release(change, command->bucket_id, command->key, row));
     event_note(change, EVENT_REMOVED_DELETE, command->bucket_id, command->key, row);
     enum err err = was_current ? ERR_NOT_FOUND : change_has(change, &current);

@@ -396,7 +396,9 @@ static enum err visit_version(struct io *io, struct scan *scan, uint32_t index, 
     if (entry->is_latest)
         finish_key(scan);
     struct lifecycle_object object = {
-        .key = entry->key, .bytes = entry->bytes, .modified_ms = entry->modified_ms};
+        .key = entry->key,
+        .bytes = entry->bytes,
+        .modified_ms = version_created_ms(entry->modified_ms, entry->renamed_ms)};
     struct expire_request request = {
         .key = entry->key, .stamp = entry->stamp, .checks_tags = needs_tags && !entry->is_marker};
     if ((!entry->is_latest && !scan->state.is_known) ||

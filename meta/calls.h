@@ -68,6 +68,8 @@ enum err client_ranges(struct io *io, struct meta_client *client,
 
 /* --- the rest --- */
 
+/* ERR_INVALID: no object can have this key. */
+enum err client_check_key(struct slice key);
 /* ERR_UNSUPPORTED: the cluster's feature level is lower. */
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
 /* A feature level that the cluster is known to have reached; 0 at first. */

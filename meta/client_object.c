@@ -9,7 +9,7 @@
 
 /* --- checks before anything is proposed --- */
 
-static enum err check_key(struct slice key)
+enum err client_check_key(struct slice key)
 {
     if (key.bytes == 0 || key.bytes > META_KEY_BYTES_MAX || slice_find(key, 0) < key.bytes)
         return FAIL(ERR_INVALID, "invalid key bytes=%zu", key.bytes);
@@ -52,7 +52,7 @@ static enum err check_conditions(struct io *io, struct meta_client *client,
 
 static enum err check_put(const struct object_put *put)
 {
-    TRY(check_key(put->key));
+    TRY(client_check_key(put->key));
     TRY(check_attributes(put->attributes, put->tags));
     TRY(check_acl(put->protection.acl));
     TRY(check_sums(&put->etag, &put->checksum));
@@ -155,8 +155,8 @@ enum err meta_object_put(struct io *io, struct meta_client *client, const struct
 enum err meta_object_copy(struct io *io, struct meta_client *client, const struct object_copy *copy,
                           struct object_written *out_written)
 {
-    TRY(check_key(copy->source_key));
-    TRY(check_key(copy->key));
+    TRY(client_check_key(copy->source_key));
+    TRY(client_check_key(copy->key));
     TRY(check_attributes(copy->attributes, copy->tags));
     TRY(check_acl(copy->protection.acl));
     TRY(check_sums(&copy->etag, &copy->checksum));
@@ -190,7 +190,7 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
 enum err meta_version_tag(struct io *io, struct meta_client *client, uint64_t bucket_id,
                           struct slice key, const struct version_ref *ref, struct slice tags)
 {
-    TRY(check_key(key));
+    TRY(client_check_key(key));
     TRY(check_attributes(slice_of(NULL, 0), tags));
     struct command command = {
         .type = ref->choice == VERSION_CURRENT ? COMMAND_OBJECT_TAG : COMMAND_VERSION_TAG,
@@ -209,7 +209,7 @@ enum err meta_object_tag(struct io *io, struct meta_client *client, uint64_t buc
 enum err meta_version_acl(struct io *io, struct meta_client *client, uint64_t bucket_id,
                           struct slice key, const struct version_ref *ref, struct slice acl)
 {
-    TRY(check_key(key));
+    TRY(client_check_key(key));
     TRY(check_acl(acl));
     struct command command = {
         .type = COMMAND_VERSION_ACL,
@@ -222,7 +222,7 @@ enum err meta_version_lock(struct io *io, struct meta_client *client, uint64_t b
                            struct slice key, const struct version_ref *ref,
                            const struct object_lock *lock, bool sets_hold, bool bypass)
 {
-    TRY(check_key(key));
+    TRY(client_check_key(key));
     struct command command = {
         .type = COMMAND_VERSION_LOCK,
         .lock = {.bucket_id = bucket_id,
@@ -240,7 +240,7 @@ enum err meta_version_delete(struct io *io, struct meta_client *client, uint64_t
                              const struct write_conditions *conditions,
                              struct version_deleted *out_deleted)
 {
-    TRY(check_key(key));
+    TRY(client_check_key(key));
     TRY(check_conditions(io, client, conditions));
     struct command command = {
         .type = ref->choice == VERSION_CURRENT ? COMMAND_OBJECT_DELETE : COMMAND_VERSION_DELETE,
@@ -330,7 +330,7 @@ enum err meta_object_parts(struct io *io, struct meta_client *client, const stru
 enum err meta_upload_create(struct io *io, struct meta_client *client,
                             const struct upload_create *create, uint64_t *out_upload_id)
 {
-    TRY(check_key(create->key));
+    TRY(client_check_key(create->key));
     TRY(check_attributes(create->attributes, create->tags));
     TRY(check_acl(create->protection.acl));
     bool is_protected = object_is_protected(&create->protection);
@@ -395,7 +395,7 @@ enum err meta_upload_complete(struct io *io, struct meta_client *client,
                               const struct upload_complete *complete,
                               struct object_written *out_written)
 {
-    TRY(check_key(complete->key));
+    TRY(client_check_key(complete->key));
     TRY(check_sums(&complete->etag, &complete->checksum));
     TRY(check_conditions(io, client, &complete->conditions));
     if (complete->part_count == 0 || complete->part_count > META_PARTS_MAX)
@@ -426,7 +426,7 @@ enum err meta_upload_complete(struct io *io, struct meta_client *client,
 enum err meta_upload_abort(struct io *io, struct meta_client *client, uint64_t bucket_id,
                            struct slice key, uint64_t upload_id)
 {
-    TRY(check_key(key));
+    TRY(client_check_key(key));
     struct command command = {
         .type = COMMAND_UPLOAD_ABORT,
         .upload = {.bucket_id = bucket_id, .key = key, .upload_id = upload_id},

@@ -145,6 +145,22 @@ static void walk_copy(struct codec *codec, struct command *command)
     codec_slice(codec, &copy->tags, META_TAGS_BYTES_MAX);
 }
 
+static void walk_rename_request(struct codec *codec, struct rename_request *request)
+{
+    codec_number(codec, &request->bucket_id, UINT64_MAX);
+    walk_key(codec, &request->source_key);
+    walk_key(codec, &request->key);
+    codec_number(codec, &request->source_stamp, UINT64_MAX);
+    codec_raw(codec, request->source_access.bytes, sizeof request->source_access.bytes);
+    walk_conditions(codec, &request->conditions);
+    codec_rename_token(codec, &request->token);
+}
+
+static void walk_rename(struct codec *codec, struct command *command)
+{
+    walk_rename_request(codec, &command->rename);
+}
+
 static void walk_delete(struct codec *codec, struct command *command)
 {
     struct command_delete *delete = &command->delete;
@@ -729,6 +745,7 @@ static void walk_nothing(struct codec *codec, struct command *command)
     }
 DEFINE_POSITION(put, put)
 DEFINE_POSITION(copy, copy)
+DEFINE_POSITION(rename, rename)
 DEFINE_POSITION(delete, delete)
 DEFINE_POSITION(upload, upload)
 DEFINE_POSITION(complete, complete)

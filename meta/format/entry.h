@@ -19,6 +19,7 @@
 #include "meta/reencode.h"
 #include "meta/relocate.h"
 #include "meta/rewrap.h"
+#include "rename_rows.h"
 #include "rows.h"
 #include "schedule_rows.h"
 #include "split_rows.h"
@@ -168,6 +169,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(LEASES_REFUSE, 140, leases, GROUP, 10, RECLAIM)                                              \
     X(VOLUME_FORGET, 141, volume_id, GROUP, 10, RECLAIM) /* its counters */                        \
     X(LEASES_CLOSING, 142, leases, ROOT, 11, RECLAIM)                                              \
+    X(RENAME, 180, rename, KEY(rename), 11, METADATA)                                              \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
     X(USAGE_RECOUNT, 158, scope, GROUP, 11, METADATA)
@@ -428,6 +430,7 @@ struct command {
         struct command_swept_volume swept_volume;
         struct command_put put;
         struct command_copy copy;
+        struct rename_request rename;
         struct command_delete delete;
         struct expire_request expire;
         struct relocation relocate; /* owns its blocks after decoding */

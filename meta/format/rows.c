@@ -437,16 +437,22 @@ enum {
     FLAG_HAS_ACL = 8,
     FLAG_HAS_CLASS = 16,    /* feature level 7 */
     FLAG_IS_ENCRYPTED = 32, /* feature level 8 */
-    FLAGS_MAX = 63,
+    FLAG_WAS_RENAMED = 128, /* feature level 11 */
+    FLAGS_MAX = 255,
 };
+
+static uint64_t flags_of(const struct version_row *row)
+{
+    return (row->has_id ? FLAG_HAS_ID : 0u) | (row->is_marker ? FLAG_IS_MARKER : 0u) |
+           (is_lock(&row->lock) ? FLAG_HAS_LOCK : 0u) | (row->acl.bytes > 0 ? FLAG_HAS_ACL : 0u) |
+           (row->storage_class != 0 ? FLAG_HAS_CLASS : 0u) |
+           (row->encryption.bytes > 0 ? FLAG_IS_ENCRYPTED : 0u) |
+           (row->renamed_ms != 0 ? FLAG_WAS_RENAMED : 0u);
+}
 
 static void walk_version_flags(struct codec *codec, struct version_row *row)
 {
-    uint64_t flags = (row->has_id ? FLAG_HAS_ID : 0u) | (row->is_marker ? FLAG_IS_MARKER : 0u) |
-                     (is_lock(&row->lock) ? FLAG_HAS_LOCK : 0u) |
-                     (row->acl.bytes > 0 ? FLAG_HAS_ACL : 0u) |
-                     (row->storage_class != 0 ? FLAG_HAS_CLASS : 0u) |
-                     (row->encryption.bytes > 0 ? FLAG_IS_ENCRYPTED : 0u);
+    uint64_t flags = flags_of(row);
     bool has_flags = codec_reading(codec)
                          ? codec->in.rest.bytes > 0 && codec->in.rest.data[0] == ROW_VERSION_KEPT
                          : flags != 0;
@@ -466,6 +472,10 @@ static void walk_version_flags(struct codec *codec, struct version_row *row)
         codec_storage_class(codec, &row->storage_class);
     if ((flags & FLAG_IS_ENCRYPTED) != 0)
         codec_encryption(codec, &row->encryption);
+    if ((flags & FLAG_WAS_RENAMED) != 0)
+        codec_number(codec, &row->renamed_ms, UINT64_MAX);
+    if (flags != flags_of(row)) /* a row has only one encoding */
+        codec_fail(codec);
 }
 
 void version_row_encode(struct bytes *out, const struct version_row *row)

@@ -73,8 +73,9 @@ enum row_table {
     TABLE_SCOPE = 0x5e,         /* install_rows.h */
     TABLE_REPLICA_HOLDS = 0x5f, /* replaced_rows.h, as is the next */
     TABLE_REPLACED = 0x60,
-    TABLE_SCHEDULE = 0x68,   /* schedule_rows.h */
-    TABLE_SMALL_PACK = 0x69, /* state_pack.h */
+    TABLE_SCHEDULE = 0x68,     /* schedule_rows.h */
+    TABLE_SMALL_PACK = 0x69,   /* state_pack.h */
+    TABLE_RENAME_TOKEN = 0x70, /* rename_rows.h */
 };
 
 enum {
@@ -221,6 +222,7 @@ struct version_row {
     uint8_t storage_class;
     struct object_lock lock;
     uint64_t stamp, modified_ms, bytes;
+    uint64_t renamed_ms; /* as in struct object */
     struct object_etag etag;
     struct object_checksum checksum;
     enum object_layout layout;

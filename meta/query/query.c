@@ -13,6 +13,7 @@
 #include "query_range_work.h"
 #include "query_references.h"
 #include "query_refused.h"
+#include "query_rename.h"
 #include "query_split.h"
 #include "query_usage.h"
 #include "query_volume.h"
@@ -118,6 +119,8 @@ static const struct query_type *const types[] = {
     [130] = &target_row_query,
 
     [160] = &refused_list_query,
+
+    [200] = &rename_token_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

@@ -206,7 +206,7 @@ static void event_feed_results(struct codec *codec, void *argument)
     struct event_feed_query *query = argument;
     event_feed_arguments(codec, query);
     CODEC_NUMBER(codec, query->lost, 1);
-    codec_event_page(codec, &query->page, EVENT_PAGE_MAX);
+    codec_event_page(codec, &query->page, EVENT_FEED_PAGE_MAX);
 }
 
 static void event_feed_release(void *argument)

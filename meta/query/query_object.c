@@ -33,6 +33,10 @@ static void walk_object(struct codec *codec, struct object *object)
     codec_number(codec, &object->write_id.volume, UINT64_MAX);
     codec_number(codec, &object->write_id.sequence, UINT64_MAX);
     codec_slice(codec, &object->inline_bytes, META_INLINE_ENCRYPTED_BYTES_MAX);
+    /* Hosts of earlier releases know only the fields above; these need feature level 11. */
+    if (codec_reading(codec) ? codec->in.rest.bytes == 0 : object->renamed_ms == 0)
+        return;
+    codec_number(codec, &object->renamed_ms, UINT64_MAX);
 }
 
 /* Readers index the inline bytes, or the pack, by the size of the object. */
@@ -231,10 +235,18 @@ const struct query_type object_parts_query = {
 
 static void walk_list_entry(struct codec *codec, struct list_entry *entry)
 {
+    enum { PLAIN, PREFIX, RENAMED /* feature level 11 */ };
+    unsigned kind = entry->is_prefix ? PREFIX : entry->renamed_ms != 0 ? RENAMED : PLAIN;
     codec_slice(codec, &entry->key, META_KEY_BYTES_MAX);
-    CODEC_NUMBER(codec, entry->is_prefix, 1);
+    CODEC_NUMBER(codec, kind, RENAMED);
+    entry->is_prefix = kind == PREFIX;
     if (entry->is_prefix)
         return;
+    if (kind == RENAMED) {
+        codec_number(codec, &entry->renamed_ms, UINT64_MAX);
+        if (entry->renamed_ms == 0)
+            codec_fail(codec);
+    }
     codec_number(codec, &entry->stamp, UINT64_MAX);
     codec_number(codec, &entry->modified_ms, UINT64_MAX);
     codec_number(codec, &entry->bytes, UINT64_MAX);

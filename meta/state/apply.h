@@ -76,6 +76,11 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
                          const struct version *old, const struct write_conditions *conditions,
                          struct version_row *row, struct result *result);
 
+/* Give `row`, a copy of `source` with a new stamp, its own references. Every layout takes one
+ * bounded step: at most META_OBJECT_BLOCKS_MAX blocks, or the manifest as a whole. */
+enum err copy_contents(struct change *change, const struct command_copy *command,
+                       const struct version_row *source, const struct version_row *row);
+
 /* --- state_import.c --- */
 /* Check an import against the key, whose `current` version the caller has read, and change
  * `*versioning` from the bucket's state to the one under which the version is written.

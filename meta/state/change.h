@@ -65,6 +65,8 @@ enum drop_mode {
     DROP_FOREIGN, /* copies that a split has left behind */
 };
 
+enum { CHANGE_EVENTS_MAX = 2 }; /* of a rename */
+
 struct change {
     struct lane *lane;
     struct kv *kv;
@@ -84,8 +86,12 @@ struct change {
     /* counters as the entry leaves them */
     struct applied_row applied;
     struct change_usage usage;
-    struct event event;  /* state_events.h; EVENT_NONE: the entry changes no version */
-    uint64_t version_ms; /* when the version of that event was modified */
+    /* state_events.h: one for each key whose versions the entry changes */
+    struct noted_event {
+        struct event event;
+        uint64_t version_ms; /* when the version was modified */
+    } events[CHANGE_EVENTS_MAX];
+    unsigned event_count;
 };
 
 void change_deinit(struct change *change);

@@ -1,7 +1,11 @@
 /* See event_feed.h. */
 #include "event_feed.h"
 
+#include "change.h"
+
 #include <assert.h>
+
+static_assert(EVENT_FEED_PAGE_MAX == EVENT_PAGE_MAX + CHANGE_EVENTS_MAX - 1);
 
 static void start_recording(struct event_feed *feed)
 {
@@ -47,14 +51,17 @@ static void record(struct event_feed *feed, const struct event *event)
     feed->wanted--;
 }
 
-void event_feed_note(struct event_feed *feed, const struct event *event)
+void event_feed_note(struct event_feed *feed, const struct noted_event *events, unsigned count)
 {
     pthread_mutex_lock(&feed->mutex);
-    if (feed->wanted > 0)
-        record(feed, event);
-    else
-        feed->floor = event->index;
-    feed->last = event->index;
+    for (unsigned i = 0; i < count; i++) {
+        const struct event *event = &events[i].event;
+        if (feed->wanted > 0)
+            record(feed, event);
+        else
+            feed->floor = event->index;
+        feed->last = event->index;
+    }
     pthread_mutex_unlock(&feed->mutex);
 }
 
@@ -64,8 +71,11 @@ static void copy_after(const struct event_feed *feed, uint64_t *index, struct ev
     while (at > 0 && feed->count - at < EVENT_FEED_MAX &&
            feed->ring[(at - 1) % EVENT_FEED_MAX].index > *index)
         at--;
-    for (; at < feed->count && page->count < EVENT_PAGE_MAX; at++) {
+    for (; at < feed->count; at++) {
         const struct feed_item *item = &feed->ring[at % EVENT_FEED_MAX];
+        /* The cursor is an index, so a page cannot end within an entry. */
+        if (item->index != *index && page->count >= EVENT_PAGE_MAX)
+            break;
         event_page_add(page, 0, bytes_slice(&item->value));
         *index = item->index;
     }
@@ -74,7 +84,7 @@ static void copy_after(const struct event_feed *feed, uint64_t *index, struct ev
 enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
                          struct event_page **out_page, bool *out_lost)
 {
-    AUTO(event_page) page = event_page_new(EVENT_PAGE_MAX);
+    AUTO(event_page) page = event_page_new(EVENT_FEED_PAGE_MAX);
     pthread_mutex_lock(&feed->mutex);
     start_recording(feed);
     if (!cursor->is_open)

@@ -8,7 +8,10 @@
 #include "event_rows.h"
 #include <pthread.h>
 
-enum { EVENT_FEED_MAX = 8192 };
+enum {
+    EVENT_FEED_MAX = 8192,
+    EVENT_FEED_PAGE_MAX = EVENT_PAGE_MAX + 1, /* a full page, and the rest of its last entry */
+};
 
 struct event_feed {
     pthread_mutex_t mutex;
@@ -27,8 +30,9 @@ struct event_feed {
 void event_feed_init(struct event_feed *feed, uint64_t first, uint64_t applied);
 /* Accepts a zeroed feed. */
 void event_feed_deinit(struct event_feed *feed);
-/* After the event's entry is in the store, and before anybody is told of it. */
-void event_feed_note(struct event_feed *feed, const struct event *event);
+/* The events of one entry, after it is in the store and before anybody is told of it. */
+struct noted_event;
+void event_feed_note(struct event_feed *feed, const struct noted_event *events, unsigned count);
 /* See meta_event_watch_read. */
 enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
                          struct event_page **out_page, bool *out_lost);

@@ -14,6 +14,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_REPLICA_HOLDS:
     case TABLE_PACK_BUILD:
     case TABLE_EVENT_TARGET:
+    case TABLE_RENAME_TOKEN:
         return FATE_BOTH;
     case TABLE_CURRENT:
     case TABLE_HISTORY:

@@ -11,6 +11,7 @@
 #include "state_key_copies.h"
 #include "state_recovery.h"
 #include "state_removal.h"
+#include "state_rename.h"
 #include "state_replaced.h"
 #include "state_schedule.h"
 #include "state_split.h"
@@ -73,8 +74,8 @@ static enum err change_commit(struct state *state, struct change *change)
     if (change_has_table(change, TABLE_BOUNDS))
         TRY(state_load_bounds(change->lane, state));
     volume_feed_note(&state->volume_feed, change);
-    if (change->event.type != EVENT_NONE)
-        event_feed_note(&state->event_feed, &change->event);
+    if (change->event_count > 0)
+        event_feed_note(&state->event_feed, change->events, change->event_count);
     state->applied = change->applied;
     return OK;
 }
@@ -123,7 +124,7 @@ static enum err judge(struct change *change, const struct command *command, stru
     TRY(change->broken);
     result->err = err;
     if (err != OK)
-        change->event.type = EVENT_NONE;
+        change->event_count = 0;
     if (err != OK && !change->keep) {
         change_clear(change);
         change->applied = before;
@@ -159,8 +160,8 @@ static enum err apply_proposal(struct state *state, struct change *change,
     if (verdict != SESSION_REPEATED)
         result_encode(&encoded, &result);
     assert(!encoded.overflow);
-    assert(verdict == SESSION_NEW || change->count == 0);         /* I11 */
-    assert(change->event.type == EVENT_NONE || result.err == OK); /* I68 */
+    assert(verdict == SESSION_NEW || change->count == 0); /* I11 */
+    assert(change->event_count == 0 || result.err == OK); /* I68 */
     if (verdict == SESSION_NEW)
         session_keep(change, &state->sessions, header, &encoded);
     TRY(change_commit(state, change));
@@ -201,6 +202,7 @@ static enum err apply_tick(struct state *state, struct change *change, uint64_t 
     struct result result = {.outcome = RESULT_APPLIED};
     tick_time(&change->applied, command->tick_ms);
     TRY(intents_expire(change));
+    TRY(tokens_expire(change));
     TRY(witness_forget_releases(change, &state->has_releases_to_forget));
     TRY(session_renew(change, &state->sessions, session));
     uint64_t closed[SESSIONS_CLOSED_PER_TICK];

@@ -15,25 +15,30 @@
 void event_note(struct change *change, enum event_type type, uint64_t bucket_id, struct slice key,
                 const struct version_row *row)
 {
-    if (change->event.type != EVENT_NONE)
+    if (change->event_count > 0 &&
+        slice_equal(change->events[change->event_count - 1].event.key, key))
         return;
-    change->event = (struct event){.type = type,
-                                   .bucket_id = bucket_id,
-                                   .key = key,
-                                   .stamp = row->stamp,
-                                   .has_id = row->has_id,
-                                   .bytes = row->bytes,
-                                   .etag = row->etag,
-                                   .storage_class = row->storage_class};
-    change->version_ms = row->modified_ms;
+    assert(change->event_count < CHANGE_EVENTS_MAX);
+    change->events[change->event_count++] = (struct noted_event){
+        .event = {.type = type,
+                  .bucket_id = bucket_id,
+                  .key = key,
+                  .stamp = row->stamp,
+                  .has_id = row->has_id,
+                  .bytes = row->bytes,
+                  .etag = row->etag,
+                  .storage_class = row->storage_class},
+        .version_ms = row->modified_ms,
+    };
 }
 
 void event_note_expired(struct change *change)
 {
-    if (change->event.type == EVENT_REMOVED_DELETE)
-        change->event.type = EVENT_EXPIRED_DELETE;
-    else if (change->event.type == EVENT_REMOVED_MARKER)
-        change->event.type = EVENT_EXPIRED_MARKER;
+    struct event *event = &change->events[0].event;
+    if (event->type == EVENT_REMOVED_DELETE)
+        event->type = EVENT_EXPIRED_DELETE;
+    else if (event->type == EVENT_REMOVED_MARKER)
+        event->type = EVENT_EXPIRED_MARKER;
 }
 
 static enum err apply_event_access(struct change *change, const struct event *event)
@@ -41,7 +46,7 @@ static enum err apply_event_access(struct change *change, const struct event *ev
     if (event->type != EVENT_ACCESSED_GET && event->type != EVENT_ACCESSED_HEAD)
         return FAIL(ERR_INVALID, "not the event of a read type=%d", event->type);
     TRY(bucket_check_open(change, event->bucket_id));
-    change->event = *event;
+    change->events[change->event_count++].event = *event;
     return OK;
 }
 
@@ -89,7 +94,8 @@ static enum err append(struct change *change, struct target_row *row, const stru
 }
 
 static enum err append_for_rule(struct change *change, const struct event_rules *rules,
-                                const struct event_rule *rule, struct result *result)
+                                const struct event_rule *rule, struct event event,
+                                struct result *result)
 {
     struct target_row row;
     /* A target that a rule names cannot be removed, so a missing one is damage. But another range
@@ -98,7 +104,6 @@ static enum err append_for_rule(struct change *change, const struct event_rules 
     if (err == ERR_NOT_FOUND && change->bounds->range.group != META_ROOT_GROUP)
         return OK;
     TRY(change_check(change, err));
-    struct event event = change->event;
     event.origin.bucket = rules->bucket; /* a command need not have an origin */
     event.owner = rules->owner;
     event.rule_id = rule->id;
@@ -112,11 +117,9 @@ static enum err append_for_rule(struct change *change, const struct event_rules 
     return OK;
 }
 
-enum err events_commit(struct change *change, const struct command *command, struct result *result)
+static enum err commit_event(struct change *change, const struct command *command,
+                             struct event *event, struct result *result)
 {
-    struct event *event = &change->event;
-    if (event->type == EVENT_NONE)
-        return OK;
     enum bucket_versioning versioning = VERSIONING_NEVER;
     TRY(bucket_versioning(change, event->bucket_id, &versioning));
     event->shows_id = versioning != VERSIONING_NEVER;
@@ -131,8 +134,15 @@ enum err events_commit(struct change *change, const struct command *command, str
     TRY(event_rules_read(change, event->bucket_id, &value, &rules));
     for (uint32_t i = 0; i < rules.count; i++) {
         if (event_rule_matches(&rules.rules[i], event->type, event->key))
-            TRY(append_for_rule(change, &rules, &rules.rules[i], result));
+            TRY(append_for_rule(change, &rules, &rules.rules[i], *event, result));
     }
+    return OK;
+}
+
+enum err events_commit(struct change *change, const struct command *command, struct result *result)
+{
+    for (unsigned i = 0; i < change->event_count; i++)
+        TRY(commit_event(change, command, &change->events[i].event, result));
     return OK;
 }
 

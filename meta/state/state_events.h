@@ -1,7 +1,7 @@
 /* Event notifications in the state machine (meta/events.h).
  *
- * A command changes at most one version, and reports it with event_note. Once the command has
- * succeeded, events_commit matches the note against the rules that the bucket has at that point of
+ * A command reports each key whose versions it changes with event_note. Once the command has
+ * succeeded, events_commit matches the notes against the rules that the bucket has at that point of
  * the log, so no gateway needs to know them.
  *
  * Each key range has its own queue for each target. At a split the queued events stay with the
@@ -15,14 +15,14 @@ enum { EVENTS_DISCARDED_PER_ENTRY = 1024 };
 
 /* --- state_event_queue.c --- */
 
-/* The entry changes this version. Only the first note of an entry counts, since a write can go on
+/* The entry changes this version. Only the first note for a key counts, since a write can go on
  * to lock its new version. `key` must outlive the change. */
 void event_note(struct change *change, enum event_type type, uint64_t bucket_id, struct slice key,
                 const struct version_row *row);
 /* The deletion that was noted, if any, is that of a lifecycle rule. */
 void event_note_expired(struct change *change);
-/* After a command has succeeded: complete its event, and queue it. ERR_BUSY: a queue is full, which
- * `result` names, and the command's writes must be dropped. */
+/* After a command has succeeded: complete its events, and queue them. ERR_BUSY: a queue is full,
+ * which `result` names, and the command's writes must be dropped. */
 enum err events_commit(struct change *change, const struct command *command, struct result *result);
 
 /* See meta_event_queue_read. Needs a lane. */

@@ -88,6 +88,7 @@ static enum err list_object(struct list_builder *builder, struct slice key, stru
     struct list_entry *entry = list_add(builder, key);
     entry->stamp = row.stamp;
     entry->modified_ms = row.modified_ms;
+    entry->renamed_ms = row.renamed_ms;
     entry->bytes = row.bytes;
     entry->etag = row.etag;
     entry->checksum_algorithm = row.checksum.algorithm;

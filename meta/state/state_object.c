@@ -110,6 +110,7 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
     assert(row->stamp == change->applied.stamp); /* I14 */
     bool is_import = conditions->kind == CONDITION_IMPORT;
     row->modified_ms = time_of_successor(change, old, conditions);
+    row->renamed_ms = 0;
     row->origin_session = change->session;
     row->origin_sequence = change->sequence;
     enum bucket_versioning versioning = VERSIONING_NEVER;
@@ -195,10 +196,8 @@ static enum err apply_object_put(struct change *change, const struct command_put
 
 /* --- copy --- */
 
-/* Every layout is shared or copied in one bounded step: at most META_OBJECT_BLOCKS_MAX blocks,
- * or the manifest as a whole. */
-static enum err copy_contents(struct change *change, const struct command_copy *command,
-                              const struct version_row *source, const struct version_row *row)
+enum err copy_contents(struct change *change, const struct command_copy *command,
+                       const struct version_row *source, const struct version_row *row)
 {
     assert(change_owns(change, command->source_bucket_id, command->source_key)); /* I92 */
     switch (row->layout) {
@@ -251,7 +250,7 @@ static enum err copy_version(struct change *change, const struct command_copy *c
     TRY(copy_contents(change, command, &source->row, &row));
     TRY(version_replace(change, command->bucket_id, command->key, old, &command->conditions, &row,
                         result));
-    change->event.type = EVENT_CREATED_COPY;
+    change->events[0].event.type = EVENT_CREATED_COPY;
     return version_lock_new(change, command->bucket_id, command->key, row.stamp,
                             &command->protection.lock);
 }

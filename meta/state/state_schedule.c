@@ -20,15 +20,25 @@ static struct noted_change *noted_of(struct change *change, uint64_t bucket_id)
 
 /* --- changes of objects --- */
 
+static bool creates_version(enum event_type event)
+{
+    return event == EVENT_CREATED_PUT || event == EVENT_CREATED_COPY ||
+           event == EVENT_CREATED_MULTIPART || event == EVENT_REMOVED_MARKER ||
+           event == EVENT_EXPIRED_MARKER;
+}
+
 /* The command's value for `changed_ms`. One that is not named here can make anything due. */
 static uint64_t changed_ms_of(const struct change *change, const struct command *command)
 {
-    enum event_type event = change->event.type;
+    uint64_t created_ms = SCHEDULE_NEVER;
+    for (unsigned i = 0; i < change->event_count; i++) {
+        const struct noted_event *noted = &change->events[i];
+        if (creates_version(noted->event.type) && noted->version_ms < created_ms)
+            created_ms = noted->version_ms;
+    }
+    if (created_ms != SCHEDULE_NEVER)
+        return created_ms;
     enum command_type type = command->type;
-    if (event == EVENT_CREATED_PUT || event == EVENT_CREATED_COPY ||
-        event == EVENT_CREATED_MULTIPART || event == EVENT_REMOVED_MARKER ||
-        event == EVENT_EXPIRED_MARKER)
-        return change->version_ms;
     /* A pass allows for its own work, and a plain deletion without a marker leaves no version. */
     if (type == COMMAND_EXPIRE || type == COMMAND_RELOCATE || type == COMMAND_OBJECT_DELETE ||
         type == COMMAND_UPLOAD_ABORT || type == COMMAND_PACK_COMMIT || type == COMMAND_VERSION_ACL)

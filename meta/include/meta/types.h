@@ -143,6 +143,13 @@ static inline bool object_lock_holds(const struct object_lock *lock, uint64_t no
     return lock->hold || (lock->mode != LOCK_NONE && lock->until_ms > now_ms);
 }
 
+/* When a version came to its key, from which lifecycle rules count its age. Otherwise a rule for
+ * the destination of a rename could delete an old object at once. */
+static inline uint64_t version_created_ms(uint64_t modified_ms, uint64_t renamed_ms)
+{
+    return renamed_ms != 0 ? renamed_ms : modified_ms;
+}
+
 /* One version of an object, decoded; one allocation, freed with object_free. */
 struct object {
     uint64_t bucket_id;
@@ -153,6 +160,7 @@ struct object {
     struct object_lock lock;
     bool shows_id; /* its bucket has versioning, so that clients are told the id, "null" too */
     uint64_t modified_ms;
+    uint64_t renamed_ms; /* of a rename that kept `modified_ms`, or 0; see version_created_ms */
     uint64_t bytes;
     struct object_etag etag;
     struct object_checksum checksum;
@@ -297,6 +305,7 @@ struct list_entry {
     bool is_prefix;
     uint64_t stamp;
     uint64_t modified_ms;
+    uint64_t renamed_ms; /* as in struct object */
     uint64_t bytes;
     struct object_etag etag;
     uint8_t checksum_algorithm;

@@ -319,6 +319,22 @@ static void split_root(struct history *history)
     PIN(SCHEDULE, .schedule = {RANGE_WORK_TRANSITION, SCHEDULE_BEGIN, bytes_slice(&row)});
 }
 
+static void rename_objects(struct history *history)
+{
+    uint64_t id = 1;
+    PIN(BUCKET_OPEN, .bucket = {.id = id});
+    struct command_put put = {id, SLICE_LITERAL("a"), .bytes = 4, .inline_bytes = TEXT};
+    struct rename_request rename = {id,
+                                    put.key,
+                                    SLICE_LITERAL("b"),
+                                    .source_access = rename_access_hash(put.tags, put.tags),
+                                    .conditions = {CONDITION_ABSENT},
+                                    .token = {true, {{1}}, {{2}}}};
+    rename.source_stamp = PIN(OBJECT_PUT, .put = put).written.stamp;
+    assert_int_equal(PIN(RENAME, .rename = rename).err, OK);
+    assert_int_equal(PIN(RENAME, .rename = rename).err, ERR_EXISTS);
+}
+
 static void commands_keep_their_bytes_and_effects(void **unused)
 {
     (void)unused;
@@ -331,6 +347,9 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     maintain_volumes(&history);
     queue_events(&history);
     split_root(&history);
+    AUTO(meta_group) unsplit = server_new();
+    history.server = unsplit;
+    rename_objects(&history);
     assert_int_equal(fgetc(history.expected), EOF);
     assert_int_equal(fclose(history.expected), 0);
     assert_int_equal(history.mismatches, 0);

@@ -1,4 +1,5 @@
 /* Events are committed with their writes, stay until they are acknowledged, and are bounded. */
+#include "change.h"
 #include "event_feed.h"
 #include "fake_io.h"
 #include "fixture.h"
@@ -478,7 +479,8 @@ static void the_feed_needs_no_rules_and_reports_gaps(void **state)
     struct event event = {.type = EVENT_CREATED_PUT, .key = KEY, .index = world->server->log_count};
     for (int i = 1; i <= EVENT_FEED_MAX + EVENT_PAGE_MAX; i++) {
         event.index++;
-        event_feed_note(state_event_feed(world->server->state), &event);
+        event_feed_note(state_event_feed(world->server->state),
+                        &(struct noted_event){.event = event}, 1);
         if (i % EVENT_PAGE_MAX == 0)
             assert_int_equal(read_feed(watch, false), EVENT_PAGE_MAX);
     }

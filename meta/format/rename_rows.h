@@ -1,0 +1,36 @@
+/* The rows of renames (meta/rename.h). Byte layouts: docs/internals/formats.md#renames. */
+#pragma once
+#include "meta/rename.h"
+#include "rows.h"
+
+/* --- TABLE_RENAME_TOKEN: the tokens by id, and a queue of them in the order of their use --- */
+
+enum { TOKEN_ROW_HEAD = 0, TOKEN_ROW_QUEUED = 1, TOKEN_ROW_RESULT = 2 };
+
+/* The queue has the positions [first, next). */
+struct token_head_row {
+    uint64_t first, next;
+};
+struct token_queued_row {
+    struct hash128 id;
+    uint64_t clock_ms; /* Tick time */
+};
+struct token_row {
+    struct hash128 parameters;
+    struct object_written written;
+};
+
+struct row_key row_key_token(const struct hash128 *id);
+void codec_rename_token(struct codec *codec, struct rename_token *token);
+void codec_token_row(struct codec *codec, struct token_row *row);
+/* For a token that has this row: ERR_EXISTS with *out_written, or ERR_MISMATCH. */
+enum err token_row_judge(const struct token_row *row, const struct rename_token *token,
+                         struct object_written *out_written);
+
+/* As in rows.h. */
+#define RENAME_ROW_TYPES(X) X(token_head_row) X(token_queued_row) X(token_row)
+#define DECLARE_ROW(type)                                                                          \
+    void type##_encode(struct bytes *out, const struct type *row);                                 \
+    enum err type##_decode(struct slice value, struct type *out_row);
+RENAME_ROW_TYPES(DECLARE_ROW)
+#undef DECLARE_ROW

@@ -40,6 +40,6 @@ shale_library(meta
             client_available.c client_deletion.c client_event_streams.c client_install.c
             client_propose.c catalog_rows.c client_key_copies.c client_key_refresh.c
             client_superseded.c client_setting_put.c
-            client_rename.c
+            client_rename.c client_rename_settle.c rename_task.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

@@ -70,6 +70,14 @@ enum err client_ranges(struct io *io, struct meta_client *client,
 
 /* ERR_INVALID: no object can have this key. */
 enum err client_check_key(struct slice key);
+/* Check `put`, and fill *out_put, a part of `command`, with all but its conditions and protection.
+ * The command then needs command_deinit. */
+enum err client_describe_put(const struct object_put *put, struct command *command,
+                             struct command_put *out_put);
+/* End the rename that has locked this key, if any (meta/rename.h). One that is undecided is either
+ * aborted or left alone. In the latter case *out_undecided is the stamp of its version, else 0. */
+enum err client_settle_rename(struct io *io, struct meta_client *client, struct key_position source,
+                              bool aborts, uint64_t *out_undecided);
 /* ERR_UNSUPPORTED: the cluster's feature level is lower. */
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
 /* A feature level that the cluster is known to have reached; 0 at first. */

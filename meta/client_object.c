@@ -103,14 +103,20 @@ static enum err propose_written(struct io *io, struct meta_client *client,
     return OK;
 }
 
+static struct block_use *uses_of(const struct object_put *put)
+{
+    struct block_use *uses = mem_alloc_array(put->block_count, sizeof *uses);
+    for (uint32_t i = 0; i < put->block_count; i++)
+        uses[i] = (struct block_use){.ref = put->blocks[i],
+                                     .lease_from = put->leases[i].from,
+                                     .lease_to = put->leases[i].to};
+    return uses;
+}
+
 static enum err propose_put(struct io *io, struct meta_client *client, struct command *command,
                             const struct object_put *put, struct object_written *out_written)
 {
-    command->put.uses = mem_alloc_array(put->block_count, sizeof *command->put.uses);
-    for (uint32_t i = 0; i < put->block_count; i++)
-        command->put.uses[i] = (struct block_use){.ref = put->blocks[i],
-                                                  .lease_from = put->leases[i].from,
-                                                  .lease_to = put->leases[i].to};
+    command->put.uses = uses_of(put);
     command->put.use_count = put->block_count;
     enum err err = put_check(&command->put);
     if (err == OK)
@@ -132,6 +138,22 @@ static struct command put_command(enum command_type type, const struct object_pu
                 .encrypted = put->encryption.bytes > 0,
                 .intent = put->intent},
     };
+}
+
+enum err client_describe_put(const struct object_put *put, struct command *command,
+                             struct command_put *out_put)
+{
+    TRY(check_put(put));
+    if (put->encryption.bytes > META_ENCRYPTION_BYTES_MAX)
+        return FAIL(ERR_LIMIT, "envelope too large bytes=%zu", put->encryption.bytes);
+    *out_put = put_command(command->type, put).put;
+    out_put->attributes = put->attributes;
+    out_put->tags = put->tags;
+    out_put->storage_class = put->storage_class;
+    out_put->encryption = put->encryption;
+    command->memory = out_put->uses = uses_of(put);
+    out_put->use_count = put->block_count;
+    return OK;
 }
 
 enum err meta_object_put(struct io *io, struct meta_client *client, const struct object_put *put,
@@ -272,11 +294,27 @@ enum err meta_version_find_since(struct io *io, struct meta_client *client,
                                  struct slice key, const struct version_ref *ref, bool inline_too,
                                  struct object **out_object)
 {
-    struct object_find_query query = {
-        .bucket_id = bucket_id, .key = key, .ref = *ref, .inline_too = inline_too, .point = point};
-    TRY(client_query(io, client, &object_find_query, &query));
-    *out_object = query.object;
-    return OK;
+    enum { RENAMES_MAX = 8 }; /* that can lock the key one after the other */
+    for (unsigned i = 0; i < RENAMES_MAX; i++, point = NULL) {
+        struct object_find_query query = {.bucket_id = bucket_id,
+                                          .key = key,
+                                          .ref = *ref,
+                                          .inline_too = inline_too,
+                                          .point = point};
+        TRY(client_query(io, client, &object_find_query, &query));
+        AUTO(object) object = query.object;
+        uint64_t present = object->stamp;
+        if (object->has_rename_lock) { /* its rename may have committed (I201) */
+            enum err err = client_settle_rename(io, client, (struct key_position){bucket_id, key},
+                                                false, &present);
+            TRY(err == ERR_OUTCOME_UNKNOWN ? ERR_TIMEOUT : err); /* a lookup changes nothing */
+        }
+        if (present == object->stamp) {
+            *out_object = TAKE(object);
+            return OK;
+        }
+    }
+    return FAIL(ERR_BUSY, "the key keeps being renamed");
 }
 
 enum err meta_version_find(struct io *io, struct meta_client *client, uint64_t bucket_id,

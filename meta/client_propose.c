@@ -8,10 +8,18 @@
 enum { ATTEMPTS_MAX = 64, PAUSE_MS_MIN = 2, PAUSE_MS_MAX = 200 };
 /* Longer than a round whose proposer has crashed can keep others from starting theirs. */
 static_assert(ATTEMPTS_MAX / 2 * PAUSE_MS_MAX > QUOTA_ROUND_MS);
+/* About 0.3 seconds, since a rename that is aborted has to copy its bytes again. */
+enum { RENAME_GRACE_ATTEMPTS = 7 };
 
 static enum err remove_cause(struct io *io, struct meta_client *client, uint64_t group,
-                             const struct result *result)
+                             const struct result *result, unsigned attempts)
 {
+    if (result->kind == RESULT_RENAMING) {
+        uint64_t undecided = 0;
+        TRY(client_settle_rename(io, client, key_bound_position(&result->locked),
+                                 attempts > RENAME_GRACE_ATTEMPTS, &undecided));
+        return undecided != 0 ? ERR_BUSY : OK;
+    }
     if (result->kind == RESULT_FROZEN)
         return client_thaw(io, client, group, result->blocked.bucket_id);
     if (result->kind == RESULT_NO_KEY)
@@ -25,7 +33,7 @@ enum err client_unblock(struct io *io, struct meta_client *client, uint64_t grou
     assert(result_is_blocked(result));
     if (++*attempts > ATTEMPTS_MAX)
         return FAIL(ERR_BUSY, "the write stays blocked");
-    enum err err = remove_cause(io, client, group, result);
+    enum err err = remove_cause(io, client, group, result, *attempts);
     if (err == ERR_OUTCOME_UNKNOWN)
         return FAIL(ERR_TIMEOUT, "cannot unblock the write"); /* whose own outcome is known */
     if (err != ERR_BUSY)

@@ -13,6 +13,7 @@
 #include "meta/bucket_lookup.h"
 #include "meta/catalog.h"
 #include "meta/range_tasks.h"
+#include "meta/rename.h"
 #include "meta/replacement.h"
 #include "node/health.h"
 #include "node/removal.h"
@@ -259,6 +260,7 @@ static enum err start_range_tasks(struct io *io, const struct node_options *opti
     TRY(range_tasks_start(io, node->metadata.group, &node->range_tasks));
     start_expiry(options, node);
     start_events(options, node);
+    meta_renames_start(node->range_tasks, node_meta_client(node));
     return start_packer(io, options, node);
 }
 

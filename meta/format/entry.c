@@ -108,9 +108,8 @@ static void walk_bucket(struct codec *codec, struct command *command)
             codec_fail(codec);
 }
 
-static void walk_put(struct codec *codec, struct command *command)
+static void walk_put_fields(struct codec *codec, struct command *command, struct command_put *put)
 {
-    struct command_put *put = &command->put;
     codec_number(codec, &put->bucket_id, UINT64_MAX);
     walk_key(codec, &put->key);
     walk_conditions(codec, &put->conditions);
@@ -128,6 +127,26 @@ static void walk_put(struct codec *codec, struct command *command)
     put->uses = command_array(codec, command, put->use_count, sizeof *put->uses, put->uses);
     for (uint32_t i = 0; i < put->use_count; i++)
         walk_use(codec, &put->uses[i]);
+}
+
+static void walk_put(struct codec *codec, struct command *command)
+{
+    walk_put_fields(codec, command, &command->put);
+}
+
+/* In any storage class, and encrypted or not. */
+static void walk_any_put_fields(struct codec *codec, struct command *command,
+                                struct command_put *put)
+{
+    codec_slice(codec, &put->encryption, META_ENCRYPTION_BYTES_MAX);
+    put->encrypted = put->encryption.bytes > 0;
+    CODEC_NUMBER(codec, put->storage_class, STORAGE_CLASS_COUNT - 1);
+    walk_put_fields(codec, command, put);
+}
+
+static void walk_any_put(struct codec *codec, struct command *command)
+{
+    walk_any_put_fields(codec, command, &command->put);
 }
 
 static void walk_copy(struct codec *codec, struct command *command)
@@ -159,6 +178,30 @@ static void walk_rename_request(struct codec *codec, struct rename_request *requ
 static void walk_rename(struct codec *codec, struct command *command)
 {
     walk_rename_request(codec, &command->rename);
+}
+
+static void walk_rename_lock(struct codec *codec, struct command *command)
+{
+    walk_rename_request(codec, &command->across.request);
+    codec_number(codec, &command->across.intent, UINT64_MAX);
+}
+
+static void walk_rename_commit(struct codec *codec, struct command *command)
+{
+    walk_rename_lock(codec, command);
+    codec_number(codec, &command->across.modified_ms, UINT64_MAX);
+    CODEC_NUMBER(codec, command->across.has_parts, 1);
+    walk_any_put_fields(codec, command, &command->across.put);
+}
+
+static void walk_rename_end(struct codec *codec, struct command *command)
+{
+    struct command_across *across = &command->across;
+    codec_number(codec, &across->request.bucket_id, UINT64_MAX);
+    walk_key(codec, &across->request.source_key);
+    walk_key(codec, &across->request.key);
+    codec_number(codec, &across->intent, UINT64_MAX);
+    CODEC_NUMBER(codec, across->is_committed, 1);
 }
 
 static void walk_delete(struct codec *codec, struct command *command)
@@ -746,6 +789,7 @@ static void walk_nothing(struct codec *codec, struct command *command)
 DEFINE_POSITION(put, put)
 DEFINE_POSITION(copy, copy)
 DEFINE_POSITION(rename, rename)
+DEFINE_POSITION(rename_destination, across.request)
 DEFINE_POSITION(delete, delete)
 DEFINE_POSITION(upload, upload)
 DEFINE_POSITION(complete, complete)
@@ -757,6 +801,12 @@ DEFINE_POSITION(relocate, relocate.reason)
 DEFINE_POSITION(event, event)
 DEFINE_POSITION(stage, stage)
 DEFINE_POSITION(intent, keyed_intent)
+
+static struct key_position position_of_rename_source(const struct command *command)
+{
+    const struct rename_request *request = &command->across.request;
+    return (struct key_position){.bucket_id = request->bucket_id, .key = request->source_key};
+}
 
 static struct key_position position_of_pack(const struct command *command)
 {
@@ -960,7 +1010,7 @@ static void walk_result(struct codec *codec, struct result *result)
     codec_version(codec, ENTRY_VERSION);
     CODEC_NUMBER(codec, result->outcome, RESULT_SESSION_CLOSED);
     CODEC_NUMBER(codec, result->err, UINT8_MAX);
-    CODEC_NUMBER(codec, result->kind, RESULT_NO_KEY);
+    CODEC_NUMBER(codec, result->kind, RESULT_RENAMING);
     switch (result->kind) {
     case RESULT_NOTHING:
         return;
@@ -997,6 +1047,9 @@ static void walk_result(struct codec *codec, struct result *result)
         return;
     case RESULT_NO_KEY:
         codec_u64(codec, &result->key_id);
+        return;
+    case RESULT_RENAMING:
+        codec_key_bound(codec, &result->locked);
         return;
     case RESULT_LEASE:
         walk_result_lease(codec, &result->lease);

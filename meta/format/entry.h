@@ -170,6 +170,12 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(VOLUME_FORGET, 141, volume_id, GROUP, 10, RECLAIM) /* its counters */                        \
     X(LEASES_CLOSING, 142, leases, ROOT, 11, RECLAIM)                                              \
     X(RENAME, 180, rename, KEY(rename), 11, METADATA)                                              \
+    X(RENAME_BEGIN, 181, rename, KEY(rename), 11, DATA)                                            \
+    X(RENAME_PART, 182, any_put, KEY(put), 11, DATA)                                               \
+    X(RENAME_LOCK, 183, rename_lock, KEY(rename_source), 11, DATA)                                 \
+    X(RENAME_COMMIT, 184, rename_commit, KEY(rename_destination), 11, DATA)                        \
+    X(RENAME_END, 185, rename_end, KEY(rename_source), 11, DELETE)                                 \
+    X(RENAME_FORGET, 186, rename_end, KEY(rename_destination), 11, DELETE)                         \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
     X(USAGE_RECOUNT, 158, scope, GROUP, 11, METADATA)
@@ -310,6 +316,17 @@ struct command_copy {
     struct object_protection protection; /* COMMAND_OBJECT_COPY_PROTECTED */
     uint8_t storage_class;               /* COMMAND_OBJECT_COPY_CLASS */
 };
+/* The steps of a rename between ranges (meta/rename.h). */
+struct command_across {
+    struct rename_request
+        request; /* COMMAND_RENAME_END and _FORGET: only the bucket and the keys */
+    uint64_t intent;
+    bool is_committed; /* COMMAND_RENAME_END */
+    /* COMMAND_RENAME_COMMIT, as in struct rename_copy: */
+    uint64_t modified_ms;
+    bool has_parts;
+    struct command_put put;
+};
 struct command_delete {
     uint64_t bucket_id;
     struct slice key;
@@ -431,6 +448,7 @@ struct command {
         struct command_put put;
         struct command_copy copy;
         struct rename_request rename;
+        struct command_across across;
         struct command_delete delete;
         struct expire_request expire;
         struct relocation relocate; /* owns its blocks after decoding */
@@ -502,6 +520,7 @@ enum result_kind {
     RESULT_FROZEN = 9,          /* with ERR_BUSY: an attempt to delete the bucket is undecided */
     RESULT_NO_ALLOWANCE = 10,   /* with ERR_BUSY: the range needs more of the bucket's quota */
     RESULT_NO_KEY = 11,         /* with ERR_BUSY: the range needs a copy of a key version */
+    RESULT_RENAMING = 12,       /* with ERR_BUSY: a rename has locked the key */
 };
 struct result {
     enum result_outcome outcome;
@@ -516,6 +535,7 @@ struct result {
         struct lease lease;
         struct blocked_write blocked;
         uint64_t key_id; /* meta_key_setting_id */
+        struct key_bound locked;
         char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
     };
 };

@@ -47,5 +47,13 @@ void codec_token_row(struct codec *codec, struct token_row *row)
     CODEC_NUMBER(codec, row->written.versioning, VERSIONING_SUSPENDED);
 }
 
+static void codec_rename_lock_row(struct codec *codec, struct rename_lock_row *row)
+{
+    codec_number(codec, &row->stamp, UINT64_MAX);
+    codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
+    codec_number(codec, &row->intent, UINT64_MAX);
+    codec_event_origin(codec, &row->origin);
+}
+
 #define DEFINE_ROW(type) DEFINE_ROW_CODEC(type, codec_##type)
 RENAME_ROW_TYPES(DEFINE_ROW)

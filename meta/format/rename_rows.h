@@ -1,5 +1,6 @@
 /* The rows of renames (meta/rename.h). Byte layouts: docs/internals/formats.md#renames. */
 #pragma once
+#include "event_rows.h"
 #include "meta/rename.h"
 #include "rows.h"
 
@@ -27,8 +28,25 @@ void codec_token_row(struct codec *codec, struct token_row *row);
 enum err token_row_judge(const struct token_row *row, const struct rename_token *token,
                          struct object_written *out_written);
 
+/* --- renames between ranges --- */
+
+/* At the source key, while its current version has `has_rename_lock`. */
+struct rename_lock_row {
+    uint64_t stamp;   /* of that version */
+    struct slice key; /* the destination, which has the intent */
+    uint64_t intent;
+    struct event_origin origin;
+};
+
+/* At the destination key. Its value is a bytes row with the source key. */
+static inline struct row_key row_key_rename_receipt(uint64_t bucket_id, struct slice key,
+                                                    uint64_t intent)
+{
+    return row_key_pack_queue(TABLE_RENAME_RECEIPT, bucket_id, key, intent);
+}
+
 /* As in rows.h. */
-#define RENAME_ROW_TYPES(X) X(token_head_row) X(token_queued_row) X(token_row)
+#define RENAME_ROW_TYPES(X) X(token_head_row) X(token_queued_row) X(token_row) X(rename_lock_row)
 #define DECLARE_ROW(type)                                                                          \
     void type##_encode(struct bytes *out, const struct type *row);                                 \
     enum err type##_decode(struct slice value, struct type *out_row);

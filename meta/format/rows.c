@@ -85,6 +85,13 @@ struct row_key row_key_null(uint64_t bucket_id, struct slice name)
     return key;
 }
 
+struct row_key row_key_rename_lock(uint64_t bucket_id, struct slice name)
+{
+    struct row_key key = row_key_name_prefix(TABLE_RENAME_LOCK, bucket_id, name);
+    key_append(&key, "", 1);
+    return key;
+}
+
 struct row_key row_key_history(uint64_t bucket_id, struct slice name, uint64_t stamp)
 {
     struct row_key key = row_key_name_prefix(TABLE_HISTORY, bucket_id, name);
@@ -438,7 +445,8 @@ enum {
     FLAG_HAS_CLASS = 16,    /* feature level 7 */
     FLAG_IS_ENCRYPTED = 32, /* feature level 8 */
     FLAG_WAS_RENAMED = 128, /* feature level 11 */
-    FLAGS_MAX = 255,
+    FLAG_HAS_RENAME_LOCK = 256,
+    FLAGS_MAX = 511,
 };
 
 static uint64_t flags_of(const struct version_row *row)
@@ -447,7 +455,8 @@ static uint64_t flags_of(const struct version_row *row)
            (is_lock(&row->lock) ? FLAG_HAS_LOCK : 0u) | (row->acl.bytes > 0 ? FLAG_HAS_ACL : 0u) |
            (row->storage_class != 0 ? FLAG_HAS_CLASS : 0u) |
            (row->encryption.bytes > 0 ? FLAG_IS_ENCRYPTED : 0u) |
-           (row->renamed_ms != 0 ? FLAG_WAS_RENAMED : 0u);
+           (row->renamed_ms != 0 ? FLAG_WAS_RENAMED : 0u) |
+           (row->has_rename_lock ? FLAG_HAS_RENAME_LOCK : 0u);
 }
 
 static void walk_version_flags(struct codec *codec, struct version_row *row)
@@ -464,6 +473,7 @@ static void walk_version_flags(struct codec *codec, struct version_row *row)
         codec_fail(codec);
     row->has_id = (flags & FLAG_HAS_ID) != 0;
     row->is_marker = (flags & FLAG_IS_MARKER) != 0;
+    row->has_rename_lock = (flags & FLAG_HAS_RENAME_LOCK) != 0;
     if ((flags & FLAG_HAS_LOCK) != 0)
         walk_lock(codec, &row->lock);
     if ((flags & FLAG_HAS_ACL) != 0)

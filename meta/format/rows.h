@@ -75,7 +75,9 @@ enum row_table {
     TABLE_REPLACED = 0x60,
     TABLE_SCHEDULE = 0x68,     /* schedule_rows.h */
     TABLE_SMALL_PACK = 0x69,   /* state_pack.h */
-    TABLE_RENAME_TOKEN = 0x70, /* rename_rows.h */
+    TABLE_RENAME_TOKEN = 0x70, /* rename_rows.h, as are the next two */
+    TABLE_RENAME_LOCK = 0x71,
+    TABLE_RENAME_RECEIPT = 0x72,
 };
 
 enum {
@@ -128,6 +130,7 @@ struct row_key row_key_bucket_config(uint64_t bucket_id, enum bucket_config_kind
 struct row_key row_key_access(enum access_kind kind, struct slice name);
 struct row_key row_key_current(uint64_t bucket_id, struct slice key);
 struct row_key row_key_null(uint64_t bucket_id, struct slice key);
+struct row_key row_key_rename_lock(uint64_t bucket_id, struct slice key);
 /* Newer ones come first. */
 struct row_key row_key_history(uint64_t bucket_id, struct slice key, uint64_t stamp);
 struct row_key row_key_upload(uint64_t bucket_id, struct slice key, uint64_t upload_id);
@@ -222,7 +225,8 @@ struct version_row {
     uint8_t storage_class;
     struct object_lock lock;
     uint64_t stamp, modified_ms, bytes;
-    uint64_t renamed_ms; /* as in struct object */
+    uint64_t renamed_ms; /* as in struct object, as is the next */
+    bool has_rename_lock;
     struct object_etag etag;
     struct object_checksum checksum;
     enum object_layout layout;

@@ -121,6 +121,9 @@ static const struct query_type *const types[] = {
     [160] = &refused_list_query,
 
     [200] = &rename_token_query,
+    [201] = &rename_lock_query,
+    [202] = &rename_outcome_query,
+    [203] = &rename_receipt_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

@@ -34,9 +34,13 @@ static void walk_object(struct codec *codec, struct object *object)
     codec_number(codec, &object->write_id.sequence, UINT64_MAX);
     codec_slice(codec, &object->inline_bytes, META_INLINE_ENCRYPTED_BYTES_MAX);
     /* Hosts of earlier releases know only the fields above; these need feature level 11. */
-    if (codec_reading(codec) ? codec->in.rest.bytes == 0 : object->renamed_ms == 0)
+    if (codec_reading(codec) ? codec->in.rest.bytes == 0
+                             : object->renamed_ms == 0 && !object->has_rename_lock)
         return;
     codec_number(codec, &object->renamed_ms, UINT64_MAX);
+    CODEC_NUMBER(codec, object->has_rename_lock, 1);
+    if (object->renamed_ms == 0 && !object->has_rename_lock)
+        codec_fail(codec);
 }
 
 /* Readers index the inline bytes, or the pack, by the size of the object. */

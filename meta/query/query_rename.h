@@ -10,3 +10,30 @@ struct rename_token_query {
     struct token_row row;
 };
 extern const struct query_type rename_token_query;
+
+/* The encoded struct rename_lock_row of a key. ERR_NOT_FOUND. */
+struct rename_lock_query {
+    struct key_position source;
+    struct query_value row;
+};
+extern const struct query_type rename_lock_query;
+
+enum rename_outcome {
+    RENAME_UNDECIDED,
+    RENAME_COMMITTED,
+    RENAME_ABORTED, /* or finished, in which case its lock is gone */
+};
+struct rename_outcome_query {
+    struct key_position destination;
+    uint64_t intent;
+    enum rename_outcome outcome;
+};
+extern const struct query_type rename_outcome_query;
+
+/* Advance `at` and `intent` to the group's next receipt. ERR_NOT_FOUND: there is none. */
+struct rename_receipt_query {
+    struct key_bound at;
+    uint64_t intent;
+    struct key_bound source;
+};
+extern const struct query_type rename_receipt_query;

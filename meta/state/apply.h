@@ -76,6 +76,12 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
                          const struct version *old, const struct write_conditions *conditions,
                          struct version_row *row, struct result *result);
 
+/* The version of a put, with a new stamp and without contents. */
+struct version_row put_row(struct change *change, const struct command_put *command);
+/* Give `row` the inline bytes or the blocks of a put. It then borrows from *blocks, which has room
+ * for META_OBJECT_BLOCKS_MAX. */
+enum err put_contents(struct change *change, const struct command_put *command,
+                      struct version_row *row, struct bytes *blocks);
 /* Give `row`, a copy of `source` with a new stamp, its own references. Every layout takes one
  * bounded step: at most META_OBJECT_BLOCKS_MAX blocks, or the manifest as a whole. */
 enum err copy_contents(struct change *change, const struct command_copy *command,
@@ -128,8 +134,18 @@ enum err expire_check_version(struct change *change, const struct expire_request
 
 /* --- state_upload.c --- */
 enum err apply_upload_abort(struct change *change, const struct command_upload *command);
+/* Store the blocks of a put as a new part under `manifest`, in place of any row of its number.
+ * Completes *row, but for its blocks; the time is not earlier than the one that it has. */
+enum err part_store(struct change *change, const struct command_put *command, uint64_t manifest,
+                    struct part_row *row);
+/* Write a manifest of all parts that are stored under `manifest`, and make it the contents of
+ * `row`. ERR_INVALID: they do not add up to its size. */
+enum err manifest_of_all_parts(struct change *change, uint64_t manifest, struct version_row *row);
 
 /* --- state_block.c --- */
+/* A new intent without blocks; *out_row is the caller's to write. ERR_BUSY: there are too many. */
+enum err intent_open(struct change *change, uint64_t bucket_id, struct slice key,
+                     uint64_t *out_intent, struct intent_row *out_row);
 enum err apply_intent_drop(struct change *change, uint64_t intent);
 enum err apply_intent_renew(struct change *change, uint64_t intent);
 enum err apply_lease_refuse(struct change *change, const struct command_lease *command);

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "kv/kv.h"
 #include "meta/events.h"
+#include "meta/key_range.h"
 #include "meta/range_work.h"
 #include "rows.h"
 #include "usage_rows.h"
@@ -92,6 +93,7 @@ struct change {
         uint64_t version_ms; /* when the version was modified */
     } events[CHANGE_EVENTS_MAX];
     unsigned event_count;
+    struct key_position rename_lock; /* that the entry has met (state_rename.h); no key: none */
 };
 
 void change_deinit(struct change *change);

@@ -21,6 +21,8 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_NULL:
     case TABLE_UPLOAD:
     case TABLE_INTENT:
+    case TABLE_RENAME_LOCK:
+    case TABLE_RENAME_RECEIPT:
         return FATE_KEYED;
     case TABLE_INLINE:
     case TABLE_PART:

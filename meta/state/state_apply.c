@@ -99,7 +99,8 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     TRY(bounds_check_command(change, command));
     TRY(removal_check_command(change, command));
     TRY(key_copies_check_command(change, command, result));
-    return apply_functions[command->type](change, command, result);
+    enum err verdict = apply_functions[command->type](change, command, result);
+    return rename_check_lock(change, command, verdict, result);
 }
 
 /* The verdict on the command; writes of a refused one are dropped and the counters are as

@@ -298,21 +298,26 @@ enum err intent_read(struct change *change, uint64_t intent, struct intent_row *
     return err;
 }
 
+enum err intent_open(struct change *change, uint64_t bucket_id, struct slice key,
+                     uint64_t *out_intent, struct intent_row *out_row)
+{
+    if (change->applied.intent_count == INTENTS_MAX)
+        return FAIL(ERR_BUSY, "too many intents open=%u", INTENTS_MAX);
+    change->applied.intent_count++;
+    *out_intent = change_stamp(change);
+    *out_row = (struct intent_row){.bucket_id = bucket_id, .renewed_ms = change->applied.clock_ms};
+    if (key.bytes > 0)
+        memcpy(out_row->key, key.data, key.bytes);
+    return OK;
+}
+
 static enum err apply_block_stage(struct change *change, const struct command_stage *command,
                                   struct result *result)
 {
     uint64_t intent = command->intent;
-    struct intent_row row = {.bucket_id = command->bucket_id};
-    if (intent == 0) {
-        if (change->applied.intent_count == INTENTS_MAX)
-            return FAIL(ERR_BUSY, "too many intents open=%u", INTENTS_MAX);
-        change->applied.intent_count++;
-        intent = change_stamp(change);
-        if (command->key.bytes > 0)
-            memcpy(row.key, command->key.data, command->key.bytes);
-    } else {
-        TRY(intent_read(change, intent, &row));
-    }
+    struct intent_row row;
+    TRY(intent == 0 ? intent_open(change, command->bucket_id, command->key, &intent, &row)
+                    : intent_read(change, intent, &row));
     if (row.block_count == META_OBJECT_BLOCKS_MAX)
         return FAIL(ERR_LIMIT, "intent is full blocks=%u", row.block_count);
     TRY(use_check(change, &command->use));

@@ -53,7 +53,7 @@ static enum err clean_keyed(struct step *step, enum row_table table)
     uint64_t bucket_id = 0;
     uint64_t id = 0;
     struct slice key;
-    bool has_id = table == TABLE_HISTORY || table == TABLE_UPLOAD;
+    bool has_id = table == TABLE_HISTORY || table == TABLE_UPLOAD || table == TABLE_RENAME_RECEIPT;
     TRY(read_first_number(scan, &bucket_id));
     TRY(row_key_read_name(scan->key, table, &key, has_id ? &id : NULL));
     if (!step->drops_own && change_owns(change, bucket_id, key)) {
@@ -63,7 +63,7 @@ static enum err clean_keyed(struct step *step, enum row_table table)
         return OK;
     }
     change_delete_at(change, scan->key);
-    if (table == TABLE_NULL)
+    if (table == TABLE_NULL || table == TABLE_RENAME_LOCK || table == TABLE_RENAME_RECEIPT)
         return OK;
     if (table == TABLE_UPLOAD)
         return job_add(change, &(struct job_row){.kind = JOB_FOREIGN_PARTS, .id = id});
@@ -232,7 +232,8 @@ void cleanup_rewind(struct change *change)
 
 bool cleanup_drop_bucket(struct change *change, uint64_t bucket_id)
 {
-    static const enum row_table tables[] = {TABLE_CURRENT, TABLE_HISTORY, TABLE_NULL, TABLE_UPLOAD};
+    static const enum row_table tables[] = {TABLE_CURRENT, TABLE_HISTORY,     TABLE_NULL,
+                                            TABLE_UPLOAD,  TABLE_RENAME_LOCK, TABLE_RENAME_RECEIPT};
     struct step step = {.change = change, .drops_own = true};
     change->drop_mode = DROP_FOREIGN;
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {

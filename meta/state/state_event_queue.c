@@ -41,9 +41,14 @@ void event_note_expired(struct change *change)
         event->type = EVENT_EXPIRED_MARKER;
 }
 
+static bool is_of_read(enum event_type type)
+{
+    return type == EVENT_ACCESSED_GET || type == EVENT_ACCESSED_HEAD;
+}
+
 static enum err apply_event_access(struct change *change, const struct event *event)
 {
-    if (event->type != EVENT_ACCESSED_GET && event->type != EVENT_ACCESSED_HEAD)
+    if (!is_of_read(event->type))
         return FAIL(ERR_INVALID, "not the event of a read type=%d", event->type);
     TRY(bucket_check_open(change, event->bucket_id));
     change->events[change->event_count++].event = *event;
@@ -61,22 +66,28 @@ static enum event_type refine_type(enum event_type noted, enum event_type reques
     return noted == EVENT_TAGGING_DELETE && requested == EVENT_TAGGING_PUT ? requested : noted;
 }
 
-/* ERR_BUSY: the queue is full, and the event must not be dropped. */
-static enum err append(struct change *change, struct target_row *row, const struct event_rule *rule,
-                       const struct event *event)
+static bool is_full(struct change *change, const struct event_target *target, enum event_type type)
 {
-    struct event_backlog *backlog = &row->target.backlog;
-    bool is_read = event->type == EVENT_ACCESSED_GET || event->type == EVENT_ACCESSED_HEAD;
-    uint64_t limit = row->target.backlog_max;
+    uint64_t limit = target->backlog_max;
     /* Anybody may be able to read, so reads must leave room for writes. Replicas of an earlier
      * release would still queue the event (I30). */
-    if (is_read && change_has_feature(change, FEATURE_READ_EVENT_LIMIT))
+    if (is_of_read(type) && change_has_feature(change, FEATURE_READ_EVENT_LIMIT))
         limit /= 2;
-    if (backlog->events >= limit) { /* I71 */
-        if (row->target.when_full == EVENT_FULL_REJECT && !is_read)
-            return FAIL(ERR_BUSY, "event queue is full target=%s", row->target.name);
-        backlog->dropped++;
-        return OK;
+    return target->backlog.events >= limit;
+}
+
+static bool must_not_drop(const struct event_target *target, enum event_type type)
+{
+    return target->when_full == EVENT_FULL_REJECT && !is_of_read(type);
+}
+
+static void append(struct change *change, struct target_row *row, const struct event_rule *rule,
+                   const struct event *event)
+{
+    struct event_backlog *backlog = &row->target.backlog;
+    if (!must_not_drop(&row->target, event->type) && is_full(change, &row->target, event->type)) {
+        backlog->dropped++; /* I71 */
+        return;
     }
     AUTO_VALUE(bytes) value = {.max = EVENT_ROW_BYTES_MAX};
     event_row_encode(&value, event);
@@ -88,14 +99,14 @@ static enum err append(struct change *change, struct target_row *row, const stru
         range_work_note(change, RANGE_WORK_EVENTS); /* a delivery goes on until it finds none */
     }
     backlog->events++;
-    assert(backlog->events <= row->target.backlog_max); /* I71 */
     backlog->bytes += value.bytes;
-    return OK;
 }
 
-static enum err append_for_rule(struct change *change, const struct event_rules *rules,
-                                const struct event_rule *rule, struct event event,
-                                struct result *result)
+enum queueing { CHECK_ROOM = 1, APPEND = 2 };
+
+/* ERR_BUSY: the queue is full, and the event must not be dropped. */
+static enum err queue_for_rule(struct change *change, const struct event_rule *rule,
+                               const struct event *event, unsigned steps, struct result *result)
 {
     struct target_row row;
     /* A target that a rule names cannot be removed, so a missing one is damage. But another range
@@ -104,17 +115,40 @@ static enum err append_for_rule(struct change *change, const struct event_rules 
     if (err == ERR_NOT_FOUND && change->bounds->range.group != META_ROOT_GROUP)
         return OK;
     TRY(change_check(change, err));
-    event.origin.bucket = rules->bucket; /* a command need not have an origin */
-    event.owner = rules->owner;
-    event.rule_id = rule->id;
-    err = append(change, &row, rule, &event);
-    if (err != OK) {
+    if ((steps & CHECK_ROOM) != 0 && must_not_drop(&row.target, event->type) &&
+        is_full(change, &row.target, event->type)) { /* I71 */
         result->kind = RESULT_QUEUE_FULL;
         memcpy(result->full_target, row.target.name, sizeof result->full_target);
-        return err;
+        return FAIL(ERR_BUSY, "event queue is full target=%s", row.target.name);
     }
-    event_target_write(change, &row);
+    if ((steps & APPEND) != 0) {
+        append(change, &row, rule, event);
+        event_target_write(change, &row);
+    }
     return OK;
+}
+
+static enum err queue(struct change *change, struct event event, unsigned steps,
+                      struct result *result)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct event_rules rules;
+    TRY(event_rules_read(change, event.bucket_id, &value, &rules));
+    for (uint32_t i = 0; i < rules.count; i++) {
+        event.origin.bucket = rules.bucket; /* a command need not have an origin */
+        event.owner = rules.owner;
+        event.rule_id = rules.rules[i].id;
+        if (event_rule_matches(&rules.rules[i], event.type, event.key))
+            TRY(queue_for_rule(change, &rules.rules[i], &event, steps, result));
+    }
+    return OK;
+}
+
+enum err events_check_room(struct change *change, enum event_type type, uint64_t bucket_id,
+                           struct slice key, struct result *result)
+{
+    return queue(change, (struct event){.type = type, .bucket_id = bucket_id, .key = key},
+                 CHECK_ROOM, result);
 }
 
 static enum err commit_event(struct change *change, const struct command *command,
@@ -128,15 +162,8 @@ static enum err commit_event(struct change *change, const struct command *comman
     event->term = change->applied.term;
     event->index = change->index;
     event->time_ms = change->wall_ms;
-
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct event_rules rules;
-    TRY(event_rules_read(change, event->bucket_id, &value, &rules));
-    for (uint32_t i = 0; i < rules.count; i++) {
-        if (event_rule_matches(&rules.rules[i], event->type, event->key))
-            TRY(append_for_rule(change, &rules, &rules.rules[i], *event, result));
-    }
-    return OK;
+    return queue(change, *event, command->type == COMMAND_RENAME_END ? APPEND : CHECK_ROOM | APPEND,
+                 result);
 }
 
 enum err events_commit(struct change *change, const struct command *command, struct result *result)

@@ -24,6 +24,10 @@ void event_note_expired(struct change *change);
 /* After a command has succeeded: complete its events, and queue them. ERR_BUSY: a queue is full,
  * which `result` names, and the command's writes must be dropped. */
 enum err events_commit(struct change *change, const struct command *command, struct result *result);
+/* The same error if such an event would be refused now. COMMAND_RENAME_END relies on this check,
+ * and queues its event even beyond the limit. */
+enum err events_check_room(struct change *change, enum event_type type, uint64_t bucket_id,
+                           struct slice key, struct result *result);
 
 /* See meta_event_queue_read. Needs a lane. */
 enum err state_event_queue_read(struct lane *lane, struct state *state, uint64_t target_id,

@@ -26,6 +26,8 @@ enum err version_read(struct change *change, uint64_t bucket_id, struct slice ke
         return OK;
     TRY(err);
     out_version->exists = true;
+    if (out_version->row.has_rename_lock)
+        change->rename_lock = (struct key_position){bucket_id, key};
     return OK;
 }
 
@@ -140,8 +142,8 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
 
 /* --- put --- */
 
-static enum err put_contents(struct change *change, const struct command_put *command,
-                             struct version_row *row, struct bytes *blocks)
+enum err put_contents(struct change *change, const struct command_put *command,
+                      struct version_row *row, struct bytes *blocks)
 {
     if (command->use_count == 0) {
         row->layout = LAYOUT_INLINE;
@@ -163,19 +165,24 @@ static enum err put_contents(struct change *change, const struct command_put *co
                         (struct referrer){.kind = REFERRER_VERSION, .id = row->stamp});
 }
 
+struct version_row put_row(struct change *change, const struct command_put *command)
+{
+    return (struct version_row){.stamp = change_stamp(change),
+                                .bytes = command->bytes,
+                                .etag = command->etag,
+                                .checksum = command->checksum,
+                                .attributes = command->attributes,
+                                .tags = command->tags,
+                                .encryption = command->encryption,
+                                .storage_class = command->storage_class,
+                                .acl = command->protection.acl};
+}
+
 static enum err put_version(struct change *change, const struct command_put *command,
                             const struct version *old, struct result *result)
 {
     TRY(version_judge(old, &command->conditions));
-    struct version_row row = {.stamp = change_stamp(change),
-                              .bytes = command->bytes,
-                              .etag = command->etag,
-                              .checksum = command->checksum,
-                              .attributes = command->attributes,
-                              .tags = command->tags,
-                              .encryption = command->encryption,
-                              .storage_class = command->storage_class,
-                              .acl = command->protection.acl};
+    struct version_row row = put_row(change, command);
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     TRY(put_contents(change, command, &row, &blocks));
     TRY(version_replace(change, command->bucket_id, command->key, old, &command->conditions, &row,

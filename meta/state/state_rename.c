@@ -1,6 +1,8 @@
 /* See state_rename.h. */
 #include "state_rename.h"
 
+#include "state_events.h"
+#include "state_range_work.h"
 #include "state_split.h"
 
 /* The current version of the source, if it is the one that the gateway has checked. ERR_STALE. */
@@ -78,4 +80,152 @@ static enum err apply_rename(struct change *change, const struct rename_request 
     return delete_source(change, request->bucket_id, request->source_key);
 }
 
+/* --- between two ranges: the destination --- */
+
+static enum err apply_begin(struct change *change, const struct rename_request *request,
+                            struct result *result)
+{
+    AUTO_VALUE(version) old = {.exists = false};
+    uint64_t intent = 0;
+    struct intent_row row;
+    TRY(token_check(change, &request->token, result));
+    TRY(admit(change, request, &old)); /* only to save the copy of the bytes */
+    TRY(intent_open(change, request->bucket_id, request->key, &intent, &row));
+    struct row_key key = row_key_1(TABLE_INTENT, intent);
+    CHANGE_WRITE(change, &key, intent_row, &row);
+    result_stamp(result, intent, change->wall_ms);
+    return OK;
+}
+
+/* The blocks of the put may be staged under another intent. ERR_STALE_EPOCH. */
+static enum err check_intent(struct change *change, uint64_t intent, const struct command_put *put)
+{
+    struct intent_row row;
+    TRY(intent_read(change, intent, &row));
+    if (row.bucket_id != put->bucket_id || !slice_equal_text(put->key, row.key) ||
+        put->intent == intent)
+        return FAIL(ERR_INVALID, "not the intent of this rename");
+    return OK;
+}
+
+/* The intent's id becomes that of the manifest. If it ends without one, the parts are freed. */
+static enum err apply_part(struct change *change, const struct command_put *put)
+{
+    TRY(put_check(put));
+    TRY(check_intent(change, put->upload_id, put));
+    struct row_key key = row_key_part(put->upload_id, put->part_number);
+    if (put->part_number == 0 || put->inline_bytes.bytes > 0 || change_has(change, &key) == OK)
+        return FAIL(ERR_INVALID, "invalid part number=%u", put->part_number);
+    TRY(part_store(change, put, put->upload_id, &(struct part_row){0}));
+    return apply_intent_renew(change, put->upload_id);
+}
+
+static enum err apply_commit(struct change *change, const struct command_across *command,
+                             struct result *result)
+{
+    const struct rename_request *request = &command->request;
+    const struct command_put *put = &command->put;
+    if (put->bucket_id != request->bucket_id || !slice_equal(put->key, request->key))
+        return FAIL(ERR_INVALID, "the copy is not for the destination");
+    if (!command->has_parts)
+        TRY(put_check(put));
+    TRY(token_check(change, &request->token, result));
+    TRY(check_intent(change, command->intent, put)); /* I201 */
+    AUTO_VALUE(version) old = {.exists = false};
+    TRY(admit(change, request, &old));
+
+    struct version_row row = put_row(change, put);
+    AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
+    TRY(command->has_parts ? manifest_of_all_parts(change, command->intent, &row)
+                           : put_contents(change, put, &row, &blocks));
+    TRY(apply_intent_drop(change, command->intent));
+    struct row_key receipt = row_key_rename_receipt(put->bucket_id, put->key, command->intent);
+    CHANGE_WRITE(change, &receipt, bytes_row, request->source_key);
+    range_work_note(change, RANGE_WORK_RENAMES);
+    row.modified_ms = command->modified_ms;
+    return arrive(change, request, &old, &row, result);
+}
+
+static enum err apply_forget(struct change *change, const struct command_across *command)
+{
+    const struct rename_request *request = &command->request;
+    struct row_key key = row_key_rename_receipt(request->bucket_id, request->key, command->intent);
+    change_delete(change, &key);
+    return OK;
+}
+
+/* --- between two ranges: the source --- */
+
+static void set_lock(struct change *change, const struct rename_request *request,
+                     const struct version_row *source, bool is_locked)
+{
+    struct row_key at = row_key_current(request->bucket_id, request->source_key);
+    struct version_row row = *source;
+    row.has_rename_lock = is_locked;
+    version_store(change, request->bucket_id, request->source_key, &at, source, &row);
+}
+
+/* The deletion cannot be refused later, so this checks what could refuse it. */
+static enum err apply_lock(struct change *change, const struct command *command,
+                           struct result *result)
+{
+    const struct rename_request *request = &command->across.request;
+    AUTO_VALUE(version) source = {.exists = false};
+    enum bucket_versioning versioning = VERSIONING_NEVER;
+    TRY(read_source(change, request, &source));
+    TRY(bucket_versioning(change, request->bucket_id, &versioning));
+    TRY(events_check_room(
+        change, versioning == VERSIONING_NEVER ? EVENT_REMOVED_DELETE : EVENT_REMOVED_MARKER,
+        request->bucket_id, request->source_key, result));
+    set_lock(change, request, &source.row, true);
+    struct row_key key = row_key_rename_lock(request->bucket_id, request->source_key);
+    struct rename_lock_row lock = {.stamp = source.row.stamp,
+                                   .key = request->key,
+                                   .intent = command->across.intent,
+                                   .origin = command->origin};
+    CHANGE_WRITE(change, &key, rename_lock_row, &lock);
+    return OK;
+}
+
+/* OK also if somebody else has ended the lock. */
+static enum err apply_end(struct change *change, const struct command_across *command)
+{
+    const struct rename_request *request = &command->request;
+    struct row_key key = row_key_rename_lock(request->bucket_id, request->source_key);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct rename_lock_row lock;
+    enum err err = CHANGE_READ(change, &key, rename_lock_row, &value, &lock);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (lock.intent != command->intent || !slice_equal(lock.key, request->key))
+        return OK;
+    change_delete(change, &key);
+    AUTO_VALUE(version) source = {.exists = false};
+    TRY(version_read(change, request->bucket_id, request->source_key, &source));
+    if (!source.row.has_rename_lock) /* a recovery has kept a half-cleaned range */
+        return OK;
+    set_lock(change, request, &source.row, false);
+    return command->is_committed ? delete_source(change, request->bucket_id, request->source_key)
+                                 : OK;
+}
+
+enum err rename_check_lock(struct change *change, const struct command *command, enum err verdict,
+                           struct result *result)
+{
+    /* Packing and rewrapping change nothing that a client sees, and keep the lock. */
+    if (change->rename_lock.key.bytes == 0 || command->type == COMMAND_RENAME_END ||
+        command->type == COMMAND_PACK_COMMIT || command->type == COMMAND_REWRAP)
+        return verdict;
+    assert(!change->keep);
+    result->kind = RESULT_RENAMING;
+    key_bound_set(&result->locked, change->rename_lock);
+    return FAIL(ERR_BUSY, "a rename has locked the key");
+}
+
 DEFINE_APPLY(RENAME, apply_rename(change, &command->rename, result))
+DEFINE_APPLY(RENAME_BEGIN, apply_begin(change, &command->rename, result))
+DEFINE_APPLY(RENAME_PART, apply_part(change, &command->put))
+DEFINE_APPLY(RENAME_LOCK, apply_lock(change, command, result))
+DEFINE_APPLY(RENAME_COMMIT, apply_commit(change, &command->across, result))
+DEFINE_APPLY(RENAME_END, apply_end(change, &command->across))
+DEFINE_APPLY(RENAME_FORGET, apply_forget(change, &command->across))

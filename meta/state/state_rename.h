@@ -2,6 +2,11 @@
 #pragma once
 #include "apply.h"
 
+/* The verdict on a command, given the one of its apply function. If that has read a version which a
+ * rename has locked, the version may be gone already: ERR_BUSY with RESULT_RENAMING (I201). */
+enum err rename_check_lock(struct change *change, const struct command *command, enum err verdict,
+                           struct result *result);
+
 /* --- state_rename_token.c: a token that is not set passes, and is not stored --- */
 
 /* ERR_EXISTS with the earlier result, or ERR_MISMATCH. */

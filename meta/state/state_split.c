@@ -37,6 +37,7 @@ void bounds_write(struct change *change, const struct bounds *bounds)
     schedules_drop_all(change); /* only a recovery widens a range */
     for (enum range_work work = 0; work <= RANGE_WORK_PACKING; work++)
         range_work_note(change, work);
+    range_work_note(change, RANGE_WORK_RENAMES);
 }
 
 /* --- when a group can split --- */

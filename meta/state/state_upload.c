@@ -37,26 +37,33 @@ static enum err apply_upload_create(struct change *change, const struct command_
     return OK;
 }
 
+enum err part_store(struct change *change, const struct command_put *command, uint64_t manifest,
+                    struct part_row *row)
+{
+    row->part = (struct part){.number = command->part_number,
+                              .id = change_stamp(change),
+                              .bytes = command->bytes,
+                              .modified_ms = change_time_ms(change, row->part.modified_ms),
+                              .etag = command->etag,
+                              .checksum = command->checksum};
+    AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
+    blocks_encode(&blocks, command);
+    struct part_row stored = *row;
+    stored.blocks = bytes_slice(&blocks);
+    struct row_key key = row_key_part(manifest, row->part.number);
+    CHANGE_WRITE(change, &key, part_row, &stored);
+    return blocks_claim(change, command,
+                        (struct referrer){.kind = REFERRER_PART, .id = row->part.id});
+}
+
 static enum err part_write(struct change *change, const struct command_put *command,
                            const struct part_row *old, struct result *result)
 {
-    struct part_row row = {
-        .part = {.number = command->part_number,
-                 .id = change_stamp(change),
-                 .bytes = command->bytes,
-                 .modified_ms = change_time_ms(change, old == NULL ? 0 : old->part.modified_ms),
-                 .etag = command->etag,
-                 .checksum = command->checksum},
-    };
-    AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
-    blocks_encode(&blocks, command);
-    row.blocks = bytes_slice(&blocks);
-    TRY(blocks_claim(change, command, (struct referrer){.kind = REFERRER_PART, .id = row.part.id}));
+    struct part_row row = {.part = {.modified_ms = old == NULL ? 0 : old->part.modified_ms}};
+    TRY(part_store(change, command, command->upload_id, &row));
     if (old != NULL)
         TRY(blocks_unlink(change, old->blocks,
                           (struct referrer){.kind = REFERRER_PART, .id = old->part.id}));
-    struct row_key key = row_key_part(command->upload_id, row.part.number);
-    CHANGE_WRITE(change, &key, part_row, &row);
     struct row_key upload = row_key_upload(command->bucket_id, command->key, command->upload_id);
     if (old != NULL)
         usage_note_upload(change, command->bucket_id, &upload, USAGE_REMOVE, 0, old->part.bytes);
@@ -106,7 +113,7 @@ enum err apply_upload_abort(struct change *change, const struct command_upload *
 /* What is built while the stored parts pass by. */
 struct completion {
     struct change *change;
-    const struct command_complete *command;
+    const struct command_complete *command; /* without parts: take all */
     uint32_t next;         /* index of the part of the command that is looked for */
     uint64_t offset;       /* bytes of the parts so far */
     uint64_t stored_bytes; /* the same, with the parts that the command does not name */
@@ -132,8 +139,11 @@ static void segment_end(struct completion *completion)
 static enum err completion_part(struct completion *completion, const struct part_row *row)
 {
     const struct command_complete *command = completion->command;
-    const struct part_name *wanted =
-        completion->next < command->part_count ? &command->parts[completion->next] : NULL;
+    const struct part_name own = {.number = row->part.number, .id = row->part.id};
+    const struct part_name *wanted = command->part_count == 0 ? &own
+                                     : completion->next < command->part_count
+                                         ? &command->parts[completion->next]
+                                         : NULL;
     completion->stored_bytes += row->part.bytes;
     if (wanted == NULL || row->part.number < wanted->number) {
         completion->leftover = true;
@@ -173,6 +183,22 @@ static enum err completion_run(struct completion *completion)
         return FAIL(ERR_INVALID, "part number=%u is missing",
                     completion->command->parts[completion->next].number);
     segment_end(completion);
+    return OK;
+}
+
+enum err manifest_of_all_parts(struct change *change, uint64_t manifest, struct version_row *row)
+{
+    struct completion completion = {.change = change,
+                                    .command = &(struct command_complete){.upload_id = manifest}};
+    TRY(completion_run(&completion));
+    if (completion.next == 0 || completion.offset != row->bytes)
+        return FAIL(ERR_INVALID, "parts do not add up bytes=%" PRIu64, completion.offset);
+    row->layout = LAYOUT_PARTS;
+    row->blocks = slice_of(NULL, 0);
+    row->manifest = manifest;
+    row->write_id = completion.write_id;
+    struct row_key referrer = row_key_2(TABLE_MANIFEST_REFERRER, manifest, row->stamp);
+    CHANGE_WRITE(change, &referrer, bytes_row, slice_of(NULL, 0));
     return OK;
 }
 

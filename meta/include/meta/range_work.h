@@ -10,8 +10,9 @@ enum range_work {
     RANGE_WORK_TRANSITION = 1,
     RANGE_WORK_PACKING = 2,
     RANGE_WORK_EVENTS = 3,
+    RANGE_WORK_RENAMES = 4,
 };
-enum { RANGE_WORK_KINDS = RANGE_WORK_EVENTS + 1 };
+enum { RANGE_WORK_KINDS = RANGE_WORK_RENAMES + 1 };
 
 struct range_bucket {
     uint64_t id;

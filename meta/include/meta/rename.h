@@ -46,3 +46,46 @@ enum err meta_rename(struct io *io, struct meta_client *client,
 enum err meta_rename_check_token(struct io *io, struct meta_client *client,
                                  const struct rename_request *request,
                                  struct object_written *out_written);
+
+/* --- between two ranges (I201) ---
+ *
+ * Blocks cannot pass from one range to another (I92), so the caller writes the bytes again. An
+ * intent at the destination is the record of the transaction:
+ *
+ *     1. destination  open the intent, and store the parts under it
+ *     2. source       lock the version, if it is unchanged
+ *     3. destination  if the intent is still open: write the version and a receipt. This commits
+ *     4. source       delete the version
+ *     5. destination  drop the receipt
+ *
+ * Every command and lookup that meets the lock asks the destination, and then does steps 4 and 5 or
+ * removes the lock. A lookup ignores a rename that is undecided; a write soon aborts it by dropping
+ * the intent. Listings ignore locks, so they can show both keys until step 4. */
+
+/* Step 1. Errors as for meta_rename, of the token and the destination. The caller renews the
+ * intent, and drops it if it does not call meta_rename_commit. */
+enum err meta_rename_begin(struct io *io, struct meta_client *client,
+                           const struct rename_request *request, uint64_t *out_intent,
+                           struct object_written *out_written);
+/* As meta_part_put. ERR_STALE_EPOCH: the intent is gone. */
+enum err meta_rename_part(struct io *io, struct meta_client *client, uint64_t intent,
+                          uint32_t part_number, const struct object_put *put);
+
+struct rename_copy {
+    uint64_t intent;
+    uint64_t modified_ms;  /* of the source */
+    bool has_parts;        /* those under the intent; `put` then has no contents */
+    struct object_put put; /* without conditions and protection */
+};
+/* Steps 2 to 5; the request has a `source_stamp`. Errors as for meta_rename, and:
+ * ERR_STALE_EPOCH: it was aborted, or the blocks are lost work.
+ * ERR_OUTCOME_UNKNOWN: also if step 4 has failed, so that OK is true for listings too. */
+enum err meta_rename_commit(struct io *io, struct meta_client *client,
+                            const struct rename_request *request, const struct rename_copy *copy,
+                            struct object_written *out_written);
+
+/* Do steps 4 and 5 for every receipt in the group. Continues after a failure, and returns it. */
+enum err meta_renames_finish(struct io *io, struct meta_client *client, uint64_t group);
+/* Have the leader of each range call that, for the gateways that have failed after step 3. */
+struct range_tasks;
+void meta_renames_start(struct range_tasks *tasks, struct meta_client *client);

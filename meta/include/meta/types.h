@@ -160,7 +160,8 @@ struct object {
     struct object_lock lock;
     bool shows_id; /* its bucket has versioning, so that clients are told the id, "null" too */
     uint64_t modified_ms;
-    uint64_t renamed_ms; /* of a rename that kept `modified_ms`, or 0; see version_created_ms */
+    uint64_t renamed_ms;  /* of a rename that kept `modified_ms`, or 0; see version_created_ms */
+    bool has_rename_lock; /* a rename to another key range has begun; only the client needs this */
     uint64_t bytes;
     struct object_etag etag;
     struct object_checksum checksum;

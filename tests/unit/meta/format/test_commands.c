@@ -333,6 +333,27 @@ static void rename_objects(struct history *history)
     rename.source_stamp = PIN(OBJECT_PUT, .put = put).written.stamp;
     assert_int_equal(PIN(RENAME, .rename = rename).err, OK);
     assert_int_equal(PIN(RENAME, .rename = rename).err, ERR_EXISTS);
+
+    rename = (struct rename_request){id, rename.key, KEY, .source_access = rename.source_access};
+    uint64_t intent = PIN(RENAME_BEGIN, .rename = rename).written.stamp;
+    struct block_use use = {{{1, 300}, .bytes = 36}, 0, LEASE_SEQUENCES};
+    struct command_put part = {id,
+                               KEY,
+                               .bytes = 4,
+                               .uses = &use,
+                               1,
+                               .upload_id = intent,
+                               2,
+                               .storage_class = 1,
+                               .encryption = TEXT};
+    struct command_across across = {rename, intent, true, 300, true, part};
+    across.put.use_count = 0;
+    assert_int_equal(PIN(RENAME_PART, .put = part).err, OK);
+    assert_int_equal(PIN(RENAME_LOCK, .across = across).err, OK);
+    assert_int_equal(PIN(OBJECT_DELETE, .delete = {id, rename.source_key}).kind, RESULT_RENAMING);
+    assert_int_equal(PIN(RENAME_COMMIT, .across = across).err, OK);
+    PIN(RENAME_END, .across = across);
+    PIN(RENAME_FORGET, .across = across);
 }
 
 static void commands_keep_their_bytes_and_effects(void **unused)

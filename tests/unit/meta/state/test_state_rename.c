@@ -1,4 +1,4 @@
-/* Renames (meta/rename.h, I200). */
+/* Renames (meta/rename.h, I200, I201). */
 #include "meta/event_streams.h"
 #include "meta/rename.h"
 #include "object_fixture.h"
@@ -174,6 +174,180 @@ static void a_watcher_sees_both_events_of_every_rename(void **state)
     close_world();
 }
 
+/* --- between ranges: from "a" to "z", with a bound between them --- */
+
+/* What a gateway does with a source of two parts. */
+static enum err rename_across(uint8_t token)
+{
+    struct rename_request request = request_for("a", "z", token);
+    struct object_written written;
+    AUTO(object) source = NULL;
+    enum err err = meta_object_find(NULL, the.client, the.bucket.id, TEXT("a"), false, &source);
+    if (err == ERR_NOT_FOUND)
+        TRY(meta_rename_check_token(NULL, the.client, &request, &written));
+    TRY(err);
+    request.source_stamp = source->stamp;
+    struct rename_copy copy = {
+        .modified_ms = source->modified_ms,
+        .has_parts = true,
+        .put = {.bucket_id = the.bucket.id, .key = request.key, .bytes = source->bytes}};
+    TRY(meta_rename_begin(NULL, the.client, &request, &copy.intent, &written));
+    for (uint32_t number = 1; number <= 2; number++) {
+        struct block_ref block;
+        struct object_put part = block_put("z", BLOCK_BYTES, &block);
+        err = meta_rename_part(NULL, the.client, copy.intent, number, &part);
+        the.blocks_written -= err != OK;
+        TRY(err);
+    }
+    return meta_rename_commit(NULL, the.client, &request, &copy, &written);
+}
+
+static uint64_t backlog_max = 9999;
+
+/* Returns false once `calls` is beyond the end of the rename. */
+static bool rename_disturbed(uint32_t calls, void (*interfere)(void), enum err *out_err)
+{
+    open_world();
+    add_target(backlog_max);
+    put_object("a", LAYOUT_PARTS);
+    split("m");
+    assert_false(exists("z")); /* the client learns of the split */
+    the.calls_left = calls;
+    the.interfere = interfere;
+    *out_err = rename_across(1);
+    bool was_disturbed = the.calls_left == NEVER;
+    the.calls_left = NEVER;
+    the.has_crashed = false;
+    return was_disturbed;
+}
+
+/* What the tasks of the ranges do, and the passage of time. */
+static void finish_all(void)
+{
+    for (uint32_t i = 0; i < the.cluster.count; i++)
+        EXPECT_OK(meta_renames_finish(NULL, the.client, the.cluster.stores[i].group));
+    assert_int_equal(total_rows(TABLE_RENAME_RECEIPT), 0);
+    cluster_tick(&the.cluster, INTENT_IDLE_MS);
+}
+
+static void clean_up(void)
+{
+    finish_all();
+    remove_key("a");
+    remove_key("z");
+    assert_int_equal(total_rows(TABLE_RENAME_LOCK), 0);
+    expect_nothing_left();
+    close_world();
+}
+
+static void crash(void)
+{
+    the.has_crashed = true;
+}
+
+static void after_a_crash_at_any_call_exactly_one_key_exists(void **state)
+{
+    (void)state;
+    enum { BY_READER, BY_WRITER, BY_TASK, BY_RETRY, WAYS };
+    bool was_disturbed = true;
+    for (uint32_t run = 0; was_disturbed; run++) {
+        enum err err = OK;
+        was_disturbed = rename_disturbed(run / WAYS, crash, &err);
+        bool has_moved = exists("z");
+        assert_true(err == ERR_OUTCOME_UNKNOWN || has_moved == (err == OK));
+        split("b"); /* the lock stays, and the receipt moves */
+        split("y");
+        if (run % WAYS == BY_READER) {
+            assert_int_equal(exists("a"), !has_moved);
+        } else if (run % WAYS == BY_WRITER) {
+            assert_int_equal(meta_object_tag(NULL, the.client, the.bucket.id, TEXT("a"), NAME),
+                             has_moved ? ERR_NOT_FOUND : OK);
+        } else if (run % WAYS == BY_TASK) {
+            finish_all();
+        } else {
+            assert_int_equal(rename_across(1), has_moved ? ERR_EXISTS : OK);
+            has_moved = true;
+        }
+        assert_int_equal(usage().objects, 1);
+        assert_int_equal(total_rows(TABLE_EVENT), 2 * has_moved);
+        clean_up();
+    }
+}
+
+static bool source_existed;
+
+static void delete_source(void)
+{
+    EXPECT_OK(meta_object_delete(NULL, the.client, the.bucket.id, TEXT("a"),
+                                 &(struct write_conditions){0}, &source_existed));
+    put_object("a", LAYOUT_INLINE);
+}
+
+static void either_the_rename_or_a_write_gets_the_source(void **state)
+{
+    (void)state;
+    enum err err = OK;
+    for (uint32_t calls = 1; rename_disturbed(calls, delete_source, &err); calls++) {
+        assert_int_equal(err == OK, !source_existed);
+        assert_int_equal(exists("z"), !source_existed);
+        assert_true(exists("a"));
+        clean_up();
+    }
+    clean_up();
+}
+
+static void read_both(void)
+{
+    bool has_moved = exists("z");
+    assert_int_equal(exists("a"), !has_moved);
+}
+
+static void split_both_sides(void)
+{
+    split("a");
+    split("z");
+}
+
+static void readers_and_splits_do_not_abort_a_rename(void **state)
+{
+    (void)state;
+    bool was_disturbed = true;
+    for (uint32_t run = 0; was_disturbed; run++) {
+        enum err err = OK;
+        was_disturbed =
+            rename_disturbed(run / 2, run % 2 == 0 ? read_both : split_both_sides, &err);
+        EXPECT_OK(err);
+        AUTO(object) object = find("z");
+        AUTO(extent_page) extents = extents_of(object);
+        assert_int_equal(extents->count, 2);
+        assert_int_equal(usage().objects, 1);
+        clean_up();
+    }
+}
+
+/* The source's range has room for one event. */
+static void fill_queue(void)
+{
+    put_object("b", LAYOUT_INLINE);
+    bool deleted = false;
+    (void)meta_object_delete(NULL, the.client, the.bucket.id, TEXT("b"),
+                             &(struct write_conditions){0}, &deleted); /* it may be full already */
+}
+
+static void a_full_queue_refuses_the_whole_rename_or_none_of_it(void **state)
+{
+    (void)state;
+    enum err err = OK;
+    backlog_max = 1;
+    for (uint32_t calls = 0; rename_disturbed(calls, fill_queue, &err); calls++) {
+        assert_true(err == OK || err == ERR_BUSY);
+        assert_int_equal(exists("z"), err == OK);
+        assert_int_equal(exists("a"), err != OK);
+        close_world();
+    }
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +356,10 @@ int main(void)
         cmocka_unit_test(a_versioned_source_stays_behind_a_marker),
         cmocka_unit_test(a_token_takes_effect_once_across_a_split_and_then_expires),
         cmocka_unit_test(a_watcher_sees_both_events_of_every_rename),
+        cmocka_unit_test(after_a_crash_at_any_call_exactly_one_key_exists),
+        cmocka_unit_test(either_the_rename_or_a_write_gets_the_source),
+        cmocka_unit_test(readers_and_splits_do_not_abort_a_rename),
+        cmocka_unit_test(a_full_queue_refuses_the_whole_rename_or_none_of_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

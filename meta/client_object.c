@@ -1,6 +1,7 @@
 /* Typed calls: objects and multipart uploads. */
 #include "apply.h"
 #include "calls.h"
+#include "meta/append.h"
 #include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
@@ -172,6 +173,24 @@ enum err meta_object_put(struct io *io, struct meta_client *client, const struct
     TRY(set_encryption(put->encryption, COMMAND_OBJECT_PUT_ENCRYPTED, &command,
                        &command.put.encryption));
     return propose_put(io, client, &command, put, out_written);
+}
+
+enum err meta_object_append(struct io *io, struct meta_client *client,
+                            const struct object_append *append, struct object_written *out_written)
+{
+    assert(append->part_number <= META_PARTS_MAX);
+    TRY(check_conditions(io, client, &append->put.conditions));
+    TRY(check_sums(&append->etag, &append->checksum));
+    AUTO_VALUE(command)
+    command = {.type = COMMAND_APPEND,
+               .append = {.stamp = append->stamp,
+                          .offset = append->offset,
+                          .etag = append->etag,
+                          .checksum = append->checksum}};
+    TRY(client_describe_put(&append->put, &command, &command.append.put));
+    command.append.put.conditions = append->put.conditions;
+    command.append.put.part_number = append->part_number;
+    return propose_written(io, client, &command, out_written);
 }
 
 enum err meta_object_copy(struct io *io, struct meta_client *client, const struct object_copy *copy,
@@ -406,7 +425,7 @@ enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t uploa
                        struct object_written *out_written)
 {
     TRY(check_put(put));
-    if (part_number == 0 || part_number > META_PARTS_MAX)
+    if ((part_number == 0 && put->encryption.bytes == 0) || part_number > META_PARTS_MAX)
         return FAIL(ERR_INVALID, "invalid part number=%u", part_number);
     struct command command = put_command(COMMAND_PART_PUT, put);
     command.put.upload_id = upload_id;

@@ -465,7 +465,8 @@ static enum err copy_upload(struct io *io, struct copy *copy)
         uint32_t number = find->extents[copy->next].part_number;
         TRY(copy_blocks(io, copy));
         TRY(meta_part_put(io, copy->rescue->meta, copy->upload_id, number, &copy->put, &written));
-        copy->parts[complete.part_count++] = (struct part){.number = number, .id = written.stamp};
+        copy->parts[complete.part_count++] =
+            (struct part){.number = number == 0 ? 1 : number, .id = written.stamp};
         digest_update(digest, slice_of(copy->put.etag.md5, sizeof copy->put.etag.md5));
     }
     complete.etag =

@@ -149,6 +149,16 @@ static void walk_any_put(struct codec *codec, struct command *command)
     walk_any_put_fields(codec, command, &command->put);
 }
 
+static void walk_append(struct codec *codec, struct command *command)
+{
+    struct command_append *append = &command->append;
+    codec_number(codec, &append->stamp, UINT64_MAX);
+    codec_number(codec, &append->offset, UINT64_MAX);
+    codec_etag(codec, &append->etag);
+    codec_checksum(codec, &append->checksum);
+    walk_any_put_fields(codec, command, &append->put);
+}
+
 static void walk_copy(struct codec *codec, struct command *command)
 {
     struct command_copy *copy = &command->copy;
@@ -787,6 +797,7 @@ static void walk_nothing(struct codec *codec, struct command *command)
                                      .key = command->fields.key};                                  \
     }
 DEFINE_POSITION(put, put)
+DEFINE_POSITION(append, append.put)
 DEFINE_POSITION(copy, copy)
 DEFINE_POSITION(rename, rename)
 DEFINE_POSITION(rename_destination, across.request)

@@ -176,6 +176,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(RENAME_COMMIT, 184, rename_commit, KEY(rename_destination), 11, DATA)                        \
     X(RENAME_END, 185, rename_end, KEY(rename_source), 11, DELETE)                                 \
     X(RENAME_FORGET, 186, rename_end, KEY(rename_destination), 11, DELETE)                         \
+    X(APPEND, 187, append, KEY(append), 11, DATA)                                                  \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
     X(USAGE_RECOUNT, 158, scope, GROUP, 11, METADATA)
@@ -299,6 +300,13 @@ struct command_put {
     uint8_t storage_class;               /* COMMAND_OBJECT_PUT_CLASS */
     bool encrypted;                      /* implied by the command's type */
     struct slice encryption;             /* COMMAND_OBJECT_PUT_ENCRYPTED */
+};
+/* As struct object_append; the part number is that of the put. */
+struct command_append {
+    uint64_t stamp, offset;
+    struct command_put put;
+    struct object_etag etag;
+    struct object_checksum checksum;
 };
 struct command_copy {
     uint64_t source_bucket_id;
@@ -446,6 +454,7 @@ struct command {
         struct command_leases leases;
         struct command_swept_volume swept_volume;
         struct command_put put;
+        struct command_append append;
         struct command_copy copy;
         struct rename_request rename;
         struct command_across across;

@@ -373,6 +373,11 @@ static void walk_part_row(struct codec *codec, struct part_row *row)
 {
     walk_part(codec, &row->part);
     walk_blocks(codec, &row->blocks);
+    if (!continues(codec, row->origin != PART_UPLOADED))
+        return;
+    CODEC_NUMBER(codec, row->origin, PART_WAS_OBJECT);
+    if (row->origin == PART_UPLOADED)
+        codec_fail(codec);
 }
 
 static void walk_manifest_row(struct codec *codec, struct manifest_row *row)

@@ -266,10 +266,20 @@ struct upload_row {
     uint8_t storage_class;
     struct slice encryption;
 };
+enum part_origin {
+    PART_UPLOADED = 0,
+    /* Feature level 11: */
+    PART_APPENDED = 1,
+    PART_WAS_OBJECT = 2, /* part 1, but encrypted as an object without parts, with the number 0 */
+};
 struct part_row {
     struct part part;
     struct slice blocks;
+    enum part_origin origin;
 };
+/* The value of a version's row in TABLE_MANIFEST_REFERRER if it has extended the manifest of the
+ * version that it replaced. Otherwise the value is empty. */
+#define MANIFEST_WAS_EXTENDED SLICE_LITERAL("\1")
 /* Up to MANIFEST_SEGMENT_PARTS parts in order; the key has the offset of the first. */
 struct manifest_row {
     uint32_t count;

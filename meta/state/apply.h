@@ -134,6 +134,8 @@ enum err expire_check_version(struct change *change, const struct expire_request
 
 /* --- state_upload.c --- */
 enum err apply_upload_abort(struct change *change, const struct command_upload *command);
+/* The shape of a put that is a part, and the number of its row. ERR_INVALID. */
+enum err part_check(struct change *change, const struct command_put *command, uint32_t *out_number);
 /* Store the blocks of a put as a new part under `manifest`, in place of any row of its number.
  * Completes *row, but for its blocks; the time is not earlier than the one that it has. */
 enum err part_store(struct change *change, const struct command_put *command, uint64_t manifest,

@@ -35,9 +35,12 @@ enum err job_release_parts(struct change *change, uint64_t id)
     return job_add(change, &job);
 }
 
-static bool job_keeps(const struct job_row *job, uint32_t number)
+/* A part may have been appended while the job was waiting. */
+static bool job_keeps(const struct job_row *job, const struct part_row *row)
 {
-    return job->kind == JOB_LEFTOVER && (job->kept.data[number / 8] >> (number % 8) & 1) != 0;
+    uint32_t number = row->part.number;
+    return job->kind == JOB_LEFTOVER &&
+           (row->origin == PART_APPENDED || (job->kept.data[number / 8] >> (number % 8) & 1) != 0);
 }
 
 /* A step over the parts of the job's upload from its cursor on. *out_done: it was the last one. */
@@ -62,7 +65,7 @@ static enum err parts_step(struct change *change, struct job_row *job, bool *out
             break;
         rows++;
         job->cursor = row.part.number;
-        if (job_keeps(job, row.part.number))
+        if (job_keeps(job, &row))
             continue;
         blocks += row_block_count(row.blocks);
         struct referrer owner = {.kind = REFERRER_PART, .id = row.part.id};

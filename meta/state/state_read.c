@@ -356,18 +356,34 @@ enum err state_upload_find(struct lane *lane, struct state *state, uint64_t buck
 
 /* --- objects made of parts --- */
 
-/* While the version's own referrer row is there, no part of its manifest was freed: checked
- * after the parts were read. */
+/* While the version's own referrer row is there, or that of an append to it, no part of its
+ * manifest was freed: checked after the parts were read. */
 static enum err manifest_check(struct lane *lane, struct state *state, const struct object *object)
 {
-    struct row_key key = row_key_2(TABLE_MANIFEST_REFERRER, object->manifest, object->stamp);
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    enum err err = read_row(lane, state, &key, &value);
-    return err == ERR_NOT_FOUND ? FAIL(ERR_STALE, "version was deleted") : err;
+    struct row_key prefix = row_key_1(TABLE_MANIFEST_REFERRER, object->manifest);
+    struct row_key own = row_key_2(TABLE_MANIFEST_REFERRER, object->manifest, object->stamp);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    struct slice value = {0};
+    kv_iterator_seek(iterator, row_key_slice(&own));
+    TRY(kv_iterator_error(iterator));
+    if (kv_iterator_valid(iterator)) {
+        TRY(bytes_row_decode(kv_iterator_value(iterator), &value));
+        if (slice_equal(kv_iterator_key(iterator), row_key_slice(&own)) ||
+            slice_equal(value, MANIFEST_WAS_EXTENDED))
+            return OK;
+    }
+    return FAIL(ERR_STALE, "version was deleted");
+}
+
+/* Ids are stamps, so a part with a later one was appended after the version was looked up. */
+static bool is_of_version(const struct part *part, uint64_t stamp)
+{
+    return part->id < stamp;
 }
 
 struct extent_builder {
     uint64_t offset; /* where the extents begin */
+    uint64_t stamp;  /* of the version */
     uint32_t max, capacity;
     bool encrypted;
     struct extent_page *page;
@@ -386,7 +402,9 @@ static enum err extents_of_part(struct lane *lane, struct state *state, uint64_t
         return FAIL(ERR_CORRUPT, "manifest names another part number=%u", part->number);
     struct extent_page *page = builder->page;
     uint32_t count = row_block_count(row.blocks);
-    struct extent extent = {.offset = part_offset, .part_number = (uint16_t)part->number};
+    struct extent extent = {.offset = part_offset,
+                            .part_number =
+                                row.origin == PART_WAS_OBJECT ? 0 : (uint16_t)part->number};
     for (uint32_t i = 0; i < count && page->count < builder->max; i++) {
         extent =
             extent_after(&extent, row_block(row.blocks, i), builder->encrypted, i + 1 == count);
@@ -410,7 +428,7 @@ static enum err extents_of_segment(struct lane *lane, struct state *state, uint6
     for (uint32_t i = 0; i < segment.count && builder->page->count < builder->max; i++) {
         const struct part *part = &segment.parts[i];
         uint64_t end = at + part->bytes;
-        if (end > builder->offset && part->bytes > 0)
+        if (end > builder->offset && part->bytes > 0 && is_of_version(part, builder->stamp))
             TRY(extents_of_part(lane, state, manifest, part, at, builder));
         at = end;
     }
@@ -436,8 +454,11 @@ enum err state_object_extents(struct lane *lane, struct state *state, const stru
 {
     assert(object->layout == LAYOUT_PARTS);
     AUTO(extent_page) page = mem_new(struct extent_page);
-    struct extent_builder builder = {
-        .offset = offset, .max = max, .encrypted = object->encryption.bytes > 0, .page = page};
+    struct extent_builder builder = {.offset = offset,
+                                     .stamp = object->stamp,
+                                     .max = max,
+                                     .encrypted = object->encryption.bytes > 0,
+                                     .page = page};
     enum err err = extents_read(lane, state, object->manifest, &builder);
     if (err == OK || err == ERR_NOT_FOUND)
         TRY(manifest_check(lane, state, object));
@@ -474,8 +495,10 @@ enum err state_object_parts(struct lane *lane, struct state *state, const struct
     for (; kv_iterator_valid(iterator) && !page->truncated; kv_iterator_next(iterator)) {
         struct manifest_row segment;
         TRY(manifest_row_decode(kv_iterator_value(iterator), &segment));
-        for (uint32_t i = 0; i < segment.count && !page->truncated; i++)
-            part_add(page, &capacity, &segment.parts[i], after, max);
+        for (uint32_t i = 0; i < segment.count && !page->truncated; i++) {
+            if (is_of_version(&segment.parts[i], object->stamp))
+                part_add(page, &capacity, &segment.parts[i], after, max);
+        }
     }
     TRY(kv_iterator_error(iterator));
     TRY(manifest_check(lane, state, object));

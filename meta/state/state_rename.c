@@ -111,11 +111,12 @@ static enum err check_intent(struct change *change, uint64_t intent, const struc
 /* The intent's id becomes that of the manifest. If it ends without one, the parts are freed. */
 static enum err apply_part(struct change *change, const struct command_put *put)
 {
-    TRY(put_check(put));
+    uint32_t number = 0;
+    TRY(part_check(change, put, &number));
     TRY(check_intent(change, put->upload_id, put));
-    struct row_key key = row_key_part(put->upload_id, put->part_number);
-    if (put->part_number == 0 || put->inline_bytes.bytes > 0 || change_has(change, &key) == OK)
-        return FAIL(ERR_INVALID, "invalid part number=%u", put->part_number);
+    struct row_key key = row_key_part(put->upload_id, number);
+    if (change_has(change, &key) == OK)
+        return FAIL(ERR_INVALID, "repeated part number=%u", number);
     TRY(part_store(change, put, put->upload_id, &(struct part_row){0}));
     return apply_intent_renew(change, put->upload_id);
 }

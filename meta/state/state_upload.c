@@ -5,6 +5,7 @@
  * the object is another referrer of the manifest. When the last one is gone a job frees the
  * parts in bounded steps (state_job.c). */
 #include "apply.h"
+#include "meta/features.h"
 #include "state_usage.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -37,10 +38,23 @@ static enum err apply_upload_create(struct change *change, const struct command_
     return OK;
 }
 
+enum err part_check(struct change *change, const struct command_put *command, uint32_t *out_number)
+{
+    TRY(put_check(command));
+    bool was_object = command->part_number == 0;
+    if (command->inline_bytes.bytes > 0 ||
+        (was_object && !(command->encrypted && change_has_feature(change, FEATURE_APPEND))))
+        return FAIL(ERR_INVALID, "invalid part number=%u", command->part_number);
+    *out_number = was_object ? 1 : command->part_number;
+    return OK;
+}
+
 enum err part_store(struct change *change, const struct command_put *command, uint64_t manifest,
                     struct part_row *row)
 {
-    row->part = (struct part){.number = command->part_number,
+    if (command->part_number == 0)
+        row->origin = PART_WAS_OBJECT;
+    row->part = (struct part){.number = command->part_number == 0 ? 1 : command->part_number,
                               .id = change_stamp(change),
                               .bytes = command->bytes,
                               .modified_ms = change_time_ms(change, row->part.modified_ms),
@@ -75,9 +89,8 @@ static enum err part_write(struct change *change, const struct command_put *comm
 static enum err apply_part_put(struct change *change, const struct command_put *command,
                                struct result *result)
 {
-    TRY(put_check(command));
-    if (command->part_number == 0 || command->inline_bytes.bytes > 0)
-        return FAIL(ERR_INVALID, "invalid part number=%u", command->part_number);
+    uint32_t number = 0;
+    TRY(part_check(change, command, &number));
     TRY(bucket_check_open(change, command->bucket_id));
     AUTO_VALUE(bytes) upload_value = {.max = ROW_VALUE_BYTES_MAX};
     struct upload_row upload;
@@ -85,7 +98,7 @@ static enum err apply_part_put(struct change *change, const struct command_put *
                     &upload));
     if (command->encrypted != (upload.encryption.bytes > 0))
         return FAIL(ERR_INVALID, "part is not encrypted like its upload");
-    struct row_key key = row_key_part(command->upload_id, command->part_number);
+    struct row_key key = row_key_part(command->upload_id, number);
     AUTO_VALUE(bytes) old_value = {.max = ROW_VALUE_BYTES_MAX};
     struct part_row old;
     enum err err = CHANGE_READ(change, &key, part_row, &old_value, &old);

@@ -368,7 +368,7 @@ struct extent {
     uint32_t bytes; /* ref.bytes, less the trailers of the chunks if the object is encrypted */
     /* The position that the block's chunks are authenticated for: */
     uint32_t first_chunk; /* counted from the start of the part, or of an object without parts */
-    uint16_t part_number; /* 0: the object has no parts */
+    uint16_t part_number; /* 0: the object has no parts, or had none when this was encrypted */
     bool ends_part;       /* the last block of the part or object */
 };
 struct extent_page {

@@ -319,7 +319,7 @@ static void split_root(struct history *history)
     PIN(SCHEDULE, .schedule = {RANGE_WORK_TRANSITION, SCHEDULE_BEGIN, bytes_slice(&row)});
 }
 
-static void rename_objects(struct history *history)
+static void rename_and_append(struct history *history)
 {
     uint64_t id = 1;
     PIN(BUCKET_OPEN, .bucket = {.id = id});
@@ -351,9 +351,13 @@ static void rename_objects(struct history *history)
     assert_int_equal(PIN(RENAME_PART, .put = part).err, OK);
     assert_int_equal(PIN(RENAME_LOCK, .across = across).err, OK);
     assert_int_equal(PIN(OBJECT_DELETE, .delete = {id, rename.source_key}).kind, RESULT_RENAMING);
-    assert_int_equal(PIN(RENAME_COMMIT, .across = across).err, OK);
+    uint64_t stamp = PIN(RENAME_COMMIT, .across = across).written.stamp;
     PIN(RENAME_END, .across = across);
     PIN(RENAME_FORGET, .across = across);
+
+    use.ref.id.sequence++;
+    part.part_number++;
+    assert_int_equal(PIN(APPEND, .append = {stamp, 4, part, {{7}, 2}}).err, OK);
 }
 
 static void commands_keep_their_bytes_and_effects(void **unused)
@@ -370,7 +374,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     split_root(&history);
     AUTO(meta_group) unsplit = server_new();
     history.server = unsplit;
-    rename_objects(&history);
+    rename_and_append(&history);
     assert_int_equal(fgetc(history.expected), EOF);
     assert_int_equal(fclose(history.expected), 0);
     assert_int_equal(history.mismatches, 0);

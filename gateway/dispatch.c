@@ -19,6 +19,7 @@ static const struct operation table[S3_OP_END] = {
     [S3_OP_DELETE_OBJECT] = {.run = op_delete_object, .frees = true},
     [S3_OP_DELETE_OBJECTS] = {.run = op_delete_objects, .frees = true},
     [S3_OP_COPY_OBJECT] = {.run = op_copy_object, .grows = true},
+    [S3_OP_RENAME_OBJECT] = {.run = op_rename_object},
     [S3_OP_GET_OBJECT_ATTRIBUTES] = {.run = op_get_object_attributes},
     [S3_OP_CREATE_MULTIPART_UPLOAD] = {.run = op_create_multipart_upload, .grows = true},
     [S3_OP_UPLOAD_PART] = {.run = op_upload_part, .grows = true},

@@ -38,6 +38,7 @@ static void tell(const struct context *context, const struct request_outcome *ou
     struct gateway_request told = {
         .id = exchange->request_id,
         .operation = s3_operation_name(outcome->operation),
+        .source_key = bytes_slice(&context->source_key),
         .source = exchange->peer,
         .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
         .access_key = context->access_key,
@@ -198,6 +199,7 @@ static enum s3_error handle(struct io *io, struct context *context, const struct
 static void context_deinit(struct context *context)
 {
     buf_pool_discharge(context->gateway->pool, context->charged_bytes);
+    bytes_deinit(&context->source_key);
     mem_free(context->class_names);
     meta_client_free(context->event_client);
     permissions_unref(context->permissions);

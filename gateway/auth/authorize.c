@@ -234,6 +234,31 @@ enum s3_error authorize_inherited_tags(struct io *io, struct context *context,
     return require_action(&to, "s3:PutObjectTagging", true);
 }
 
+enum s3_error authorize_rename(struct io *io, struct context *context, struct slice source_key,
+                               const struct object *source)
+{
+    const struct s3_operation_policy *read = s3_operation_policy(S3_OP_GET_OBJECT);
+    const struct s3_operation_policy *row = row_of(context);
+    assert(row->deletes_source);
+    if (decision_is_foregone(context, &context->bucket))
+        return S3_OK;
+    struct request_details old_name = {.key = source_key, .object = source};
+    struct request_details new_name = {.key = s3_request_key(context->request), .renamed = source};
+    AUTO_VALUE(policy_values)
+    from = decision_values(io, context, &context->bucket, read->keys, &old_name);
+    AUTO_VALUE(policy_values)
+    to = decision_values(io, context, &context->bucket, row->keys, &new_name);
+    TRY(require_action(&from, read->action, false));
+    TRY(require_action(&from, s3_operation_policy(S3_OP_DELETE_OBJECT)->action, false));
+    if (source == NULL)
+        return S3_OK;
+    TRY(apply_row(&to, row));
+    if (source->tags.bytes == 0)
+        return S3_OK;
+    TRY(require_action(&from, s3_operation_policy(S3_OP_GET_OBJECT_TAGGING)->action, true));
+    return require_action(&to, "s3:PutObjectTagging", true);
+}
+
 enum s3_error authorize_header(struct io *io, struct context *context, const char *action,
                                const struct object *object, bool *out_shown)
 {

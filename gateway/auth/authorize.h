@@ -30,6 +30,11 @@ enum s3_error authorize_inherited_tags(struct io *io, struct context *context,
                                        const struct bucket *bucket,
                                        const struct request_details *source);
 
+/* A RenameObject: reading and deleting `source_key`, and then, unless its `source` is NULL because
+ * there is none, writing such an object at the request's key. Tags count as for a copy. */
+enum s3_error authorize_rename(struct io *io, struct context *context, struct slice source_key,
+                               const struct object *source);
+
 /* Whether a Deny of `action` on the requested object hides the response headers that report it. */
 enum s3_error authorize_header(struct io *io, struct context *context, const char *action,
                                const struct object *object, bool *out_shown);

@@ -62,20 +62,27 @@ bool policy_values_continue_upload(const struct policy_values *values)
 {
     enum s3_operation operation = s3_request_operation(values->context->request);
     return operation == S3_OP_UPLOAD_PART || operation == S3_OP_UPLOAD_PART_COPY ||
-           operation == S3_OP_COMPLETE_MULTIPART_UPLOAD;
+           operation == S3_OP_COMPLETE_MULTIPART_UPLOAD || values->details->renamed != NULL;
 }
 
 const struct upload *policy_values_upload(struct policy_values *values)
 {
     const struct context *context = values->context;
+    const struct object *renamed = values->details->renamed;
     uint64_t id;
-    if (!values->has_upload &&
-        upload_text_parse(s3_request_query(context->request, "uploadId"), &id))
+    if (!values->has_upload && renamed != NULL) {
+        struct upload upload = {.tags = renamed->tags,
+                                .storage_class = renamed->storage_class,
+                                .encryption = renamed->encryption};
+        values->upload = mem_copy(&upload, sizeof upload);
+    } else if (!values->has_upload &&
+               upload_text_parse(s3_request_query(context->request, "uploadId"), &id)) {
         (void)was_found(values,
                         meta_upload_find(values->io, context->gateway->options.meta,
                                          values->bucket->id, values->details->key, id,
                                          &values->upload),
                         "upload lookup"); /* else it stays NULL */
+    }
     values->has_upload = true;
     return values->upload;
 }

@@ -25,6 +25,7 @@ struct request_details {
     struct slice location_constraint;
     struct slice if_match; /* of one entry of DeleteObjects */
     const struct role_request *role;
+    const struct object *renamed; /* to this key; it supplies the keys of the new version */
 };
 
 /* A listing that is only considered, to decide whether the caller could make it. */
@@ -66,7 +67,8 @@ s3_policy_value_fn policy_alias;
 
 /* The tags that the request sets, encoded. */
 struct slice policy_values_request_tags(struct policy_values *values);
-/* Whether the operation continues a multipart upload, whose creation supplies the keys. */
+/* Whether the operation continues a multipart upload, whose creation supplies the keys. The
+ * source of a rename stands for the upload that would create the same object. */
 bool policy_values_continue_upload(const struct policy_values *values);
 /* That upload, or NULL if there is none. */
 const struct upload *policy_values_upload(struct policy_values *values);

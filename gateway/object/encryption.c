@@ -5,7 +5,6 @@
 #include "caller.h"
 #include "gateway/chunk_cipher.h"
 #include "kms/kms.h"
-#include "meta/features.h"
 #include "sse_envelope.h"
 
 #include <openssl/crypto.h>
@@ -91,14 +90,7 @@ static enum s3_error authorize_key(struct io *io, struct context *context, const
 
 static enum s3_error check_level(struct io *io, struct context *context)
 {
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
-    if (!level_has(level, FEATURE_ENCRYPTION))
-        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
-                           "cannot encrypt objects: some hosts run an earlier release; finish the "
-                           "upgrade first");
-    return S3_OK;
+    return context_require_feature(io, context, FEATURE_ENCRYPTION, "encrypt objects");
 }
 
 static enum s3_error find_bucket_rule(struct io *io, struct context *context, struct bytes *value,

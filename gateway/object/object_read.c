@@ -246,6 +246,17 @@ static enum err read_stored(struct io *io, const struct gateway *gateway,
     }
 }
 
+enum err object_read_stored(struct io *io, struct context *context, const struct block_ref *block,
+                            uint32_t offset, uint32_t bytes, struct buf **out_buf,
+                            size_t *out_offset)
+{
+    struct fetch fetch = {.stored_bytes = bytes};
+    TRY(read_stored(io, context->gateway, block, offset, &fetch));
+    *out_buf = fetch.parts.of[0].buf;
+    *out_offset = fetch.parts.of[0].offset;
+    return OK;
+}
+
 static enum err read_block(struct io *io, struct object_reader *reader, const struct extent *extent,
                            struct fetch *fetch)
 {

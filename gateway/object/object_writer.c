@@ -308,9 +308,14 @@ enum err object_writer_commit(struct io *io, struct object_writer *writer,
         storage_demand_end(io, options->storage);
         TRY(err);
     }
+    object_writer_committed(writer);
+    return OK;
+}
+
+void object_writer_committed(struct object_writer *writer)
+{
     writer->intent = 0; /* the staged blocks belong to the object now */
     block_writer_free(TAKE(writer->finished));
-    return OK;
 }
 
 /* Repeat the checks that admitted the request, so that a stream that cannot be committed does not

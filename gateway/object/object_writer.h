@@ -28,6 +28,8 @@ void object_writer_digests(struct io *io, const struct object_writer *writer, co
  * meta_part_put. */
 enum err object_writer_commit(struct io *io, struct object_writer *writer,
                               const struct object_put *put, struct object_written *out_written);
+/* The caller has committed the put by another command. */
+void object_writer_committed(struct object_writer *writer);
 
 /* Write the whole body and finish: on S3_OK it is complete, verified and durable. Fills what
  * object_writer_finish fills; `out_values` are the digests that `reader` was made to compute. A

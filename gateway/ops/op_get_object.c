@@ -204,7 +204,8 @@ static enum s3_error answer_headers(struct io *io, struct context *context,
                      &(struct lifecycle_object){.key = object->key,
                                                 .tags = object->tags,
                                                 .bytes = object->bytes,
-                                                .modified_ms = object->modified_ms});
+                                                .modified_ms = version_created_ms(
+                                                    object->modified_ms, object->renamed_ms)});
     TRY(attributes_to_answer(context, object->attributes));
     bool shows_tags = false;
     if (object->tags.bytes > 0)

@@ -25,6 +25,7 @@ operation_fn op_get_object;  /* HEAD too */
 operation_fn op_delete_object;
 operation_fn op_delete_objects;
 operation_fn op_copy_object;
+operation_fn op_rename_object;
 operation_fn op_get_object_attributes;
 operation_fn op_create_multipart_upload;
 operation_fn op_upload_part;

@@ -205,6 +205,19 @@ enum s3_error context_refuse_unsupported(struct context *context)
     return S3_OK;
 }
 
+enum s3_error context_require_feature(struct io *io, struct context *context, enum feature feature,
+                                      const char *what)
+{
+    uint32_t level = 0;
+    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
+                      "feature level"));
+    if (!level_has(level, feature))
+        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
+                           "cannot %s: some hosts run an earlier release; finish the upgrade first",
+                           what);
+    return S3_OK;
+}
+
 /* Of the pool: a buffer, or a charge alone where out_buf is NULL. */
 static enum s3_error take_memory(struct io *io, struct buf_pool *pool, size_t bytes,
                                  struct buf **out_buf)
@@ -389,6 +402,15 @@ enum s3_error context_write_conditions(struct context *context,
     *out_conditions = (struct write_conditions){0};
     context_write_condition(&condition, out_conditions);
     return S3_OK;
+}
+
+bool write_conditions_hold(const struct write_conditions *conditions, const struct object *current)
+{
+    assert(conditions->kind <= CONDITION_ETAG);
+    if (current == NULL)
+        return conditions->kind == CONDITION_NONE || conditions->kind == CONDITION_ABSENT;
+    return conditions->kind == CONDITION_ETAG ? object_etag_equal(&conditions->etag, &current->etag)
+                                              : conditions->kind != CONDITION_ABSENT;
 }
 
 enum s3_error context_written(struct context *context, const struct write_conditions *conditions,

@@ -6,6 +6,7 @@
 #pragma once
 #include "gateway/gateway.h"
 #include "meta/bucket_lookup.h"
+#include "meta/features.h"
 #include "runtime/sync.h"
 #include "s3/checksum.h"
 #include "s3/condition.h"
@@ -78,6 +79,7 @@ struct context {
     uint64_t key_expires_ms; /* of the key that signed, or the session's parent; 0: never */
     bool authorized_by_tags; /* a policy looked at the tags of an object; see authorize_found */
     struct bucket bucket;    /* filled by context_bucket */
+    struct bytes source_key; /* of a rename, for the request log */
     struct class_names *class_names;  /* see context_class.h; NULL until they are needed */
     struct meta_client *event_client; /* see context_events.h; likewise */
     struct bucket_lookup lookup;      /* see context_look_up_bucket */
@@ -143,6 +145,10 @@ enum s3_error context_header_number(struct context *context, const char *name, u
  * encryption, appending. */
 enum s3_error context_refuse_unsupported(struct context *context);
 
+/* S3_NOT_IMPLEMENTED, "cannot WHAT: ...", while the cluster is below the level of the feature. */
+enum s3_error context_require_feature(struct io *io, struct context *context, enum feature feature,
+                                      const char *what);
+
 /* A buffer for body bytes, charged to the gateway's budget; waits while that is used up.
  * S3_SLOW_DOWN. */
 enum s3_error context_buf(struct io *io, struct context *context, size_t bytes,
@@ -188,6 +194,8 @@ enum s3_error context_write_conditions(struct context *context,
 /* The same for a condition that was parsed elsewhere: sets kind and etag. */
 void context_write_condition(const struct write_condition *condition,
                              struct write_conditions *conditions);
+/* Whether such conditions hold for the current version, which is NULL if there is none. */
+bool write_conditions_hold(const struct write_conditions *conditions, const struct object *current);
 /* What the client hears of meta_object_put and its kin: S3_NO_SUCH_KEY for a condition on a missing
  * key, S3_NO_SUCH_BUCKET, S3_PRECONDITION_FAILED, else as s3_error_from. */
 enum s3_error context_written(struct context *context, const struct write_conditions *conditions,

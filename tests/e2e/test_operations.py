@@ -1215,7 +1215,7 @@ def test_the_rest_is_501_on_buckets(server, bucket, method, setting):
 
 @pytest.mark.parametrize(
     "method,setting",
-    [("POST", "select"), ("GET", "torrent"), ("PUT", "renameObject"), ("PUT", "unheard-of"), ("DELETE", "unheard-of")],
+    [("POST", "select"), ("GET", "torrent"), ("PUT", "unheard-of"), ("DELETE", "unheard-of")],
 )  # fmt: skip
 def test_the_rest_is_501_on_objects(server, bucket, method, setting):
     request(server, "PUT", bucket, "k", body=b"stays")

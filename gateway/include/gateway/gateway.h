@@ -19,6 +19,7 @@ struct gateway_request {
     uint64_t id;
     const char *operation;
     struct slice bucket, key; /* empty: none, or not understood */
+    struct slice source_key;  /* of a rename, else empty */
     struct slice source;      /* address of the client */
     struct slice agent;       /* what the client calls itself */
     const char *access_key;   /* "" when nobody proved to have signed */

@@ -13,6 +13,7 @@
 #include "meta/key_options.h"
 #include "meta/quota.h"
 #include "meta/range_outage.h"
+#include "meta/rename.h"
 #include "meta/settings.h"
 #include "s3/date.h"
 #include "s3/signer.h"
@@ -568,6 +569,14 @@ ABSENT(meta_part_list, uint64_t bucket_id, struct slice key, uint64_t upload_id,
 ABSENT(meta_upload_complete, const struct upload_complete *complete,
        struct object_written *out_written)
 ABSENT(meta_upload_abort, uint64_t bucket_id, struct slice key, uint64_t upload_id)
+ABSENT(meta_rename, const struct rename_request *request, struct object_written *out_written)
+ABSENT(meta_rename_check_token, const struct rename_request *request,
+       struct object_written *out_written)
+ABSENT(meta_rename_begin, const struct rename_request *request, uint64_t *out_intent,
+       struct object_written *out_written)
+ABSENT(meta_rename_part, uint64_t intent, uint32_t part_number, const struct object_put *put)
+ABSENT(meta_rename_commit, const struct rename_request *request, const struct rename_copy *copy,
+       struct object_written *out_written)
 
 enum err meta_identity_root(struct io *io, struct meta_client *client,
                             struct identity *out_identity)

@@ -44,6 +44,8 @@
     X(S3_EXPIRED_TOKEN, "ExpiredToken", 400, "The provided token has expired.")                    \
     X(S3_HTTP_VERSION_NOT_SUPPORTED, "HttpVersionNotSupported", 505,                               \
       "The HTTP version is not supported.")                                                        \
+    X(S3_IDEMPOTENCY_PARAMETER_MISMATCH, "IdempotencyParameterMismatch", 400,                      \
+      "The client token was used for a request with other parameters.")                            \
     X(S3_ILLEGAL_LOCATION_CONSTRAINT, "IllegalLocationConstraintException", 400,                   \
       "The location constraint is incompatible with this endpoint.")                               \
     X(S3_ILLEGAL_VERSIONING_CONFIGURATION, "IllegalVersioningConfigurationException", 400,         \

@@ -31,8 +31,9 @@ struct s3_operation_policy {
     const char *action;  /* NULL: the operation is not implemented, or policies do not govern it */
     const char *synonym; /* a name for this operation that MinIO policies use, or NULL */
     unsigned keys;       /* set of enum s3_key_group */
-    bool reads_body;     /* the body supplies keys, so the handler authorizes after reading it */
+    bool reads_body;     /* the body or an object supplies keys, so the handler authorizes */
     bool reads_source;   /* also requires what GetObject requires, on the copy source */
+    bool deletes_source; /* and what DeleteObject requires */
     struct s3_requirement extra[S3_EXTRA_ACTIONS_MAX]; /* up to the first without an action */
 };
 

@@ -785,8 +785,8 @@ static void what_shale_has_not_is_never_a_plain_put(void **state)
     static const struct expectation steps[] = {
         {"rename",
          {.method = "PUT", .target = "/bucket/fox?renameObject"},
-         501,
-         "NotImplemented",
+         400,
+         "InvalidArgument",
          NULL,
          NULL},
         {"select",

@@ -55,7 +55,8 @@ static void append_operation(struct bytes *out, enum s3_operation operation)
     const char *separator = " ";
     bytes_append_format(out, "| %s | `%s` |", s3_operation_name(operation), row->action);
     if (row->reads_source) {
-        bytes_append_text(out, " `s3:GetObject` on the source");
+        bytes_append_format(out, " `s3:GetObject`%s on the source",
+                            row->deletes_source ? " and `s3:DeleteObject`" : "");
         separator = "; ";
     }
     for (unsigned i = 0; i < S3_EXTRA_ACTIONS_MAX && row->extra[i].action != NULL; i++) {

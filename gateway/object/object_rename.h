@@ -1,0 +1,20 @@
+/* Renaming an object of context->bucket to the request's key (meta/rename.h). Sends no response. */
+#pragma once
+#include "context.h"
+#include "meta/rename.h"
+
+struct object_renaming {
+    struct slice source_key; /* valid (s3_key_check) */
+    struct read_conditions source_conditions;
+    struct write_conditions conditions; /* on the destination, as are the next two */
+    struct slice if_modified_since, if_unmodified_since; /* as in struct read_conditions */
+    struct slice client_token;                           /* empty: none */
+};
+
+/* Authorizes the request, which must be a RenameObject. S3_OK also if the client token shows that
+ * the rename was done before. S3_NO_SUCH_KEY: there is no source. S3_PRECONDITION_FAILED,
+ * S3_IDEMPOTENCY_PARAMETER_MISMATCH, S3_INVALID_REQUEST (the keys are the same), and errors of
+ * context_written. */
+enum s3_error object_rename(struct io *io, struct context *context,
+                            const struct object_renaming *renaming,
+                            struct object_written *out_written);

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 enum {
-    PART_BYTES_MIN = 5 << 20,
     SHOWN_BYTES_MAX = 64, /* of a value in an answer */
 };
 
@@ -146,7 +145,7 @@ enum s3_error completion_build(struct context *context, const struct upload *upl
         const struct body_part *named = &list->parts[i];
         const struct part *part = find_stored(stored, named->part_number, &index);
         TRY(check_part(context, upload, named, part, has_checksums));
-        if (part->bytes < PART_BYTES_MIN && i + 1 < list->part_count)
+        if (part->bytes < MULTIPART_PART_BYTES_MIN && i + 1 < list->part_count)
             return too_small(context, named, part->bytes);
         out_completion->parts[out_completion->part_count++] = *part;
         out_completion->bytes += part->bytes;

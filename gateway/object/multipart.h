@@ -4,6 +4,8 @@
 
 struct object_writer;
 
+enum { MULTIPART_PART_BYTES_MIN = 5 << 20 }; /* of all parts of an upload but the last */
+
 /* Begin an upload that will make a version like `draft`. S3_QUOTA_EXCEEDED. */
 enum s3_error multipart_create(struct io *io, struct context *context, struct object_draft *draft,
                                uint64_t *out_upload_id);

@@ -7,6 +7,7 @@
 #include "context_events.h"
 #include "copy_across.h"
 #include "copy_source.h"
+#include "multipart.h"
 #include "object_rewrite.h"
 #include "protection.h"
 #include "quota_check.h"
@@ -193,6 +194,9 @@ static bool shares_blocks(const struct copy *copy, const struct object *source,
         return false;
     /* The sums of the whole, derived from those of the parts, would give the content away. */
     if (encryption_hides_digests(encryption) && source->etag.part_count > 0)
+        return false;
+    /* Only appends make parts so small. As in S3, a copy is the way to get rid of them. */
+    if (source->etag.part_count > 1 + source->bytes / MULTIPART_PART_BYTES_MIN)
         return false;
     return encryption_is_same(encryption, &copy->draft->encryption);
 }

@@ -68,7 +68,8 @@ void object_reader_free(struct object_reader *reader)
 /* Append the extents of the range from *offset on, at most one page, and advance *offset. */
 static enum err load_page(struct io *io, struct object_reader *reader, uint64_t *offset)
 {
-    uint64_t usual = (reader->end - *offset) / EXTENT_BYTES_USUAL + 2;
+    /* The pages double, because appended parts can be far smaller. */
+    uint64_t usual = (reader->end - *offset) / EXTENT_BYTES_USUAL + 2 + reader->extent_count;
     AUTO(extent_page) page = NULL;
     TRY(meta_object_extents(io, reader->context->gateway->options.meta, reader->object, *offset,
                             (uint32_t)(usual < EXTENT_PAGE_MAX ? usual : EXTENT_PAGE_MAX), &page));
@@ -119,6 +120,8 @@ static enum err reload_extents(struct io *io, struct object_reader *reader)
         err =
             meta_version_find(io, reader->context->gateway->options.meta, reader->object->bucket_id,
                               reader->object->key, &ref, false, &object);
+        if (err == ERR_NOT_FOUND && reader->object->layout == LAYOUT_PARTS)
+            return load_extents(io, reader); /* an append keeps the parts */
         if (err != OK)
             return err == ERR_NOT_FOUND ? FAIL(ERR_STALE, "version was deleted") : err;
         object_free(reader->reloaded);

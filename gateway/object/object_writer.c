@@ -25,6 +25,7 @@ struct object_writer {
     struct chunk_encryptor *encryptor; /* NULL: the bytes are stored as they are */
     struct buf *chunks;                /* ciphertext that was not yet stored, or NULL */
     size_t chunks_bytes;
+    struct digest *tee;      /* borrowed, or NULL */
     uint64_t plain_bytes;    /* appended so far */
     uint64_t expected_bytes; /* to be stored; UINT64_MAX: unknown */
     uint64_t bytes;          /* stored so far */
@@ -242,10 +243,17 @@ static enum s3_error make_room(struct io *io, struct object_writer *writer)
     return context_buf(io, writer->context, bytes, &writer->chunks);
 }
 
+void object_writer_tee(struct object_writer *writer, struct digest *digest)
+{
+    writer->tee = digest;
+}
+
 enum s3_error object_writer_append(struct io *io, struct object_writer *writer, struct buf *buf,
                                    size_t offset, size_t bytes)
 {
     writer->plain_bytes += bytes;
+    if (writer->tee != NULL)
+        digest_update(writer->tee, buf_slice(buf, offset, bytes));
     if (writer->encryptor == NULL)
         return store(io, writer, buf, offset, bytes);
     /* Not in place: the plaintext is still being hashed. */

@@ -13,6 +13,8 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
 /* Staged blocks of one that was not committed are given up after the answer; never waits. */
 void object_writer_free(struct object_writer *writer);
 DEFINE_AUTO(object_writer, object_writer_free)
+/* From now on, also feed the plaintext to `digest`, which is borrowed. */
+void object_writer_tee(struct object_writer *writer, struct digest *digest);
 /* Takes a reference to buf; the caller does not change those bytes afterwards. */
 enum s3_error object_writer_append(struct io *io, struct object_writer *writer, struct buf *buf,
                                    size_t offset, size_t bytes);

@@ -179,24 +179,12 @@ enum s3_error context_header_number(struct context *context, const char *name, u
                         out_value);
 }
 
-/* A header and the one value, if any, that means what Shale does anyway. */
-static const struct unsupported {
-    const char *header;
-    const char *accepted;
-    enum s3_error error;
-} unsupported[] = {
-    {"x-amz-write-offset-bytes", NULL, S3_NOT_IMPLEMENTED},
-};
-
 enum s3_error context_refuse_unsupported(struct context *context)
 {
-    for (unsigned i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
-        const struct unsupported *row = &unsupported[i];
-        struct slice value = s3_request_header(context->request, row->header);
-        if (value.bytes == 0 || (row->accepted != NULL && slice_equal_text(value, row->accepted)))
-            continue;
-        s3_failure_add(&context->failure, "Header", slice_of_text(row->header));
-        return S3_FAIL(row->error, "header=%s", row->header);
+    if (s3_request_operation(context->request) != S3_OP_PUT_OBJECT &&
+        s3_request_header(context->request, WRITE_OFFSET_HEADER).bytes > 0) {
+        s3_failure_add(&context->failure, "Header", SLICE_LITERAL(WRITE_OFFSET_HEADER));
+        return S3_FAIL(S3_NOT_IMPLEMENTED, "only PutObject appends");
     }
     struct slice version = s3_request_query(context->request, "versionId");
     if (version.data != NULL)

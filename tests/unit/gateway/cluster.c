@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kms/kms.h"
+#include "meta/append.h"
 #include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
 #include "meta/event_streams.h"
@@ -569,6 +570,7 @@ ABSENT(meta_part_list, uint64_t bucket_id, struct slice key, uint64_t upload_id,
 ABSENT(meta_upload_complete, const struct upload_complete *complete,
        struct object_written *out_written)
 ABSENT(meta_upload_abort, uint64_t bucket_id, struct slice key, uint64_t upload_id)
+ABSENT(meta_object_append, const struct object_append *append, struct object_written *out_written)
 ABSENT(meta_rename, const struct rename_request *request, struct object_written *out_written)
 ABSENT(meta_rename_check_token, const struct rename_request *request,
        struct object_written *out_written)

@@ -37,6 +37,8 @@
       "A conflicting operation occurred during the request. Try again.")                           \
     X(S3_CROSS_LOCATION_LOGGING_PROHIBITED, "CrossLocationLoggingProhibited", 403,                 \
       "Cross-Region logging is not allowed.")                                                      \
+    X(S3_ENCRYPTION_TYPE_MISMATCH, "EncryptionTypeMismatch", 400,                                  \
+      "The object is encrypted differently; send the encryption headers that created it.")         \
     X(S3_ENTITY_TOO_LARGE, "EntityTooLarge", 400,                                                  \
       "Your proposed upload exceeds the maximum allowed object size.")                             \
     X(S3_ENTITY_TOO_SMALL, "EntityTooSmall", 400,                                                  \
@@ -99,6 +101,8 @@
     X(S3_INVALID_TOKEN, "InvalidToken", 400,                                                       \
       "The provided token is malformed or otherwise invalid.")                                     \
     X(S3_INVALID_URI, "InvalidURI", 400, "Couldn't parse the specified URI.")                      \
+    X(S3_INVALID_WRITE_OFFSET, "InvalidWriteOffset", 400,                                          \
+      "The write offset is not the current size of the object.")                                   \
     X(S3_KEY_TOO_LONG, "KeyTooLongError", 400, "Your key is too long.")                            \
     X(S3_KMS_DISABLED, "KMS.DisabledException", 400, "The key is disabled.")                       \
     X(S3_KMS_NOT_FOUND, "KMS.NotFoundException", 400, "The key does not exist.")                   \
@@ -188,6 +192,8 @@
     X(S3_SLOW_DOWN, "SlowDown", 503, "Please reduce your request rate.")                           \
     X(S3_TOO_MANY_BUCKETS, "TooManyBuckets", 400,                                                  \
       "You have attempted to create more buckets than allowed")                                    \
+    X(S3_TOO_MANY_PARTS, "TooManyParts", 400,                                                      \
+      "The object has reached part 10000; copy it, and append to the copy.")                       \
     X(S3_UNEXPECTED_CONTENT, "UnexpectedContent", 400, "This request does not support content.")   \
     X(S3_UNRESOLVABLE_GRANT, "UnresolvableGrantByEmailAddress", 400,                               \
       "The email address you provided does not match any account on record.")                      \

@@ -7,7 +7,7 @@ add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_v
                sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c
-               sim_buckets.c
+               sim_buckets.c sim_renames.c linearizability.c
                sim_admin_call.c sim_segment.c sim_leaks.c)
 target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 meta meta_format
                       storaged storaged_format kv runtime_sim base PkgConfig::CRYPTO)
@@ -114,6 +114,8 @@ shale_sim_seeds(splits_versions "quick;full" 3011
 shale_sim_seeds(splits_events "quick;full" 1 sim_cluster --splits --events --faults 3)
 shale_sim_seeds(splits_roles "quick;full" 1 sim_cluster --splits --roles --gateways --faults 3)
 shale_sim_seeds(splits_growth "quick;full" 1 sim_cluster --splits --growth --faults 3)
+shale_sim_seeds(splits_renames "quick;full" 1
+                sim_cluster --renames --splits --pack --encrypt --faults 3)
 shale_sim_test(fencing "quick;full" sim_fencing)
 shale_sim_test(register_0 quick sim_register 1 1 a_partitioned_majority)
 # One test per seed, here and for sim_load: under the sanitizers, several exceed the limit.

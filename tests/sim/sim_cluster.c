@@ -5,7 +5,7 @@
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
- *             [--pack] [--splits]
+ *             [--pack] [--splits] [--renames]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -15,6 +15,7 @@
  * with all roles. Clients use the internal gateway of any of them.
  * --gateways adds two gateways to the random faults. The slow reader then uses one of them.
  * --pack packs small objects after a second (sim_packing.h). --promise writes none.
+ * --renames adds racing renames and appends to the random faults (sim_renames.h).
  * --splits splits and moves key ranges during any of these (sim_splits.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
@@ -30,6 +31,7 @@
 #include "sim_growth.h"
 #include "sim_leaks.h"
 #include "sim_packing.h"
+#include "sim_renames.h"
 #include "sim_scenarios.h"
 #include "sim_splits.h"
 #include "sim_versions.h"
@@ -223,6 +225,8 @@ static void look_for_content(struct operation *operation, const struct memory_ex
     operation->found = 0;
     if (!whole)
         operation->status = 0; /* cut off under way, as the client sees */
+    if (operation->out_body != NULL)
+        bytes_append(operation->out_body, body);
     while (operation->found < operation->expected_count &&
            !has_content(&operation->expected[operation->found], body))
         operation->found++;
@@ -242,9 +246,10 @@ static void perform(struct io *io, void *argument)
     operation->status = 0;
     if (requester.node == NULL)
         return;
-    (void)io_set_deadline(io, io_now_ns(io) + 20 * SECOND_NS);
+    (void)io_set_deadline(
+        io, io_now_ns(io) + (operation->timeout_ns != 0 ? operation->timeout_ns : 20 * SECOND_NS));
     request_perform(io, &requester, &operation->request, &memory, &operation->status);
-    if (operation->status == 200 && operation->expected_count > 0)
+    if (operation->status == 200 && (operation->expected_count > 0 || operation->out_body != NULL))
         look_for_content(operation, &memory);
     if (host->world->inspect != NULL)
         host->world->inspect(operation, &memory);
@@ -456,6 +461,9 @@ static void clients_fiber(struct io *io, void *argument)
         die(world, "no fiber", "");
     world->clients_running += world->packs;
     if (world->packs && io_spawn(io, packing_client_fiber, world) != OK)
+        die(world, "no fiber", "");
+    world->clients_running += world->races;
+    if (world->races && io_spawn(io, renames_client_fiber, world) != OK)
         die(world, "no fiber", "");
     for (unsigned i = 0; i < CLIENTS; i++) {
         struct client client = {world, &world->keys[i * KEYS_PER_CLIENT]};
@@ -734,7 +742,7 @@ static unsigned hosts_of_seed(uint64_t seed)
 struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
-    bool encrypts, packs, verbose, versions, growth, events, roles, gateways, splits;
+    bool encrypts, packs, verbose, versions, growth, events, roles, gateways, splits, renames;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -746,6 +754,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                      : strcmp(argv[i], "--encrypt") == 0  ? &given.encrypts
                      : strcmp(argv[i], "--pack") == 0     ? &given.packs
                      : strcmp(argv[i], "--splits") == 0   ? &given.splits
+                     : strcmp(argv[i], "--renames") == 0  ? &given.renames
                      : strcmp(argv[i], "--versions") == 0 ? &given.versions
                      : strcmp(argv[i], "--events") == 0   ? &given.events
                      : strcmp(argv[i], "--growth") == 0   ? &given.growth
@@ -770,7 +779,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
                  "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
-                 "[--gateways] [--pack] [--splits]");
+                 "[--gateways] [--pack] [--splits] [--renames]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -783,10 +792,10 @@ static struct arguments parse_arguments(int argc, char **argv)
                 PROMISE_HOSTS_MAX);
         exit(2);
     }
-    if ((given.events || given.gateways) && (given.growth || given.scenarios != 0)) {
-        fprintf(
-            stderr,
-            "sim_cluster: --events and --gateways cannot be combined with --promise or --growth\n");
+    if ((given.events || given.gateways || given.renames) &&
+        (given.growth || given.scenarios != 0)) {
+        fprintf(stderr, "sim_cluster: --events, --gateways and --renames cannot be combined with "
+                        "--promise or --growth\n");
         exit(2);
     }
     if (given.roles && (given.growth || given.scenarios != 0 || given.hosts != 0)) {
@@ -809,6 +818,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .versions = given->versions,
                             .encrypts = given->encrypts,
                             .packs = given->packs,
+                            .races = given->renames,
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
     make_world(world);
@@ -830,6 +840,8 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     free_world(world);
     events_free(events);
     totals->acknowledged += world->acknowledged;
+    totals->renames += world->renames;
+    totals->appends += world->appends;
     totals->unknown += world->unknown;
     totals->refused += world->refused;
     totals->verified += world->verified;
@@ -858,6 +870,8 @@ int main(int argc, char **argv)
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
     if (given.packs)
         printf(" %" PRIu64 " versions packed,", totals->packed);
+    if (given.renames)
+        printf(" %" PRIu64 " renames, %" PRIu64 " appends,", totals->renames, totals->appends);
     if (given.splits)
         printf(" %" PRIu64 " splits, %" PRIu64 " hints, %" PRIu64 " listings verified,",
                splits.splits, splits.hints, splits.listings);

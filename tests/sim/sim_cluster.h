@@ -75,7 +75,7 @@ struct world {
     uint64_t log_segment_bytes; /* 0: as sim_node_options has it */
     bool is_timed;              /* the oracle bounds the duration of requests */
     uint64_t day_ms;            /* of lifecycle rules; 0: a day */
-    uint64_t acknowledged, unknown, refused, verified, packed;
+    uint64_t acknowledged, unknown, refused, verified, packed, renames, appends;
     uint64_t faults[FAULT_COUNT];
     uint64_t scenarios[SCENARIOS_MAX], claims_checked; /* sim_scenarios.h */
     const char *scenario;                              /* that runs; NULL: none */
@@ -83,6 +83,7 @@ struct world {
     bool versions;               /* buckets keep them, see sim_versions.h */
     bool encrypts;               /* sim_encryption.h */
     bool packs;                  /* sim_packing.h */
+    bool races;                  /* sim_renames.h */
     struct split_driver *splits; /* sim_splits.h; NULL: none runs */
     bool bucket_made, read_slowly, clients_end, verbose;
     /* Changes the options of a host at each start. May be NULL. */
@@ -97,8 +98,10 @@ struct operation {
     struct request request;
     const struct content *expected; /* of an answer to GET: the content that it has is looked for */
     uint32_t expected_count;
-    uint32_t found; /* which; expected_count: none */
+    uint32_t found;         /* which; expected_count: none */
+    struct bytes *out_body; /* NULL, or it receives the body of a 200 */
     uint64_t send_delay_ns;
+    uint64_t timeout_ns; /* after which the gateway gives up; 0: 20 seconds */
     unsigned status;
     void *context; /* for world.inspect */
 };

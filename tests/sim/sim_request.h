@@ -34,7 +34,7 @@ struct request {
     struct slice body;
     struct {
         const char *name, *value; /* value NULL: not sent */
-    } headers[2];
+    } headers[3];
     char *out_version; /* NULL, or room for REQUEST_VERSION_BYTES: the answer's x-amz-version-id */
 };
 

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "meta/range_recovery.h"
 #include "meta/ranges.h"
+#include "sim_renames.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -114,7 +115,8 @@ static enum err draw_position(struct io *io, struct world *world, struct meta_cl
 {
     AUTO(bucket_page) buckets = NULL;
     AUTO(list_page) page = NULL;
-    TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of(NULL, 0), 100, &buckets));
+    const char *prefix = world->races && draw(world, 2) == 0 ? RENAMES_BUCKET : "";
+    TRY(meta_bucket_list(io, meta, slice_of_text(prefix), slice_of(NULL, 0), 100, &buckets));
     if (buckets->count == 0)
         return ERR_NOT_FOUND;
     struct key_position at = {.bucket_id = buckets->buckets[draw(world, buckets->count)].id};

@@ -26,6 +26,7 @@ EVENTS = (*LIVES, "--events", "--faults", "3")
 BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
+RENAMES = (*LIVES, "--renames", "--splits", "--pack", "--encrypt", "--hosts", "3", "--faults", "3")
 SPLIT_MODEL = ("test_split_model",)
 
 
@@ -43,6 +44,24 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 
 
 MUTANTS = (
+    Mutant("reader-ignores-rename-lock", "meta/client_object.c", "if (object->has_rename_lock) {", "if (false) {",
+           RENAMES),
+    Mutant("writer-ignores-rename-lock", "meta/state/state_rename.c", "change->rename_lock.key.bytes == 0 ||",
+           "true ||", RENAMES),
+    Mutant("rename-locks-another-version", "meta/state/state_rename.c", "request->source_stamp != row->stamp",
+           "false", RENAMES),
+    Mutant("rename-forgets-its-token", "meta/state/state_rename_token.c",
+           "CHANGE_WRITE(change, &key, token_row, &row);", "(void)row;", RENAMES),
+    Mutant("abandoned-rename-stays", "meta/rename_task.c", "if (!finisher->is_due)", "if (true)", RENAMES),
+    Mutant("open-rename-is-unlocked", "meta/client_rename_settle.c", "if (asked.outcome == RENAME_UNDECIDED) {",
+           "if (false) {", RENAMES),
+    Mutant("append-ignores-a-race", "meta/state/state_append.c", "TRY(check_version(change, command, &old));",
+           "TRY(old.exists ? OK : check_version(change, command, &old));", RENAMES),
+    Mutant("append-changes-the-nonce", "meta/state/state_append.c", "put->encrypted ? PART_WAS_OBJECT : PART_UPLOADED",
+           "PART_UPLOADED", RENAMES),
+    Mutant("append-extends-a-copy", "meta/state/state_append.c", "referrers == 1 &&", "", ("test_state_append",)),
+    Mutant("appended-part-is-a-leftover", "meta/state/state_job.c", "row->origin == PART_APPENDED ||", "",
+           ("test_state_append",)),
     Mutant("marker-has-no-event", "meta/state/state_version.c",
            "event_note(change, EVENT_REMOVED_MARKER, bucket_id, key, &marker);", "", EVENTS),
     Mutant("refused-write-keeps-its-rows", "meta/state/state_event_queue.c", "result->kind = RESULT_QUEUE_FULL;",

@@ -370,6 +370,7 @@ stage_sim_ranges() {
         "40 sim_cluster --splits --promise all --faults 3" \
         "20 sim_cluster --splits --growth --faults 3" \
         "3 sim_cluster --splits --pack --encrypt --versions --faults 3" \
+        "20 sim_cluster --splits --renames --pack --faults 3" \
         "3 sim_cluster --splits --roles --gateways --faults 3"
 }
 

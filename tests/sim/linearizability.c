@@ -1,0 +1,109 @@
+/* See linearizability.h. */
+#include "linearizability.h"
+
+#include "base/crc.h"
+#include "base/hash.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+enum { SEEN_MAX = 1 << 16 };
+
+struct model {
+    uint64_t done, used_tokens; /* bit sets */
+    struct value values[HISTORY_KEYS];
+};
+
+static unsigned apply_append(struct value *value, const struct call *call)
+{
+    if (value->bytes != call->offset)
+        return value->bytes == 0 ? 404 : 400;
+    value->crc = crc32c_combine(value->crc, call->value.crc, call->value.bytes);
+    value->bytes += call->value.bytes;
+    return 200;
+}
+
+static unsigned apply_rename(struct model *model, const struct call *call)
+{
+    struct value *source = &model->values[call->source];
+    bool is_taken = call->only_if_new && model->values[call->key].bytes > 0;
+    if ((model->used_tokens >> call->token & 1) != 0)
+        return 200;
+    if (source->bytes == 0 && is_taken)
+        return call->status == 412 ? 412 : 404; /* either is right */
+    if (source->bytes == 0 || is_taken)
+        return is_taken ? 412 : 404;
+    model->used_tokens |= UINT64_C(1) << call->token;
+    model->values[call->key] = *source;
+    *source = (struct value){0};
+    return 200;
+}
+
+/* Returns whether the call has the response that it would get now. */
+static bool apply(struct model *model, const struct call *call)
+{
+    struct value *value = &model->values[call->key];
+    switch (call->kind) {
+    case CALL_GET:
+        return value->crc == call->value.crc && value->bytes == call->value.bytes;
+    case CALL_LIST:
+        return value->bytes == call->value.bytes;
+    case CALL_PUT:
+    case CALL_DELETE:
+        *value = call->value;
+        return true;
+    case CALL_APPEND:
+        return apply_append(value, call) == call->status || call->status == 0;
+    case CALL_RENAME:
+        return apply_rename(model, call) == call->status || call->status == 0;
+    }
+    return false;
+}
+
+/* `seen` is a cache of the hashes of models that lead nowhere. */
+static bool search(const struct history *history, const struct model *model, uint64_t *seen)
+{
+    uint64_t hash = hash64_of(slice_of(model, sizeof *model));
+    if (seen[hash % SEEN_MAX] == hash)
+        return false;
+    uint64_t first_end_ns = UINT64_MAX;
+    for (unsigned i = 0; i < history->count; i++) {
+        const struct call *call = &history->calls[i];
+        if ((model->done >> i & 1) == 0 && call->status != 0 && call->ended_ns < first_end_ns)
+            first_end_ns = call->ended_ns;
+    }
+    if (first_end_ns == UINT64_MAX)
+        return true;
+    for (unsigned i = 0; i < history->count; i++) {
+        struct model next = *model;
+        next.done |= UINT64_C(1) << i;
+        if (next.done != model->done && history->calls[i].began_ns <= first_end_ns &&
+            apply(&next, &history->calls[i]) && search(history, &next, seen))
+            return true;
+    }
+    seen[hash % SEEN_MAX] = hash;
+    return false;
+}
+
+bool history_is_linearizable(const struct history *history)
+{
+    uint64_t *seen = mem_alloc_array(SEEN_MAX, sizeof *seen);
+    bool is_linearizable = search(history, &(struct model){0}, seen);
+    mem_free(seen);
+    return is_linearizable;
+}
+
+void history_print(const struct history *history, FILE *out)
+{
+    static const char *const names[] = {"get", "list", "put", "delete", "append", "rename"};
+    for (const struct call *call = history->calls; call < history->calls + history->count; call++) {
+        fprintf(out, "  %" PRIu64 "..%" PRIu64 " status=%u %s key=%u", call->began_ns,
+                call->ended_ns, call->status, names[call->kind], call->key);
+        if (call->kind == CALL_RENAME)
+            fprintf(out, " source=%u token=%u only_if_new=%d\n", call->source, call->token,
+                    call->only_if_new);
+        else
+            fprintf(out, " offset=%u bytes=%u crc=%08x\n", call->offset, call->value.bytes,
+                    call->value.crc);
+    }
+}

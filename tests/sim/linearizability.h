@@ -1,0 +1,37 @@
+/* Whether a history of requests for a few keys is linearizable, by the search of Wing and Gong. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+enum { HISTORY_KEYS = 3, HISTORY_CALLS_MAX = 64 };
+
+/* Of an object; `bytes` 0: there is none. */
+struct value {
+    uint32_t crc, bytes;
+};
+
+enum call_kind { CALL_GET, CALL_LIST, CALL_PUT, CALL_DELETE, CALL_APPEND, CALL_RENAME };
+
+struct call {
+    enum call_kind kind;
+    unsigned key;
+    /* Written or appended, or else the response. CALL_LIST has only the size. */
+    struct value value;
+    uint32_t offset;  /* CALL_APPEND */
+    unsigned source;  /* CALL_RENAME, as are the next two */
+    unsigned token;   /* below HISTORY_CALLS_MAX; calls that share it have the same parameters */
+    bool only_if_new; /* If-None-Match: * */
+    uint64_t began_ns, ended_ns;
+    /* 0: the outcome is unknown, so the call takes effect at any later time, or never. */
+    unsigned status;
+};
+
+/* All keys are missing at first. Calls that were refused without an effect are left out. */
+struct history {
+    struct call calls[HISTORY_CALLS_MAX];
+    unsigned count;
+};
+
+bool history_is_linearizable(const struct history *history);
+void history_print(const struct history *history, FILE *out);

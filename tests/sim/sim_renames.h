@@ -1,0 +1,12 @@
+/* Renames and appends under faults (I200 to I202).
+ *
+ * Several clients put, read, delete, rename and append to the same few keys at once. Some requests
+ * get so little time that the gateway abandons them halfway, as if it had crashed, and renames are
+ * repeated with their tokens. Each round's history must be linearizable (linearizability.h). */
+#pragma once
+#include "sim_cluster.h"
+
+#define RENAMES_BUCKET "renames"
+
+/* The client, of the world. It ends after `clients_end`, and decrements `clients_running`. */
+void renames_client_fiber(struct io *io, void *argument);

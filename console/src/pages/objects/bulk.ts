@@ -6,6 +6,7 @@ import { type Entry, listHistory, listObjects, listVersions } from "../../api/li
 import { abortIncomplete, type IncompleteUpload, listIncomplete } from "../../api/multipart";
 import { DELETE_BATCH_MAX, deleteBatch, deleteObject, type Failure, fitsXml } from "../../api/objects";
 import { protectionReader } from "../../api/protection";
+import { canRename, renameObject } from "../../api/rename";
 import { unchangedSince } from "../../api/versions";
 import { forEachConcurrently } from "../../lib/concurrency";
 
@@ -171,13 +172,23 @@ export async function copyAll(job: CopyJob, report: Report, signal: AbortSignal)
         protection,
         storageClass: isRename ? storageClass : undefined,
       };
-      await copyObject({ bucket, key, bytes, etag }, target, options).catch((error) => {
-        if (Object.keys(protection).length > 0 && (hasStatus(error, 400) || hasStatus(error, 403))) {
+      const isProtected = Object.keys(protection).length > 0;
+      const explain = (error: unknown): never => {
+        if (isProtected && (hasStatus(error, 400) || hasStatus(error, 403))) {
           throw new Error(`Cannot move it with its ACL, retention or legal hold: ${messageOf(error)}`);
         }
         if (!hasStatus(error, 412)) throw error;
         throw new Error(job.replace ? "The source has changed." : "The destination exists, or the source has changed.");
-      });
+      };
+      // Only a copy can set protection. It is also what remains until an upgrade is complete (501).
+      if (isRename && !isProtected && canRename(key, target.key)) {
+        const isRenamed = await renameObject({ bucket, key }, etag, target.key, job.replace).then(
+          () => true,
+          (error) => !hasStatus(error, 501) && explain(error),
+        );
+        if (isRenamed) return;
+      }
+      await copyObject({ bucket, key, bytes, etag }, target, options).catch(explain);
       // The condition keeps an object that was overwritten after it had been copied.
       if (job.move) await deleteObject({ bucket, key }, { etag });
     });

@@ -73,12 +73,16 @@ static enum err time_out_drive(struct io *io, struct storage *storage,
     uint64_t out_s = options->out_s > 0 ? options->out_s : OUT_S;
     if (effect.no_spare)
         out_s = options->out_no_spare_s > 0 ? options->out_no_spare_s : OUT_NO_SPARE_S;
-    if (is_replaced(io, storage, record->node_id))
+    bool was_replaced = is_replaced(io, storage, record->node_id);
+    if (was_replaced)
         out_s = OUT_REPLACED_S;
     else if (!effect.can_move)
         return OK;
     if (io_now_ns(io) - absence->since_ns < out_s * IO_NS_PER_S)
         return OK;
+    /* No start of that host will close its leases, under which orphans would stay (L4). */
+    if (was_replaced)
+        TRY(meta_lease_close_stale(io, storage->meta, record->node_id, 0));
     TRY(meta_drive_set_standing(io, storage->meta, &record->id, DRIVE_LOST));
     log_warn("repair: a drive has been offline for %" PRIu64
              " s, rebuilding its data on other drives drive=%02x%02x%02x%02x...",

@@ -117,8 +117,13 @@ static void free_list_results(struct codec *codec, void *argument)
     }
     if (codec_reading(codec)) /* no entry is shared while a host could not read the flags */
         has_flags = codec->in.rest.bytes > 0;
-    for (uint32_t i = 0; has_flags && i < page->count; i++)
+    bool any_is_shared = false;
+    for (uint32_t i = 0; has_flags && i < page->count; i++) {
         CODEC_NUMBER(codec, page->entries[i].is_shared, 1);
+        any_is_shared |= page->entries[i].is_shared;
+    }
+    if (has_flags != any_is_shared) /* a result has only one encoding */
+        codec_fail(codec);
 }
 
 static void free_list_release(void *argument)

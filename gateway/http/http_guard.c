@@ -61,8 +61,8 @@ void http_guard_run_ended(struct connection *connection)
 {
     struct http_guard *guard = &connection->guard;
     guard->chunks_just_ended = false;
-    /* A run reads at most one TLS record, which is complete unless the socket blocked. */
-    if (!connection->tls_established || connection->tls_blocked)
+    /* A run reads at most one TLS record, and may read nothing of one that has begun. */
+    if (!connection->tls_established || guard->awaits_input)
         return;
     size_t record_overhead = gnutls_record_overhead_size(connection->tls);
     if (guard->record_bytes > record_overhead)

@@ -92,6 +92,7 @@ struct http_guard {
     uint64_t accounted_bytes; /* input that was delivered, plus an allowance for its framing */
     uint64_t decrypted_bytes; /* payload of all complete TLS records */
     size_t record_bytes;      /* received of the current TLS record */
+    bool awaits_input;        /* the last read found none, so that record is incomplete */
     bool chunks_just_ended;   /* this run completed a request whose chunks are unverified */
 };
 

@@ -65,7 +65,8 @@ static ssize_t pull(gnutls_transport_ptr_t context, void *data, size_t bytes)
     connection->received |= count > 0;
     if (count > 0 && connection->tls_established)
         connection->guard.record_bytes += (size_t)count;
-    connection->tls_blocked |= count < 0 && errno == EAGAIN;
+    connection->guard.awaits_input = count < 0 && errno == EAGAIN;
+    connection->tls_blocked |= connection->guard.awaits_input;
     return count;
 }
 

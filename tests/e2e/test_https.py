@@ -442,3 +442,37 @@ def test_boto3_uploads_a_stream_that_cannot_seek(https, noise):
     s3.put_object(Bucket="streams", Key="k", Body=Pipe())
     assert not {"content-length", "x-amz-decoded-content-length"} & {name.lower() for name in sent[0]}
     assert s3.get_object(Bucket="streams", Key="k")["Body"].read() == noise[: 3 << 20]
+
+
+def test_a_chunked_upload_survives_records_that_arrive_in_pieces(https):
+    """Outside loopback, a TLS record of 16 KiB arrives as a dozen segments."""
+    s3 = https.client()
+    s3.create_bucket(Bucket="segments")
+    target = s3.generate_presigned_url("put_object", {"Bucket": "segments", "Key": "key"}).removeprefix(https.url)
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    session = https.context().wrap_bio(incoming, outgoing, server_hostname="127.0.0.1")
+    pauses = random.Random(1)
+    with socket.create_connection(("127.0.0.1", https.port), timeout=30) as connection:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+        def complete(step):
+            while True:
+                with contextlib.suppress(ssl.SSLWantReadError):
+                    return step()
+                connection.sendall(outgoing.read())
+                received = connection.recv(1 << 16)
+                assert received
+                incoming.write(received)
+
+        complete(session.do_handshake)
+        head = f"PUT {target} HTTP/1.1\r\nHost: 127.0.0.1:{https.port}\r\nTransfer-Encoding: chunked\r\n\r\n"
+        session.write(head.encode())
+        for _ in range(500):
+            session.write(b"3e80\r\n" + bytes(16000) + b"\r\n")
+            while segment := outgoing.read(1448):
+                connection.sendall(segment)
+                if pauses.random() < 0.15:
+                    time.sleep(0.001)
+        session.write(b"0\r\n\r\n")
+        assert complete(lambda: session.read(4096)).startswith(b"HTTP/1.1 200")
+    assert s3.get_object(Bucket="segments", Key="key")["Body"].read() == bytes(500 * 16000)

@@ -170,7 +170,7 @@ static enum err scan_pages(struct io *io, struct pass *pass, const struct bucket
 }
 
 /* ERR_LOCKED: a recovery awaits acceptance. It may have lost a legal hold, a tag or a change of the
- * rules, and a restore keeps the newest rules (I149), which may have deleted what it brings back. */
+ * rules, and a restore keeps the newest rules (I149), which may delete what it brings back. */
 static enum err check_not_recovered(struct io *io, struct meta_client *meta)
 {
     struct meta_recovery recovery;

@@ -25,7 +25,7 @@ TARGET_NAME = "model-target"
 
 # The features that docs/reference/s3-compatibility.md lists as unsupported.
 UNSUPPORTED = re.compile(
-    "Analytics|Inventory|Metrics|IntelligentTiering|Metadata|Abac|Session|Directory|Torrent|Select|Rename|WriteGet"
+    "Analytics|Inventory|Metrics|IntelligentTiering|Metadata|Abac|Session|Directory|Torrent|Select|WriteGet"
     "|Annotation|GetPart$|DefaultStorageClass|UpdateObjectEncryption|(Put|Delete)BucketReplication"
     "|PutBucket(Logging|Accelerate|RequestPayment)"
 )
@@ -39,7 +39,7 @@ NEVER_RETURNED = {
     "ReplicationStatus|^GetBucketReplication:": "replication is not supported",
     "^GetBucketLogging:|^GetBucketAccelerateConfiguration:": "these settings cannot be enabled",
     "EventHold|MFADelete|EventBridge": "the feature is refused with NotImplemented",
-    "BucketArn|BucketLocation(Type|Name)|^PutObject:Size": "only for directory buckets",
+    "BucketArn|BucketLocation(Type|Name)": "only for directory buckets",
     "ArchiveStatus|RestoreOutputPath|RestoreStatus": "every object is readable at once",
     "^(Get|Head)Object(Attributes)?:DeleteMarker": "only in errors, which test_the_version_of_a_delete_marker checks",
     "MissingMeta": "only for metadata that was written through SOAP",
@@ -293,6 +293,9 @@ def check_fields(server):
     write_in_every_way(s3, "objects", "CRC32", {}, CUSTOMER)
     use_object_settings(s3, "objects")
     use_listings(s3, "objects")
+    s3.create_bucket(Bucket="unversioned")
+    s3.put_object(Bucket="unversioned", Key="old", Body=b"data", WriteOffsetBytes=0)
+    s3.rename_object(Bucket="unversioned", Key="new", RenameSource="old")
 
     unused = [name for name, responses in recorder.responses.items() if not responses]
     assert unused == ["GetBucketReplication"]  # it can only say that there is none
@@ -308,7 +311,7 @@ def test_every_response_has_the_fields_of_the_model_and_no_others(new_server):
 @pytest.mark.full
 def test_every_response_of_a_cluster_has_the_fields_of_the_model(new_cluster):
     host = new_cluster(3, 1, ["--allow-sse-c-over-http"]).start().hosts[2]
-    assert eventually(lambda: host.metrics()["shale_feature_level"] >= 8, 60)
+    assert eventually(lambda: host.metrics()["shale_feature_level"] >= 11, 60)
     check_fields(host)
 
 

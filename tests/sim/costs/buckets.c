@@ -3,6 +3,7 @@
 #include "config_history.h"
 #include "cost.h"
 #include "meta/availability.h"
+#include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
 #include "meta/features.h"
 #include "stories.h"
@@ -202,14 +203,31 @@ struct watch {
     bool ends;
 };
 
+/* A request may first wait for its credentials, and so give a paused host time to learn that its
+ * lease has ended. */
+static void check_lookup(struct io *io, struct watcher *watcher)
+{
+    struct watch *watch = watcher->watch;
+    uint64_t floor = watch->history.floor;
+    AUTO_VALUE(bucket_lookup) lookup = {0};
+    if (meta_bucket_lookup(io, node_meta_client(watcher->host->node), SLICE_LITERAL("watched"),
+                           slice_of(NULL, 0), BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY),
+                           &lookup) != OK)
+        return;
+    struct slice policy = bytes_slice(&lookup.values[BUCKET_CONFIG_POLICY]);
+    if (policy.bytes > 0)
+        CHECK(watch->world, history_read(&watch->history, floor, history_policy_version(policy)));
+}
+
 static void watcher_fiber(struct io *io, void *argument)
 {
     struct watcher *watcher = argument;
     struct watch *watch = watcher->watch;
     while (!watch->ends && io_sleep_ms(io, WATCH_EVERY_MS) == OK) {
         struct call call = {.request = {.method = "GET", .target = "/watched?policy"}};
-        uint64_t floor = watch->history.floor;
         (void)io_set_deadline(io, io_now_ns(io) + SECOND_NS);
+        check_lookup(io, watcher);
+        uint64_t floor = watch->history.floor;
         (void)perform(io, watcher->host, &call); /* see the status */
         if (call.status != 200 && call.status != 404)
             continue;

@@ -98,6 +98,12 @@ struct volume_sweep {
     bool has_passed, is_busy;
 };
 
+/* The measurement of the open volumes (upkeep.h). */
+struct open_measure {
+    uint64_t bytes;       /* the last result */
+    uint32_t quiet_ticks; /* since that changed */
+};
+
 /* How far the drives' catalogs are (catalog_writer.h); home reactor only, except the atomics. */
 struct catalog_progress {
     struct fiber_mutex mutex;
@@ -167,6 +173,7 @@ struct storage {
     struct fiber_mutex placing;
     uint64_t provisioned_id; /* the newest open volume after the last reconcile; home reactor */
     struct volume_sweep sweep;
+    struct open_measure open_measure;
     _Atomic enum metadata_space metadata_space;
     _Atomic uint32_t member_count; /* drives of the node, absent ones too */
     enum storage_writes writes;    /* as told last; home reactor */

@@ -9,6 +9,7 @@ enum {
     SWEEP_VOLUMES_MAX = 256,
     SWEEP_COMMANDS_MAX = 32,
     SWEEP_IDLE_TICKS = 5,
+    QUIET_TICKS = 10,
     COUNT_BLOCKS_MIN = 64, /* fewer are scanned faster than a command commits */
     RETRY_S_MAX = 300,
     REMOVE_AFTER_S = 90, /* so that every host that is online sees the volume retired */
@@ -73,17 +74,26 @@ static bool needs_counters(struct volume_size size)
 
 enum err upkeep_measure(struct io *io, struct storage *storage, bool *out_changed)
 {
+    struct open_measure *last = &storage->open_measure;
+    *out_changed = false;
+    /* A measurement asks every key range, so it is rare while nothing is written. */
+    if (++last->quiet_ticks > QUIET_TICKS && last->quiet_ticks % QUIET_TICKS != 0)
+        return OK;
     AUTO_VALUE(measured) open = {.list = volumes_list(storage, VOLUMES_OPEN)};
     TRY(measure(io, storage, &open));
     double fill = cluster_fill(storage);
-    *out_changed = false;
+    uint64_t open_bytes = 0;
     for (uint32_t i = 0; i < open.list->count; i++) {
         struct volume_entry *entry = open.list->entries[i];
         bool was_full = entry->is_full;
         entry->is_full = is_full(storage, entry, open.sizes[i], fill);
         entry->has_blocks = open.sizes[i].bytes > 0; /* `blocks` may be a guess */
         *out_changed |= entry->is_full && !was_full;
+        open_bytes += open.sizes[i].bytes;
     }
+    if (open_bytes != last->bytes)
+        last->quiet_ticks = 0;
+    last->bytes = open_bytes;
     for (uint32_t i = 0; i < open.list->count; i++) {
         if (needs_counters(open.sizes[i]))
             TRY(meta_volume_count(io, storage->meta, volume_range(&open.list->entries[i]->volume)));

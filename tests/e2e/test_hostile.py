@@ -48,7 +48,10 @@ def hostile(tmp_path_factory):
     """A server of its own, so that the baseline is not another test's; it must be as before at the end."""
     folder = tmp_path_factory.mktemp("hostile")
     (folder / "drive").mkdir()
-    server = Server(folder / "drive", folder / "server.log").start()
+    server = Server(folder / "drive", folder / "server.log", ["--pack-delay", "2"]).start()
+    # These begin after the start, by default packing a minute later, and each keeps a fiber.
+    tasks = ('"packing"', '"lifecycle-expiration"', '"lifecycle-transition"')
+    assert wire.eventually(lambda: all(name in server.admin("/tasks")[1] for name in tasks), 30)
     assert request(server, "PUT", "bucket").status == 200
     noise = hashlib.sha256(b"noise").digest() * (4 * MIB // 32)
     assert request(server, "PUT", "bucket", "large", body=noise, payload=wire.UNSIGNED).status == 200

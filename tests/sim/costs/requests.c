@@ -1,7 +1,8 @@
 /* The cost of a request depends on neither the number of objects nor that of key ranges.
  *
- * Periodic work comes in bursts that dwarf a batch of requests, and idle.c and collection.c measure
- * it. Each count here is therefore the median of several batches. */
+ * Periodic work reads and writes in bursts that dwarf a batch of requests, and idle.c and
+ * collection.c measure it. These two counts are therefore medians of several batches. Heartbeats
+ * are even, so messages are counted over all batches, less those of an idle cluster. */
 #include "cost.h"
 #include "stories.h"
 
@@ -16,11 +17,12 @@ enum {
     BLOCK_BYTES = 20000,
     KINDS = 4,
     SETTLE_S = 12, /* for the Ticks that follow writes */
+    QUIET_S = 40,  /* and for the other work that they cause in each range */
 };
 
 static const struct requests kinds[KINDS] = {{.method = "PUT", .bytes = SMALL},
-                                             {.method = "GET", .bytes = SMALL},
                                              {.method = "PUT", .bytes = BLOCK_BYTES},
+                                             {.method = "GET", .bytes = SMALL},
                                              {.method = "GET", .bytes = BLOCK_BYTES}};
 
 static int compare_doubles(const void *a, const void *b)
@@ -37,42 +39,25 @@ static double median_at(const struct cost costs[BATCHES], size_t offset)
     return values[BATCHES / 2];
 }
 
-static struct cost median_of(const struct cost costs[BATCHES])
-{
-    return (struct cost){.messages = median_at(costs, offsetof(struct cost, messages)),
-                         .bytes_sent = median_at(costs, offsetof(struct cost, bytes_sent)),
-                         .reads = median_at(costs, offsetof(struct cost, reads)),
-                         .bytes_written = median_at(costs, offsetof(struct cost, bytes_written))};
-}
-
 /* Each host sends a share, so that it does not matter which ones lead. */
 static struct cost cost_of_request(struct world *world, struct requests kind, uint32_t first,
                                    struct cost idle)
 {
     struct cost costs[BATCHES];
+    struct cost begun = cost_so_far(world);
+    uint64_t count = (uint64_t)world->host_count * BATCH;
     kind.first = first;
     kind.count = BATCH;
     for (uint32_t batch = 0; batch < BATCHES; batch++) {
         struct cost start = cost_so_far(world);
         for (uint32_t i = 0; i < world->host_count; i++, kind.first += BATCH)
             send_requests(&world->hosts[i], kind);
-        costs[batch] =
-            cost_of_each(cost_since(world, start), idle, (uint64_t)world->host_count * BATCH);
+        costs[batch] = cost_of_each(cost_since(world, start), (struct cost){0}, count);
     }
-    return median_of(costs);
-}
-
-/* Per minute. Only heartbeats are even enough to be subtracted. */
-static struct cost cost_of_heartbeats(struct world *world)
-{
-    struct cost costs[BATCHES];
-    for (uint32_t i = 0; i < BATCHES; i++) {
-        struct cost start = cost_so_far(world);
-        pass_time(world, SECOND_NS / 5);
-        costs[i] = cost_since(world, start);
-    }
-    struct cost median = median_of(costs);
-    return (struct cost){.messages = 300 * median.messages, .bytes_sent = 300 * median.bytes_sent};
+    struct cost each = cost_of_each(cost_since(world, begun), idle, BATCHES * count);
+    each.reads = median_at(costs, offsetof(struct cost, reads));
+    each.bytes_written = median_at(costs, offsetof(struct cost, bytes_written));
+    return each;
 }
 
 static void measure(struct world *world, uint32_t first, struct cost out[KINDS])
@@ -80,12 +65,12 @@ static void measure(struct world *world, uint32_t first, struct cost out[KINDS])
     /* Hosts learn the ranges with their first requests. */
     (void)cost_of_request(world, kinds[0], first, (struct cost){0});
     (void)cost_of_idle_minute(world, SETTLE_S);
-    struct cost idle = cost_of_heartbeats(world);
+    struct cost idle = cost_of_idle_minute(world, 10);
     for (uint32_t i = 0; i < KINDS; i++) {
-        out[i] = cost_of_request(world, kinds[i], first + (1 + i / 2) * world->host_count * SAMPLE,
+        if (i == KINDS / 2)
+            (void)cost_of_idle_minute(world, QUIET_S);
+        out[i] = cost_of_request(world, kinds[i], first + (1 + i % 2) * world->host_count * SAMPLE,
                                  idle);
-        if (strcmp(kinds[i].method, "PUT") == 0)
-            (void)cost_of_idle_minute(world, SETTLE_S);
     }
 }
 

@@ -308,6 +308,12 @@ OPERATIONS = {
         [*NEW_OBJECT, *CONDITIONAL, *SOURCE, CREATES, header("x-amz-metadata-directive", "REPLACE")],
         headers=COPY | {"x-amz-metadata-directive": "REPLACE"},
     ),
+    "RenameObject": Operation(
+        "PUT object renameObject",
+        "PutObject GetObject DeleteObject",
+        [*(dataclasses.replace(value, status=412) for value in IF_MATCH), header("if-none-match", "*"), CREATES],
+        headers={"x-amz-rename-source": "BUCKET/KEY"},
+    ),
     "CreateMultipartUpload": Operation("POST object uploads", "PutObject", [*NEW_OBJECT, CONTINUES]),
     "UploadPart": Operation("PUT object uploadId=UPLOAD partNumber=2", "PutObject", [*OF_UPLOAD, CONTINUES], "new"),
     "UploadPartCopy": Operation(
@@ -414,6 +420,8 @@ class Trial:
             entry = f"<Key>{self.key}</Key>" + (f"<VersionId>{self.version}</VersionId>" if value.versioned else "")
             entry += f"<ETag>{headers.pop('if-match')}</ETag>" if "if-match" in headers else ""
             return Request("POST", self.bucket, None, query, headers, f"<Delete><Object>{entry}</Object></Delete>")
+        if self.subresource == "renameObject":
+            return Request("PUT", self.bucket, f"{self.key}-renamed", query, headers, body)
         if value.versioned and value.on_source:
             headers["x-amz-copy-source"] += f"?versionId={self.version}"
         elif value.versioned:
@@ -432,6 +440,8 @@ class Trial:
     @property
     def deniable(self):
         """The actions whose requests have the value."""
+        if self.subresource == "renameObject" and self.value is not PLAIN:
+            return ["PutObject"]
         if "x-amz-copy-source" not in self.operation.headers:
             return self.required
         return [action for action in self.required if action.startswith("Get") == self.value.on_source]
@@ -555,6 +565,8 @@ def test_the_tables_cover_the_manual():
             if group and not (group == "storage" and "uploadId" in operation.line)
         ]
         keys = {key for group in names for key in groups[group]}
+        if name == "RenameObject":  # a request cannot send the others; test_rename.py denies those of the source
+            keys &= {*groups["if-match"], *groups["if-none-match"], *groups["creation"]}
         if name == "ListenBucketNotification":
             keys -= {"s3:delimiter", "s3:max-keys"}  # it has no such parameters
         assert keys <= {value.key.partition("/")[0] for value in operation.values}, name

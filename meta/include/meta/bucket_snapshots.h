@@ -39,6 +39,7 @@ struct snapshot_list {
     uint32_t count;
     struct bucket_snapshot of[]; /* oldest first */
 };
+/* `list` may be NULL. */
 void snapshot_list_free(struct snapshot_list *list);
 DEFINE_AUTO(snapshot_list, snapshot_list_free)
 
@@ -80,8 +81,9 @@ enum err meta_snapshot_lock(struct io *io, struct meta_client *client, uint64_t 
  * Every request that changes objects needs this, with the bucket as it has looked it up. */
 void meta_client_set_generation(struct meta_client *client, const struct bucket *bucket);
 
-/* Have the leader of each range drop the preserved rows that no snapshot needs any more. */
 struct range_tasks;
+/* Add the task with which the leader of each range drops the preserved rows that no snapshot needs
+ * any more. `client` must outlive `tasks`. */
 void meta_snapshot_sweeps_start(struct range_tasks *tasks, struct meta_client *client);
 
 /* On the home reactor of the host that leads the root: a number that changes whenever the snapshots
@@ -115,8 +117,10 @@ struct snapshot_usage {
         bool is_damaged; /* some range cannot read it (I253) */
     } of[];              /* in the order of the list */
 };
+/* `usage` may be NULL. */
 void snapshot_usage_free(struct snapshot_usage *usage);
 DEFINE_AUTO(snapshot_usage, snapshot_usage_free)
+/* Sums over the bucket's available ranges. `list` is from meta_snapshot_list. */
 enum err meta_snapshot_usage(struct io *io, struct meta_client *client, uint64_t bucket_id,
                              const struct snapshot_list *list, struct snapshot_usage **out_usage);
 

@@ -100,6 +100,7 @@ struct range_replication {
     uint32_t link_count;
     struct link_report links[REPLICATION_LINKS_MAX];
 };
+/* Frees `config`. */
 void range_replication_deinit(struct range_replication *replication);
 /* `replication` starts zeroed or holds an earlier result, and always needs its deinit. */
 enum err meta_replication_of_range(struct io *io, struct meta_client *client, uint64_t group,
@@ -135,8 +136,10 @@ struct replicated_version {
     struct object_lock lock;
     struct version_clocks clocks;
 };
+/* Copies these fields of a version or delete marker; the result borrows nothing. */
 struct replicated_version replicated_version_of(const struct object *object);
 struct codec;
+/* Encodes or decodes every field (meta/format/codec.h). */
 void codec_replicated_version(struct codec *codec, struct replicated_version *version);
 
 struct queue_position {
@@ -162,6 +165,7 @@ struct replication_page {
     struct replication_item items[REPLICATION_PAGE_MAX];
     struct bytes encoded; /* the items borrow from it */
 };
+/* Also frees what the items borrow. `page` may be NULL. */
 void replication_page_free(struct replication_page *page);
 DEFINE_AUTO(replication_page, replication_page_free)
 
@@ -175,6 +179,7 @@ struct queue_query {
     uint64_t from_id; /* with `key`: only the versions from this id on */
     uint32_t max;     /* 1..REPLICATION_PAGE_MAX */
 };
+/* One page of a link's queue in the range `group`. The items stay queued until a report. */
 enum err meta_replication_queue(struct io *io, struct meta_client *client, uint64_t group,
                                 const struct queue_query *query,
                                 struct replication_page **out_page);

@@ -62,7 +62,7 @@ static int show_status(const json_t *site, FILE *out)
     if (number_of(site, "unsent_by_standby") > 0)
         fprintf(out, "the standby has yet to send %" PRIu64 " versions\n",
                 number_of(site, "unsent_by_standby"));
-    show_list(site, "replaced_settings", "replaced_count", "changed when stepping down", out);
+    show_list(site, "replaced_settings", "replaced_count", "taken from the primary", out);
     show_list(site, "problems", "problem_count", "problem", out);
     return number_of(site, "problem_count") > 0 || up_to[0] == '\0' ? ADMIN_CARE : 0;
 }

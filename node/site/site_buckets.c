@@ -80,7 +80,7 @@ static enum err keep_bucket(struct site_copy *copy, const struct bucket *bucket,
     struct site_link link;
     TRY(site_link_write(run->io, run, bucket, LINK_ABSENT, 0));
     TRY(site_link_read(run->io, run, bucket, &link, NULL));
-    bool is_wanted = item->wanted == NULL && (copy->keeps_buckets || run->record.is_rejoining);
+    bool is_wanted = item->wanted == NULL && site_copy_may_lose(copy);
     enum err err = is_wanted ? ERR_NOT_EMPTY
                              : meta_bucket_delete(run->io, run->meta, slice_of_text(bucket->name));
     if (err != ERR_NOT_EMPTY)
@@ -96,7 +96,8 @@ static enum err vacate(struct site_copy *copy, const struct bucket *bucket, stru
                        const struct site_item *item)
 {
     struct site_run *run = copy->run;
-    bool is_kept = link.state == LINK_ABSENT || (link.state == LINK_ACTIVE && copy->keeps_buckets);
+    bool is_kept =
+        link.state == LINK_ABSENT || (link.state == LINK_ACTIVE && copy->follows_recovery);
     if (!is_kept && link.state == LINK_ACTIVE)
         TRY(site_find_unsent(run, bucket, &is_kept));
     if (is_kept)
@@ -131,26 +132,30 @@ static enum err create_bucket(struct site_run *run, const struct site_item *item
     return err == ERR_EXISTS ? ERR_WOULD_BLOCK : err;
 }
 
-/* Unsent versions were written under this site's access settings, so neither site may serve them
- * under others until an operator agrees (I275). */
-static enum err protect_unsent(struct site_run *run, const struct bucket *bucket,
+/* Versions that the primary lacks were written under this site's access settings, so neither site
+ * may serve them under others until an operator agrees (I275). A recovered primary may lack any
+ * version, and the link may not have noticed the recovery yet. */
+static enum err protect_unsent(struct site_copy *copy, const struct bucket *bucket,
                                struct site_link link, const json_t *own, const json_t *wanted)
 {
+    struct site_run *run = copy->run;
     AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    bool has_unsent = false;
+    bool has_unsent = link.is_held;
     TRY(site_bytes(wanted, "policy", &policy));
     if (!site_access_differs(own, wanted) || site_policy_is_restricted(bytes_slice(&policy)) ||
         (link.is_held && !link.is_paused))
         return OK;
-    TRY(site_find_unsent(run, bucket, &has_unsent));
+    if (!has_unsent)
+        TRY(copy->follows_recovery ? site_find_versions(run, bucket, &has_unsent)
+                                   : site_find_unsent(run, bucket, &has_unsent));
     if (!has_unsent)
         return OK;
     if (!link.is_held)
         TRY(site_link_hold(run, bucket, link.id));
     site_problem(run,
-                 "bucket %s has unsent versions, and its policy or other access settings differ "
-                 "from the primary's; repeat the change at the primary if it is wanted, then run "
-                 "`shale admin replication set %s --resume` at the standby",
+                 "the primary may lack versions of bucket %s, and has another policy or other "
+                 "access settings; repeat the change there if it is wanted, then run `shale admin "
+                 "replication set %s --resume` at the standby",
                  bucket->name, bucket->name);
     return ERR_EXISTS;
 }
@@ -180,7 +185,7 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
     const json_t *own = json_object_get(item->own, "settings");
     const json_t *wanted = json_object_get(item->wanted, "settings");
     if (is_same)
-        TRY(protect_unsent(run, &bucket, link, own, wanted));
+        TRY(protect_unsent(copy, &bucket, link, own, wanted));
     if (own == NULL || site_settings_differ(own, wanted))
         TRY(site_note_replaced(copy, section, item));
     if (!is_same)

@@ -220,7 +220,7 @@ static enum err copy_page(struct site_copy *copy, const struct site_section *sec
 enum err site_copy_all(struct site_copy *copy)
 {
     json_auto_t *replaced = NULL;
-    if (copy->run->record.is_rejoining) {
+    if (site_copy_may_lose(copy)) {
         TRY(site_row_load(copy->run, SITE_ROW_REPLACED, &replaced));
         if (!json_is_array(json_object_get(replaced, "items")))
             site_set(replaced, "items", json_array());

@@ -16,13 +16,20 @@ struct site_page {
 
 struct site_copy {
     struct site_run *run;
-    /* The primary has been recovered, so a bucket that it lacks may have been lost there. */
-    bool keeps_buckets;
+    /* The primary has been recovered since the last copy, so it may have lost buckets, versions
+     * and changes of settings that this site has. */
+    bool follows_recovery;
     /* The results. */
     bool has_failed;    /* an item could not be applied */
     bool is_incomplete; /* that, or one has to wait */
-    json_t *replaced;   /* SITE_ROW_REPLACED while the site is rejoining, or NULL */
+    json_t *replaced;   /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */
 };
+
+/* Whether this site's settings may be newer than the primary's. */
+static inline bool site_copy_may_lose(const struct site_copy *copy)
+{
+    return copy->follows_recovery || copy->run->record.is_rejoining;
+}
 
 struct site_item {
     const char *name;
@@ -48,8 +55,8 @@ extern const struct site_section SITE_BUCKETS; /* site_buckets.c */
 /* Takes `item`. ERR_INVALID: the name is not UTF-8. */
 enum err site_page_add(struct site_page *page, struct slice name, json_t *item);
 
-/* Add a line to the list of a site that is rejoining. Call it before the change, so that a crash
- * hides none. */
+/* Add a line to the list of replaced settings, if there is one. Call it before the change, so that
+ * a crash hides none. */
 enum err site_note_replaced(struct site_copy *copy, const struct site_section *section,
                             const struct site_item *item);
 

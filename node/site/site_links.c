@@ -148,10 +148,18 @@ enum err site_link_status(struct io *io, struct site_run *run, const struct buck
     return err;
 }
 
+enum err site_find_versions(struct site_run *run, const struct bucket *bucket, bool *out_has_any)
+{
+    AUTO(list_page) page = NULL;
+    TRY(meta_version_list(run->io, run->meta,
+                          &(struct list_query){.bucket_id = bucket->id, .max = 1}, &page));
+    *out_has_any = page->count > 0 || page->truncated;
+    return OK;
+}
+
 /* The backlog of any other standby consists of versions that came from the primary. */
 enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, bool *out_has_unsent)
 {
-    AUTO(list_page) page = NULL;
     AUTO(replication_draft) draft = NULL;
     struct site_link link;
     struct link_status status;
@@ -159,10 +167,8 @@ enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, boo
     *out_has_unsent = false;
     if (!run->record.has_unsent)
         return OK;
-    TRY(meta_version_list(run->io, run->meta,
-                          &(struct list_query){.bucket_id = bucket->id, .max = 1}, &page));
+    TRY(site_find_versions(run, bucket, out_has_unsent));
     TRY(site_link_read(run->io, run, bucket, &link, &draft));
-    *out_has_unsent = page->count > 0 || page->truncated;
     if (!*out_has_unsent || link.state != LINK_ACTIVE)
         return OK;
     TRY(site_link_status(run->io, run, bucket, draft, link.id, &status));

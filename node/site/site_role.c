@@ -44,6 +44,7 @@ static bool react_as_primary(struct site_record *record, const struct site_conta
         return false;
     site_role_take(record, SITE_STANDBY, record->epoch + 1, &contact->own);
     record->offer = peer->incarnation;
+    record->peer_root = peer->root; /* it has everything, whatever recoveries it has had */
     return true;
 }
 

@@ -89,13 +89,13 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
         return OK;
-    struct site_copy copy = {.run = run, .keeps_buckets = record->peer_root != peer->root};
+    struct site_copy copy = {.run = run, .follows_recovery = record->peer_root != peer->root};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
     TRY(site_copy_all(&copy));
     tenure->has_copy = !copy.is_incomplete;
     tenure->copied_own = run->own;
     tenure->copied_peer = *peer;
-    if (copy.has_failed || (!copy.keeps_buckets && !record->is_rejoining))
+    if (copy.has_failed || !site_copy_may_lose(&copy))
         return OK;
     record->peer_root = peer->root;
     record->is_rejoining = false;

@@ -485,6 +485,39 @@ def test_a_restored_primary_removes_nothing_until_one_site_is_chosen(two, tmp_pa
     everything = [{"first": b"1", "second": b"2"}, {"third": b"3"}]
     wait(lambda: all([contents(host, name) for name in ("early", "late")] == everything for host in two), a, b)
     wait(lambda: users(a) == users(b) == (["departed"] if chosen == "restored" else []), a, b)
+    assert ("user departed: added" in status_of(b)["replaced_settings"]) == (chosen == "restored")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("repeats", [True, False])
+def test_a_restored_policy_publishes_later_objects_only_by_consent(two, tmp_path, repeats):
+    a, b = two
+    fill(a, "photos", old=b"old")
+    make_public(a)
+    add(a, b)
+    wait(lambda: contents(b, "photos"), a, b)
+    backups = back_up(a, tmp_path)
+    a.client().delete_bucket_policy(Bucket="photos")
+    fill(a, "photos", secret=b"private")
+    wait(lambda: "secret" in contents(b, "photos"), a, b)
+    restore_without_catalog(a, backups)
+    admin(a, "site", "promote", "--accept-loss")
+    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+
+    # The hold outlasts the first copy of the settings, and a restart.
+    b.kill9()
+    b.start()
+    fill(a, "later", key=b"later")
+    wait(lambda: contents(b, "later"), a, b)
+    assert contents(a, "photos") == {"old": b"old"}
+    assert send(b.port, "GET", "/photos/secret").status == 403
+
+    if repeats:
+        a.client().delete_bucket_policy(Bucket="photos")
+    admin(b, "replication", "set", "photos", "--resume")
+    wait(lambda: "secret" in contents(a, "photos"), a, b)
+    assert [send(host.port, "GET", "/photos/secret").status for host in two] == [403 if repeats else 200] * 2
+    admin(a, "site", "switch")
 
 
 @pytest.mark.full

@@ -125,8 +125,8 @@ function ReplacedCard({ site: { replaced_settings, replaced_count } }: { site: P
   const unlisted = replaced_count - replaced_settings.length;
   return (
     <Card
-      title="Changed when stepping down"
-      description="This site took the users and settings of the new primary. Repeat there the changes that it has missed."
+      title="Taken from the primary"
+      description="This site took the users and settings of a promoted primary. Repeat there the changes that it has missed."
     >
       <p class="verbatim">{replaced_settings.map(sentence).join("\n")}</p>
       {unlisted > 0 && <p class="muted">The log has {unlisted.toLocaleString()} more.</p>}

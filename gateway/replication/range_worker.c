@@ -72,15 +72,6 @@ static enum err list_buckets(struct io *io, struct range_worker *worker)
 
 /* --- the links of a bucket --- */
 
-static bool has_rule(const struct replication_config *config, uint64_t link_id)
-{
-    for (uint32_t i = 0; i < config->rule_count; i++) {
-        if (config->rules[i].link_id == link_id && config->rules[i].is_enabled)
-            return true;
-    }
-    return false;
-}
-
 static struct link_queue *queue_of(struct io *io, struct linked_bucket *bucket,
                                    const struct replication_link *configured, bool *out_is_new)
 {
@@ -151,7 +142,8 @@ static enum err follow_links(struct io *io, struct linked_bucket *bucket,
         bool is_new = false;
         struct link_queue *queue = queue_of(io, bucket, configured, &is_new);
         (void)active_link_configure(queue->link, configured, host_count); /* it matches */
-        link_queue_update(io, queue, state, has_rule(&config, state->id), has_news || is_new);
+        bool has_rule = replication_link_has_enabled_rule(&config, state->id);
+        link_queue_update(io, queue, state, has_rule, has_news || is_new);
         review_ms = state->oldest_ms != UINT64_MAX ? REVIEW_BUSY_MS : review_ms;
     }
     bucket->review_ns = earlier_ns(bucket->review_ns, io_now_ns(io) + review_ms * IO_NS_PER_MS);

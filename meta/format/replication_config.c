@@ -72,6 +72,15 @@ const struct replication_link *replication_link_find(const struct replication_co
     return NULL;
 }
 
+bool replication_link_has_enabled_rule(const struct replication_config *config, uint64_t link_id)
+{
+    for (uint32_t i = 0; i < config->rule_count; i++) {
+        if (config->rules[i].link_id == link_id && config->rules[i].is_enabled)
+            return true;
+    }
+    return false;
+}
+
 /* The pairs of docs/internals/formats.md#values-of-the-gateway. Malformed tags have none. */
 static struct decoder open_tags(struct slice tags)
 {

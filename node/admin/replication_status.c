@@ -55,15 +55,6 @@ static enum err add_failures(struct io *io, struct meta_client *meta, uint64_t b
     return OK;
 }
 
-static bool has_enabled_rule(const struct replication_config *config, uint64_t link_id)
-{
-    for (uint32_t i = 0; i < config->rule_count; i++) {
-        if (config->rules[i].link_id == link_id && config->rules[i].is_enabled)
-            return true;
-    }
-    return false;
-}
-
 static const char *state_name(const struct replication_target *target,
                               const struct link_status *status, bool has_rule)
 {
@@ -86,7 +77,7 @@ static json_t *describe_link(const struct bucket *bucket, const struct replicati
     const struct link_report *sum = &status->sum;
     struct replication_target target = {0};
     bool is_known = replication_target_decode(link->target, &target) == OK;
-    bool has_rule = has_enabled_rule(config, link->id);
+    bool has_rule = replication_link_has_enabled_rule(config, link->id);
     AUTO_STRING url = is_known ? replication_target_url(&target) : mem_format("?");
     json_t *error = sum->error[0] == '\0'
                         ? json_null()

@@ -60,6 +60,8 @@ bool replication_needs_versioning(const struct replication_config *config);
 /* NULL: there is none. */
 const struct replication_link *replication_link_find(const struct replication_config *config,
                                                      uint64_t link_id);
+/* Whether the link can select any version. False for an unknown link. */
+bool replication_link_has_enabled_rule(const struct replication_config *config, uint64_t link_id);
 /* The enabled rule that applies to a version with this key and these tags, or NULL. */
 const struct replication_rule *replication_rule_find(const struct replication_config *config,
                                                      uint64_t link_id, struct slice key,

@@ -1,18 +1,6 @@
 /* Encoding of results; see entry.h. */
 #include "entry.h"
 
-static void walk_result_bucket(struct codec *codec, struct bucket_row *row)
-{
-    CODEC_NUMBER(codec, row->state, BUCKET_DELETING);
-    codec_number(codec, &row->attempt, UINT64_MAX);
-    codec_number(codec, &row->bucket.id, UINT64_MAX);
-    codec_number(codec, &row->bucket.created_ms, UINT64_MAX);
-    codec_number(codec, &row->bucket.group, UINT64_MAX);
-    codec_text(codec, row->bucket.name, sizeof row->bucket.name);
-    codec_text(codec, row->bucket.owner, sizeof row->bucket.owner);
-    codec_text(codec, row->bucket.region, sizeof row->bucket.region);
-}
-
 static void walk_result_lease(struct codec *codec, struct lease *lease)
 {
     codec_number(codec, &lease->volume, UINT64_MAX);
@@ -51,7 +39,7 @@ static void walk_result(struct codec *codec, struct result *result)
         codec_number(codec, &result->version_deleted.stamp, UINT64_MAX);
         return;
     case RESULT_BUCKET:
-        walk_result_bucket(codec, &result->bucket);
+        codec_bucket_row(codec, &result->bucket);
         return;
     case RESULT_VOLUME:
         codec_volume(codec, &result->volume);

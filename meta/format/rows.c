@@ -200,7 +200,7 @@ static void walk_result_row(struct codec *codec, struct result_row *row)
     codec_slice(codec, &row->result, ROW_VALUE_BYTES_MAX);
 }
 
-static void walk_bucket_row(struct codec *codec, struct bucket_row *row)
+void codec_bucket_row(struct codec *codec, struct bucket_row *row)
 {
     CODEC_NUMBER(codec, row->state, BUCKET_DELETING);
     codec_number(codec, &row->attempt, UINT64_MAX);
@@ -210,6 +210,11 @@ static void walk_bucket_row(struct codec *codec, struct bucket_row *row)
     codec_text(codec, row->bucket.name, sizeof row->bucket.name);
     codec_text(codec, row->bucket.owner, sizeof row->bucket.owner);
     codec_text(codec, row->bucket.region, sizeof row->bucket.region);
+}
+
+static void walk_bucket_row(struct codec *codec, struct bucket_row *row)
+{
+    codec_bucket_row(codec, row);
     if (codec_reading(codec) && row->state == 0)
         codec_fail(codec);
 }

@@ -204,6 +204,8 @@ struct bucket_row {
     uint64_t attempt; /* counts the tries to delete it */
     struct bucket bucket;
 };
+/* The fields, which the row and RESULT_BUCKET share. Only the row refuses a state of 0. */
+void codec_bucket_row(struct codec *codec, struct bucket_row *row);
 /* What the object role knows of a bucket. A closed one stays as a tombstone: a late open must
  * not revive it. */
 struct bucket_open_row {

@@ -6,6 +6,6 @@ shale_module(meta_format
             split_rows.c types.c usage_rows.c
             replaced_rows.c schedule_rows.c
             install_rows.c entry_rename.c rename_rows.c
-            entry_protection.c entry_result.c
+            entry_control.c entry_object.c entry_protection.c entry_result.c entry_storage.c
             replication_config.c replication_rows.c snapshot_rows.c
     EXPORTS meta_headers)

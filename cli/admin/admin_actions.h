@@ -1,0 +1,31 @@
+/* The actions of `shale admin`: the name, help, flags and handler of each. */
+#pragma once
+#include "admin_ask.h"
+#include "command.h"
+
+struct handler {
+    int (*run)(struct admin_run *run);
+    bool ends; /* --watch stops once the command succeeds */
+};
+
+/* The scopes of the flags that only some actions take. */
+enum {
+    JSON = 1 << 0,
+    WATCH = 1 << 1, /* the action must not repeat a change */
+    TIMEOUT = 1 << 2,
+    DRY_RUN = 1 << 3,
+    LOWER_PARITY = 1 << 4,
+    ACCEPT_LOSS = 1 << 5,
+    WAIT = 1 << 6,
+    TARGET = 1 << 7,
+    BACKUP = 1 << 8,
+    SITE_ADD = 1 << 9,
+    PREFIX = 1 << 20,
+    LOCK_UNTIL = 1 << 21,
+    LINK_ADD = 1 << 22,
+    LINK_SET = 1 << 23,
+    LINK_VERIFY = 1 << 24,
+};
+
+/* The `handler` of each action is a struct handler. Ends with a zeroed row. */
+extern const struct action admin_actions[];

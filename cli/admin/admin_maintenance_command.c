@@ -1,0 +1,122 @@
+/* See admin_maintenance_command.h. */
+#include "admin_maintenance_command.h"
+
+#include "admin_show_health.h"
+#include "base/mem.h"
+#include "s3/uri.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* --- this host --- */
+
+int admin_run_log_level(struct admin_run *run)
+{
+    if (run->word_count == 1)
+        return admin_get(run, "/log", admin_show_log);
+    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    json_t *answer = NULL;
+    bytes_append_text(&target, "/log?level=");
+    s3_uri_encode(&target, slice_of_text(run->words[1]), false);
+    bytes_append(&target, SLICE_LITERAL("\0"));
+    int status = admin_ask(run, "POST", (const char *)target.data, &answer);
+    run->word_count = 1; /* --watch must not undo the changes of other administrators */
+    return status != 0 ? status : admin_show(run, answer, admin_show_log);
+}
+
+static int show_restart(const json_t *answer, FILE *out)
+{
+    bool restarts = json_is_false(json_object_get(answer, "dry_run"));
+    fputs(restarts ? "restarting\n" : "a restart is allowed\n", out);
+    return 0;
+}
+
+int admin_run_restart(struct admin_run *run)
+{
+    json_t *answer = NULL;
+    int status =
+        admin_ask(run, "POST", run->dry_run ? "/restart?dry-run=true" : "/restart", &answer);
+    return status != 0 ? status : admin_show(run, answer, show_restart);
+}
+
+/* What was asked for is done. */
+static int look_after(struct admin_run *run, int (*look)(struct admin_run *run))
+{
+    run->word_count = 1;
+    int status = look(run);
+    return run->watch || status > ADMIN_CARE ? status : 0;
+}
+
+int admin_run_scrub(struct admin_run *run)
+{
+    if (run->word_count == 1)
+        return admin_get(run, "/scrub", admin_show_scrub_state);
+    json_t *answer = NULL;
+    int status = admin_ask(run, "POST", "/scrub", &answer);
+    json_decref(answer);
+    return status != 0 ? status : look_after(run, admin_run_scrub);
+}
+
+/* --- drives --- */
+
+/* Other hosts tell the end of a directory, of this many bytes. */
+enum { TOLD_BYTES = 63 };
+
+static bool is_called(const json_t *drive, const char *name)
+{
+    const char *id = json_string_value(json_object_get(drive, "id"));
+    const char *directory = json_string_value(json_object_get(drive, "directory"));
+    if (id == NULL || directory == NULL)
+        return false;
+    size_t told = strlen(directory);
+    size_t given = strlen(name);
+    if (told == TOLD_BYTES && given > told)
+        name += given - told;
+    return strcmp(name, id) == 0 || strcmp(name, directory) == 0;
+}
+
+/* The id of the drive that people call so; NULL after a complaint. */
+static const char *find_drive(const json_t *answer, const char *name)
+{
+    const char *found = NULL;
+    for (unsigned i = 0; i < 2; i++) {
+        size_t index = 0;
+        json_t *drive = NULL;
+        json_array_foreach(json_object_get(answer, i == 0 ? "drives" : "others"), index, drive)
+        {
+            if (!is_called(drive, name))
+                continue;
+            if (found != NULL) {
+                fprintf(stderr, "shale: drive '%s' exists on several hosts; specify it by ID\n",
+                        name);
+                return NULL;
+            }
+            found = json_string_value(json_object_get(drive, "id"));
+        }
+    }
+    if (found == NULL)
+        fprintf(stderr,
+                "shale: drive '%s' not found; run 'shale admin drives' to list the drives\n", name);
+    return found;
+}
+
+int admin_run_drives(struct admin_run *run)
+{
+    if (run->word_count == 1)
+        return admin_get(run, "/drives", admin_show_drives);
+    json_t *answer = NULL;
+    int status = admin_ask(run, "GET", "/drives", &answer);
+    if (status != 0)
+        return status;
+    const char *id = find_drive(answer, run->words[2]);
+    if (id != NULL) {
+        AUTO_STRING target = mem_format("/drives/%s?id=%s", run->words[1], id);
+        json_t *done = NULL;
+        status = admin_ask(run, "POST", target, &done);
+        json_decref(done);
+    }
+    json_decref(answer);
+    if (id == NULL)
+        return ADMIN_CARE;
+    return status != 0 ? status : look_after(run, admin_run_drives);
+}

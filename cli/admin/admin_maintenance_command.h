@@ -1,0 +1,9 @@
+/* The commands for the log level, restarts, scrubs and drives. */
+#pragma once
+#include "admin_ask.h"
+
+/* Each runs the command of `shale admin` with its name, and returns the exit status. */
+int admin_run_log_level(struct admin_run *run);
+int admin_run_restart(struct admin_run *run);
+int admin_run_scrub(struct admin_run *run);
+int admin_run_drives(struct admin_run *run);

@@ -1,0 +1,108 @@
+/* See admin_status_command.h. */
+#include "admin_status_command.h"
+
+#include "admin_fields.h"
+#include "admin_show_health.h"
+#include "admin_upgrade_command.h"
+#include "s3/uri.h"
+#include "table.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+int admin_run_status(struct admin_run *run)
+{
+    json_t *cluster = NULL;
+    json_t *drives = NULL;
+    int status = admin_ask(run, "GET", "/cluster", &cluster);
+    if (status == 0)
+        status = admin_ask(run, "GET", "/drives", &drives);
+    if (status != 0) {
+        json_decref(cluster);
+        return status;
+    }
+    /* Left out if the coordinator is unreachable, which the other lines say. */
+    unsigned http_status = 0;
+    json_t *rebalance = admin_try_get(run, "/rebalance?cached=true", &http_status);
+    /* Likewise if the host is not ready, since the request would wait for a quorum. */
+    json_decref(admin_try_get(run, "/health/ready", &http_status));
+    bool is_ready = http_status == 200;
+    json_t *kms = is_ready ? admin_try_get(run, "/kms", &http_status) : NULL;
+    json_t *upgrade = is_ready ? admin_try_get(run, "/upgrade", &http_status) : NULL;
+    return admin_show(run,
+                      json_pack("{s:o, s:o, s:o*, s:o*, s:o*}", "cluster", cluster, "drives",
+                                drives, "rebalance", rebalance, "kms", kms, "upgrade", upgrade),
+                      admin_show_status);
+}
+
+int admin_run_live(struct admin_run *run)
+{
+    return admin_show_text(run, "/health/live");
+}
+
+int admin_run_ready(struct admin_run *run)
+{
+    return admin_show_text(run, "/health/ready");
+}
+
+int admin_run_metrics(struct admin_run *run)
+{
+    return admin_show_text(run, run->word_count == 1 ? "/metrics" : "/metrics/buckets");
+}
+
+int admin_run_hosts(struct admin_run *run)
+{
+    json_t *cluster = NULL;
+    int status = admin_ask(run, "GET", "/cluster", &cluster);
+    if (status != 0)
+        return status;
+    admin_add_versions(run, json_object_get(cluster, "hosts"));
+    return admin_show(run, cluster, admin_show_hosts);
+}
+
+int admin_run_repair(struct admin_run *run)
+{
+    return admin_get(run, "/cluster", admin_show_repair);
+}
+
+static int show_tasks(const json_t *answer, FILE *out)
+{
+    static const char *const titles[] = {"TASK",         "STATE",    "LAST RUN",
+                                         "LAST SUCCESS", "FAILURES", "LAST ERROR"};
+    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
+    const json_t *tasks = json_object_get(answer, "tasks");
+    int status = 0;
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", titles[i]);
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const json_t *task = json_array_get(tasks, i);
+        status = strcmp(text_of(task, "state"), "failing") == 0 ? ADMIN_CARE : status;
+        table_add(&table, "%s %s", text_of(task, "name"), text_of(task, "subject"));
+        table_add(&table, "%s", text_of(task, "state"));
+        table_add(&table, "%s", text_of(task, "last_run"));
+        table_add(&table, "%s", text_of(task, "last_success"));
+        table_add(&table, "%" PRIu64, number_of(task, "consecutive_failures"));
+        table_add(&table, "%s %s", text_of(task, "last_failure"), text_of(task, "last_error"));
+    }
+    table_print(&table, out);
+    return status;
+}
+
+int admin_run_tasks(struct admin_run *run)
+{
+    return admin_get(run, "/tasks", show_tasks);
+}
+
+int admin_run_where(struct admin_run *run)
+{
+    const char *slash = run->word_count == 2 ? strchr(run->words[1], '/') : NULL;
+    if (slash == NULL || slash == run->words[1] || slash[1] == '\0')
+        return ADMIN_USAGE;
+    AUTO_VALUE(bytes) target = {.max = 4 * S3_TARGET_BYTES_MAX};
+    bytes_append_text(&target, "/where?bucket=");
+    s3_uri_encode(&target, slice_of(run->words[1], (size_t)(slash - run->words[1])), false);
+    bytes_append_text(&target, "&key=");
+    s3_uri_encode(&target, slice_of_text(slash + 1), false);
+    bytes_append(&target, SLICE_LITERAL("\0"));
+    return admin_get(run, (const char *)target.data, admin_show_where);
+}

@@ -319,6 +319,28 @@ bool admin_route_changes(const struct admin_route *route)
     return changes;
 }
 
+static uint64_t named_actions(const struct admin_route *route)
+{
+    uint64_t actions = route->needs == NEEDS_ALL ? 0 : route->needs;
+    for (const struct admin_parameter *row = route->parameters; row != NULL && row->name != NULL;
+         row++)
+        actions |= row->needs | row->needs_if_false;
+    return actions;
+}
+
+uint64_t admin_routes_primary_actions(void)
+{
+    uint64_t refused = 0;
+    uint64_t served = 0;
+    for (const struct admin_route *route = ADMIN_ROUTES; route->path != NULL; route++) {
+        if (route->needs_primary)
+            refused |= named_actions(route);
+        else
+            served |= named_actions(route);
+    }
+    return refused & ~served;
+}
+
 /* --- the table as JSON --- */
 
 static json_t *describe_words(const char *const *words)

@@ -1,19 +1,11 @@
 /* A site that is read-only, because it is a standby or is being switched. Every user is told so,
  * and is offered no change that the site would refuse. */
+#include "admin_routes.h"
 #include "base/mem.h"
 #include "console_request.h"
 #include "meta/lost_found_bucket.h"
 #include "meta/site_fence.h"
 #include "s3/policy_admin.h"
-
-/* The console uses these only for changes of what a standby copies. */
-static const enum admin_action COPIED[] = {
-    ADMIN_SET_BUCKET_QUOTA, ADMIN_SET_BUCKET_CLASS, ADMIN_RESTORE_SNAPSHOT,
-    ADMIN_KMS_CREATE_KEY,   ADMIN_CREATE_USER,      ADMIN_DELETE_USER,
-    ADMIN_ENABLE_USER,      ADMIN_DISABLE_USER,     ADMIN_ADD_USER_TO_GROUP,
-    ADMIN_CREATE_POLICY,    ADMIN_DELETE_POLICY,    ADMIN_REMOVE_USER_FROM_GROUP,
-    ADMIN_ATTACH_POLICY,    ADMIN_CREATE_KEY,       ADMIN_REMOVE_KEY,
-};
 
 bool console_check_site(struct io *io, const struct console_request *request, char **out_cause)
 {
@@ -32,9 +24,9 @@ static bool is_s3_change(struct slice action)
 bool console_standby_offers(struct io *io, const struct console_request *request,
                             const struct access_question *question)
 {
-    for (size_t i = 0; i < sizeof COPIED / sizeof COPIED[0]; i++) {
-        if (strcmp(question->action, s3_admin_action_name(COPIED[i])) == 0)
-            return false;
+    for (enum admin_action action = 0; action < ADMIN_ACTION_COUNT; action++) {
+        if (strcmp(question->action, s3_admin_action_name(action)) == 0)
+            return (admin_routes_primary_actions() >> action & 1) == 0;
     }
     if (!is_s3_change(slice_of_text(question->action)))
         return true;

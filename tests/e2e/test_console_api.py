@@ -17,6 +17,7 @@ from proxies import nginx, reserved_port
 from server import ACCESS_KEY, SECRET_KEY, NotStarted
 from test_https import Authority
 from test_rolling_upgrade import previous, start_previous, switch  # noqa: F401 (previous is a fixture)
+from test_site import add, up_to, wait
 from wire import eventually
 
 KEYS = ["..", ".", "a/../b", "//x//", "100% <b>ü🙂 +&=?#", "é" * 512]
@@ -494,3 +495,21 @@ def test_beside_hosts_of_the_previous_release(new_cluster, previous):  # noqa: F
         assert user.follow(user.link(purpose, "photos", "k", endpoint=hosts[1].url)).status == 200
     refused = root.call("POST", "api/admin/access/policy?name=newer", {"Statement": allow("admin:*", None)})
     assert refused.status == 400 and "upgrade all hosts" in refused.json["error"]
+
+
+def test_a_standby_withholds_only_the_admin_actions_that_are_of_no_use_there(new_server):
+    primary, standby = new_server().start(), new_server().start()
+    add(primary, standby)
+    wait(lambda: up_to(standby), primary, standby)
+    withheld = (
+        "SetBucketQuota SetBucketClass RestoreSnapshot KMSCreateKey CreateUser DeleteUser EnableUser AddUserToGroup "
+        "RemoveUserFromGroup CreatePolicy DeletePolicy AttachUserOrGroupPolicy CreateServiceAccount "
+        "RemoveServiceAccount"
+    ).split()
+    # A standby rotates its keys, tests its targets and revokes its sessions, which need the first three.
+    offered = "KMSManageKey SetNotificationTarget DisableUser CreateSnapshot ListUsers ListServiceAccounts Heal".split()
+    names = withheld + offered
+    questions = {"questions": [{"action": f"admin:{name}"} for name in names]}
+    for site, expected in ((primary, names), (standby, offered)):
+        answers = Console(site.admin_port).login().ok("POST", "api/permissions", questions)["allowed"]
+        assert [name for name, allowed in zip(names, answers, strict=True) if allowed] == expected

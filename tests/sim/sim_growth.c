@@ -233,7 +233,7 @@ static char *find_unfinished_work(struct growth *growth)
     char *work = layout_oracle_find_off_target(growth->oracle, growth->room.members);
     if (work == NULL)
         work = layout_oracle_find_imbalance(growth->oracle, growth->room.members, ROOM_SEAL_BYTES);
-    /* Otherwise a client or a fault may have caused the work since. */
+    /* Otherwise a client, a fault or the sweep of a snapshot may have caused the work since. */
     if (work != NULL && growth->room.workload.rests && growth->room.faults_end_ns == 0 &&
         growth->world->snapshots == NULL)
         die(growth->world, "the rebalance is reported as finished too early:", work);

@@ -523,11 +523,30 @@ static bool can_take_slot(struct layout_oracle *oracle, const struct volume *vol
            there <= __builtin_popcount(slots_on(oracle, volume, UINT32_C(1) << from));
 }
 
+/* Whether some drive that is clearly emptier can take the slot. */
+static bool is_movable(struct layout_oracle *oracle, const struct loads *loads, uint32_t members,
+                       const struct volume *volume, unsigned slot, uint64_t gap_bytes)
+{
+    const struct drive_view *from = drive_of(oracle, &volume->slots[slot]);
+    for (unsigned i = 0; i < HOSTS_MAX * DRIVES_MAX; i++) {
+        const struct drive_view *to = &oracle->views.of[i / DRIVES_MAX][i % DRIVES_MAX];
+        uint64_t load = loads->of[i / DRIVES_MAX][i % DRIVES_MAX];
+        if (to->is_formatted && contains(members, to->host) &&
+            loads->of[from->host][from->number] > load + gap_bytes &&
+            can_take_slot(oracle, volume, slot, to))
+            return true;
+    }
+    return false;
+}
+
+/* Balancing ignores less than an eighth of the smallest slot. That holds for what can leave a drive
+ * too, if the rest of its excess is a block that cannot be divided. */
 char *layout_oracle_find_imbalance(struct layout_oracle *oracle, uint32_t members,
                                    uint64_t slack_bytes)
 {
     const struct committed *state = look(oracle);
     struct loads loads = measure_loads(oracle, state);
+    uint64_t movable[HOSTS_MAX][DRIVES_MAX] = {0};
     unsigned drives = 0;
     for (unsigned host = 0; host < oracle->world->host_count; host++)
         drives += contains(members, host) ? oracle->world->hosts[host].drive_count : 0;
@@ -536,23 +555,17 @@ char *layout_oracle_find_imbalance(struct layout_oracle *oracle, uint32_t member
         const struct volume *volume = &state->volumes[i / META_SHARDS_MAX];
         uint64_t bytes = loads.slot_bytes[i / META_SHARDS_MAX];
         unsigned slot = i % META_SHARDS_MAX;
-        if (bytes == 0 || slot >= width_of(volume))
+        if (bytes == 0 || slot >= width_of(volume) ||
+            !is_movable(oracle, &loads, members, volume, slot,
+                        2 * bytes + loads.total / drives / 5 + slack_bytes))
             continue;
         const struct drive_view *from = drive_of(oracle, &volume->slots[slot]);
-        uint64_t held = loads.of[from->host][from->number];
-        for (unsigned j = 0; found == NULL && j < HOSTS_MAX * DRIVES_MAX; j++) {
-            const struct drive_view *to = &oracle->views.of[j / DRIVES_MAX][j % DRIVES_MAX];
-            uint64_t load = loads.of[j / DRIVES_MAX][j % DRIVES_MAX];
-            if (to->is_formatted && contains(members, to->host) &&
-                held > load + 2 * bytes + loads.total / drives / 5 + slack_bytes &&
-                can_take_slot(oracle, volume, slot, to))
-                found = mem_format(
-                    "the drives are unbalanced: %s:%s holds %" PRIu64 " bytes and %s:%s %" PRIu64
-                    "; volume %" PRIu64 " could move %" PRIu64,
-                    oracle->world->hosts[from->host].name, sim_directories[from->number], held,
-                    oracle->world->hosts[to->host].name, sim_directories[to->number], load,
-                    volume->id, bytes);
-        }
+        uint64_t sum = movable[from->host][from->number] += bytes;
+        if (sum > slack_bytes / 8)
+            found = mem_format("the drives are unbalanced: %s:%s holds %" PRIu64 " bytes, of which "
+                               "%" PRIu64 " could move, such as those of volume %" PRIu64,
+                               oracle->world->hosts[from->host].name, sim_directories[from->number],
+                               loads.of[from->host][from->number], sum, volume->id);
     }
     mem_free(loads.slot_bytes);
     return found;

@@ -7,10 +7,11 @@
 #include "meta/events.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "provision_replication.h"
 
 #include <openssl/crypto.h>
 
-/* The secrets of a target. A key has only the first. */
+/* The secrets of a target. A key and a replication target have only the first. */
 static const char *const FIELDS[] = {"token", "password", "url"};
 enum { FIELD_COUNT = sizeof FIELDS / sizeof FIELDS[0], FIELD_URL = 2 };
 
@@ -45,6 +46,14 @@ static struct fingerprints of_target(const struct step_run *run, struct slice de
     return result;
 }
 
+/* Takes `secret`, which may be NULL. */
+static uint64_t of_replication(const struct step_run *run, char *secret)
+{
+    uint64_t result = fingerprint(run, "replication", slice_of_text(secret));
+    secret_free(secret);
+    return result;
+}
+
 static struct fingerprints declared_secrets(const struct step_run *run)
 {
     const struct provision_step *step = run->step;
@@ -54,6 +63,8 @@ static struct fingerprints declared_secrets(const struct step_run *run)
                                    bytes_slice(&step->value));
     else if (step->kind == STEP_TARGET)
         result = of_target(run, bytes_slice(&step->value));
+    else if (step->kind == STEP_BUCKET_REPLICATION)
+        result.of[0] = of_replication(run, provision_replication_declared_secret(step));
     if (!step->has_secret_url)
         result.of[FIELD_URL] = 0;
     return result;
@@ -79,6 +90,10 @@ static enum err find_stored_secrets(const struct step_run *run, struct fingerpri
             *out = of_target(run, bytes_slice(&config));
         if (config.bytes > 0)
             explicit_bzero(config.data, config.bytes);
+    } else if (run->step->kind == STEP_BUCKET_REPLICATION) {
+        char *secret = NULL;
+        err = provision_replication_stored_secret(run, &secret);
+        out->of[0] = of_replication(run, secret);
     }
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -125,15 +140,19 @@ enum err provision_history_check(struct step_run *run)
         struct fingerprints stored = {0};
         TRY(find_stored_secrets(run, &stored));
         /* A target must be removed to change its type, and its secret gives no access to Shale. */
-        bool is_new_target = run->step->kind == STEP_TARGET && stored.of[FIELD_URL] == 0;
+        enum step_kind kind = run->step->kind;
+        bool is_new_target =
+            kind != STEP_KEY && stored.of[kind == STEP_TARGET ? FIELD_URL : 0] == 0;
         if (stored.of[i] == declared.of[i] || is_new_target)
             continue;
-        bool is_key = run->step->kind == STEP_KEY;
+        const char *command = kind == STEP_KEY      ? "key add"
+                              : kind == STEP_TARGET ? "targets update"
+                                                    : "replication set --new-credentials";
         mem_free(run->cause);
         run->cause =
             mem_format("this %s was in effect before, and has been replaced or deleted; update the "
                        "file, or restore it with `shale admin %s`",
-                       is_key ? "secret_key" : FIELDS[i], is_key ? "key add" : "targets update");
+                       kind == STEP_TARGET ? FIELDS[i] : "secret_key", command);
         return ERR_INVALID;
     }
     return OK;

@@ -243,3 +243,34 @@ enum err provision_replication_apply(struct step_run *run, const struct bucket *
     }
     return err;
 }
+
+/* --- secrets --- */
+
+static char *secret_of(const char *url, const char *access_key, const char *secret_key)
+{
+    return mem_format("%s %s %s", url, access_key, secret_key);
+}
+
+char *provision_replication_declared_secret(const struct provision_step *step)
+{
+    AUTO_VALUE(declaration) declaration;
+    declaration_init(&declaration, step);
+    return secret_of(declaration.url, declaration.settings.access_key,
+                     declaration.settings.secret_key);
+}
+
+enum err provision_replication_stored_secret(const struct step_run *run, char **out_secret)
+{
+    AUTO_VALUE(declaration) declaration;
+    AUTO_VALUE(replication_credentials) stored = {0};
+    AUTO(replication_draft) draft = NULL;
+    struct replication_target target;
+    struct bucket bucket;
+    declaration_init(&declaration, run->step);
+    TRY(meta_bucket_find(run->io, run->meta, slice_of_text(run->step->name), &bucket));
+    TRY(replication_draft_load(run->io, run->meta, bucket.id, &draft));
+    if (replication_draft_find(draft, declaration.url, &target) != NULL &&
+        replication_credentials_open(run->meta, &target, &stored) == OK)
+        *out_secret = secret_of(declaration.url, stored.access_key, stored.secret_key);
+    return OK;
+}

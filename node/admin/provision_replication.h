@@ -9,3 +9,9 @@
 enum err provision_replication_examine(struct step_run *run, const struct bucket *bucket,
                                        enum step_state *out_state);
 enum err provision_replication_apply(struct step_run *run, const struct bucket *bucket);
+
+/* The target's URL and credentials as one text, for provision_history.h. Free them with
+ * secret_free. *out_secret stays NULL if there is no such target, or its credentials are lost.
+ * ERR_NOT_FOUND: there is no such bucket. */
+char *provision_replication_declared_secret(const struct provision_step *step);
+enum err provision_replication_stored_secret(const struct step_run *run, char **out_secret);

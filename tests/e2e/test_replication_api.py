@@ -276,6 +276,22 @@ def test_a_file_is_idempotent_and_reports_drift(pair, tmp_path):
     assert [one["rules"] for one in pair.targets()] == [[]]
 
 
+def test_an_old_file_does_not_bring_back_former_credentials(pair, tmp_path):
+    text = FILE.format(bucket=pair.bucket, url=pair.url, more="")
+    rotated = dict(zip(KEYS, add_user(pair.target, f"user-of-{pair.bucket}", "readwrite"), strict=True))
+    apply(pair.source, tmp_path, text, **KEYS)
+    apply(pair.source, tmp_path, text, **rotated)
+    refused = apply(pair.source, tmp_path, text, status=1, **KEYS)
+    assert "replication set --new-credentials" in refused and SECRET_KEY not in refused
+    assert "replication to" not in apply(pair.source, tmp_path, text, **rotated)
+
+    admin(pair.source, "replication", "set", pair.bucket, "--new-credentials", **KEYS)
+    assert "replication to" not in apply(pair.source, tmp_path, text, **KEYS)
+    apply(pair.source, tmp_path, text, status=1, **rotated)
+    admin(pair.source, "replication", "remove", pair.bucket)
+    assert "add bucket" in apply(pair.source, tmp_path, text, **rotated)
+
+
 def test_an_invalid_file_is_refused_without_contact(servers, tmp_path):
     admin(servers[0], "provision", "lint", ROOT / "tests/fuzz/corpus/provision/replication.yaml")
     url = f"{servers[1].url}/unused"

@@ -132,6 +132,7 @@ static enum err put_rule(struct replication_draft *draft, uint64_t link_id,
             slice_equal(former.storage_class, details.storage_class))
             return OK;
         former.storage_class = details.storage_class;
+        rule.skips_replicas = old->skips_replicas; /* the command has no flag for it */
         replication_draft_remove_rule(draft, i);
         return replication_draft_add_rule(draft, rule, &former);
     }

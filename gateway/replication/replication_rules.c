@@ -161,7 +161,9 @@ static enum err store_rule(struct replication_draft *draft, const struct s3_repl
                                     .tags = bytes_slice(&tags),
                                     .has_existing = given->sends_existing,
                                     .has_markers = given->sends_markers,
-                                    .has_deletions = given->sends_deletions};
+                                    .has_deletions = given->sends_deletions,
+                                    .skips_replicas =
+                                        given->form.replica_modifications == S3_SWITCH_DISABLED};
     struct replication_details details = {.id = id != NULL ? slice_of_text(id) : given->id,
                                           .priority = given->priority,
                                           .storage_class = given->storage_class,
@@ -212,7 +214,8 @@ bool replication_rule_selects_same(const struct replication_rule *a,
 {
     return a->is_enabled == b->is_enabled && slice_equal(a->prefix, b->prefix) &&
            slice_equal(a->tags, b->tags) && a->has_existing == b->has_existing &&
-           a->has_markers == b->has_markers && a->has_deletions == b->has_deletions;
+           a->has_markers == b->has_markers && a->has_deletions == b->has_deletions &&
+           a->skips_replicas == b->skips_replicas;
 }
 
 static bool link_is_unchanged(const struct replication_config *before,

@@ -14,6 +14,7 @@ static void walk_rule(struct codec *codec, struct replication_rule *rule)
     CODEC_NUMBER(codec, rule->has_existing, 1);
     CODEC_NUMBER(codec, rule->has_markers, 1);
     CODEC_NUMBER(codec, rule->has_deletions, 1);
+    CODEC_NUMBER(codec, rule->skips_replicas, 1);
     codec_slice(codec, &rule->details, META_BUCKET_CONFIG_BYTES_MAX);
 }
 

@@ -62,13 +62,13 @@ static bool leads_to(const struct link_state *link, uint64_t sender)
 /* The change that takes a version out of a rule is sent too. Otherwise its replica would keep the
  * tags that the source has withdrawn, and with them perhaps its readers. */
 static bool is_selected(const struct pending *pending, uint64_t link_id,
-                        const struct version_row *row)
+                        const struct version_row *row, uint64_t sender)
 {
     const struct version_row *former = pending->former;
-    if (link_rule_for(pending->links, link_id, pending->key, row) != NULL)
-        return true;
-    return former != NULL && former->replication.status != REPLICATION_NONE &&
-           link_rule_for(pending->links, link_id, pending->key, former) != NULL;
+    const struct replication_rule *rule = link_rule_for(pending->links, link_id, pending->key, row);
+    if (rule == NULL && former != NULL && former->replication.status != REPLICATION_NONE)
+        rule = link_rule_for(pending->links, link_id, pending->key, former);
+    return rule != NULL && !(rule->skips_replicas && row->replication.is_replica && sender == 0);
 }
 
 void pending_queue_version(struct pending *pending, struct version_row *row, bool is_new,
@@ -79,7 +79,8 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
     for (uint32_t i = 0; i < links->row.count; i++) {
         struct link_state *link = &links->row.of[i];
         const struct pending_mark *mark = pending_find(pending, link->id);
-        if (mark == NULL && (leads_to(link, sender) || !is_selected(pending, link->id, row)))
+        if (mark == NULL &&
+            (leads_to(link, sender) || !is_selected(pending, link->id, row, sender)))
             continue;
         /* The sender of a received version may have a link to this target too. */
         bool may_exist = is_new ? sender != 0 : mark == NULL || mark->may_exist;

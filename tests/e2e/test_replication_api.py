@@ -108,6 +108,22 @@ def test_the_change_that_takes_a_version_out_of_its_rule_is_sent(pair):
     assert pair.remote.get_object_tagging(Bucket=pair.copy, Key="withdrawn")["TagSet"] == private
 
 
+@pytest.mark.parametrize("modifications", [ON, OFF], ids=["enabled", "disabled"])
+def test_changes_of_replicas_are_sent_unless_the_rule_disables_that(pair, modifications):
+    pair.define("--no-rule")
+    pair.put(pair.rule("back", 1, {}, SourceSelectionCriteria={"ReplicaModifications": modifications}))
+    admin(pair.target, "replication", "add", pair.copy, f"{pair.source.url}/{pair.bucket}", **KEYS)
+    pair.remote.put_object(Bucket=pair.copy, Key="replica", Body=b"data")
+    pair.write("original")
+    assert eventually(lambda: wire.request(pair.source, "HEAD", pair.bucket, "replica").status == 200, SECONDS_MAX)
+    assert set(pair.copied()) == {"original", "replica"}
+    tags = [{"Key": "changed", "Value": "here"}]
+    for key in ("replica", "original"):
+        pair.s3.put_object_tagging(Bucket=pair.bucket, Key=key, Tagging={"TagSet": tags})
+    arrived = {key: pair.remote.get_object_tagging(Bucket=pair.copy, Key=key)["TagSet"] for key in pair.copied()}
+    assert arrived == {"original": tags, "replica": tags if modifications == ON else []}
+
+
 @pytest.mark.parametrize("switched_off_by", ["block", "ownership"])
 def test_a_grant_that_the_source_ignores_does_not_open_the_replica(pair, switched_off_by):
     def set_ownership(s3, bucket, ownership):

@@ -40,6 +40,7 @@ struct replication_rule {
     bool has_existing;    /* also the versions that are older than the rule */
     bool has_markers;     /* these two apply only without `tags` */
     bool has_deletions;   /* permanent ones */
+    bool skips_replicas;  /* changes that this site's clients make to replicas are not queued */
     struct slice details; /* in the gateway's encoding */
 };
 struct replication_config {

@@ -12,7 +12,8 @@ enum { S3_REPLICATION_RULES_MAX = 100, S3_REPLICATION_ID_CHARACTERS_MAX = 255 };
 /* An optional element with a Status. The numbers are stored. */
 enum s3_switch { S3_SWITCH_ABSENT, S3_SWITCH_DISABLED, S3_SWITCH_ENABLED };
 
-/* What does not change the effect of a rule, and is kept only to return the rule as it was put. */
+/* How a rule was written, which is kept to return it as it was put. Only `replica_modifications`
+ * has an effect. */
 struct s3_replication_form {
     bool is_old;     /* the first schema: no Filter, Priority or DeleteMarkerReplication */
     bool has_prefix; /* the element, even if it is empty */

@@ -236,7 +236,8 @@ static int show_added(const json_t *answer, FILE *out)
     static const char *const sentences[][2] = {
         {"created_target_bucket", "created the target bucket"},
         {"enabled_target_versioning", "enabled versioning of the target bucket"},
-        {"enabled_versioning", "enabled versioning of this bucket"},
+        {"enabled_versioning",
+         "enabled versioning of this bucket, which ends appends to its objects"},
         {"added_target",
          "added the target; existing objects that its rules select are being copied"},
         {"updated_target", "updated the settings of the target"},

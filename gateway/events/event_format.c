@@ -39,7 +39,8 @@ static const struct kind {
 
 /* --- names --- */
 
-/* Events of features that Shale does not have. A rule for them is correct in never firing. */
+/* Events of features that Shale does not have. A rule for them is correct in never firing. Amazon
+ * sends those of replication only for rules with Metrics or ReplicationTime, which are refused. */
 static const char *const absent_names[] = {
     "ReducedRedundancyLostObject",
     "IntelligentTiering",

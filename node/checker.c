@@ -480,7 +480,8 @@ void checker_assess(struct io *io, struct node *node, struct node_health *health
         *data = assessment_lost(data->target);
         health->data_advice =
             "bring back the drives or keys of the objects that shale admin unreadable lists; if "
-            "those are gone for good, overwrite or delete the objects";
+            "those are gone for good, overwrite or delete the objects, and delete the snapshots "
+            "that keep them";
     } else if (data->known && (err != OK || find_doubt(&now) != NULL)) {
         *data = (struct assessment){.target = data->target};
         health->data_advice = err == OK ? find_doubt(&now) : NULL;

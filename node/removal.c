@@ -217,7 +217,8 @@ static enum err check_readable(struct io *io, struct node *node, const struct ro
         return OK;
     return refuse(ERR_INVALID, out_text,
                   "%s is offline and some objects are unreadable; start the host, or delete the "
-                  "objects that `shale admin unreadable` lists",
+                  "objects that `shale admin unreadable` lists and the snapshots that keep them; "
+                  "if a lock prevents that, replace the host by an empty one at its address",
                   offline);
 }
 

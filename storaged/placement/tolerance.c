@@ -219,7 +219,8 @@ const char *assessment_data_advice(const struct assessment *data)
                "another host";
     case REDUNDANCY_UNAVAILABLE:
         return "bring back the offline drives or hosts; if they are gone for good, restore or "
-               "delete the objects that shale admin unreadable lists";
+               "delete the objects that shale admin unreadable lists, and delete the snapshots "
+               "that keep them";
     case REDUNDANCY_BELOW_TARGET:
         break;
     }

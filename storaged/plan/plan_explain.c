@@ -42,7 +42,8 @@ static void explain_cause(const struct plan_obstacle *obstacle, char *out, size_
     else if (obstacle->kind == OBSTACLE_STRANDED)
         (void)snprintf(out, bytes,
                        "it holds blocks that could not be read; upload again or delete the objects "
-                       "that shale admin unreadable and shale admin affected list");
+                       "that shale admin unreadable and shale admin affected list, and delete the "
+                       "snapshots that keep them");
     else if (obstacle->kind == OBSTACLE_NARROWER)
         (void)snprintf(out, bytes,
                        "its profile needs %u suitable drives, and too few remain; bring back or "

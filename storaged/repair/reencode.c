@@ -328,7 +328,8 @@ static enum err commit(struct io *io, struct job *job)
              job->source, done.id, done.data_shards, done.parity_shards, job->copied);
     if (job->stranded_count > 0 && !job->is_retry)
         log_error("repair: unreadable blocks were left in their old placement group; bring back "
-                  "their drives, or overwrite or delete their objects volume=%" PRIu64 " blocks=%u",
+                  "their drives, or overwrite or delete their objects and delete the snapshots "
+                  "that keep them volume=%" PRIu64 " blocks=%u",
                   job->source, job->stranded_count);
     (void)volumes_refresh(io, storage); /* the next tick tries again */
     return OK;

@@ -10,6 +10,7 @@ from ledger import content
 from test_admin_command import API
 from test_backup import admin, punched, shale, with_bucket
 from test_fsck import fsck
+from test_host_removal import address_of
 from test_placement import BUCKET, block_of, profiles, write
 from test_status import gauges, listed
 from test_storage_classes import PAST
@@ -123,6 +124,52 @@ def test_even_a_forced_acceptance_keeps_the_last_copy_of_a_block(new_server, tmp
     server.stop()
     shale("extract", "--no-metadata", *server.directories, f"{BUCKET}/o/0", "-o", tmp_path / "saved")
     assert (tmp_path / "saved").read_bytes() == objects["o/0"]
+
+
+def leave_to_a_locked_snapshot(host, key):
+    admin(host, "snapshot", "create", BUCKET, "held", "--lock-until", "2d")
+    host.client().delete_object(Bucket=BUCKET, Key=key)
+
+
+@pytest.mark.full
+def test_a_locked_snapshot_does_not_prevent_a_forced_acceptance(new_server, tmp_path):
+    server = three_drives(new_server, tmp_path, "--redundancy", "1+0", "--rebalance-delay", "1")
+    write(server, "o", 1)
+    drive = block_of(server, "o/0")["shards"][0]["drive"]
+    leave_to_a_locked_snapshot(server, "o/0")
+    keep_replica(server, tmp_path)
+    admin(server, "drives", "drain", drive)
+    assert eventually(lambda: punched(server) == 1, SECONDS)
+    recover_from_kept_replica(server, tmp_path, keeps_catalogs=False)
+    refusal = admin(server, "recovery", "accept", status=1)
+    assert "delete the snapshots that keep them" in refusal and "recovery accept force" in refusal
+    admin(server, "recovery", "accept", "force")
+    assert "delete the snapshots that keep them" in admin(server, "status", status=1)
+    assert "locked until" in admin(server, "snapshot", "delete", BUCKET, "held", status=1)
+
+
+@pytest.mark.full
+def test_a_locked_snapshot_does_not_prevent_replacing_a_dead_host(new_cluster):
+    cluster = new_cluster(4, 1).start()
+    host, dead = cluster.hosts[0], cluster.hosts[3]
+    assert eventually(lambda: host.metrics()["shale_feature_level"] >= 11, SECONDS)
+    admin(host, "redundancy", "set", "4+0", "--allow-lower-parity")
+    host.client().create_bucket(Bucket=BUCKET)
+    write(host, "o", 1)
+    leave_to_a_locked_snapshot(host, "o/0")
+    dead.kill9()
+    assert eventually(lambda: gauges(host, "data")[0] == UNAVAILABLE, SECONDS)
+    refusal = admin(host, "hosts", "remove", address_of(dead), status=1)
+    assert "the snapshots that keep them" in refusal and "replace the host" in refusal
+    shutil.rmtree(dead.directories[0])
+    dead.start()
+
+    def states():
+        return [one["state"] for one in json.loads(host.admin("/cluster")[1])["hosts"]]
+
+    assert eventually(lambda: states() == ["here"] * 4 and dead.is_ready(), SECONDS)
+    write(dead, "later", 1)
+    assert [one["snapshots_only"] for one in listed(host, "unreadable")] == [True]
 
 
 @pytest.mark.full

@@ -245,6 +245,11 @@ void connections_announce_skipped(struct connections *connections, struct gauge 
     connections->reporter.skipped_items = skipped_items;
 }
 
+void connections_announce_problems(struct connections *connections, uint32_t problems)
+{
+    connections->reporter.problems = problems;
+}
+
 void connections_announce_listener(struct connections *connections, listener_describe_fn *describe,
                                    const void *context)
 {
@@ -285,9 +290,10 @@ bool connections_report(struct io *io, const struct connections *connections, ui
     return monitors_last_report(io, connections->monitors, node_id, out_report);
 }
 
-struct process_ids connections_list_skipping(struct io *io, const struct connections *connections)
+struct process_ids connections_list_with(struct io *io, const struct connections *connections,
+                                         enum host_problem problem)
 {
-    return monitors_list_skipping(io, connections->monitors);
+    return monitors_list_with(io, connections->monitors, problem);
 }
 
 uint32_t connections_list_monitors(struct io *io, const struct connections *connections,

@@ -17,7 +17,7 @@ void host_report_walk(struct codec *codec, struct host_report *report)
     codec_number(codec, &report->system_ms, REPORTED_MS_MAX);
     codec_number(codec, &report->agreed_ms, REPORTED_MS_MAX);
     CODEC_NUMBER(codec, report->sees_outlier, 1);
-    CODEC_NUMBER(codec, report->has_skipped, 1);
+    CODEC_NUMBER(codec, report->problems, UINT32_MAX);
     walk_listener(codec, &report->listener);
 }
 
@@ -40,7 +40,9 @@ void monitor_view_walk(struct codec *codec, struct monitor_view *view)
         if (view->of[i].seen.listener.port != 0)
             codec_u64(codec, &view->of[i].seen.source);
     }
-    codec_count(codec, &view->skipping.count, CLUSTER_HOSTS_MAX, sizeof(uint64_t));
-    for (uint32_t i = 0; i < view->skipping.count; i++)
-        codec_u64(codec, &view->skipping.of[i]);
+    codec_count(codec, &view->troubled_count, CLUSTER_HOSTS_MAX, sizeof(uint64_t) + 1);
+    for (uint32_t i = 0; i < view->troubled_count; i++) {
+        codec_u64(codec, &view->troubled[i].node_id);
+        CODEC_NUMBER(codec, view->troubled[i].problems, UINT32_MAX);
+    }
 }

@@ -3,7 +3,7 @@
 #pragma once
 #include "cluster/connections.h"
 
-enum { MONITOR_VIEW_BYTES_MAX = 16 + CLUSTER_HOSTS_MAX * (17 + 19 + 8) };
+enum { MONITOR_VIEW_BYTES_MAX = 16 + CLUSTER_HOSTS_MAX * (17 + 19 + 13) };
 
 /* A reply is the monitor's own report, followed by its view if that has changed. */
 void host_report_walk(struct codec *codec, struct host_report *report);
@@ -30,6 +30,10 @@ struct monitor_view {
         uint64_t digest;           /* of the host's last report; 0: there is no recent one */
         struct seen_listener seen; /* likewise */
     } of[CLUSTER_HOSTS_MAX];
-    struct process_ids skipping; /* whose recent reports have `has_skipped` */
+    uint32_t troubled_count;
+    struct troubled_process {
+        uint64_t node_id;
+        uint32_t problems;
+    } troubled[CLUSTER_HOSTS_MAX]; /* whose recent reports have problems */
 };
 void monitor_view_walk(struct codec *codec, struct monitor_view *view);

@@ -64,10 +64,10 @@ static bool contains(const uint64_t *node_ids, uint32_t count, uint64_t node_id)
 
 static struct host_report own_report(struct io *io, const struct reporter *reporter)
 {
-    struct host_report report = {.digest = reporter->digest,
-                                 .listener = reporter->listener,
-                                 .has_skipped = reporter->skipped_items != NULL &&
-                                                gauge_value(reporter->skipped_items) > 0};
+    struct host_report report = {
+        .digest = reporter->digest, .listener = reporter->listener, .problems = reporter->problems};
+    if (reporter->skipped_items != NULL && gauge_value(reporter->skipped_items) > 0)
+        report.problems |= HOST_SKIPPED_ITEMS;
     if (reporter->describe_clock != NULL)
         reporter->describe_clock(io, reporter->clock, &report);
     return report;
@@ -102,7 +102,7 @@ static void take_report(struct io *io, struct monitors *monitors, uint64_t node_
 {
     uint32_t at = find_received(monitors, node_id);
     /* Of a caller outside the member table, such as a gateway, nothing else is of use. */
-    if (at == RECEIVED_MAX && !report->has_skipped &&
+    if (at == RECEIVED_MAX && report->problems == 0 &&
         connections_find(io, monitors->connections, node_id) == NULL)
         return;
     if (source == 0 && at < RECEIVED_MAX)
@@ -145,12 +145,14 @@ static void add_process(struct process_ids *ids, uint64_t node_id)
         ids->of[ids->count++] = node_id;
 }
 
-static void add_skipping(struct io *io, const struct monitors *monitors, struct process_ids *ids)
+static void add_troubled(struct io *io, const struct monitors *monitors, struct monitor_view *view)
 {
-    for (uint32_t i = 0; i < monitors->received_count; i++) {
+    for (uint32_t i = 0; i < monitors->received_count && view->troubled_count < CLUSTER_HOSTS_MAX;
+         i++) {
         const struct received *received = &monitors->received[i];
-        if (received->report.has_skipped && is_recent(io, received))
-            add_process(ids, received->node_id);
+        if (received->report.problems != 0 && is_recent(io, received))
+            view->troubled[view->troubled_count++] = (struct troubled_process){
+                .node_id = received->node_id, .problems = received->report.problems};
     }
 }
 
@@ -201,7 +203,7 @@ void monitors_publish(struct io *io, struct monitors *monitors, struct monitor_v
             host->digest = last.digest;
         host->seen = own_sighting(io, monitors, host->node_id);
     }
-    add_skipping(io, monitors, &view->skipping);
+    add_troubled(io, monitors, view);
     bytes_clear(&monitors->view);
     struct codec codec = codec_writer(&monitors->view);
     monitor_view_walk(&codec, view);
@@ -353,16 +355,24 @@ struct monitors_report monitors_report(struct io *io, const struct monitors *mon
     return report;
 }
 
-struct process_ids monitors_list_skipping(struct io *io, const struct monitors *monitors)
+struct process_ids monitors_list_with(struct io *io, const struct monitors *monitors,
+                                      enum host_problem problem)
 {
     struct process_ids ids = {.count = 0};
-    add_skipping(io, monitors, &ids);
+    for (uint32_t i = 0; i < monitors->received_count; i++) {
+        const struct received *received = &monitors->received[i];
+        if ((received->report.problems & problem) != 0 && is_recent(io, received))
+            add_process(&ids, received->node_id);
+    }
     for (uint32_t i = 0; i < SOURCES_MAX; i++) {
-        const struct process_ids *seen = &monitors->sources[i].view.skipping;
-        for (uint32_t j = 0; is_current(io, &monitors->sources[i]) && j < seen->count; j++) {
+        const struct monitor_view *view = &monitors->sources[i].view;
+        for (uint32_t j = 0; is_current(io, &monitors->sources[i]) && j < view->troubled_count;
+             j++) {
             struct host_report direct;
-            if (!monitors_last_report(io, monitors, seen->of[j], &direct))
-                add_process(&ids, seen->of[j]);
+            const struct troubled_process *seen = &view->troubled[j];
+            if ((seen->problems & problem) != 0 &&
+                !monitors_last_report(io, monitors, seen->node_id, &direct))
+                add_process(&ids, seen->node_id);
         }
     }
     return ids;

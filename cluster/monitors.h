@@ -24,6 +24,7 @@ struct reporter {
     clock_describe_fn *describe_clock;
     const void *clock;
     struct gauge *skipped_items;
+    uint32_t problems;
     struct host_listener listener;
 };
 
@@ -49,10 +50,11 @@ bool monitors_include(const struct monitors *monitors, uint64_t node_id);
  * number. */
 uint32_t monitors_list(struct io *io, const struct monitors *monitors,
                        uint64_t out_node_ids[SOURCES_MAX], uint64_t out_hashes[SOURCES_MAX]);
-/* As connections_report and connections_list_skipping. */
+/* As connections_report and connections_list_with. */
 bool monitors_last_report(struct io *io, const struct monitors *monitors, uint64_t node_id,
                           struct host_report *out_report);
-struct process_ids monitors_list_skipping(struct io *io, const struct monitors *monitors);
+struct process_ids monitors_list_with(struct io *io, const struct monitors *monitors,
+                                      enum host_problem problem);
 
 /* What the current views say about one host. */
 struct monitors_report {

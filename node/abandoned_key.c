@@ -6,6 +6,7 @@
 #include "meta/events.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "site_record.h"
 
 #include <openssl/crypto.h>
 
@@ -86,6 +87,22 @@ static enum err survey_backups(struct io *io, struct meta_client *meta, const ui
     return OK;
 }
 
+static enum err survey_site(struct io *io, struct meta_client *meta, struct bytes *out)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    AUTO_VALUE(replication_credentials) credentials = {0};
+    struct site_record record;
+    enum err err = meta_setting_find(io, meta, SETTING_SITE, SITE_ROW_FENCE, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    TRY(site_record_decode(bytes_slice(&value), &record));
+    struct replication_target peer = site_record_target(&record);
+    if (replication_credentials_open(meta, &peer, &credentials) != OK)
+        bytes_append_text(out,
+                          "; the other site cannot be contacted: repeat `shale admin site add`");
+    return OK;
+}
+
 static void survey(struct io *io, struct meta_client *meta, const uint8_t *seal_key,
                    struct bytes *out)
 {
@@ -93,7 +110,7 @@ static void survey(struct io *io, struct meta_client *meta, const uint8_t *seal_
     if (meta_setting_find(io, meta, SETTING_ABANDONED_KEY, 0, &mark) != OK)
         return;
     if (survey_backups(io, meta, seal_key, out) != OK || survey_targets(io, meta, out) != OK ||
-        survey_access_keys(io, meta, out) != OK)
+        survey_site(io, meta, out) != OK || survey_access_keys(io, meta, out) != OK)
         bytes_append_text(out, "; not all access keys and notification targets could be checked");
     if (out->bytes == 0) /* after an error, the next call tries again */
         (void)meta_setting_put(io, meta, SETTING_ABANDONED_KEY, 0, NULL, slice_of(NULL, 0));

@@ -1,5 +1,6 @@
 /* What no longer works after --abandon-seal-key. A setting marks the cluster until every secret of
- * the lost key has been replaced or deleted. The key service reports its own keys. */
+ * the lost key has been replaced or deleted. The key service reports its own keys, and the
+ * replicator those of replication targets, which would take a visit to every bucket here. */
 #pragma once
 #include "meta/client.h"
 

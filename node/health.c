@@ -268,6 +268,8 @@ static enum err publish(struct io *io, struct task *task)
     struct node *node = task->owner;
     struct publisher *publisher = task->state;
     struct metrics *metrics = publisher->metrics;
+    if (node_cluster(node) != NULL)
+        connections_announce_problems(cluster_connections(node_cluster(node)), node_problems(node));
     if (task->steps == 1) { /* the audit of the data may take long */
         struct assessment metadata = node_metadata_health(io, node);
         set_gauges(metrics, "data", &(struct assessment){0});

@@ -283,6 +283,7 @@ static enum err start_snapshot_scheduler(struct io *io, struct node *node)
     struct snapshot_scheduler_options options = {.meta = node->meta_client,
                                                  .root = node->metadata.group,
                                                  .metrics = node->metrics,
+                                                 .problems = &node->snapshot_problems,
                                                  .may_delete = may_delete_snapshots,
                                                  .owner = node};
     return node->reads_only ? OK : snapshot_scheduler_start(io, &options);

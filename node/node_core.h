@@ -8,6 +8,7 @@
 #include "node_metadata.h"
 #include "node_register.h"
 #include "root_sync.h"
+#include "snapshot_scheduler.h"
 
 /* In memory that core dumps leave out. */
 struct node_secrets {
@@ -49,6 +50,7 @@ struct node {
     struct event_dispatcher *events;
     struct replicator *replicator;
     struct site *site;
+    struct snapshot_problems snapshot_problems;
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };

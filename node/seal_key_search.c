@@ -77,7 +77,9 @@ static enum err abandon(struct io *io, const struct seal_key_search *search)
     }
     TRY(abandoned_key_record(io, node_meta_client(search->node)));
     log_error("node: abandoning the lost seal key; create the access keys, notification targets "
-              "and backup schedule again, and remove --abandon-seal-key");
+              "and backup schedule again, renew the credentials of replication targets (`shale "
+              "admin replication set --new-credentials`) and of the other site (`shale admin site "
+              "add`), and remove --abandon-seal-key");
     return OK;
 }
 

@@ -333,3 +333,31 @@ struct replication_totals replicator_totals(struct io *io, const struct replicat
     }
     return totals;
 }
+
+/* A paused link has not tried to open them. */
+static bool has_lost_credentials(const struct replicator *replicator,
+                                 const struct active_link *link)
+{
+    AUTO_VALUE(replication_credentials) credentials = {0};
+    return link->target.kind != 0 && link->credentials.secret_key[0] == '\0' &&
+           replication_credentials_open(replicator->gateway->options.meta, &link->target,
+                                        &credentials) != OK;
+}
+
+struct replication_problems replicator_problems(const struct replicator *replicator)
+{
+    struct replication_problems problems = {0};
+    if (replicator == NULL)
+        return problems;
+    LIST_EACH(struct active_link, link, &replicator->links, node)
+    {
+        if (!link->is_site && !problems.has_lost_credentials)
+            problems.has_lost_credentials = has_lost_credentials(replicator, link);
+        LIST_EACH(struct link_queue, queue, &link->queues, node)
+        {
+            bool fails = queue->state.error[0] != '\0' || queue->state.backlog.failed > 0;
+            problems.is_failing |= fails && !link->target.is_paused;
+        }
+    }
+    return problems;
+}

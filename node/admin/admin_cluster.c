@@ -10,12 +10,14 @@
 #include "meta/gateways.h"
 #include "meta/voters.h"
 #include "rpc/gateway_id.h"
+#include "site.h"
 #include "storaged/topology.h"
 #include "target_status.h"
 #include <inttypes.h>
 #include <stdio.h>
 
 #define GATEWAYS_NS IO_NS_PER_S
+#define SITE_NS IO_NS_PER_S
 
 struct host_line {
     const char *address, *trouble; /* NULL: none */
@@ -130,7 +132,8 @@ static void note_skipped_provisioning(struct io *io, struct node *node, json_t *
 {
     if (node_cluster(node) == NULL)
         return;
-    struct process_ids ids = connections_list_skipping(io, cluster_connections(node_cluster(node)));
+    struct process_ids ids =
+        connections_list_with(io, cluster_connections(node_cluster(node)), HOST_SKIPPED_ITEMS);
     for (uint32_t i = 0; i < ids.count; i++) {
         if (ids.of[i] == storage_identity_of(node_storage(node))->node_id)
             continue;
@@ -142,6 +145,56 @@ static void note_skipped_provisioning(struct io *io, struct node *node, json_t *
                                   is_gateway ? "gateway" : "host",
                                   json_is_string(name) ? json_string_value(name) : "unknown"));
     }
+}
+
+static bool another_host_has(struct io *io, struct node *node, enum host_problem problem)
+{
+    if (node_cluster(node) == NULL)
+        return false;
+    struct process_ids ids =
+        connections_list_with(io, cluster_connections(node_cluster(node)), problem);
+    for (uint32_t i = 0; i < ids.count; i++) {
+        if (ids.of[i] != storage_identity_of(node_storage(node))->node_id)
+            return true;
+    }
+    return false;
+}
+
+/* The status needs no credentials, so these name no bucket and no target. */
+static void note_worker_problems(struct io *io, struct node *node, json_t *actions)
+{
+    static const struct {
+        enum host_problem problem;
+        const char *text;
+    } texts[] = {
+        {HOST_LOST_TARGET_CREDENTIALS,
+         "the credentials of a replication target were encrypted with a lost seal key: run `shale "
+         "admin replication set BUCKET --new-credentials`"},
+        {HOST_FAILING_REPLICATION, "replication is failing: see `shale admin replication status`"},
+        {HOST_DAMAGED_SNAPSHOTS, "a recovery has damaged snapshots: see `shale admin snapshot "
+                                 "list`, save what you need, and delete them"},
+        {HOST_FAILING_SCHEDULES, "a snapshot schedule is failing or overdue: see `shale admin "
+                                 "snapshot schedule show` and the leader's log"},
+    };
+    uint32_t own = node_problems(node);
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        if ((own & texts[i].problem) != 0 || another_host_has(io, node, texts[i].problem))
+            (void)json_array_append_new(actions, json_string(texts[i].text));
+    }
+}
+
+/* The site's task has stored them in the root, so this never waits for the other site. */
+static void note_site_problems(struct io *io, struct node *node, json_t *actions)
+{
+    json_auto_t *status = NULL;
+    if (node_site(node) == NULL || !node_ready(node))
+        return;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + SITE_NS);
+    enum err err = site_status(io, node_site(node), &status);
+    (void)io_set_deadline(io, former_ns);
+    if (err == OK && json_integer_value(json_object_get(status, "problem_count")) > 0)
+        (void)json_array_append_new(
+            actions, json_string("the pair of sites has a problem: see `shale admin site status`"));
 }
 
 static json_t *describe_gateway(struct io *io, const struct gateway_record *gateway, uint64_t own)
@@ -217,6 +270,8 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
     note_mixed_transports(admin->node, json_object_get(response, "actions"));
     note_skipped_provisioning(io, admin->node, json_object_get(response, "actions"));
+    note_worker_problems(io, admin->node, json_object_get(response, "actions"));
+    note_site_problems(io, admin->node, json_object_get(response, "actions"));
     admin_describe_holds(admin->node, response);
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);

@@ -216,8 +216,12 @@ static void begin_pass(struct io *io, struct scheduler *scheduler, uint64_t mark
 
 static void publish(struct scheduler *scheduler)
 {
+    const uint64_t *tallies = scheduler->pass.tallies;
     for (enum tally i = 0; i < TALLY_COUNT; i++)
-        gauge_set(scheduler->gauges[i], (int64_t)scheduler->pass.tallies[i]);
+        gauge_set(scheduler->gauges[i], (int64_t)tallies[i]);
+    *scheduler->options.problems =
+        (struct snapshot_problems){.has_damaged = tallies[DAMAGED] > 0,
+                                   .has_failing_schedule = tallies[FAILING] + tallies[OVERDUE] > 0};
 }
 
 static enum err end_pass(struct io *io, struct scheduler *scheduler)

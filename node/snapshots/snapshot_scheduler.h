@@ -9,10 +9,17 @@
 #include "runtime/metrics.h"
 #include "runtime/task.h"
 
+/* What the last pass has found; nothing except on the coordinator. */
+struct snapshot_problems {
+    bool has_damaged;
+    bool has_failing_schedule; /* or an overdue one */
+};
+
 struct snapshot_scheduler_options {
     struct meta_client *meta;
     const struct meta_group *root;
     struct metrics *metrics;
+    struct snapshot_problems *problems; /* is kept up to date, and outlives the task */
     /* Whether retention may delete snapshots now. Does not wait. */
     bool (*may_delete)(void *owner);
     void *owner; /* of the task */

@@ -37,6 +37,13 @@ def admin(host, *words, status=0, **variables):
     return done.stdout + done.stderr
 
 
+def actions(host):
+    """What `shale admin status` asks the operator to do."""
+    status, text = host.admin("/cluster", timeout=30)
+    assert status == 200, text
+    return "\n".join(json.loads(text)["actions"])
+
+
 def replication(host, *words, keys=(ACCESS_KEY, SECRET_KEY), status=0):
     variables = {"SHALE_TARGET_ACCESS_KEY": keys[0], "SHALE_TARGET_SECRET_KEY": keys[1]} if keys else {}
     return admin(host, "replication", *words, status=status, **variables)

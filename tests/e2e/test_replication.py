@@ -17,6 +17,7 @@ from names import unique
 from replicating import (
     SECONDS,
     SUBRESOURCE,
+    actions,
     add,
     admin,
     assert_same,
@@ -47,6 +48,7 @@ MIB = 1 << 20
 SIZES = {"empty": 0, "inline": 100, "packed": 40_000, "block": 700_000, "blocks": 6 * MIB + 1}
 ENABLED = {"Status": "Enabled"}
 RIGHTS = "ReplicateObject ReplicateDelete"
+FAILING = "replication is failing"
 
 
 @pytest.fixture(scope="module")
@@ -261,7 +263,39 @@ def test_data_keys_are_not_sent_over_http(source, target):
     assert "only over HTTPS" in await_failures(source, bucket, 1)["secret"]
     assert keys_in(target, bucket) == ["plain"] and status_of(source, bucket, "secret") == "FAILED"
     assert "only over HTTPS" in replication(source, "status", bucket, status=1)
+    assert eventually(lambda: FAILING in actions(source), SECONDS)
+    assert FAILING in admin(source, "status", status=1) and bucket not in actions(source)
     replication(source, "remove", bucket)
+
+
+@pytest.mark.full
+def test_the_status_of_every_host_names_failing_replication(new_cluster, target):
+    hosts = new_cluster(3, 1).start().hosts
+    assert eventually(lambda: hosts[0].metrics()["shale_feature_level"] >= 11, SECONDS)
+    bucket = new_bucket(hosts[0])
+    add(hosts[0], bucket, target)
+    await_drained(hosts[0], bucket)
+    assert [actions(host) for host in hosts] == [""] * 3
+    hosts[0].client().put_object(Bucket=bucket, Key="secret", Body=b"x", ServerSideEncryption="AES256")
+    assert eventually(lambda: all(FAILING in actions(host) for host in hosts), SECONDS)
+    replication(hosts[0], "set", bucket, "--pause")
+    assert eventually(lambda: not any(actions(host) for host in hosts), SECONDS)
+
+
+@pytest.mark.full
+def test_the_status_names_credentials_of_an_abandoned_seal_key(new_server, target):
+    source = new_server().start()
+    bucket = new_bucket(source)
+    add(source, bucket, target)
+    replication(source, "set", bucket, "--pause")
+    source.stop()
+    (source.directories[0] / "seal-key").unlink()
+    source.flags.append("--abandon-seal-key")
+    assert "--new-credentials" in source.start().log()
+    assert eventually(lambda: "--new-credentials" in actions(source), SECONDS)
+    replication(source, "set", bucket, "--new-credentials", "--resume")
+    assert eventually(lambda: actions(source) == "", SECONDS)
+    await_drained(source, bucket)
 
 
 @pytest.mark.full
@@ -481,6 +515,7 @@ def test_an_outage_is_reported_and_made_up_for(new_server, tmp_path):
     assert (link["state"], link["backlog"]) == ("failing", {"versions": 300, "bytes": 1200, "failed": 0})
     assert datetime.datetime.fromisoformat(link["replicated_up_to"]) < written
     assert "300 versions" in replication(source, "status", bucket, status=1)
+    assert eventually(lambda: FAILING in actions(source), SECONDS)
     assert eventually(lambda: source.metrics()["shale_replication_lag_seconds"] > 0, SECONDS)
     an_hour_later = {name: value + 3600 * ("_lag_" in name) for name, value in scrape([source]).items()}
     assert_fire(["ShaleReplicationFailing", "ShaleReplicationBehind"], healthy, an_hour_later, tmp_path)

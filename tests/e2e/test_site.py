@@ -12,6 +12,7 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from certificates import Authority
 from console_client import Console, send
+from replicating import actions
 from server import ACCESS_KEY, SECRET_KEY
 from test_admin_auth import shale_admin
 from test_alerts import assert_fire, await_metrics, scrape
@@ -285,6 +286,25 @@ def test_a_switch_that_takes_too_long_can_be_cancelled(two):
     assert "switch" in refusal(a.client().put_object, Bucket="data", Key="no", Body=b"")
     admin(a, "site", "cancel")
     fill(a, "data", later=b"2")
+
+
+@pytest.mark.full
+def test_the_status_names_a_pair_whose_seal_key_was_abandoned(two):
+    a, b = two
+    fill(a, "data", first=b"1")
+    add(a, b)
+    wait(lambda: up_to(a) and actions(a) == actions(b) == "", a, b)
+    a.stop()
+    wait(lambda: "shale admin site status" in actions(b), b)
+    assert "the pair of sites has a problem" in admin(b, "status", status=1)
+    (a.directories[0] / "seal-key").unlink()
+    a.flags.append("--abandon-seal-key")
+    a.start()
+    assert "repeat `shale admin site add`" in admin(a, "status", status=1)
+    assert "--new-credentials" not in actions(a)
+    add(a, b)
+    fill(a, "data", second=b"2")
+    wait(lambda: actions(a) == actions(b) == "" and "second" in contents(b, "data"), a, b)
 
 
 @pytest.mark.full

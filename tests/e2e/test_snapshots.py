@@ -578,9 +578,12 @@ def test_a_failing_schedule_raises_alerts(new_server, tmp_path):
     await_metrics(server, shale_snapshot_schedules_failing=1, shale_snapshot_schedules_overdue=1, shale_snapshots=2)
     assert_fire(["ShaleSnapshotScheduleFailing", "ShaleSnapshotOverdue"], healthy, scrape([server]), tmp_path)
     assert "its name is taken" in server.log()
+    assert "a snapshot schedule is failing or overdue" in admin(server, "status", status=1)
+    assert "daily" in snapshot(server, "schedule", "show")
     for name in taken:
         snapshot(server, "delete", "data", name)
     await_metrics(server, shale_snapshot_schedules_failing=0, shale_snapshot_schedules_overdue=0, shale_snapshots=1)
+    assert "snapshot" not in admin(server, "status")
 
 
 @pytest.mark.full

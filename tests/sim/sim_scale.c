@@ -144,8 +144,8 @@ static void lose(struct world *world, struct host *a, struct host *b, uint32_t *
 
 static enum err count_skipping(struct io *io, struct host *host, void *out_count)
 {
-    struct process_ids ids =
-        connections_list_skipping(io, cluster_connections(node_cluster(host->node)));
+    struct process_ids ids = connections_list_with(
+        io, cluster_connections(node_cluster(host->node)), HOST_SKIPPED_ITEMS);
     uint32_t *count = out_count;
     *count = gauge_value(node_provision_gauge(host->metrics)) > 0;
     for (uint32_t i = 0; i < ids.count; i++)

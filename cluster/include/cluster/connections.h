@@ -66,13 +66,23 @@ struct host_listener {
     uint64_t issuer; /* identifies the authority of its certificate; 0: it has no TLS */
 };
 
+/* What only one process knows, and the status of every host reports; a bit each. The numbers are
+ * sent in heartbeats. */
+enum host_problem {
+    HOST_SKIPPED_ITEMS = 1, /* of its provisioning file */
+    HOST_FAILING_REPLICATION = 2,
+    HOST_LOST_TARGET_CREDENTIALS = 4,
+    HOST_DAMAGED_SNAPSHOTS = 8,
+    HOST_FAILING_SCHEDULES = 16, /* of snapshots; or overdue ones */
+};
+
 /* What a process says about itself. Hosts before format version 11 send none. */
 struct host_report {
     uint64_t digest;    /* of its drives; 0: none */
     uint64_t system_ms; /* its own clock; 0: not reported */
     uint64_t agreed_ms; /* its cluster time; 0: it has none */
     bool sees_outlier;  /* among the clocks */
-    bool has_skipped;   /* items of its provisioning file */
+    uint32_t problems;  /* enum host_problem; unknown bits are passed on */
     struct host_listener listener;
 };
 
@@ -83,6 +93,8 @@ typedef void clock_describe_fn(struct io *io, const void *context, struct host_r
 void connections_announce_clock(struct connections *connections, clock_describe_fn *describe,
                                 const void *context);
 void connections_announce_skipped(struct connections *connections, struct gauge *skipped_items);
+/* Replaces all problems but HOST_SKIPPED_ITEMS. */
+void connections_announce_problems(struct connections *connections, uint32_t problems);
 
 /* `describe` is called twice a second or more, until it is replaced by NULL. */
 typedef struct host_listener listener_describe_fn(struct io *io, const void *context);
@@ -117,6 +129,7 @@ struct process_ids {
     uint32_t count;
     uint64_t of[CLUSTER_HOSTS_MAX]; /* of hosts and gateways; any further ones are left out */
 };
-/* The processes whose recent reports, here or to a monitor, have `has_skipped`. This one may be
+/* The processes whose recent reports, here or to a monitor, have this problem. This one may be
  * among them. */
-struct process_ids connections_list_skipping(struct io *io, const struct connections *connections);
+struct process_ids connections_list_with(struct io *io, const struct connections *connections,
+                                         enum host_problem problem);

@@ -24,3 +24,11 @@ struct replication_totals {
 };
 /* Does not wait. Accepts NULL. */
 struct replication_totals replicator_totals(struct io *io, const struct replicator *replicator);
+
+/* Of the links in the ranges that this host leads. */
+struct replication_problems {
+    bool is_failing;           /* an unusable target or a refused version, unless paused */
+    bool has_lost_credentials; /* of a lost seal key; site links do not count */
+};
+/* Does not wait. Accepts NULL. */
+struct replication_problems replicator_problems(const struct replicator *replicator);

@@ -25,7 +25,12 @@ struct assessment node_metadata_health(struct io *io, struct node *node);
 /* The worse of both, in the order unavailable, unknown, below target. */
 enum redundancy_state node_health_state(const struct node_health *health);
 
-/* Keeps the gauges of tolerated failures up to date. Its owner is the node. */
+/* The bits of enum host_problem (cluster/connections.h) that this host's replicator and snapshot
+ * scheduler have found. Does not wait. From reactor 0. */
+uint32_t node_problems(const struct node *node);
+
+/* Keeps the gauges of tolerated failures up to date, and announces node_problems to the other
+ * hosts. Its owner is the node. */
 extern const struct task_type HEALTH_TASK;
 enum err node_health_start(struct io *io, struct node *node, struct metrics *metrics);
 

@@ -404,9 +404,8 @@ const struct flag server_flags[] = {
     {.name = "no-mc-admin",
      .scope = GATEWAY,
      FIELD(no_mc_admin),
-     .help =
-         "Refuse mc admin and mc quota commands on the S3 port, so that only the admin listener "
-         "and the console accept administrative requests."},
+     .help = "Refuse mc admin and mc quota commands on the S3 port. Another site with the root "
+             "credentials can still pair with this one there, through `/_shale-site/`."},
     {.name = "admin-host",
      .value = "NAME",
      .set = set_admin_host,
@@ -540,7 +539,9 @@ const struct flag server_flags[] = {
      .scope = STORAGE | META,
      FIELD(abandon_seal_key),
      .help = "If the seal key is lost, create a new one. Access keys, notification targets, the "
-             "backup schedule and objects under the generated master key stop working."},
+             "backup schedule and objects under the generated master key stop working. So do "
+             "replication targets until `shale admin replication set --new-credentials`, and a "
+             "pair of sites until `shale admin site add`."},
     {.name = "hold-upgrade",
      .scope = STORAGE | META,
      FIELD(hold_upgrade),
@@ -596,7 +597,7 @@ const struct flag server_flags[] = {
      .scope = GATEWAY,
      FIELD(encrypt_by_default),
      .help = "Encrypt new objects with SSE-S3 if neither the request nor the bucket chooses an "
-             "encryption. Set it on every host."},
+             "encryption. Set it on every process that serves S3."},
     {.name = "kms-provider",
      .value = "NAME",
      .choices = "vault file generated",

@@ -110,7 +110,8 @@ static const struct flag flags[] = {
      TARGET_FIELD(ca_path),
      .scope = TARGET | LINK_ADD | LINK_SET | SITE_ADD,
      .takes_empty = true,
-     .help = "CA certificates (PEM) of a notification or replication target. An empty value "
+     .help = "CA certificates (PEM) of a notification or replication target, or of the peer of "
+             "`site add`. An empty value "
              "removes them."},
     {.heading = "Notification target flags", .scope = TARGET},
     TARGET_FLAGS(TARGET_FIELD),
@@ -235,8 +236,9 @@ const struct command admin_command = {
         "Inspect and manage a running server through its admin listener. In a cluster, "
         "connect to any host. `shale admin help COMMAND` shows the flags of one command.",
     .notes = "Commands that make changes, and `backup`, `ranges`, `where`, `affected`, "
-             "`unreadable`, `usage`, `snapshot`, `metrics buckets`, `targets`, `replication`, "
-             "`site`, `kms key`, `user`, `group`, "
+             "`unreadable`, `usage`, `buckets class`, `snapshot`, `metrics buckets`, `targets`, "
+             "`replication`, "
+             "`site`, `tenants`, `kms key`, `user`, `group`, "
              "`key` and `policy`, require "
              "credentials, unless you "
              "connect over loopback as root or "

@@ -18,7 +18,8 @@ struct replication_flags {
     {.name = "no-rule", field(no_rule), .scope = (add),                                            \
      .help = "Only define the target, for the rules of PutBucketReplication."},                    \
     {.name = "storage-class", .value = "CLASS", field(storage_class), .scope = (add),              \
-     .default_text = "that of each version", .help = "The storage class of the replicas."},        \
+     .help = "The storage class of the replicas. By default, a Shale keeps that of each version, " \
+             "and another service uses its own default."},                                         \
     {.name = "rate-limit", .value = "RATE", field(rate_limit), .default_text = "off",              \
      .help = "Limit the bytes per second that the cluster sends to this target, such as `10MiB`; " \
              "`off` removes the limit."},                                                          \
@@ -31,7 +32,7 @@ struct replication_flags {
     {.name = "resume", field(resume), .scope = (set), .help = "Continue sending."}
 #define REPLICATION_VARIABLES(field)                                                               \
     {.variable = "SHALE_TARGET_ACCESS_KEY", field(access_key), .has_file = true,                   \
-     .help = "Access key at the target of replication."},                                          \
+     .help = "Access key at the target of replication, or root's at the peer of `site add`."},     \
     {.variable = "SHALE_TARGET_SECRET_KEY", field(secret_key), .secret = true,                     \
-     .help = "Secret key for SHALE_TARGET_ACCESS_KEY."}
+     .help = "Secret key for SHALE_TARGET_ACCESS_KEY, in `replication` and `site add`."}
 /* clang-format on */

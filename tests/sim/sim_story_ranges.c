@@ -3,10 +3,10 @@
 
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "sim_split_steps.h"
 
 struct lookup {
     const char *key;
-    struct key_position position;
     uint64_t group;
     uint32_t count;
 };
@@ -19,10 +19,10 @@ static enum err look_up(struct io *io, struct host *host, void *argument)
     struct bucket bucket;
     TRY(meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket));
     TRY(meta_ranges_list(io, meta, &directory));
-    lookup->position = (struct key_position){bucket.id, slice_of_text(lookup->key)};
+    struct key_position position = {bucket.id, slice_of_text(lookup->key)};
     lookup->count = directory->count;
     for (uint32_t i = 0; i < directory->count; i++) {
-        if (key_range_contains(&directory->entries[i].range, lookup->position))
+        if (key_range_contains(&directory->entries[i].range, position))
             lookup->group = directory->entries[i].range.group;
     }
     return OK;
@@ -30,30 +30,14 @@ static enum err look_up(struct io *io, struct host *host, void *argument)
 
 static enum err begin_split(struct io *io, struct host *host, void *argument)
 {
-    struct lookup *lookup = argument;
-    uint64_t child = 0;
-    TRY(look_up(io, host, lookup));
-    return meta_range_split_begin(io, node_meta_client(host->node), lookup->group, lookup->position,
-                                  &child);
+    const struct lookup *lookup = argument;
+    return split_steps_begin(io, node_meta_client(host->node), "bucket", lookup->key);
 }
 
-/* ERR_BUSY: some range has a step of a split left, or lacks a voter. */
 static enum err advance_all(struct io *io, struct host *host, void *argument)
 {
-    struct meta_client *meta = node_meta_client(host->node);
-    AUTO(range_directory) directory = NULL;
-    bool is_complete = true;
     (void)argument;
-    TRY(meta_ranges_list(io, meta, &directory));
-    for (uint32_t i = 0; i < directory->count; i++) {
-        uint64_t group = directory->entries[i].range.group;
-        struct range_report report;
-        bool is_done = false;
-        is_complete &= meta_range_advance(io, meta, group, &is_done) == OK && is_done &&
-                       directory->entries[i].pending_child == 0 &&
-                       meta_range_report(io, meta, group, &report) == OK && report.is_settled;
-    }
-    return is_complete ? OK : ERR_BUSY;
+    return split_steps_advance(io, node_meta_client(host->node));
 }
 
 static void insist(struct host *host, enum err (*run)(struct io *, struct host *, void *),

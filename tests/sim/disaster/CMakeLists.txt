@@ -1,7 +1,7 @@
 # Random disasters under the oracle for recoveries. Longer runs: ./dev full sim-recovery.
 add_executable(sim_disaster main.c activity.c damage.c evidence.c history.c operator.c oracle.c
-               run.c ../sim_admin_call.c ../sim_encryption.c ../sim_request.c ../sim_segment.c
-               ../sim_story.c)
+               run.c ../sim_admin_call.c ../sim_encryption.c ../sim_request.c ../sim_seeds.c
+               ../sim_segment.c ../sim_story.c)
 set_target_properties(sim_disaster PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 target_include_directories(sim_disaster PRIVATE ..)

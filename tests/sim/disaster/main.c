@@ -9,14 +9,12 @@
 #include "activity.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "damage.h"
 #include "node/fencing.h"
 #include "operator.h"
 #include "oracle.h"
+#include "sim_seeds.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 static const struct layout {
@@ -179,14 +177,16 @@ static void strike_again(struct run *run)
     run->totals[TOTAL_SECOND]++;
 }
 
-static void run_seed(uint64_t seed, bool is_plain, uint64_t *totals)
+static void run_seed(struct seed_options options, uint64_t *totals)
 {
     struct run *run = mem_new(struct run);
-    run->world.seed = seed;
+    if (options.is_verbose)
+        setenv("SIM_VERBOSE", "1", 1);
+    run->world.seed = options.seed;
     run->world.story = "sim_disaster";
-    if (!is_plain)
+    if (!options.is_plain)
         draw_complications(run);
-    run->random = seed << 20;
+    run->random = options.seed << 20;
     run->totals = totals;
     create_cluster(run);
     struct damage damage = damage_draw(run);
@@ -212,31 +212,10 @@ int main(int argc, char **argv)
         TOTAL_LIST(X)
 #undef X
     };
-    uint64_t totals[TOTAL_COUNT] = {0};
-    uint64_t seeds = 5;
-    uint64_t base = 1;
-    bool is_plain = false;
-    for (int i = 1; i < argc; i++) {
-        uint64_t *value = strcmp(argv[i], "--seeds") == 0  ? &seeds
-                          : strcmp(argv[i], "--base") == 0 ? &base
-                                                           : NULL;
-        if (strcmp(argv[i], "--verbose") == 0) {
-            setenv("SIM_VERBOSE", "1", 1);
-        } else if (strcmp(argv[i], "--plain") == 0) {
-            is_plain = true;
-        } else if (value == NULL || ++i == argc ||
-                   text_parse_u64(slice_of_text(argv[i]), UINT32_MAX, value) != OK) {
-            fputs("usage: sim_disaster [--seeds N] [--base SEED] [--plain] [--verbose]\n", stderr);
-            return 2;
-        }
-    }
-    for (uint64_t seed = base; seed < base + seeds; seed++) {
-        fprintf(stderr, "seed %" PRIu64 "\r", seed);
-        run_seed(seed, is_plain, totals);
-    }
-    printf("sim_disaster: %" PRIu64 " seeds", seeds);
-    for (unsigned i = 0; i < TOTAL_COUNT; i++)
-        printf(", %" PRIu64 " %s", totals[i], names[i]);
-    puts("");
-    return 0;
+    struct seeds_program program = {.name = "sim_disaster",
+                                    .has_plain = true,
+                                    .total_names = names,
+                                    .total_count = TOTAL_COUNT,
+                                    .run_seed = run_seed};
+    return seeds_main(&program, argc, argv);
 }

@@ -7,6 +7,7 @@
 #include "meta/ranges.h"
 #include "run.h"
 #include "s3_calls.h"
+#include "sim_split_steps.h"
 
 enum {
     ROUNDS = 4,
@@ -24,37 +25,14 @@ enum {
 
 static enum err begin_split(struct io *io, struct host *host, void *key)
 {
-    struct meta_client *meta = node_meta_client(host->node);
-    AUTO(range_directory) directory = NULL;
-    struct bucket bucket;
-    uint64_t child = 0;
-    TRY(meta_bucket_find(io, meta, SLICE_LITERAL(BUCKET), &bucket));
-    TRY(meta_ranges_list(io, meta, &directory));
-    struct key_position at = {bucket.id, slice_of_text(key)};
-    uint32_t i = 0;
-    while (!key_range_contains(&directory->entries[i].range, at))
-        i++;
-    return meta_range_split_begin(io, meta, directory->entries[i].range.group, at, &child);
+    return split_steps_begin(io, node_meta_client(host->node), BUCKET, key);
 }
 
-/* ERR_BUSY: some range has a step of a split left, or lacks a voter. */
 static enum err advance_splits(struct io *io, struct host *host, void *argument)
 {
-    struct meta_client *meta = node_meta_client(host->node);
-    AUTO(range_directory) directory = NULL;
-    bool is_complete = true;
     (void)argument;
     (void)io_set_deadline(io, io_now_ns(io) + STEP_MS * IO_NS_PER_MS);
-    TRY(meta_ranges_list(io, meta, &directory));
-    for (uint32_t i = 0; i < directory->count; i++) {
-        uint64_t group = directory->entries[i].range.group;
-        struct range_report report;
-        bool is_done = false;
-        is_complete &= meta_range_advance(io, meta, group, &is_done) == OK && is_done &&
-                       directory->entries[i].pending_child == 0 &&
-                       meta_range_report(io, meta, group, &report) == OK && report.is_settled;
-    }
-    return is_complete ? OK : ERR_BUSY;
+    return split_steps_advance(io, node_meta_client(host->node));
 }
 
 /* Like the coordinator, only with three hosts. */

@@ -3,12 +3,12 @@
  * sim_sites [--seeds N] [--base SEED] [--verbose] */
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "clients.h"
 #include "faults.h"
 #include "inventory.h"
 #include "operator.h"
 #include "run.h"
+#include "sim_seeds.h"
 #include "snapshots.h"
 
 #include <inttypes.h>
@@ -191,18 +191,18 @@ static bool has_ended(void *run)
     return ((const struct run *)run)->has_ended;
 }
 
-static void run_seed(uint64_t seed, bool is_verbose, uint64_t *totals)
+static void run_seed(struct seed_options options, uint64_t *totals)
 {
     struct run *run = mem_new(struct run);
-    run->seed = seed;
-    run->random = seed << 20;
+    run->seed = options.seed;
+    run->random = options.seed << 20;
     run->totals = totals;
-    run->sim = sim_new(&(struct sim_options){.seed = seed});
+    run->sim = sim_new(&(struct sim_options){.seed = options.seed});
     run->outside = sim_machine_new(run->sim, 1);
     run->network.keeps_duplicates = true;
     fiber_group_init(&run->workers);
-    log_set_level(is_verbose ? LOG_INFO : LOG_ERROR);
-    log_set_sink(write_line, is_verbose ? run : NULL);
+    log_set_level(options.is_verbose ? LOG_INFO : LOG_ERROR);
+    log_set_sink(write_line, options.is_verbose ? run : NULL);
     choose_plan(run);
     for (unsigned i = 0; i < SITES; i++)
         site_init(&run->sites[i]);
@@ -223,29 +223,9 @@ int main(int argc, char **argv)
         TOTAL_LIST(X)
 #undef X
     };
-    uint64_t totals[TOTAL_COUNT] = {0};
-    uint64_t seeds = 5;
-    uint64_t base = 1;
-    bool is_verbose = false;
-    for (int i = 1; i < argc; i++) {
-        uint64_t *value = strcmp(argv[i], "--seeds") == 0  ? &seeds
-                          : strcmp(argv[i], "--base") == 0 ? &base
-                                                           : NULL;
-        if (strcmp(argv[i], "--verbose") == 0) {
-            is_verbose = true;
-        } else if (value == NULL || ++i == argc ||
-                   text_parse_u64(slice_of_text(argv[i]), UINT32_MAX, value) != OK) {
-            fputs("usage: sim_sites [--seeds N] [--base SEED] [--verbose]\n", stderr);
-            return 2;
-        }
-    }
-    for (uint64_t seed = base; seed < base + seeds; seed++) {
-        fprintf(stderr, "seed %" PRIu64 "\r", seed);
-        run_seed(seed, is_verbose, totals);
-    }
-    printf("sim_sites: %" PRIu64 " seeds", seeds);
-    for (unsigned i = 0; i < TOTAL_COUNT; i++)
-        printf(", %" PRIu64 " %s", totals[i], names[i]);
-    puts("");
-    return 0;
+    struct seeds_program program = {.name = "sim_sites",
+                                    .total_names = names,
+                                    .total_count = TOTAL_COUNT,
+                                    .run_seed = run_seed};
+    return seeds_main(&program, argc, argv);
 }

@@ -537,6 +537,8 @@ MUTANTS = (
            SITES),
     Mutant("p6-promotion-waits-for-a-hung-request", "node/site/site_control.c", "(void)site_settle(run);", "", SITES),
     Mutant("p6-switch-ignores-the-backlog", "node/site/site_task.c", "if (progress.is_drained && ", "if (", SITES),
+    Mutant("p10-standby-ignores-an-append", "meta/state/state_receive.c",
+           "own->exists && own->row.stamp > version->stamp", "own->exists", SITES),
     # Growing and shrinking, under the oracle of tests/sim/sim_layouts.h.
     Mutant("growth-move-unseals", "meta/state/state_cluster.c", "volume.sealed ? VOLUME_SEALED : VOLUME_OPEN",
            "volume.sealed ? VOLUME_OPEN : VOLUME_OPEN", GROWTH),

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "meta/range_recovery.h"
 #include "meta/ranges.h"
+#include "rename_round.h"
 #include "run.h"
 #include "s3_calls.h"
 #include "sim_split_steps.h"
@@ -28,6 +29,12 @@ static enum err begin_split(struct io *io, struct host *host, void *key)
     return split_steps_begin(io, node_meta_client(host->node), BUCKET, key);
 }
 
+static enum err begin_files_split(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    return split_steps_begin(io, node_meta_client(host->node), FILES_BUCKET, FILES_BOUND);
+}
+
 static enum err advance_splits(struct io *io, struct host *host, void *argument)
 {
     (void)argument;
@@ -41,13 +48,18 @@ static bool may_split(const struct sim_site *site)
     return site->host_count == SITE_HOSTS_MAX;
 }
 
+/* The unversioned bucket comes first, so that most of its renames can cross ranges. */
 static void split(struct io *io, struct sim_site *site)
 {
     AUTO_STRING key = mem_format("key%u", run_choose(site->run, KEYS));
-    if (run_choose(site->run, 3) == 0 || !may_split(site) ||
-        host_call(io, site_ready_host(site), begin_split, key) != OK)
+    bool skips_key = run_choose(site->run, 3) == 0;
+    if (!may_split(site))
         return;
-    log_info("fault: %s splits at %s", site->name, key);
+    bool splits_files = host_call(io, site_ready_host(site), begin_files_split, NULL) == OK;
+    if (!splits_files &&
+        (skips_key || host_call(io, site_ready_host(site), begin_split, key) != OK))
+        return;
+    log_info("fault: %s splits at %s", site->name, splits_files ? FILES_BUCKET : key);
     site->run->totals[TOTAL_SPLITS]++;
 }
 
@@ -133,26 +145,6 @@ static void choose_route(struct sim_site *site)
         site_sends(site) && state != ROUTE_OPEN && state != ROUTE_LOSSY;
 }
 
-static void play_round(struct io *io, struct run *run)
-{
-    uint64_t ms = ROUND_MS_MIN + run_choose(run, ROUND_MS_MAX - ROUND_MS_MIN);
-    struct host *victims[SITES];
-    if (run->plan.is_pair && run_choose(run, 2) == 0)
-        pair_begin_switch(io, run);
-    for (unsigned i = 0; i < SITES; i++) {
-        choose_route(&run->sites[i]);
-        split(io, &run->sites[i]);
-    }
-    pass_time(io, run, run_choose(run, 3000));
-    for (unsigned i = 0; i < SITES; i++) {
-        victims[i] = &run->sites[i].hosts[run_choose(run, run->sites[i].host_count)];
-        strike(io, victims[i], ms);
-    }
-    pass_time(io, run, ms);
-    for (unsigned i = 0; i < SITES; i++)
-        mend(victims[i]);
-}
-
 static void calm_down(struct io *io, struct run *run)
 {
     for (unsigned i = 0; i < SITES; i++)
@@ -166,6 +158,37 @@ static void settle(struct io *io, struct run *run)
     calm_down(io, run);
     if (run->plan.is_pair)
         pair_settle(io, run);
+}
+
+/* The faults of the last round usually make the primary refuse, so some operators wait once. */
+static void begin_switch(struct io *io, struct run *run)
+{
+    pair_begin_switch(io, run);
+    if (run->pair.is_switching || !run->plan.waits_to_switch)
+        return;
+    run->plan.waits_to_switch = false;
+    settle(io, run);
+    pair_begin_switch(io, run);
+}
+
+static void play_round(struct io *io, struct run *run)
+{
+    uint64_t ms = ROUND_MS_MIN + run_choose(run, ROUND_MS_MAX - ROUND_MS_MIN);
+    struct host *victims[SITES];
+    if (run->plan.is_pair && run_choose(run, 2) == 0)
+        begin_switch(io, run);
+    for (unsigned i = 0; i < SITES; i++) {
+        choose_route(&run->sites[i]);
+        split(io, &run->sites[i]);
+    }
+    pass_time(io, run, run_choose(run, 3000));
+    for (unsigned i = 0; i < SITES; i++) {
+        victims[i] = &run->sites[i].hosts[run_choose(run, run->sites[i].host_count)];
+        strike(io, victims[i], ms);
+    }
+    pass_time(io, run, ms);
+    for (unsigned i = 0; i < SITES; i++)
+        mend(victims[i]);
 }
 
 /* --- forced recovery --- */
@@ -217,6 +240,7 @@ static void force_recovery(struct io *io, struct sim_site *site)
     host_recover(io, survivor);
     run_sleep(io, STEP_MS); /* the clients record their last responses */
     history_doubt(site, since_ms);
+    renames_doubt(site, since_ms);
     host_start(survivor);
     insist(io, survivor, recover_ranges, "recover its key ranges");
     site_start_hosts(site);

@@ -7,7 +7,7 @@
 
 struct version *history_begin_version(struct sim_site *site, unsigned key)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     if (history->version_count == VERSIONS_MAX || history->change_count == CHANGES_MAX)
         return NULL;
     struct version *version = &history->versions[history->version_count++];
@@ -19,7 +19,7 @@ struct version *history_begin_version(struct sim_site *site, unsigned key)
 struct change *history_begin_change(struct sim_site *site, struct version *version,
                                     enum change_kind kind, unsigned value)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     if (history->change_count == CHANGES_MAX)
         return NULL;
     struct change *change = &history->changes[history->change_count++];
@@ -58,7 +58,7 @@ void history_end_change(struct io *io, struct sim_site *site, struct change *cha
 
 void history_doubt(struct sim_site *site, uint64_t since_ms)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     HISTORY_EACH_CHANGE(history)
     {
         struct version *version = change->version;
@@ -73,8 +73,8 @@ void history_doubt(struct sim_site *site, uint64_t since_ms)
     }
 }
 
-bool history_may_have(struct history *history, const struct version *version, enum change_kind kind,
-                      unsigned sites)
+bool history_may_have(struct version_history *history, const struct version *version,
+                      enum change_kind kind, unsigned sites)
 {
     HISTORY_EACH_CHANGE(history)
     {

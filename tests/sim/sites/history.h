@@ -30,7 +30,7 @@ struct version {
     uint64_t seen_ms[SITES], gone_ms[SITES];
 };
 
-struct history {
+struct version_history {
     struct version versions[VERSIONS_MAX];
     struct change changes[CHANGES_MAX];
     unsigned version_count, change_count;
@@ -52,8 +52,8 @@ void history_doubt(struct sim_site *site, uint64_t since_ms);
 
 /* Whether a request of this kind may have had an effect on the version at one of the sites, which
  * are a mask. For holds, only those that are switched on count. */
-bool history_may_have(struct history *history, const struct version *version, enum change_kind kind,
-                      unsigned sites);
+bool history_may_have(struct version_history *history, const struct version *version,
+                      enum change_kind kind, unsigned sites);
 enum { BOTH_SITES = 3 };
 
 /* "/BUCKET/KEY?QUERY", for the caller to free. */

@@ -15,7 +15,7 @@ void inventory_free(struct inventory *inventory)
 /* --- from the listing to the history --- */
 
 /* One with an unknown id is ascribed to any request without an outcome. */
-static struct version *find_marker(struct history *history, const struct version *listed)
+static struct version *find_marker(struct version_history *history, const struct version *listed)
 {
     struct version *unknown = NULL;
     for (unsigned i = 0; i < history->version_count; i++) {
@@ -32,7 +32,7 @@ static struct version *find_marker(struct history *history, const struct version
 
 struct version *inventory_identify(struct sim_site *site, const struct response *response)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     unsigned number = number_of(response_header(response, "x-amz-meta-number"));
     if (response->status != 200 || number == 0 || number > history->version_count)
         return NULL;
@@ -92,7 +92,7 @@ static struct sighting sighting_of(const struct inventory *inventory, const stru
 
 struct inventory *inventory_take(struct io *io, struct sim_site *site)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     struct inventory *inventory = mem_new(struct inventory);
     AUTO_VALUE(response) response = {0};
     inventory->site = site;

@@ -1,4 +1,4 @@
-/* Replication between two simulated clusters, judged by P1 to P9 of docs/internals/testing.md.
+/* Replication between two simulated clusters, judged by P1 to P10 of docs/internals/testing.md.
  *
  * sim_sites [--seeds N] [--base SEED] [--verbose] */
 #include "base/log.h"
@@ -36,6 +36,7 @@ static void link_sites(struct io *io, struct run *run)
         site_wait_until_united(io, &run->sites[i]);
     run_sleep(io, 3000); /* a new cluster raises its feature level */
     clients_prepare(io, run);
+    renames_prepare(io, run);
     if (run->plan.is_pair)
         pair_add(io, run);
     for (unsigned i = 0; !run->plan.is_pair && i < SITES; i++) {
@@ -80,7 +81,7 @@ static void check_silence(struct io *io, struct run *run)
         run_fail(run, "P3: a resynchronization of converged sites sends data");
 }
 
-/* P2 and P3 */
+/* P2, P3 and P10 */
 static void check_convergence(struct io *io, struct run *run)
 {
     operator_wait_until_drained(io, run, "P2: the backlog stays after the faults have ended");
@@ -89,7 +90,9 @@ static void check_convergence(struct io *io, struct run *run)
     inventory_check_complete(first, "P2: an acknowledged change is missing");
     inventory_check_complete(second, "P2: an acknowledged change is missing");
     inventory_compare(first, second, "P2: the sites differ after the faults have ended");
+    renames_check_outcome(io, run);
     check_silence(io, run);
+    renames_check_outcome(io, run);
     for (unsigned i = 0; i < SITES; i++) {
         AUTO(inventory) later = inventory_take(io, &run->sites[i]);
         inventory_compare(first, later, "P3: a duplicate or a resynchronization changed a version");
@@ -134,6 +137,7 @@ static void script_fiber(struct io *io, void *argument)
     for (unsigned i = 0; run->plan.has_snapshots && i < SITES; i++)
         snapshots_start(io, &run->sites[i], &snapshots[i]);
     hang_targets(io, run);
+    renames_start(io, run);
     faults_run(io, run);
     run->is_stopping = true;
     fiber_group_wait(io, &run->workers);
@@ -153,6 +157,7 @@ static void choose_plan(struct run *run)
 {
     struct plan *plan = &run->plan;
     plan->is_pair = run->seed % 4 == 0;
+    plan->waits_to_switch = run->seed % 8 == 0;
     plan->is_two_way = run_choose(run, 2) == 0 || plan->is_pair;
     plan->has_deletions = run_choose(run, 3) > 0 || plan->is_pair;
     plan->has_object_lock = run_choose(run, 2) == 0;
@@ -213,6 +218,7 @@ static void run_seed(struct seed_options options, uint64_t *totals)
     sim_free(run->sim);
     for (unsigned i = 0; i < SITES; i++)
         site_deinit(&run->sites[i]);
+    renames_deinit(&run->renames);
     mem_free(run);
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "gateway/replication_setup.h"
 #include "oracle.h"
+#include "rename_round.h"
 #include "run.h"
 #include "s3_calls.h"
 
@@ -32,7 +33,10 @@ static enum err add_link(struct io *io, struct host *host, void *error)
 
 static enum err resync(struct io *io, struct host *host, void *error)
 {
-    return replication_resync(io, node_gateway(host->node), SLICE_LITERAL(BUCKET), NULL, error);
+    struct gateway *gateway = node_gateway(host->node);
+    if (host->site->run->plan.is_pair)
+        TRY(replication_resync(io, gateway, SLICE_LITERAL(FILES_BUCKET), NULL, error));
+    return replication_resync(io, gateway, SLICE_LITERAL(BUCKET), NULL, error);
 }
 
 static enum err remove_link(struct io *io, struct host *host, void *error)
@@ -71,57 +75,70 @@ enum err operator_unlink(struct io *io, struct sim_site *site)
     return host_call(io, site_ready_host(site), remove_link, &error);
 }
 
-static enum err read_status(struct io *io, struct host *host, void *out_status)
+struct link_query {
+    const char *bucket;
+    struct link_status status;
+};
+
+static enum err read_status(struct io *io, struct host *host, void *argument)
 {
+    struct link_query *query = argument;
     struct meta_client *meta = node_meta_client(host->node);
     struct link_status statuses[REPLICATION_LINKS_MAX];
     AUTO(replication_draft) draft = NULL;
     struct bucket bucket;
-    TRY(meta_bucket_find(io, meta, SLICE_LITERAL(BUCKET), &bucket));
+    TRY(meta_bucket_find(io, meta, slice_of_text(query->bucket), &bucket));
     TRY(replication_draft_load(io, meta, bucket.id, &draft));
     if (draft->config.link_count == 0)
         return ERR_NOT_FOUND;
     TRY(meta_replication_status(io, meta, bucket.id, &draft->config, statuses));
-    *(struct link_status *)out_status = statuses[0];
+    query->status = statuses[0];
     return OK;
 }
 
 enum err operator_status(struct io *io, struct sim_site *site, struct link_status *out_status)
 {
-    return host_call(io, site_ready_host(site), read_status, out_status);
+    struct link_query query = {.bucket = BUCKET};
+    TRY(host_call(io, site_ready_host(site), read_status, &query));
+    *out_status = query.status;
+    return OK;
 }
 
 static enum err read_failure(struct io *io, struct host *host, void *argument)
 {
-    struct link_report *report = argument;
+    struct link_query *query = argument;
+    struct link_report *report = &query->status.sum;
     struct meta_client *meta = node_meta_client(host->node);
     AUTO(replication_page) page = NULL;
     struct bucket bucket;
-    TRY(meta_bucket_find(io, meta, SLICE_LITERAL(BUCKET), &bucket));
+    TRY(meta_bucket_find(io, meta, slice_of_text(query->bucket), &bucket));
     TRY(meta_replication_failures(io, meta, bucket.id, report->id, 1, &page));
     if (page->count > 0)
         snprintf(report->error, sizeof report->error, "%.*s", SLICE_PRINT(page->items[0].reason));
     return OK;
 }
 
-static bool is_drained(struct io *io, struct sim_site *site, uint64_t begun_ms,
+static bool is_drained(struct io *io, struct sim_site *site, const char *bucket, uint64_t begun_ms,
                        const char *violation)
 {
-    struct link_status status = {0};
+    struct link_query query = {.bucket = bucket};
+    const struct link_status *status = &query.status;
     uint64_t waited_ms = run_now_ms(site->run) - begun_ms;
     uint64_t wall_ms = site_wall_ms(io, site) - waited_ms;
     if (!site_sends(site) ||
-        (operator_status(io, site, &status) == OK &&
-         oracle_check_up_to(io, site, status.up_to_ms, "P4: the reported time has passed") &&
-         status.is_drained && status.up_to_ms >= wall_ms))
+        (host_call(io, site_ready_host(site), read_status, &query) == OK &&
+         (strcmp(bucket, BUCKET) != 0 ||
+          oracle_check_up_to(io, site, status->up_to_ms, "P4: the reported time has passed")) &&
+         status->is_drained && status->up_to_ms >= wall_ms))
         return true;
     if (waited_ms <= DRAIN_MS_MAX)
         return false;
-    (void)host_call(io, site_ready_host(site), read_failure, &status.sum); /* for the message */
+    (void)host_call(io, site_ready_host(site), read_failure, &query); /* for the message */
     run_fail(site->run,
-             "%s site=%s copying=%d skipped=%d pending=%" PRIu64 " failed=%" PRIu64 " error=%s",
-             violation, site->name, status.sum.is_copying, status.has_skipped,
-             status.sum.backlog.versions, status.sum.backlog.failed, status.sum.error);
+             "%s site=%s bucket=%s copying=%d skipped=%d pending=%" PRIu64 " failed=%" PRIu64
+             " error=%s",
+             violation, site->name, bucket, status->sum.is_copying, status->has_skipped,
+             status->sum.backlog.versions, status->sum.backlog.failed, status->sum.error);
 }
 
 /* A site can queue what it has just received, so the first is asked again. */
@@ -129,7 +146,9 @@ void operator_wait_until_drained(struct io *io, struct run *run, const char *vio
 {
     uint64_t begun_ms = run_now_ms(run);
     for (unsigned drained = 0; drained < 2 * SITES;) {
-        if (is_drained(io, &run->sites[drained % SITES], begun_ms, violation)) {
+        struct sim_site *site = &run->sites[drained % SITES];
+        if (is_drained(io, site, BUCKET, begun_ms, violation) &&
+            (!run->plan.is_pair || is_drained(io, site, FILES_BUCKET, begun_ms, violation))) {
             drained++;
         } else {
             drained = 0;

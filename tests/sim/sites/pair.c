@@ -193,6 +193,7 @@ void pair_lose_primary(struct io *io, struct run *run)
         run_fail(run, "P6: %s has no time, or cannot be promoted with the peer dead",
                  standby->name);
     run->pair.primary = standby->number;
+    run->pair.promotion_count++;
     if (!oracle_check_up_to(io, lost, status.up_to_ms, "P6: the standby has been promoted"))
         run_fail(run, "P6: %s does not serve after its promotion", standby->name);
     wait_until_writable(io, standby, "promote");

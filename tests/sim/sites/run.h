@@ -6,6 +6,7 @@
 #include "history.h"
 #include "network.h"
 #include "pair.h"
+#include "renames.h"
 #include "sim_site.h"
 
 #define TOTAL_LIST(X)                                                                              \
@@ -17,6 +18,11 @@
     X(REFUSED, "changes refused")                                                                  \
     X(MULTIPART, "multipart uploads")                                                              \
     X(DELETIONS, "permanent deletions")                                                            \
+    X(RENAMES, "renames")                                                                          \
+    X(APPENDS, "appends")                                                                          \
+    X(RENAME_SNAPSHOTS, "snapshots beside them")                                                   \
+    X(RIVALS, "files written at both sites")                                                       \
+    X(FILES_COMPARED, "files compared")                                                            \
     X(TIMED, "requests timed while the target hung")                                               \
     X(BEFORE_TIME, "changes found before the reported time")                                       \
     X(COMPLETED, "COMPLETED versions found")                                                       \
@@ -46,6 +52,7 @@ enum total {
 struct plan {
     bool is_two_way, has_deletions;
     bool is_pair;         /* of a primary and a standby, which implies those two */
+    bool waits_to_switch; /* until the pair has settled */
     bool has_object_lock; /* otherwise the bucket begins with null versions */
     bool encrypts, packs, has_two_parts, recovers, has_snapshots;
     unsigned recovered_site;
@@ -59,7 +66,8 @@ struct run {
     struct sim_machine *outside;
     struct sim_site sites[SITES];
     struct network network;
-    struct history history;
+    struct version_history history;
+    struct renames renames;
     struct pair pair;
     struct fiber_group workers; /* clients and samplers */
     bool is_stopping;           /* they end */

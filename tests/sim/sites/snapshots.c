@@ -35,7 +35,7 @@ static struct snapshot_key read_key(struct io *io, struct sim_site *site,
 static bool is_hidden(struct sim_site *site, const struct snapshot *snapshot,
                       const struct version *version, unsigned key)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     for (unsigned i = 0; i < history->version_count; i++) {
         const struct version *other = &history->versions[i];
         uint64_t seen_ms = other->seen_ms[site->number];
@@ -58,7 +58,7 @@ static bool may_be_current(struct sim_site *site, const struct snapshot *snapsho
 
 static void check_key(struct sim_site *site, const struct snapshot *snapshot, unsigned key)
 {
-    struct history *history = &site->run->history;
+    struct version_history *history = &site->run->history;
     unsigned number = snapshot->keys[key].number;
     if (number != 0 && !may_be_current(site, snapshot, &history->versions[number - 1]))
         oracle_fail(site, &history->versions[number - 1],
@@ -75,12 +75,25 @@ static void check_key(struct sim_site *site, const struct snapshot *snapshot, un
 
 /* --- taking and deleting --- */
 
-static enum err create(struct io *io, struct host *host, void *snapshot)
+struct creation {
+    const char *bucket;
+    struct bucket_snapshot snapshot;
+};
+
+static enum err create(struct io *io, struct host *host, void *argument)
 {
+    struct creation *creation = argument;
     struct meta_client *meta = node_meta_client(host->node);
     struct bucket bucket;
-    TRY(meta_bucket_find(io, meta, SLICE_LITERAL(BUCKET), &bucket));
-    return meta_snapshot_create(io, meta, &bucket, snapshot);
+    TRY(meta_bucket_find(io, meta, slice_of_text(creation->bucket), &bucket));
+    return meta_snapshot_create(io, meta, &bucket, &creation->snapshot);
+}
+
+bool snapshots_take(struct io *io, struct sim_site *site, const char *bucket, const char *name)
+{
+    struct creation creation = {.bucket = bucket};
+    snprintf(creation.snapshot.name, sizeof creation.snapshot.name, "%s", name);
+    return host_call(io, site_ready_host(site), create, &creation) == OK;
 }
 
 static void taker_fiber(struct io *io, void *argument)
@@ -90,11 +103,9 @@ static void taker_fiber(struct io *io, void *argument)
     struct run *run = site->run;
     for (uint8_t attempt = 0; !run->is_stopping && snapshots->count < SNAPSHOTS_MAX; attempt++) {
         struct snapshot *snapshot = &snapshots->of[snapshots->count];
-        struct bucket_snapshot request = {0};
         snprintf(snapshot->name, sizeof snapshot->name, "s%u", attempt);
-        memcpy(request.name, snapshot->name, sizeof snapshot->name);
         snapshot->begun_ms = run_now_ms(run);
-        bool is_taken = host_call(io, site_ready_host(site), create, &request) == OK;
+        bool is_taken = snapshots_take(io, site, BUCKET, snapshot->name);
         snapshot->ended_ms = run_now_ms(run);
         for (unsigned key = 0; is_taken && key < KEYS; key++) {
             snapshot->keys[key] = read_key(io, site, snapshot, key);

@@ -17,6 +17,8 @@ struct snapshots {
     } of[SNAPSHOTS_MAX];
 };
 
+/* One attempt. Returns whether it has succeeded. */
+bool snapshots_take(struct io *io, struct sim_site *site, const char *bucket, const char *name);
 /* Take some at this site, and check what they have, until `is_stopping`. */
 void snapshots_start(struct io *io, struct sim_site *site, struct snapshots *snapshots);
 /* Read them again, delete them, and wait until nothing is preserved. */

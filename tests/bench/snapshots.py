@@ -2,8 +2,9 @@
 """What snapshots cost: the time to take one by the size of the bucket, and requests with many against none.
 
 Two servers get the same objects and the same overwrites, and one of them takes a snapshot before each round of these.
-Requests are measured as in object_count.py, by the server's processor time. Each sample of overwrites follows a new
-snapshot and writes every key at most once, so that each has to preserve a row. The script prints the medians of
+Requests are measured as in object_count.py, by the server's processor time. Each sample takes a new snapshot,
+overwrites keys once each, so that every write has to preserve a row, and then reads. The cost of a read depends on how
+recently the store was flushed and compacted, so the samples must differ in that. The script prints the medians of
 alternating samples, and fails if a goal is missed. Run it with the Python of build/venv, on a machine that does nothing
 else.
 """
@@ -27,6 +28,7 @@ from processes import processor_seconds
 SMALL = 1000
 TAKEN = 21  # snapshots whose time is measured
 CHURN_SHARE = 0.002  # of the objects, overwritten after each snapshot
+OVERWRITES = 200_000  # of a sample, which include flushes and compactions
 GOALS = {"snapshot": 1.5, "GET": 1.05, "LIST": 1.05, "PUT": 1.25}  # the first allows for the noise of a few flushes
 harness.Server.small_segments = False
 
@@ -86,24 +88,24 @@ def compare_requests(plain: harness.Server, other: harness.Server, options: argp
             object_count.run(server.url, map(object_count.put, churn))
     object_count.settle(plain)
     object_count.settle(other)
-    results = []
-    for name, (request, count) in object_count.OPERATIONS.items():
-        samples = []
-        for number in range(options.samples):
-            numbers = random.choices(keys, k=min(count, 10 * len(keys)))
+    samples: dict[str, list[tuple[float, float]]] = {"PUT": [], "GET": [], "LIST": []}
+    for number in range(options.samples):
+        change(other, "create", f"p{number}")
+        for name, pairs in samples.items():
+            request, count = object_count.OPERATIONS[name]
             if name == "PUT":
-                change(other, "create", f"p{number}")
-                numbers = random.sample(keys, min(count, len(keys)))
-            samples.append((microseconds(plain, request, numbers), microseconds(other, request, numbers)))
-        results.append(report(name, "us", samples))
-    return results
+                numbers = random.sample(keys, min(OVERWRITES, len(keys)))
+            else:
+                numbers = random.choices(keys, k=min(count, 10 * len(keys)))
+            pairs.append((microseconds(plain, request, numbers), microseconds(other, request, numbers)))
+    return [report(name, "us", pairs) for name, pairs in samples.items()]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--objects", type=int, default=1_000_000)
     parser.add_argument("--snapshots", type=int, default=100)
-    parser.add_argument("--samples", type=int, default=3)
+    parser.add_argument("--samples", type=int, default=7)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="shale-snapshots-") as name:
         folder = pathlib.Path(name)

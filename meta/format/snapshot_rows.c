@@ -193,16 +193,6 @@ struct row_key row_key_preserved(uint64_t bucket_id, struct slice key, uint64_t 
     return row_key_pack_queue(TABLE_PRESERVED, bucket_id, key, ~stamp);
 }
 
-struct row_key row_key_preserved_index(uint64_t bucket_id, uint64_t died, struct slice key)
-{
-    struct row_key at = row_key_2(TABLE_PRESERVED_INDEX, bucket_id, died);
-    assert(key.bytes <= META_KEY_BYTES_MAX);
-    if (key.bytes > 0)
-        memcpy(at.data + at.bytes, key.data, key.bytes);
-    at.bytes += key.bytes;
-    return at;
-}
-
 static void walk_snapshots_row(struct codec *codec, struct snapshots_row *row)
 {
     codec_number(codec, &row->generation, STAMP_PRESERVED - 1);
@@ -218,10 +208,16 @@ static void walk_preserved_size_row(struct codec *codec, struct preserved_size_r
     codec_number(codec, &row->bytes, UINT64_MAX);
 }
 
+static void walk_preserved_index_row(struct codec *codec, struct preserved_index_row *row)
+{
+    codec_number(codec, &row->born, STAMP_PRESERVED - 1);
+    codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
+}
+
 static void walk_sweep_row(struct codec *codec, struct sweep_row *row)
 {
     codec_number(codec, &row->died, UINT64_MAX);
-    codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
+    codec_number(codec, &row->serial, UINT64_MAX);
     codec_number(codec, &row->end, UINT64_MAX);
 }
 

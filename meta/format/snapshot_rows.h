@@ -69,19 +69,28 @@ static inline void version_row_detach(struct version_row *row)
 }
 /* Later ones come first. */
 struct row_key row_key_preserved(uint64_t bucket_id, struct slice key, uint64_t stamp);
-struct row_key row_key_preserved_index(uint64_t bucket_id, uint64_t died, struct slice key);
+/* In the order of their writes, which costs the store less than that of the keys. */
+static inline struct row_key row_key_preserved_index(uint64_t bucket_id, uint64_t died,
+                                                     uint64_t serial)
+{
+    return row_key_3(TABLE_PRESERVED_INDEX, bucket_id, died, serial);
+}
 
+struct preserved_index_row {
+    uint64_t born;
+    struct slice key;
+};
 struct preserved_size_row {
     uint64_t objects, bytes;
 };
-/* The index rows after (died, key) and before the generation `end`. */
+/* The index rows after (died, serial) and before the generation `end`. */
 struct sweep_row {
-    uint64_t died;
-    struct slice key;
+    uint64_t died, serial;
     uint64_t end;
 };
 
-#define SNAPSHOT_ROW_TYPES(X) X(snapshots_row) X(preserved_size_row) X(sweep_row)
+#define SNAPSHOT_ROW_TYPES(X)                                                                      \
+    X(snapshots_row) X(preserved_index_row) X(preserved_size_row) X(sweep_row)
 SNAPSHOT_ROW_TYPES(DECLARE_ROW)
 
 /* --- commands --- */

@@ -52,9 +52,10 @@ static enum err preserve(struct change *change, uint64_t bucket_id, struct slice
     row.has_rename_lock = false;
     version_row_detach(&row);
     struct row_key at = row_key_preserved(bucket_id, key, row.stamp);
-    struct row_key index = row_key_preserved_index(bucket_id, died, key);
+    struct row_key index = row_key_preserved_index(bucket_id, died, row.serial);
+    struct preserved_index_row indexed = {.born = current->generation, .key = key};
     CHANGE_WRITE(change, &at, version_row, &row);
-    CHANGE_WRITE(change, &index, number_row, current->generation);
+    CHANGE_WRITE(change, &index, preserved_index_row, &indexed);
     TRY(copy_within_key(change, bucket_id, key, current, &row));
     TRY(pack_enqueue_inline(change, bucket_id, key, &row));
     return count(change, bucket_id, &row, USAGE_ADD);
@@ -106,7 +107,7 @@ enum err preserved_drop(struct change *change, uint64_t bucket_id, struct slice 
                         const struct version_row *row)
 {
     struct row_key at = row_key_preserved(bucket_id, key, row->stamp);
-    struct row_key index = row_key_preserved_index(bucket_id, row->generation, key);
+    struct row_key index = row_key_preserved_index(bucket_id, row->generation, row->serial);
     change_delete(change, &at);
     change_delete(change, &index);
     TRY(count(change, bucket_id, row, USAGE_REMOVE));
@@ -136,7 +137,7 @@ struct sweeper {
     uint64_t bucket_id;
     bool is_open;
     struct snapshots_row snapshots;
-    struct sweep_row sweep; /* its key borrows from the scan */
+    struct sweep_row sweep;
 };
 
 /* Advance to the index row under the scan, and drop its row if no snapshot needs that (I255). */
@@ -145,19 +146,20 @@ static enum err sweep_one(struct sweeper *sweeper, const struct change_scan *sca
     struct change *change = sweeper->change;
     struct sweep_row *sweep = &sweeper->sweep;
     struct decoder in = decoder_of(slice_skip(scan->key, scan->prefix.bytes));
-    uint64_t born = 0;
+    struct preserved_index_row indexed;
     sweep->died = decode_key_u64(&in);
-    sweep->key = in.rest;
-    TRY(number_row_decode(scan->value, &born));
-    if (sweep->died >= sweep->end || !change_owns(change, sweeper->bucket_id, sweep->key) ||
-        (sweeper->is_open && snapshots_need(&sweeper->snapshots, born, sweep->died)))
+    sweep->serial = decode_key_u64(&in);
+    TRY(preserved_index_row_decode(scan->value, &indexed));
+    if (sweep->died >= sweep->end || !change_owns(change, sweeper->bucket_id, indexed.key) ||
+        (sweeper->is_open && snapshots_need(&sweeper->snapshots, indexed.born, sweep->died)))
         return OK;
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key at = row_key_preserved(sweeper->bucket_id, sweep->key, STAMP_PRESERVED | born);
+    struct row_key at =
+        row_key_preserved(sweeper->bucket_id, indexed.key, STAMP_PRESERVED | indexed.born);
     struct version_row row;
     if (CHANGE_READ(change, &at, version_row, &value, &row) != OK)
         return FAIL(ERR_CORRUPT, "the index names a missing preserved row");
-    return preserved_drop(change, sweeper->bucket_id, sweep->key, &row);
+    return preserved_drop(change, sweeper->bucket_id, indexed.key, &row);
 }
 
 /* One bounded step. ERR_NOT_FOUND: the bucket has nothing to sweep. */
@@ -174,7 +176,7 @@ static enum err apply_sweep(struct change *change, uint64_t bucket_id)
     TRY(snapshots_read(change, bucket_id, &known, &sweeper.snapshots));
 
     struct row_key prefix = row_key_1(TABLE_PRESERVED_INDEX, bucket_id);
-    struct row_key after = row_key_preserved_index(bucket_id, sweep->died, sweep->key);
+    struct row_key after = row_key_preserved_index(bucket_id, sweep->died, sweep->serial);
     AUTO_VALUE(change_scan) scan;
     change_scan_init(&scan, change, &prefix);
     change_scan_after(&scan, &after);

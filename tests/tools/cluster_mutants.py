@@ -95,7 +95,7 @@ MUTANTS = (
     Mutant("p7-write-carries-no-generation", "gateway/request/context_events.c",
            "meta_client_set_generation(context->event_client, &context->bucket);", "", SNAPSHOTS),
     Mutant("p8-sweep-drops-a-row-of-an-earlier-snapshot", "meta/state/state_preserve.c",
-           "snapshots_need(&sweeper->snapshots, born, sweep->died)",
+           "snapshots_need(&sweeper->snapshots, indexed.born, sweep->died)",
            "snapshots_need(&sweeper->snapshots, sweep->died - 1, sweep->died)", SNAPSHOTS),
     Mutant("p9-dropped-row-keeps-its-blocks", "meta/state/state_preserve.c",
            "return version_release(change, bucket_id, key, row);",

@@ -57,6 +57,7 @@ static void codec_rename_lock_row(struct codec *codec, struct rename_lock_row *r
     codec_number(codec, &row->stamp, UINT64_MAX);
     codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
     codec_number(codec, &row->intent, UINT64_MAX);
+    codec_number(codec, &row->locked_ms, UINT64_MAX);
     codec_event_origin(codec, &row->origin);
 }
 

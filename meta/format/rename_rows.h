@@ -38,6 +38,7 @@ struct rename_lock_row {
     uint64_t stamp;   /* of that version */
     struct slice key; /* the destination, which has the intent */
     uint64_t intent;
+    uint64_t locked_ms;
     struct event_origin origin;
 };
 

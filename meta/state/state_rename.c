@@ -227,6 +227,7 @@ static enum err apply_lock(struct change *change, const struct command *command,
     struct rename_lock_row lock = {.stamp = source.row.stamp,
                                    .key = request->key,
                                    .intent = command->across.intent,
+                                   .locked_ms = change->wall_ms,
                                    .origin = command->origin};
     CHANGE_WRITE(change, &key, rename_lock_row, &lock);
     uint64_t generation = 0;
@@ -257,7 +258,7 @@ static enum err apply_end(struct change *change, const struct command_across *co
     if (!command->is_committed)
         return OK;
     TRY(change_continue_rename(change, request->bucket_id,
-                               (struct rename_commit_point){command->generation, change->wall_ms}));
+                               (struct rename_commit_point){command->generation, lock.locked_ms}));
     return delete_source(change, request->bucket_id, request->source_key);
 }
 

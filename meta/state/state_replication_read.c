@@ -42,8 +42,25 @@ static enum err find_head(struct view *view, struct row_key queue, struct queue_
     return OK;
 }
 
-/* A rename of a prefix can be acknowledged before its keys have moved and are pending (I261). */
-static enum err find_renames(struct view *view, uint64_t bucket_id, struct queue_position *oldest)
+/* A rename between ranges can be acknowledged before the deletion of its source is pending. */
+static enum err find_key_renames(struct view *view, uint64_t bucket_id,
+                                 struct queue_position *oldest)
+{
+    struct row_key prefix = row_key_1(TABLE_RENAME_LOCK, bucket_id);
+    AUTO(kv_iterator) iterator = read_prefix(view->lane, view->state, view->snapshot, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    for (; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
+        struct rename_lock_row lock;
+        TRY(rename_lock_row_decode(kv_iterator_value(iterator), &lock));
+        if (lock.locked_ms < oldest->queued_ms)
+            oldest->queued_ms = lock.locked_ms;
+    }
+    return kv_iterator_error(iterator);
+}
+
+/* Likewise a rename of a prefix, before its keys have moved and are pending. */
+static enum err find_prefix_renames(struct view *view, uint64_t bucket_id,
+                                    struct queue_position *oldest)
 {
     struct row_key prefix = row_key_table(TABLE_PREFIX_LOCK);
     AUTO(kv_iterator) iterator = read_prefix(view->lane, view->state, view->snapshot, &prefix);
@@ -58,12 +75,12 @@ static enum err find_renames(struct view *view, uint64_t bucket_id, struct queue
 }
 
 static enum err report_link(struct view *view, uint64_t bucket_id, const struct link_state *link,
-                            struct link_report *out_report)
+                            uint64_t renamed_ms, struct link_report *out_report)
 {
     struct queue_position oldest = {.queued_ms = UINT64_MAX};
     TRY(find_head(view, row_key_queue(bucket_id, link->id, false), &oldest));
     TRY(find_head(view, row_key_queue(bucket_id, link->id, true), &oldest));
-    TRY(find_renames(view, bucket_id, &oldest));
+    oldest.queued_ms = renamed_ms < oldest.queued_ms ? renamed_ms : oldest.queued_ms;
     *out_report = (struct link_report){.id = link->id,
                                        .selection = link->selection,
                                        .pass = link->pass,
@@ -100,9 +117,12 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
     replication->needs_step =
         row.has_orphans ||
         (tombstone.queued_ms == UINT64_MAX ? row.count == 0 : tombstone_is_due(tombstone, now_ms));
+    struct queue_position rename = {.queued_ms = UINT64_MAX}; /* I261 */
+    TRY(find_key_renames(&view, bucket_id, &rename));
+    TRY(find_prefix_renames(&view, bucket_id, &rename));
     for (uint32_t i = 0; i < row.count; i++) {
         replication->needs_step |= pass_can_advance(&row.of[i]);
-        TRY(report_link(&view, bucket_id, &row.of[i], &replication->links[i]));
+        TRY(report_link(&view, bucket_id, &row.of[i], rename.queued_ms, &replication->links[i]));
     }
     replication->link_count = row.count;
     return OK;

@@ -379,6 +379,41 @@ static void a_refused_version_is_reported_and_holds_back_time_and_lifecycle(void
     close_world();
 }
 
+/* Its gateway may have acknowledged it, and has failed before deleting the source. */
+static void a_committed_rename_holds_back_the_time_until_its_source_is_deleted(void **state)
+{
+    (void)state;
+    open_sites(true);
+    split("m");
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    put_object("a", LAYOUT_INLINE);
+    converge();
+    assert_true(status_of(A).is_drained);
+    AUTO(object) source = find("a");
+    struct command_across across = {
+        .request = {the.bucket.id, source->key, TEXT("x"), source->stamp,
+                    .source_access =
+                        rename_access_hash(source->tags, source->acl, source->attributes)},
+        .put = {the.bucket.id, .key = TEXT("x")}};
+    across.intent = cluster_propose(&the.cluster, COMMAND(RENAME_BEGIN, .rename = across.request))
+                        .written.stamp;
+    EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_LOCK, .across = across)).err);
+    struct result committed =
+        cluster_propose(&the.cluster, COMMAND(RENAME_COMMIT, .across = across));
+    EXPECT_OK(committed.err);
+    converge();
+    assert_false(status_of(A).is_drained);
+    assert_true(status_of(A).sum.oldest_ms <= committed.written.modified_ms);
+
+    across.is_committed = true;
+    EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_END, .across = across)).err);
+    assert_true(status_of(A).sum.oldest_ms <= committed.written.modified_ms);
+    converge();
+    assert_true(status_of(A).is_drained);
+    expect_same_versions();
+    close_world();
+}
+
 static void a_late_duplicate_does_not_bring_back_a_deleted_version(void **state)
 {
     (void)state;
@@ -595,6 +630,7 @@ int main(void)
         cmocka_unit_test(existing_and_new_versions_arrive_and_the_status_follows),
         cmocka_unit_test(a_rule_selects_by_prefix_and_tags_and_keeps_deletions_at_home),
         cmocka_unit_test(a_refused_version_is_reported_and_holds_back_time_and_lifecycle),
+        cmocka_unit_test(a_committed_rename_holds_back_the_time_until_its_source_is_deleted),
         cmocka_unit_test(a_late_duplicate_does_not_bring_back_a_deleted_version),
         cmocka_unit_test(a_null_version_of_the_target_is_not_replaced),
         cmocka_unit_test(the_first_version_of_a_cluster_is_accepted),

@@ -70,6 +70,14 @@ static enum err read_view(struct site_run *run)
     return OK;
 }
 
+enum err site_is_paired(struct io *io, struct site *site, bool *out_paired)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    enum err err = meta_setting_find(io, site->options.meta, SETTING_SITE, SITE_ROW_FENCE, &value);
+    *out_paired = err == OK;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 enum err site_run_new(struct io *io, struct site *site, struct site_run **out_run)
 {
     AUTO(site_run) run = mem_new(struct site_run);

@@ -35,6 +35,8 @@ struct site_run {
 };
 void site_run_free(struct site_run *run);
 DEFINE_AUTO(site_run, site_run_free)
+/* One read, whereas site_run_new takes several. */
+enum err site_is_paired(struct io *io, struct site *site, bool *out_paired);
 /* Read the record. Errors: meta/client.h. */
 enum err site_run_new(struct io *io, struct site *site, struct site_run **out_run);
 /* Store run->record with a new token; SITE_NONE removes it. ERR_PRECONDITION: it has changed. */

@@ -80,8 +80,11 @@ static enum err describe_pair(struct site_run *run, json_t *status)
 enum err site_status(struct io *io, struct site *site, json_t **out_status)
 {
     AUTO(site_run) run = NULL;
-    TRY(site_run_new(io, site, &run));
-    enum site_role role = run->record.role;
+    bool is_paired = false;
+    TRY(site_is_paired(io, site, &is_paired));
+    if (is_paired)
+        TRY(site_run_new(io, site, &run));
+    enum site_role role = is_paired ? run->record.role : SITE_NONE;
     json_auto_t *status = json_pack("{s:s, s:b}", "role", site_role_name(role), "settled",
                                     role == SITE_NONE || run->record.is_settled);
     if (role != SITE_NONE)

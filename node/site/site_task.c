@@ -299,14 +299,6 @@ static enum err run_round(struct site_run *run, struct tenure *tenure, struct si
     return err;
 }
 
-static enum err is_paired(struct io *io, struct site *site, bool *out_paired)
-{
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    enum err err = meta_setting_find(io, site->options.meta, SETTING_SITE, SITE_ROW_FENCE, &value);
-    *out_paired = err == OK;
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
 static enum err step(struct io *io, struct task *task)
 {
     struct site *site = task->owner;
@@ -316,7 +308,7 @@ static enum err step(struct io *io, struct task *task)
     if (is_due) {
         task->is_idle = tenure->token == 0; /* an unpaired cluster has no work that could fail */
         if (task->is_idle)
-            TRY(is_paired(io, site, &is_due));
+            TRY(site_is_paired(io, site, &is_due));
         task->pause_ms = is_due ? ROUND_MS : UNPAIRED_MS;
     }
     AUTO(site_run) run = NULL;

@@ -2,6 +2,7 @@
 #include "site_links.h"
 
 #include "base/encode.h"
+#include "meta/bucket_snapshots.h"
 
 #define ROOT_ONLY_POLICY                                                                           \
     "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Sid\":\"KeptBySite\",\"Effect\":\"Deny\","      \
@@ -150,10 +151,12 @@ enum err site_link_status(struct io *io, struct site_run *run, const struct buck
 
 enum err site_find_versions(struct site_run *run, const struct bucket *bucket, bool *out_has_any)
 {
+    AUTO(snapshot_list) snapshots = NULL;
     AUTO(list_page) page = NULL;
     TRY(meta_version_list(run->io, run->meta,
                           &(struct list_query){.bucket_id = bucket->id, .max = 1}, &page));
-    *out_has_any = page->count > 0 || page->truncated;
+    TRY(meta_snapshot_list(run->io, run->meta, bucket->id, &snapshots));
+    *out_has_any = page->count > 0 || page->truncated || snapshots->count > 0;
     return OK;
 }
 

@@ -88,8 +88,8 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
     if (site_flag(item, "paused"))
         site_problem(run,
                      "the %s cannot send bucket %s: its link is paused; run `shale admin "
-                     "replication set %s --resume` there",
-                     from, name, name);
+                     "replication set %s --resume` at the %s",
+                     from, name, name, from);
     else if (site_text(item, "error")[0] != '\0')
         site_problem(run, "the %s cannot send bucket %s: %s", from, name, site_text(item, "error"));
     else if (failed > 0)

@@ -541,6 +541,29 @@ def test_a_restored_policy_publishes_later_objects_only_by_consent(two, tmp_path
 
 
 @pytest.mark.full
+def test_a_restored_policy_does_not_publish_the_standbys_snapshot(two, tmp_path):
+    a, b = two
+    fill(a, "photos")
+    snapshots = PUBLIC | {"Action": "s3:ReadSnapshot", "Resource": "arn:aws:s3:::photos"}
+    a.client().put_bucket_policy(Bucket="photos", Policy=json.dumps({"Statement": [PUBLIC, snapshots]}))
+    add(a, b)
+    wait(lambda: up_to(b) > 0, a, b)
+    backups = back_up(a, tmp_path)
+    a.client().delete_bucket_policy(Bucket="photos")
+    fill(a, "photos", secret=b"private")
+    wait(lambda: contents(b, "photos"), a, b)
+    admin(b, "snapshot", "create", "photos", "kept")
+    a.client().delete_object(Bucket="photos", Key="secret")
+    wait(lambda: contents(b, "photos") == {}, a, b)
+    restore_without_catalog(a, backups)
+    admin(a, "site", "promote", "--accept-loss")
+    wait(lambda: "replication set photos --resume" in problems(b), a, b)
+    assert send(b.port, "GET", "/photos-kept-s3alias/secret").status == 403
+    admin(b, "replication", "set", "photos", "--resume")
+    wait(lambda: send(b.port, "GET", "/photos-kept-s3alias/secret").status == 200, a, b)
+
+
+@pytest.mark.full
 def test_a_restored_standby_reports_no_time_until_it_has_everything_again(two, tmp_path):
     a, b = two
     fill(a, "early", first=b"1")

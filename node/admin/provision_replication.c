@@ -246,9 +246,14 @@ enum err provision_replication_apply(struct step_run *run, const struct bucket *
 
 /* --- secrets --- */
 
+/* The URL is normalized, so that another spelling of it does not hide a rotation. */
 static char *secret_of(const char *url, const char *access_key, const char *secret_key)
 {
-    return mem_format("%s %s %s", url, access_key, secret_key);
+    AUTO_VALUE(bytes) cause = {.max = REPLICATION_ERROR_BYTES_MAX};
+    struct replication_target target = {0};
+    (void)replication_target_set_url(&target, url, &cause); /* the plan has checked it */
+    AUTO_STRING place = replication_target_url(&target);
+    return mem_format("%s %s %s", place, access_key, secret_key);
 }
 
 char *provision_replication_declared_secret(const struct provision_step *step)

@@ -299,6 +299,8 @@ def test_an_old_file_does_not_bring_back_former_credentials(pair, tmp_path):
     apply(pair.source, tmp_path, text, **rotated)
     refused = apply(pair.source, tmp_path, text, status=1, **KEYS)
     assert "replication set --new-credentials" in refused and SECRET_KEY not in refused
+    respelled = FILE.format(bucket=pair.bucket, url=f"{pair.url}/", more="")
+    assert "--new-credentials" in apply(pair.source, tmp_path, respelled, status=1, **KEYS)
     assert "replication to" not in apply(pair.source, tmp_path, text, **rotated)
 
     admin(pair.source, "replication", "set", pair.bucket, "--new-credentials", **KEYS)

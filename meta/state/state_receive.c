@@ -133,6 +133,8 @@ static void store_own(struct receipt *receipt, struct version_row *row, uint64_t
 {
     receipt->pending->former = &receipt->own.row;
     pending_queue_version(receipt->pending, row, false, sender);
+    if (row->replication.status == REPLICATION_NONE) /* nothing is left to send */
+        row->replication.status = receipt->own.row.replication.status;
     version_store(receipt->change, receipt->sent->bucket_id, receipt->sent->key, &receipt->at,
                   &receipt->own.row, row);
 }

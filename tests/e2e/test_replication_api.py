@@ -122,6 +122,7 @@ def test_changes_of_replicas_are_sent_unless_the_rule_disables_that(pair, modifi
         pair.s3.put_object_tagging(Bucket=pair.bucket, Key=key, Tagging={"TagSet": tags})
     arrived = {key: pair.remote.get_object_tagging(Bucket=pair.copy, Key=key)["TagSet"] for key in pair.copied()}
     assert arrived == {"original": tags, "replica": tags if modifications == ON else []}
+    assert pair.remote.head_object(Bucket=pair.copy, Key="replica")["ReplicationStatus"] == "COMPLETED"
 
 
 @pytest.mark.parametrize("switched_off_by", ["block", "ownership"])

@@ -109,6 +109,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     storage->load = host_load_new(storage->metrics);
     storage->repair = repair_new(storage->metrics);
     storage->repair_queue.degraded_gauge = storage->repair->degraded_gauge;
+    storage->repair_queue.count_gauge = storage->repair->queue_gauge;
     storage->scrub = scrub_new(storage->metrics);
     storage->free_cursor = free_cursor_new();
     storage->orphans = orphan_search_new();

@@ -27,6 +27,7 @@ static bool report(struct storage *storage, const struct block_ref *ref, unsigne
         queue->shards[(queue->first + queue->count++) % REPAIR_QUEUE_MAX] =
             (struct bad_shard){.ref = *ref, .slot = slot, .scrubbed = scrubbed};
     queue->reported += !known;
+    gauge_set(queue->count_gauge, queue->count);
     pthread_mutex_unlock(storage->mutex);
     if (!known && !full)
         gauge_add(storage->repair_queue.degraded_gauge, 1); /* until repair counts again */
@@ -65,7 +66,7 @@ bool storage_take_bad(struct storage *storage, struct bad_shard *out_bad)
     if (found) {
         *out_bad = queue->shards[queue->first];
         queue->first = (queue->first + 1) % REPAIR_QUEUE_MAX;
-        queue->count--;
+        gauge_set(queue->count_gauge, --queue->count);
     }
     pthread_mutex_unlock(storage->mutex);
     return found;

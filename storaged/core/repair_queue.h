@@ -29,4 +29,5 @@ struct repair_queue {
     uint32_t first, count;
     uint64_t reported;
     struct gauge *degraded_gauge; /* owned by repair; a report raises it at once */
+    struct gauge *count_gauge;    /* likewise; always equal to `count` */
 };

@@ -145,7 +145,6 @@ void repair_show(struct storage *storage)
     }
     gauge_set(repair->degraded_gauge, (int64_t)degraded);
     gauge_set(repair->unreadable_gauge, (int64_t)unreadable);
-    gauge_set(repair->queue_gauge, storage_bad_count(storage));
 }
 
 bool repair_drive_is_gone(const struct storage *storage, const struct drive_id *drive)

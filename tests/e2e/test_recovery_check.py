@@ -203,7 +203,13 @@ def test_the_number_of_corrupt_blocks_that_are_reported_has_no_limit(new_server)
     assert eventually(lambda: gauges(server, "data")[0] == UNAVAILABLE, SECONDS)
 
     def all_are_stored():
-        return server.metrics()["shale_repair_queue"] == 0 and len(listed(server, "unreadable")) == len(objects)
+        """The listing also has what is only queued for repair, and the first 1,024 blocks before they are stored."""
+        return (
+            len(listed(server, "unreadable")) == len(objects)
+            and server.metrics()["shale_repair_queue"] == 0
+            and len(listed(server, "unreadable")) == len(objects)
+            and "stored the list of unreadable blocks blocks=1024" in server.log()
+        )
 
     assert eventually(all_are_stored, SECONDS)
     assert_reported(server, dict.fromkeys(objects, "shards_missing"), test_packing.BUCKET)

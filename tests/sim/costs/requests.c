@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 enum {
-    BATCHES = 7,
-    BATCH = 32, /* requests through each host */
+    BATCHES = 28,
+    BATCH = 8, /* requests through each host; few, so that most batches miss the bursts */
     SAMPLE = BATCHES * BATCH,
     BLOCK_BYTES = 20000,
     KINDS = 4,
@@ -95,6 +95,8 @@ void requests_cost_the_same_with_more_objects(struct world *world)
     compare(world, small, large);
 }
 
+/* With many ranges, each PUT of a block misses the cache of unwritten runs (state_block.c). That
+ * costs two reads in each replica, whatever the number of ranges, and takes most of the margin. */
 static void compare_ranges(struct world *world, uint32_t count)
 {
     struct cost small[KINDS];

@@ -110,6 +110,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     storage->repair = repair_new(storage->metrics);
     storage->repair_queue.degraded_gauge = storage->repair->degraded_gauge;
     storage->repair_queue.count_gauge = storage->repair->queue_gauge;
+    gauge_set(storage->repair->queue_gauge, 0); /* the metrics can outlive a storage */
     storage->scrub = scrub_new(storage->metrics);
     storage->free_cursor = free_cursor_new();
     storage->orphans = orphan_search_new();

@@ -17,7 +17,7 @@ from cluster import Cluster
 
 SECONDS_MAX = 30  # other hosts cache keys and users for 5 s
 # The server delays its response after a few failed authentications from one address.
-SOURCES = itertools.cycle(f"127.0.1.{number}" for number in range(1, 251))
+SOURCES = itertools.cycle([f"127.0.1.{number}" for number in range(1, 251)])  # threads cannot share a generator
 
 
 @pytest.fixture(scope="module")

@@ -77,27 +77,28 @@ static enum err write_empty(struct io *io, struct group_clone *clone)
 
 static enum err open_state(struct lane *lane, struct successor *successor)
 {
-    const struct key_range *wanted = &successor->clone.range;
     struct key_range range;
     TRY(state_open(lane, successor->clone.kv, &successor->state));
     TRY(state_source_range(lane, successor->state, &range));
-    if (key_bound_compare(&range.start, &wanted->start) > 0 ||
-        key_bound_compare(&range.end, &wanted->end) < 0)
+    if (!key_range_includes(&range, &successor->clone.range))
         return FAIL(ERR_BUSY, "the source has split during the recovery");
     return OK;
 }
 
-static enum err replay_entry(struct lane *lane, struct state *state, struct raft_entry entry)
+static enum err replay_entry(struct lane *lane, struct successor *successor,
+                             struct raft_entry entry)
 {
+    struct state *state = successor->state;
     if (entry.type == RAFT_COMMAND)
-        return state_successor_replay(lane, state, entry.term, entry.payload);
+        return state_successor_replay(lane, state, &successor->clone.range, entry.term,
+                                      entry.payload);
     return state_apply_other(lane, state, state_position(state).index + 1, entry.term, NULL);
 }
 
 static enum err replay_entries(struct lane *lane, struct successor *successor)
 {
     for (uint32_t i = 0; i < successor->entries.count; i++)
-        TRY(replay_entry(lane, successor->state, successor->entries.entries[i]));
+        TRY(replay_entry(lane, successor, successor->entries.entries[i]));
     return OK;
 }
 
@@ -107,7 +108,7 @@ static enum err replay_batch(struct lane *lane, struct successor *successor)
         const struct log_record *record = &successor->batch.records[i];
         struct raft_entry entry = {
             .term = record->term, .type = record->kind, .payload = record->bytes};
-        TRY(replay_entry(lane, successor->state, entry));
+        TRY(replay_entry(lane, successor, entry));
     }
     return OK;
 }
@@ -124,7 +125,7 @@ static enum err replay_records(struct lane *lane, struct successor *successor)
         struct raft_entry entry = {.term = record.term,
                                    .type = has_keys ? record.kind : RAFT_NOOP,
                                    .payload = record.bytes};
-        TRY(replay_entry(lane, successor->state, entry));
+        TRY(replay_entry(lane, successor, entry));
     }
     return OK;
 }

@@ -5,15 +5,24 @@
 #include "state_split.h"
 #include "state_usage.h"
 
-enum err state_successor_replay(struct lane *lane, struct state *state, uint64_t term,
-                                struct slice entry)
+bool key_range_includes(const struct key_range *range, const struct key_range *part)
+{
+    return key_bound_compare(&range->start, &part->start) <= 0 &&
+           key_bound_compare(&part->end, &range->end) <= 0;
+}
+
+/* No other cleanup may be skipped, because later entries depend on it. It can queue a pack for
+ * repacking, whose commit would otherwise leave the versions in a block that has been freed. */
+enum err state_successor_replay(struct lane *lane, struct state *state,
+                                const struct key_range *wanted, uint64_t term, struct slice entry)
 {
     AUTO_VALUE(bytes) result = {.max = RESULT_BYTES_MAX};
     uint64_t index = state_position(state).index + 1;
     struct entry_header header;
     struct slice command;
     TRY(entry_decode(entry, &header, &command));
-    if (command_peek_type(command) == COMMAND_CLEANUP)
+    if (command_peek_type(command) == COMMAND_CLEANUP &&
+        !key_range_includes(&state_bounds(state)->range, wanted))
         return state_apply_other(lane, state, index, term, NULL);
     return state_apply(lane, state, index, term, entry, &result);
 }

@@ -14,9 +14,12 @@ struct successor_trim {
     enum { TRIM_BOUNDS, TRIM_BUCKETS, TRIM_CLEANUP, TRIM_COUNT, TRIM_DONE } stage;
 };
 
-/* Apply a command from the log of the source, which may have been acknowledged. A Split takes
- * effect, but its cleanup does not, so the copy keeps the rows of both halves. */
-enum err state_successor_replay(struct lane *lane, struct state *state, uint64_t term,
-                                struct slice entry);
+/* Whether `range` has all keys of `part`. */
+bool key_range_includes(const struct key_range *range, const struct key_range *part);
+
+/* Apply a command from the log of the source, which may have been acknowledged. If a Split has
+ * given away keys of `wanted`, its cleanup has no effect, so the copy keeps their rows. */
+enum err state_successor_replay(struct lane *lane, struct state *state,
+                                const struct key_range *wanted, uint64_t term, struct slice entry);
 /* One bounded step, after the replay and until the stage is TRIM_DONE. */
 enum err state_successor_trim(struct lane *lane, struct state *state, struct successor_trim *trim);

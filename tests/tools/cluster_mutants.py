@@ -573,6 +573,8 @@ MUTANTS = (
            "if (found->ref.bytes > 0)\n        return identity->if_live;",
            "if (found->ref.bytes > 0 && identity->if_open != BLOCK_NEVER)\n        return identity->if_live;",
            DISASTERS),
+    Mutant("successor-skips-every-cleanup", "meta/state/state_successor.c",
+           "!key_range_includes(&state_bounds(state)->range, wanted)", "true", ("test_state_split",)),
     Mutant("accept-ignores-restorable-versions", "node/recovery_accept.c", "if (check.restorable > 0)", "if (false)",
            ("sim_check", "1", "1", "shards_that_the_map_lacks")),
 )  # fmt: skip

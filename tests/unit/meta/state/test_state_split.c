@@ -1,4 +1,5 @@
 /* The steps of a split in the state machine, and cases that test_split_model.c rarely reaches. */
+#include "base/crc.h"
 #include "meta/incarnation.h"
 #include "query_split.h"
 #include "raft/raft.h"
@@ -403,6 +404,72 @@ static void restored_ranges_issue_different_stamps(void **state)
     }
 }
 
+static void replay(struct store *source, const struct key_range *wanted,
+                   const struct command *command)
+{
+    AUTO_VALUE(bytes) entry = {.max = ENTRY_BYTES_MAX};
+    entry_header_encode(
+        &entry, &(struct entry_header){.session = source->session, .sequence = ++source->sequence});
+    EXPECT_OK(command_encode(&entry, command));
+    EXPECT_OK(state_successor_replay(the_lane(), source->state, wanted, 1, bytes_slice(&entry)));
+}
+
+/* Returns a commit without members. */
+static struct pack_commit stage_pack(struct cluster *cluster, uint64_t sequence, uint32_t bytes)
+{
+    struct block_use use = {.ref = {.id = {VOLUME, sequence}, .bytes = bytes},
+                            .lease_to = LEASE_SEQUENCES};
+    struct result staged =
+        cluster_propose(cluster, COMMAND(BLOCK_STAGE_KEYED, .stage = {AT("a"), .use = use}));
+    EXPECT_OK(staged.err);
+    return (struct pack_commit){
+        .bucket_id = 1, .intent = staged.written.stamp, .block = use.ref.id};
+}
+
+/* The cleanup leaves a pack sparse. The source has repacked it, and has freed the former block. */
+static void a_successor_repeats_the_repacking_that_follows_a_cleanup(void **state)
+{
+    enum { BYTES = 4096, COUNT = 3 };
+    static const uint8_t data[BYTES];
+    static const char *const keys[COUNT] = {"a", "x", "y"};
+    struct cluster *cluster = *state;
+    struct store *source = &cluster->stores[0];
+    struct pack_member members[COUNT];
+    struct slice contents = slice_of(data, BYTES);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        struct command_put put = {.bucket_id = 1,
+                                  .key = slice_of_text(keys[i]),
+                                  .bytes = BYTES,
+                                  .inline_bytes = contents};
+        uint64_t stamp = cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = put)).written.stamp;
+        members[i] =
+            (struct pack_member){put.key, stamp, BYTES, {i * BYTES, crc32c_update(0, contents)}};
+    }
+    struct pack_commit first = stage_pack(cluster, 1, COUNT * BYTES);
+    first.members = members;
+    first.count = COUNT;
+    EXPECT_OK(cluster_propose(cluster, COMMAND(PACK_COMMIT, .pack = first)).err);
+    struct command *drop = COMMAND(INTENT_DROP_KEYED, .keyed_intent = {AT("a"), first.intent});
+    EXPECT_OK(cluster_propose(cluster, drop).err);
+    struct pack_commit second = stage_pack(cluster, 2, BYTES);
+    second.members = members;
+    second.count = 1;
+
+    struct key_range wanted = {.group = 5, .next_group = 2};
+    key_bound_set(&wanted.start, POSITION(1, ""));
+    key_bound_set(&wanted.end, MIDDLE);
+    replay(source, &wanted, FIRST_SPLIT);
+    replay(source, &wanted, &(struct command){.type = COMMAND_CLEANUP});
+    replay(source, &wanted, COMMAND(PACK_COMMIT, .pack = second));
+
+    struct row_key key = row_key_current(1, SLICE_LITERAL("a"));
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct version_row row;
+    EXPECT_OK(read_row(the_lane(), source->state, &key, &value));
+    EXPECT_OK(version_row_decode(bytes_slice(&value), &row));
+    assert_int_equal(row_block(row.blocks, 0).id.sequence, second.block.sequence);
+}
+
 /* The source has the Split and its cleanup in its log, but its host never created the child. */
 static void a_successor_keeps_the_rows_that_the_log_of_its_source_would_drop(void **state)
 {
@@ -413,16 +480,11 @@ static void a_successor_keeps_the_rows_that_the_log_of_its_source_would_drop(voi
     const struct command *log[] = {COMMAND(OBJECT_PUT, .put = {AT("a")}),
                                    COMMAND(OBJECT_PUT, .put = {AT("o")}), FIRST_SPLIT,
                                    &(struct command){.type = COMMAND_CLEANUP}};
-    for (size_t i = 0; i < sizeof log / sizeof log[0]; i++) {
-        AUTO_VALUE(bytes) entry = {.max = ENTRY_BYTES_MAX};
-        entry_header_encode(&entry, &(struct entry_header){.session = source->session,
-                                                           .sequence = ++source->sequence});
-        EXPECT_OK(command_encode(&entry, log[i]));
-        EXPECT_OK(state_successor_replay(the_lane(), source->state, 1, bytes_slice(&entry)));
-    }
     struct successor_trim trim = {.range = {.group = 5, .next_group = 3}};
     key_bound_set(&trim.range.start, MIDDLE);
     key_bound_set(&trim.range.end, POSITION(1, "t"));
+    for (size_t i = 0; i < sizeof log / sizeof log[0]; i++)
+        replay(source, &trim.range, log[i]);
     while (trim.stage != TRIM_DONE)
         EXPECT_OK(state_successor_trim(the_lane(), source->state, &trim));
     assert_int_equal(store_count_rows(source, TABLE_CURRENT), 2);
@@ -465,6 +527,7 @@ int main(void)
         TEST(the_middle_halves_a_range_and_the_cleanup_takes_bounded_steps),
         TEST(a_range_recovery_retires_the_child_that_the_survivor_lacks),
         TEST(a_range_recovery_holds_vacated_blocks_and_outdates_the_backup),
+        TEST(a_successor_repeats_the_repacking_that_follows_a_cleanup),
         TEST(a_successor_keeps_the_rows_that_the_log_of_its_source_would_drop),
         TEST(a_recount_skips_foreign_rows_and_includes_concurrent_writes),
         TEST(restored_ranges_issue_different_stamps),

@@ -121,6 +121,7 @@ static void take_durable(struct meta_server *server)
             break;
         list_remove(&server->writes, &write->node);
         server->sequence_durable = write->token.sequence;
+        server->durable_term = write->token.term;
         raft_persisted(server->raft, &write->token);
         mem_free(write);
     }
@@ -136,6 +137,11 @@ bool server_stalls_for_space(const struct meta_server *server)
     struct raft_status status;
     raft_status_get(server->raft, &status);
     return status.commit_index < status.last_index;
+}
+
+uint64_t server_effective_term(const struct meta_server *server)
+{
+    return raft_leader(server->raft) != 0 ? server->term : server->durable_term;
 }
 
 static const struct server_write *oldest_write(const struct meta_server *server)
@@ -362,6 +368,7 @@ static enum err make_raft(struct meta_server *server)
         .cache_bytes_max = server->seams.cache_bytes_max,
     };
     config.hard_state.commit = committed;
+    server->durable_term = group->hard_state.term;
     enum err err = raft_new(&config, &server->raft);
     if (err != OK)
         log_error("meta: the log and the state store are inconsistent directory=%s applied=%" PRIu64

@@ -75,6 +75,7 @@ struct meta_server {
     uint32_t quiet_ticks; /* Ticks in a row that end there */
     enum raft_role role;
     uint64_t term;
+    uint64_t durable_term;
     uint64_t compact_to;
     bool stopping;
     bool failed;
@@ -144,6 +145,9 @@ enum err server_propose_entry(struct meta_server *server, const struct entry_hea
 /* The leader's log has no space for a write, and the other voters have not committed it. If that
  * lasts, they could not elect a successor either, and a transfer would only stop reads as well. */
 bool server_stalls_for_space(const struct meta_server *server);
+/* The term below which this replica's host disregards a leader. A candidate whose drive is full or
+ * hangs cannot store its new term. It then sends nothing, and the former leader stays in office. */
+uint64_t server_effective_term(const struct meta_server *server);
 /* A write of the log has been outstanding for two seconds. */
 bool server_log_hangs(const struct meta_server *server, uint64_t now_ns);
 /* The membership in force at `index`, which the log must not have been cut beyond. */

@@ -197,7 +197,7 @@ static uint64_t draw(void *context, uint64_t bound)
 
 static void run_lives(struct world *world)
 {
-    struct sim_machine *machine = sim_machine_new(world->sim, 1);
+    struct sim_machine *machine = world->machine = sim_machine_new(world->sim, 1);
     for (;;) {
         assert_int_equal(sim_spawn(machine, 0, story_fiber, world), OK);
         assert_true(sim_run(world->sim, has_ended, world, 3600 * IO_NS_PER_S));

@@ -31,6 +31,7 @@ struct host {
 
 struct world {
     struct sim *sim;
+    struct sim_machine *machine;
     struct kv_memory_world *stores;
     struct host hosts[1 + HOSTS_MAX];
     uint32_t count;

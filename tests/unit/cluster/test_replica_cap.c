@@ -368,6 +368,17 @@ STORY(a_read_does_not_wait_long_for_entries_that_no_leader_sends, 3)
     check_service(io, world);
 }
 
+/* Until the voter has become a candidate, which the leader does not know yet. */
+static void hand_leadership_to(struct io *io, struct world *world, const struct host *voter)
+{
+    const struct meta_server *replica = voter->group->replicas[0];
+    struct meta_server *leader = leader_of(world)->group->leader;
+    CHECK(world, raft_transfer_leader(leader->raft, replica->options.replica_id) == OK);
+    server_wake(leader);
+    for (unsigned i = 0; replica->term == leader->term; i++)
+        CHECK(world, i < 1000 && io_sleep_ms(io, 1) == OK);
+}
+
 /* It is cut off just as it is handed the leadership, so no other replica learns of its term. */
 STORY(a_replaced_voter_returns_with_a_later_term, 6)
 {
@@ -375,18 +386,30 @@ STORY(a_replaced_voter_returns_with_a_later_term, 6)
     await_shape(io, world, 5, 0);
     struct host *voter = find_host(world, true);
     const struct meta_server *replica = voter->group->replicas[0];
-    struct meta_server *leader = leader_of(world)->group->leader;
     voter->is_mute = true;
-    CHECK(world, raft_transfer_leader(leader->raft, replica->options.replica_id) == OK);
-    server_wake(leader);
-    for (unsigned i = 0; replica->term == leader->term; i++)
-        CHECK(world, i < 1000 && io_sleep_ms(io, 1) == OK);
+    hand_leadership_to(io, world, voter);
     voter->offline = true;
     await_shape(io, world, 5, 0);
     CHECK(world, replica->term > leader_of(world)->group->leader->term);
     voter->offline = voter->is_mute = false;
     await_shape(io, world, 5, 0);
     CHECK(world, !has_files(io, voter));
+    check_service(io, world);
+}
+
+/* Its drive fills up just as it is handed the leadership, so it can ask nobody for a vote. */
+STORY(a_candidate_that_cannot_store_its_term_serves_and_is_replaced, 6)
+{
+    found(io, world, FEATURE_LEVEL_9);
+    await_shape(io, world, 5, 0);
+    struct host *voter = find_host(world, true);
+    sim_set_fault(
+        world->machine,
+        &(struct sim_fault){.prefix = voter->directory, .full = true, .copies_on_write = true});
+    hand_leadership_to(io, world, voter);
+    CHECK(world, create_bucket(io, voter, world->buckets++) == OK);
+    await_shape(io, world, 5, 0);
+    CHECK(world, !has_replica(voter));
     check_service(io, world);
 }
 
@@ -429,6 +452,7 @@ int main(void)
         cmocka_unit_test(a_host_serves_while_it_copies_the_state_and_catches_up),
         cmocka_unit_test(a_read_does_not_wait_long_for_entries_that_no_leader_sends),
         cmocka_unit_test(a_replaced_voter_returns_with_a_later_term),
+        cmocka_unit_test(a_candidate_that_cannot_store_its_term_serves_and_is_replaced),
         cmocka_unit_test(the_order_of_an_earlier_term_deletes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

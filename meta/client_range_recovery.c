@@ -3,7 +3,7 @@
  *     retire   the root names the successors and turns the recovery hold on
  *     wait     until no host can have a lease on the old groups
  *     narrow   each entry to the keys that its group has not passed on
- *     create   each successor from its source
+ *     create   each successor from its source, or narrow again if its log has another split
  *     update   it with the closed leases and the installed rows, which it may have lost
  *     replace  the root puts the successor into the directory, unless there was another attempt
  *
@@ -334,6 +334,8 @@ static enum err narrow(struct io *io, struct batch *batch, struct range_order *o
 {
     const struct range_entry *entry = find_entry(batch->directory, order->group);
     const struct key_range *source = &plan->source.range;
+    if (plan->is_created)
+        return OK;
     if (entry == NULL)
         return ERR_MISMATCH;
     struct command_split split = {.parent = order->group, .child = entry->pending_child};
@@ -351,17 +353,27 @@ static enum err complete_plan(struct io *io, struct batch *batch, struct range_o
                               struct successor_plan *plan)
 {
     const struct range_entry *entry = find_entry(batch->directory, order->group);
-    if (entry == NULL)
+    if (plan->is_created)
+        return OK;
+    if (entry == NULL || key_bound_compare(&plan->source.range.end, &entry->range.end) < 0)
         return ERR_MISMATCH;
+    plan->trim.closed_count = 0;
     plan->trim.range.end = entry->range.end;
     plan->trim.range.next_group = entry->range.next_group;
     return visit_buckets(io, batch->client, &plan->trim, note_if_closed);
 }
 
+static enum err create(struct io *io, struct batch *batch, struct successor_plan *plan)
+{
+    enum err err = plan->is_created ? OK : group_create_successor(io, batch->root, plan);
+    plan->is_created = err == OK;
+    return err == ERR_MOVED ? OK : err;
+}
+
 static enum err create_unless_from_backup(struct io *io, struct batch *batch,
                                           struct range_order *order, struct successor_plan *plan)
 {
-    return order->kind == RANGE_FROM_BACKUP ? OK : group_create_successor(io, batch->root, plan);
+    return order->kind == RANGE_FROM_BACKUP ? OK : create(io, batch, plan);
 }
 
 /* Move from one batch of the backup to another. */
@@ -385,12 +397,13 @@ static void create_from_backup(struct io *io, struct batch *batch)
     for (uint32_t i = 0; i < census->section_count; first += census->sections[i++].batch_count) {
         for (uint32_t j = 0; j < batch->count; j++) {
             struct range_order *order = &batch->orders[j];
-            if (order->err != OK || batch->plans[j].section != &census->sections[i])
+            struct successor_plan *plan = &batch->plans[j];
+            if (order->err != OK || plan->is_created || plan->section != &census->sections[i])
                 continue;
             order->err = seek(io, batch->backup, position, first);
             if (order->err == OK)
-                order->err = group_create_successor(io, batch->root, &batch->plans[j]);
-            position = order->err == OK ? first + census->sections[i].batch_count : UINT64_MAX;
+                order->err = create(io, batch, plan);
+            position = plan->is_created ? first + census->sections[i].batch_count : UINT64_MAX;
         }
     }
 }
@@ -425,11 +438,18 @@ static enum err replace(struct io *io, struct batch *batch, struct range_order *
     return OK;
 }
 
-static enum err recover(struct io *io, struct batch *batch)
+static bool lacks_successor(const struct batch *batch)
 {
-    TRY(check(io, batch));
-    TRY(run_step(io, batch, UPDATES_MAX, retire));
-    TRY(io_sleep_until(io, io_now_ns(io) + RANGE_LEASE_WAIT_NS)); /* I107 */
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (batch->orders[i].err == OK && !batch->plans[i].is_created)
+            return true;
+    }
+    return false;
+}
+
+/* Each order fails, gets its successor, or has a source that ends earlier than before. */
+static enum err narrow_and_create(struct io *io, struct batch *batch)
+{
     TRY(read_directory(io, batch));
     TRY(run_step(io, batch, UPDATES_MAX, narrow));
     TRY(read_directory(io, batch));
@@ -438,6 +458,16 @@ static enum err recover(struct io *io, struct batch *batch)
     TRY(run_step(io, batch, COPIES_MAX, create_unless_from_backup));
     if (batch->backup != NULL)
         create_from_backup(io, batch);
+    return OK;
+}
+
+static enum err recover(struct io *io, struct batch *batch)
+{
+    TRY(check(io, batch));
+    TRY(run_step(io, batch, UPDATES_MAX, retire));
+    TRY(io_sleep_until(io, io_now_ns(io) + RANGE_LEASE_WAIT_NS)); /* I107 */
+    while (lacks_successor(batch))
+        TRY(narrow_and_create(io, batch));
     TRY(run_step(io, batch, UPDATES_MAX, replace));
     /* So that calls and links lead to the successors at once. Reconciliation does the rest. */
     TRY(read_directory(io, batch));

@@ -22,7 +22,8 @@ struct successor {
     struct group_clone clone;
     struct meta_group *root;
     struct successor_plan plan;
-    struct meta_server *source; /* with RANGE_FROM_REPLICA, as are the next two */
+    struct key_range *source_range; /* in the caller's plan */
+    struct meta_server *source;     /* with RANGE_FROM_REPLICA, as are the next two */
     struct group_copy copy;
     struct meta_log_entries entries;     /* to be replayed next */
     const struct offline_log *aside_log; /* instead of `source`, as `batch` is of `entries` */
@@ -224,6 +225,8 @@ static enum err fill(struct io *io, struct group_clone *clone)
         break;
     }
     enum err err = rewrite(io, successor);
+    if (err == ERR_MOVED)
+        *successor->source_range = state_bounds(successor->state)->range;
     state_free(TAKE(successor->state));
     return err;
 }
@@ -334,13 +337,13 @@ static enum err create_from_aside(struct io *io, const struct aside_store *store
     return err;
 }
 
-enum err group_create_successor(struct io *io, struct meta_group *root,
-                                const struct successor_plan *plan)
+enum err group_create_successor(struct io *io, struct meta_group *root, struct successor_plan *plan)
 {
     struct successor made = {
         .clone = {.range = plan->trim.range, .keeps_bounds = true, .fill = fill},
         .root = root,
-        .plan = *plan};
+        .plan = *plan,
+        .source_range = &plan->source.range};
     if (plan->kind != RANGE_FROM_REPLICA || plan->source.is_aside) {
         struct meta_position first = {meta_group_incarnation(root)->lineage[0].term + 1, 1};
         made.clone.position = plan->kind != RANGE_FROM_NOTHING ? plan->source.last : first;

@@ -11,8 +11,10 @@ bool key_range_includes(const struct key_range *range, const struct key_range *p
            key_bound_compare(&part->end, &range->end) <= 0;
 }
 
-/* No other cleanup may be skipped, because later entries depend on it. It can queue a pack for
- * repacking, whose commit would otherwise leave the versions in a block that has been freed. */
+/* Later entries depend on a cleanup. It can queue a pack for repacking, whose commit would
+ * otherwise leave the versions in a block that has been freed. It can therefore be skipped only for
+ * keys that those entries no longer concern, and one successor cannot have both sides of a
+ * split. */
 enum err state_successor_replay(struct lane *lane, struct state *state,
                                 const struct key_range *wanted, uint64_t term, struct slice entry)
 {
@@ -24,7 +26,12 @@ enum err state_successor_replay(struct lane *lane, struct state *state,
     if (command_peek_type(command) == COMMAND_CLEANUP &&
         !key_range_includes(&state_bounds(state)->range, wanted))
         return state_apply_other(lane, state, index, term, NULL);
-    return state_apply(lane, state, index, term, entry, &result);
+    TRY(state_apply(lane, state, index, term, entry, &result));
+    const struct key_bound *end = &state_bounds(state)->range.end;
+    bool is_divided = command_peek_type(command) == COMMAND_SPLIT &&
+                      key_bound_compare(&wanted->start, end) < 0 &&
+                      key_bound_compare(end, &wanted->end) < 0;
+    return is_divided ? ERR_MOVED : OK;
 }
 
 /* As in a split, the part with the first key keeps the free list, the jobs and the events. */

@@ -18,7 +18,8 @@ struct successor_trim {
 bool key_range_includes(const struct key_range *range, const struct key_range *part);
 
 /* Apply a command from the log of the source, which may have been acknowledged. If a Split has
- * given away keys of `wanted`, its cleanup has no effect, so the copy keeps their rows. */
+ * given away the keys of `wanted`, its cleanup has no effect, so the copy keeps their rows.
+ * ERR_MOVED: a Split has divided `wanted` at the state's new end; the copy is of no further use. */
 enum err state_successor_replay(struct lane *lane, struct state *state,
                                 const struct key_range *wanted, uint64_t term, struct slice entry);
 /* One bounded step, after the replay and until the stage is TRIM_DONE. */

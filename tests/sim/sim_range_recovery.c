@@ -427,6 +427,40 @@ static void one_replica_seeds_the_ranges_whose_splits_it_missed(struct world *wo
     CHECK(world, on(first, count_stored_objects, &count) == OK && count == 4);
 }
 
+/* The survivor has logged a split but has not applied it, and its root has missed it. A cleanup
+ * may follow in such a log, which only the parent's side can repeat. */
+static void a_split_that_only_the_log_of_the_source_has_divides_the_range(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    split_at(first, "c");
+    pass_time(world, SECOND_NS);
+    struct sim_fault hang = {.prefix = "/d1/meta", .latency_ns = 400 * SECOND_NS};
+    sim_set_fault(last->machine, &hang);
+    for (unsigned i = 0; i < 16; i++) /* a power cut may keep the log writes that are in flight */
+        CHECK(world, put(first, "/bucket/b", 4, SMALL));
+    hang.prefix = "/d1/ranges";
+    for (uint32_t i = 0; i < 2; i++)
+        sim_set_fault(world->hosts[i].machine, &hang);
+    begin_split_at(first, "m");
+    pass_time(world, 3 * SECOND_NS);
+    stop_all(world);
+    for (uint32_t i = 0; i < 3; i++)
+        sim_clear_faults(world->hosts[i].machine);
+    CHECK(world, on(last, recover, NULL) == OK);
+    start(last);
+    wait_until(world, is_ready, last);
+    CHECK(world, count_ranges(last) == 2);
+
+    recover_down(last, (struct batch){.kind = RANGE_FROM_REPLICA}, 2);
+    CHECK(world, count_ranges(last) == 3);
+    for (uint32_t i = 0; i < 2; i++)
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+    start_and_unite(world, 0, 2);
+    CHECK(world, has(last, "/bucket/small", 1, SMALL) && has(last, "/bucket/large", 2, LARGE));
+    settle_ranges(last);
+}
+
 static void an_abandoned_range_is_empty_and_usable(struct world *world)
 {
     struct host *first = &world->hosts[0];
@@ -877,6 +911,7 @@ static const struct story stories[] = {
     STORY(a_recovery_without_space_changes_nothing, 3, 1),
     STORY(a_recovered_root_learns_what_the_ranges_know, 3, 1),
     STORY(one_replica_seeds_the_ranges_whose_splits_it_missed, 3, 1),
+    STORY(a_split_that_only_the_log_of_the_source_has_divides_the_range, 3, 1),
     STORY(an_abandoned_range_is_empty_and_usable, 3, 1),
     STORY(ranges_are_restored_beside_one_that_lives_on, 3, 1),
     STORY(an_interrupted_batch_leaves_no_half_unavailable, 3, 1),

@@ -577,6 +577,8 @@ MUTANTS = (
            DISASTERS),
     Mutant("successor-skips-every-cleanup", "meta/state/state_successor.c",
            "!key_range_includes(&state_bounds(state)->range, wanted)", "true", ("test_state_split",)),
+    Mutant("successor-spans-a-logged-split", "meta/state/state_successor.c", "is_divided ? ERR_MOVED : OK",
+           "is_divided ? OK : OK", ("sim_range_recovery", "1", "1", "a_split_that_only")),
     Mutant("accept-ignores-restorable-versions", "node/recovery_accept.c", "if (check.restorable > 0)", "if (false)",
            ("sim_check", "1", "1", "shards_that_the_map_lacks")),
 )  # fmt: skip

@@ -100,8 +100,9 @@ struct range_backup {
  * first error of any order. After a failure that range may stay unavailable until the order is
  * repeated, on any host. `backup` may be NULL if no order needs it.
  *
- * If a range was splitting, or its source ends before it does, the remaining keys become a range of
- * their own. That may be down too, so the caller looks at the directory again. */
+ * If a range was splitting, or its source or a split in the source's log ends it earlier, the
+ * remaining keys become a range of their own. That may be down too, so the caller looks at the
+ * directory again. */
 enum err meta_ranges_recover(struct io *io, struct meta_client *client, struct meta_group *root,
                              struct range_order *orders, uint32_t count,
                              const struct range_backup *backup);

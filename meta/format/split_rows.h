@@ -11,6 +11,13 @@ static inline int key_bound_compare(const struct key_bound *a, const struct key_
     return key_position_compare(key_bound_position(a), key_bound_position(b));
 }
 
+/* Whether `range` has all keys of `part`. */
+static inline bool key_range_includes(const struct key_range *range, const struct key_range *part)
+{
+    return key_bound_compare(&range->start, &part->start) <= 0 &&
+           key_bound_compare(&part->end, &range->end) <= 0;
+}
+
 /* A position that is read borrows from the input. */
 void codec_key_position(struct codec *codec, struct key_position *position);
 void codec_key_bound(struct codec *codec, struct key_bound *bound);

@@ -5,12 +5,6 @@
 #include "state_split.h"
 #include "state_usage.h"
 
-bool key_range_includes(const struct key_range *range, const struct key_range *part)
-{
-    return key_bound_compare(&range->start, &part->start) <= 0 &&
-           key_bound_compare(&part->end, &range->end) <= 0;
-}
-
 /* Later entries depend on a cleanup. It can queue a pack for repacking, whose commit would
  * otherwise leave the versions in a block that has been freed. It can therefore be skipped only for
  * keys that those entries no longer concern, and one successor cannot have both sides of a

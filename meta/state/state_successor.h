@@ -14,9 +14,6 @@ struct successor_trim {
     enum { TRIM_BOUNDS, TRIM_BUCKETS, TRIM_CLEANUP, TRIM_COUNT, TRIM_DONE } stage;
 };
 
-/* Whether `range` has all keys of `part`. */
-bool key_range_includes(const struct key_range *range, const struct key_range *part);
-
 /* Apply a command from the log of the source, which may have been acknowledged. If a Split has
  * given away the keys of `wanted`, its cleanup has no effect, so the copy keeps their rows.
  * ERR_MOVED: a Split has divided `wanted` at the state's new end; the copy is of no further use. */

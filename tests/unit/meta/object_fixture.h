@@ -8,6 +8,7 @@
 #include "meta/features.h"
 #include "meta/pack.h"
 #include "meta/quota.h"
+#include "meta/rename.h"
 #include "split_fixture.h"
 
 #define TEXT(text) slice_of_text(text)
@@ -224,6 +225,20 @@ static inline void remove_key(const char *key)
     bool deleted = false;
     EXPECT_OK(meta_object_delete(NULL, the.client, the.bucket.id, TEXT(key),
                                  &(struct write_conditions){0}, &deleted));
+}
+
+/* The first steps of a rename between ranges. Returns the command for the remaining ones. */
+static inline struct command_across lock_for_rename(const char *from, const char *to)
+{
+    AUTO(object) source = find(from);
+    struct command_across across = {.request = {the.bucket.id, TEXT(from), TEXT(to), source->stamp,
+                                                .source_access = rename_access_hash(
+                                                    source->tags, source->acl, source->attributes)},
+                                    .put = {the.bucket.id, .key = TEXT(to)}};
+    across.intent = cluster_propose(&the.cluster, COMMAND(RENAME_BEGIN, .rename = across.request))
+                        .written.stamp;
+    EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_LOCK, .across = across)).err);
+    return across;
 }
 
 static inline struct bucket_usage usage(void)

@@ -382,15 +382,7 @@ static void a_source_that_is_leaving_by_itself_is_not_renamed_twice(void **state
 {
     (void)state;
     open_tree(0);
-    AUTO(object) source = find("d/a");
-    struct command_across across = {
-        .request = {the.bucket.id, source->key, TEXT("x"), source->stamp,
-                    .source_access =
-                        rename_access_hash(source->tags, source->acl, source->attributes)},
-        .put = {the.bucket.id, .key = TEXT("x")}};
-    across.intent = cluster_propose(&the.cluster, COMMAND(RENAME_BEGIN, .rename = across.request))
-                        .written.stamp;
-    EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_LOCK, .across = across)).err);
+    struct command_across across = lock_for_rename("d/a", "x");
     EXPECT_OK(try_rename("d/", "e/"));
     assert_int_equal(cluster_propose(&the.cluster, COMMAND(RENAME_COMMIT, .across = across)).err,
                      ERR_STALE_EPOCH);

@@ -363,15 +363,7 @@ static void a_source_that_is_leaving_for_another_range_is_not_renamed_twice(void
     (void)state;
     open_tree();
     split("m");
-    AUTO(object) source = find("d/a");
-    struct command_across across = {
-        .request = {the.bucket.id, source->key, TEXT("x"), source->stamp,
-                    .source_access =
-                        rename_access_hash(source->tags, source->acl, source->attributes)},
-        .put = {the.bucket.id, .key = TEXT("x")}};
-    across.intent = cluster_propose(&the.cluster, COMMAND(RENAME_BEGIN, .rename = across.request))
-                        .written.stamp;
-    EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_LOCK, .across = across)).err);
+    struct command_across across = lock_for_rename("d/a", "x");
     EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_COMMIT, .across = across)).err);
     EXPECT_OK(try_rename(request_for("d/", "e/", 1)));
     assert_true(exists("x") && !exists("e/a"));

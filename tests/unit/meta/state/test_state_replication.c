@@ -389,15 +389,7 @@ static void a_committed_rename_holds_back_the_time_until_its_source_is_deleted(v
     put_object("a", LAYOUT_INLINE);
     converge();
     assert_true(status_of(A).is_drained);
-    AUTO(object) source = find("a");
-    struct command_across across = {
-        .request = {the.bucket.id, source->key, TEXT("x"), source->stamp,
-                    .source_access =
-                        rename_access_hash(source->tags, source->acl, source->attributes)},
-        .put = {the.bucket.id, .key = TEXT("x")}};
-    across.intent = cluster_propose(&the.cluster, COMMAND(RENAME_BEGIN, .rename = across.request))
-                        .written.stamp;
-    EXPECT_OK(cluster_propose(&the.cluster, COMMAND(RENAME_LOCK, .across = across)).err);
+    struct command_across across = lock_for_rename("a", "x");
     struct result committed =
         cluster_propose(&the.cluster, COMMAND(RENAME_COMMIT, .across = across));
     EXPECT_OK(committed.err);

@@ -135,8 +135,9 @@ static enum err create_bucket(struct site_run *run, const struct site_item *item
 /* Versions that the primary lacks were written under this site's access settings, so neither site
  * may serve them under others until an operator agrees (I275). A recovered primary may lack any
  * version, and the link may not have noticed the recovery yet. */
-static enum err protect_unsent(struct site_copy *copy, const struct bucket *bucket,
-                               struct site_link link, const json_t *own, const json_t *wanted)
+static enum err hold_if_access_differs(struct site_copy *copy, const struct bucket *bucket,
+                                       struct site_link link, const json_t *own,
+                                       const json_t *wanted)
 {
     struct site_run *run = copy->run;
     AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
@@ -146,7 +147,7 @@ static enum err protect_unsent(struct site_copy *copy, const struct bucket *buck
         (link.is_held && !link.is_paused))
         return OK;
     if (!has_unsent)
-        TRY(copy->follows_recovery ? site_find_versions(run, bucket, &has_unsent)
+        TRY(copy->follows_recovery ? site_find_contents(run, bucket, &has_unsent)
                                    : site_find_unsent(run, bucket, &has_unsent));
     if (!has_unsent)
         return OK;
@@ -185,7 +186,7 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
     const json_t *own = json_object_get(item->own, "settings");
     const json_t *wanted = json_object_get(item->wanted, "settings");
     if (is_same)
-        TRY(protect_unsent(copy, &bucket, link, own, wanted));
+        TRY(hold_if_access_differs(copy, &bucket, link, own, wanted));
     if (own == NULL || site_settings_differ(own, wanted))
         TRY(site_note_replaced(copy, section, item));
     if (!is_same)

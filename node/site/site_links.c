@@ -149,7 +149,7 @@ enum err site_link_status(struct io *io, struct site_run *run, const struct buck
     return err;
 }
 
-enum err site_find_versions(struct site_run *run, const struct bucket *bucket, bool *out_has_any)
+enum err site_find_contents(struct site_run *run, const struct bucket *bucket, bool *out_has_any)
 {
     AUTO(snapshot_list) snapshots = NULL;
     AUTO(list_page) page = NULL;
@@ -170,7 +170,7 @@ enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, boo
     *out_has_unsent = false;
     if (!run->record.has_unsent)
         return OK;
-    TRY(site_find_versions(run, bucket, out_has_unsent));
+    TRY(site_find_contents(run, bucket, out_has_unsent));
     TRY(site_link_read(run->io, run, bucket, &link, &draft));
     if (!*out_has_unsent || link.state != LINK_ACTIVE)
         return OK;

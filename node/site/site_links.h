@@ -34,7 +34,7 @@ enum err site_link_status(struct io *io, struct site_run *run, const struct buck
                           const struct replication_draft *draft, uint64_t id,
                           struct link_status *out_status);
 /* Whether the bucket has any version, delete marker or snapshot. */
-enum err site_find_versions(struct site_run *run, const struct bucket *bucket, bool *out_has_any);
+enum err site_find_contents(struct site_run *run, const struct bucket *bucket, bool *out_has_any);
 /* Whether a settled standby has versions in the bucket, from its time as the primary, that it may
  * not have sent. ERR_WOULD_BLOCK: not every range can tell yet. */
 enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, bool *out_has_unsent);

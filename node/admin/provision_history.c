@@ -35,6 +35,25 @@ static uint64_t fingerprint(const struct step_run *run, const char *owner, struc
     return load_u64(digest) | 1;
 }
 
+/* --- the kinds of steps that have secrets --- */
+
+static struct fingerprints declared_of_key(const struct step_run *run)
+{
+    const char *user = json_string_value(json_object_get(run->step->fields, "user"));
+    return (struct fingerprints){{fingerprint(run, user, bytes_slice(&run->step->value))}};
+}
+
+static enum err find_of_key(const struct step_run *run, struct fingerprints *out)
+{
+    struct identity *key = OPENSSL_secure_zalloc(sizeof *key);
+    assert(key != NULL); /* the secure heap is sized for it */
+    enum err err = meta_identity_find(run->io, run->meta, slice_of_text(run->step->name), key);
+    if (err == OK)
+        out->of[0] = fingerprint(run, key->user, slice_of_text(key->secret_key));
+    OPENSSL_secure_clear_free(key, sizeof *key);
+    return err;
+}
+
 static struct fingerprints of_target(const struct step_run *run, struct slice definition)
 {
     struct fingerprints result = {0};
@@ -46,55 +65,79 @@ static struct fingerprints of_target(const struct step_run *run, struct slice de
     return result;
 }
 
-/* Takes `secret`, which may be NULL. */
-static uint64_t of_replication(const struct step_run *run, char *secret)
+static struct fingerprints declared_of_target(const struct step_run *run)
 {
-    uint64_t result = fingerprint(run, "replication", slice_of_text(secret));
+    struct fingerprints result = of_target(run, bytes_slice(&run->step->value));
+    if (!run->step->has_secret_url)
+        result.of[FIELD_URL] = 0;
+    return result;
+}
+
+static enum err find_of_target(const struct step_run *run, struct fingerprints *out)
+{
+    struct event_target target;
+    AUTO_VALUE(bytes) config = {.max = EVENT_TARGET_CONFIG_BYTES_MAX};
+    enum err err = meta_event_target_find(run->io, run->meta, slice_of_text(run->step->name),
+                                          &target, &config);
+    if (err == OK)
+        *out = of_target(run, bytes_slice(&config));
+    if (config.bytes > 0)
+        explicit_bzero(config.data, config.bytes);
+    return err;
+}
+
+/* Takes `secret`, which may be NULL. */
+static struct fingerprints of_replication(const struct step_run *run, char *secret)
+{
+    struct fingerprints result = {{fingerprint(run, "replication", slice_of_text(secret))}};
     secret_free(secret);
     return result;
 }
 
-static struct fingerprints declared_secrets(const struct step_run *run)
+static struct fingerprints declared_of_replication(const struct step_run *run)
 {
-    const struct provision_step *step = run->step;
-    struct fingerprints result = {0};
-    if (step->kind == STEP_KEY)
-        result.of[0] = fingerprint(run, json_string_value(json_object_get(step->fields, "user")),
-                                   bytes_slice(&step->value));
-    else if (step->kind == STEP_TARGET)
-        result = of_target(run, bytes_slice(&step->value));
-    else if (step->kind == STEP_BUCKET_REPLICATION)
-        result.of[0] = of_replication(run, provision_replication_declared_secret(step));
-    if (!step->has_secret_url)
-        result.of[FIELD_URL] = 0;
-    return result;
+    return of_replication(run, provision_replication_declared_secret(run->step));
+}
+
+static enum err find_of_replication(const struct step_run *run, struct fingerprints *out)
+{
+    char *secret = NULL;
+    enum err err = provision_replication_stored_secret(run, &secret);
+    *out = of_replication(run, secret);
+    return err;
+}
+
+static const struct secret_kind {
+    enum step_kind step;
+    struct fingerprints (*declared)(const struct step_run *run);
+    enum err (*find_stored)(const struct step_run *run, struct fingerprints *out);
+    const char *field;   /* in the file; NULL: one of FIELDS */
+    const char *command; /* that restores a secret */
+    /* A target must be removed to change its type, and its secret gives no access to Shale. It
+     * may therefore return once it lacks this fingerprint. -1: never. */
+    int required_field;
+} KINDS[] = {
+    {STEP_KEY, declared_of_key, find_of_key, "secret_key", "key add", -1},
+    {STEP_TARGET, declared_of_target, find_of_target, NULL, "targets update", FIELD_URL},
+    {STEP_BUCKET_REPLICATION, declared_of_replication, find_of_replication, "secret_key",
+     "replication set --new-credentials", 0},
+};
+
+/* NULL: the step has no secrets. */
+static const struct secret_kind *kind_of(const struct step_run *run)
+{
+    for (size_t i = 0; i < sizeof KINDS / sizeof KINDS[0]; i++) {
+        if (KINDS[i].step == run->step->kind)
+            return &KINDS[i];
+    }
+    return NULL;
 }
 
 /* Sets nothing if the key or target does not exist. */
 static enum err find_stored_secrets(const struct step_run *run, struct fingerprints *out)
 {
-    struct slice name = slice_of_text(run->step->name);
-    enum err err = OK;
-    if (run->step->kind == STEP_KEY) {
-        struct identity *key = OPENSSL_secure_zalloc(sizeof *key);
-        assert(key != NULL); /* the secure heap is sized for it */
-        err = meta_identity_find(run->io, run->meta, name, key);
-        if (err == OK)
-            out->of[0] = fingerprint(run, key->user, slice_of_text(key->secret_key));
-        OPENSSL_secure_clear_free(key, sizeof *key);
-    } else if (run->step->kind == STEP_TARGET) {
-        struct event_target target;
-        AUTO_VALUE(bytes) config = {.max = EVENT_TARGET_CONFIG_BYTES_MAX};
-        err = meta_event_target_find(run->io, run->meta, name, &target, &config);
-        if (err == OK)
-            *out = of_target(run, bytes_slice(&config));
-        if (config.bytes > 0)
-            explicit_bzero(config.data, config.bytes);
-    } else if (run->step->kind == STEP_BUCKET_REPLICATION) {
-        char *secret = NULL;
-        err = provision_replication_stored_secret(run, &secret);
-        out->of[0] = of_replication(run, secret);
-    }
+    const struct secret_kind *kind = kind_of(run);
+    enum err err = kind != NULL ? kind->find_stored(run, out) : OK;
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -128,7 +171,10 @@ void provision_history_deinit(struct provision_history *history)
 
 enum err provision_history_check(struct step_run *run)
 {
-    struct fingerprints declared = declared_secrets(run);
+    const struct secret_kind *kind = kind_of(run);
+    if (kind == NULL)
+        return OK;
+    struct fingerprints declared = kind->declared(run);
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         bool recorded = false;
         if (declared.of[i] != 0)
@@ -139,20 +185,14 @@ enum err provision_history_check(struct step_run *run)
          * mistake another host that applies the same file for a rotation. */
         struct fingerprints stored = {0};
         TRY(find_stored_secrets(run, &stored));
-        /* A target must be removed to change its type, and its secret gives no access to Shale. */
-        enum step_kind kind = run->step->kind;
-        bool is_new_target =
-            kind != STEP_KEY && stored.of[kind == STEP_TARGET ? FIELD_URL : 0] == 0;
-        if (stored.of[i] == declared.of[i] || is_new_target)
+        bool is_new = kind->required_field >= 0 && stored.of[kind->required_field] == 0;
+        if (stored.of[i] == declared.of[i] || is_new)
             continue;
-        const char *command = kind == STEP_KEY      ? "key add"
-                              : kind == STEP_TARGET ? "targets update"
-                                                    : "replication set --new-credentials";
         mem_free(run->cause);
         run->cause =
             mem_format("this %s was in effect before, and has been replaced or deleted; update the "
                        "file, or restore it with `shale admin %s`",
-                       kind == STEP_TARGET ? FIELDS[i] : "secret_key", command);
+                       kind->field != NULL ? kind->field : FIELDS[i], kind->command);
         return ERR_INVALID;
     }
     return OK;

@@ -144,8 +144,8 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
         site_problem(run, "both sites are standbys; run `shale admin site promote` on one");
     else if (peer->is_recovered)
         site_problem(run, "the primary's metadata was recovered or restored, so its settings may "
-                          "be outdated and are not copied; run `shale admin site promote` on the "
-                          "site that is to be the primary");
+                          "be outdated and are not copied; run `shale admin site promote` here, "
+                          "or there to go back to its users, keys and policies");
     else if (site_role_leads(peer->role) && peer->epoch == record->epoch && record->is_settled)
         TRY(note(run, "read the progress", follow_primary(run, tenure, peer)));
     return tenure->has_no_unsent ? OK : note(run, "read the backlog", count_unsent(run, tenure));

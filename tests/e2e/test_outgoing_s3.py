@@ -1,4 +1,4 @@
-"""Backups and imports against what other S3 services and networks demand. A second Shale stores the data."""
+"""Backups, imports and replication against what other S3 services and networks demand. A second Shale is the peer."""
 
 import base64
 import contextlib
@@ -16,6 +16,7 @@ from server import ACCESS_KEY, SECRET_KEY, Server
 from test_backup import S3_KEYS, admin, backup_status, shale, with_bucket
 from test_https import openssl
 from test_placement import write
+from test_replication_api import KEYS as TARGET_KEYS
 from test_rolling_upgrade import LATEST, level, release, switch
 from wire import eventually
 
@@ -118,7 +119,7 @@ def forward_proxy(port):
 
 
 @pytest.mark.parametrize("variable", ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY"])
-def test_imports_and_backups_go_through_the_proxy(new_server, tmp_path, variable):
+def test_imports_backups_and_replication_go_through_the_proxy(new_server, tmp_path, variable):
     https, store = variable == "HTTPS_PROXY", new_server()
     certificate, key = tmp_path / "certificate.pem", tmp_path / "key.pem"
     if https:
@@ -153,6 +154,14 @@ def test_imports_and_backups_go_through_the_proxy(new_server, tmp_path, variable
         assert uses_proxy(admin, host, "backup", "schedule", f"{url}/data/backups", "manual", **secrets)
         assert uses_proxy(admin, host, "backup", "now")
         assert uses_proxy(shale, "meta", "check-backup", f"{url}/data/backups", **secrets | proxied)
+
+        def replicate():
+            host.client().put_object(Bucket="data", Key="later", Body=b"y")
+            assert eventually(lambda: s3.list_objects_v2(Bucket="copy", Prefix="later")["KeyCount"] == 1, 30)
+
+        target_ca = ["--target-ca", certificate] if https else []
+        assert uses_proxy(admin, host, "replication", "add", "data", f"{url}/copy", *target_ca, **TARGET_KEYS)
+        assert uses_proxy(replicate) or https  # a tunnel may be open already
 
     for value, message in (
         (proxied[variable], f"{variable} applies"),

@@ -111,7 +111,8 @@ def test_the_change_that_takes_a_version_out_of_its_rule_is_sent(pair):
 @pytest.mark.parametrize("modifications", [ON, OFF], ids=["enabled", "disabled"])
 def test_changes_of_replicas_are_sent_unless_the_rule_disables_that(pair, modifications):
     pair.define("--no-rule")
-    pair.put(pair.rule("back", 1, {}, SourceSelectionCriteria={"ReplicaModifications": modifications}))
+    criteria = {"ReplicaModifications": modifications}
+    pair.put(pair.rule("back", 1, {}, SourceSelectionCriteria=criteria, ExistingObjectReplication=ON))
     admin(pair.target, "replication", "add", pair.copy, f"{pair.source.url}/{pair.bucket}", **KEYS)
     pair.remote.put_object(Bucket=pair.copy, Key="replica", Body=b"data")
     pair.write("original")
@@ -123,6 +124,8 @@ def test_changes_of_replicas_are_sent_unless_the_rule_disables_that(pair, modifi
     arrived = {key: pair.remote.get_object_tagging(Bucket=pair.copy, Key=key)["TagSet"] for key in pair.copied()}
     assert arrived == {"original": tags, "replica": tags if modifications == ON else []}
     assert pair.remote.head_object(Bucket=pair.copy, Key="replica")["ReplicationStatus"] == "COMPLETED"
+    admin(pair.source, "replication", "resync", pair.bucket)
+    assert eventually(lambda: pair.remote.get_object_tagging(Bucket=pair.copy, Key="replica")["TagSet"] == tags, 30)
 
 
 @pytest.mark.parametrize("switched_off_by", ["block", "ownership"])

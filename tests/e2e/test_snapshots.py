@@ -746,6 +746,7 @@ def test_a_metadata_backup_has_the_snapshots_before_it(new_server, tmp_path, noi
     assert "damaged" in snapshot(server, "restore", "data", "later", status=1)
     assert (names(server, "data"), contents(server, "data")) == (["earlier", "later"], {"small": b"new"})
     await_metrics(server, shale_snapshots_damaged=1)
+    assert eventually(lambda: "damaged snapshots" in admin(server, "status", status=1), 30)
     assert_fire(["ShaleSnapshotDamaged"], healthy, scrape([server]), tmp_path)
     snapshot(server, "delete", "data", "later")
     await_metrics(server, shale_snapshots_damaged=0)

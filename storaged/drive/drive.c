@@ -366,6 +366,10 @@ static enum err open_all(struct io *io, struct drive *drive, const struct drive_
     drive->superblock->mount_counter++;
     TRY(write_superblock(io, drive->lock, drive->superblock));
     TRY(open_segments(io, drive));
+    /* A directory that was emptied just before has `segments` again. With shards in it and no
+     * superblock, it would count as another program's and prevent the next start. */
+    drive_check_mount(io, drive);
+    TRY(drive_check(drive));
     TRY(lane_new(io, "index", 1, &drive->index_lane));
     TRY(lane_new(io, "index-read", READ_LANE_THREADS, &drive->read_lane));
     struct segment_row *rows = NULL;

@@ -338,6 +338,8 @@ MUTANTS = (
            "replica_is_new = false", ("test_replica_cap",)),
     Mutant("later-term-is-ignored", "meta/group/group_plan_choose.c", "if (replica->ahead)", "if (false)",
            ("test_replica_cap",)),
+    Mutant("emptied-drive-opens", "storaged/drive/drive.c",
+           "drive_check_mount(io, drive);\n    TRY(drive_check(drive));", "", ("test_storage_drives",)),
     Mutant("too-many-shards-on-a-host", "storaged/placement/spread.c", "    if (failures == 0)", "    if (true)",
            ("test_spread",)),
     Mutant("draw-forgets-hosts", "storaged/placement/spread.c",

@@ -70,6 +70,49 @@ static void an_emptied_drive_is_taken_as_a_new_one_within_seconds(void **state)
     many_free(many);
 }
 
+static uint64_t emptying_delay_ms;
+
+static void empty_once_formatted(struct io *io, void *argument)
+{
+    struct file_info info;
+    (void)argument;
+    while (io_stat(io, "/d3/superblock", &info) != OK)
+        assert_int_equal(io_sleep_ms(io, 1), OK);
+    assert_int_equal(io_sleep_ms(io, emptying_delay_ms), OK);
+    assert_int_equal(io_rename(io, "/d3", "/away"), OK);
+    (void)io_make_directory(io, "/d3"); /* the node may be quicker */
+}
+
+/* Shards beside no superblock would make it look like another program's directory. */
+static void empty_during_the_start(struct io *io, struct node *node)
+{
+    struct fiber_group emptying;
+    fiber_group_init(&emptying);
+    assert_int_equal(node_start(io, node), OK);
+    node_stop(io, node);
+    empty_directory(io, "/d3");
+    assert_int_equal(fiber_group_spawn(io, &emptying, empty_once_formatted, NULL), OK);
+    bool has_started = node_start(io, node) == OK; /* not if the new drive fails to open */
+    fiber_group_wait(io, &emptying);
+    if (has_started) {
+        write_blocks(io, node);
+        node_stop(io, node);
+    }
+    assert_int_equal(node_start(io, node), OK);
+    require_profile(io, node, 2, 2);
+    node_stop(io, node);
+}
+
+static void a_drive_that_is_emptied_while_it_opens_does_not_prevent_the_next_start(void **state)
+{
+    (void)state;
+    for (emptying_delay_ms = 0; emptying_delay_ms < 40; emptying_delay_ms += 4) {
+        struct many *many = many_new(3, 4);
+        node_run(&many->node, empty_during_the_start);
+        many_free(many);
+    }
+}
+
 /* --- gone while stopped --- */
 
 static void start_with_fewer(struct io *io, struct node *node)
@@ -453,6 +496,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_drive_that_is_added_widens_new_blocks_at_once),
         cmocka_unit_test(an_emptied_drive_is_taken_as_a_new_one_within_seconds),
+        cmocka_unit_test(a_drive_that_is_emptied_while_it_opens_does_not_prevent_the_next_start),
         cmocka_unit_test(more_missing_than_the_parity_is_refused_unless_accepted),
         cmocka_unit_test(drives_emptied_while_stopped_are_made_anew_as_far_as_parity_goes),
         cmocka_unit_test(

@@ -1,19 +1,19 @@
 /* See read_around.h. */
 #include "read_around.h"
 
+#include "base/mem.h"
 #include "record.h"
 #include <string.h>
 
-enum { STEP_BYTES = 64 << 10 };
+enum { STEP_BYTES = 64 << 10, PASSES_MAX = 4, PAUSE_MS = 100 };
 
 struct reading {
     struct io *io;
     struct file *file;
     struct buf *buf;
     uint64_t offset; /* in the file, of the start of buf */
-    uint32_t *left;
-    unreadable_fn *fn;
-    void *context;
+    size_t *failed;  /* positions in buf, of this pass */
+    uint32_t failed_count, failed_max;
 };
 
 static enum err read_piece(const struct reading *reading, size_t at, size_t bytes,
@@ -23,19 +23,17 @@ static enum err read_piece(const struct reading *reading, size_t at, size_t byte
                    out_bytes);
 }
 
-static enum err give_up_block(const struct reading *reading, size_t at)
+static enum err skip_block(struct reading *reading, size_t at)
 {
-    if (*reading->left == 0)
+    if (reading->failed_count == reading->failed_max)
         return ERR_IO;
-    --*reading->left;
-    reading->fn(reading->context, reading->offset + at);
+    reading->failed[reading->failed_count++] = at;
     memset(reading->buf->data + at, 0xff, RECORD_ALIGN_BYTES);
     return OK;
 }
 
 /* Block by block. */
-static enum err read_blocks(const struct reading *reading, size_t from, size_t bytes,
-                            size_t *out_bytes)
+static enum err read_blocks(struct reading *reading, size_t from, size_t bytes, size_t *out_bytes)
 {
     *out_bytes = 0;
     for (size_t at = from; at < from + bytes; at += RECORD_ALIGN_BYTES) {
@@ -43,7 +41,7 @@ static enum err read_blocks(const struct reading *reading, size_t from, size_t b
         enum err err = read_piece(reading, at, RECORD_ALIGN_BYTES, &got);
         if (err == ERR_IO) {
             got = RECORD_ALIGN_BYTES;
-            err = give_up_block(reading, at);
+            err = skip_block(reading, at);
         }
         TRY(err);
         *out_bytes += got;
@@ -53,7 +51,7 @@ static enum err read_blocks(const struct reading *reading, size_t from, size_t b
     return OK;
 }
 
-static enum err read_steps(const struct reading *reading, size_t bytes, size_t *out_bytes)
+static enum err read_steps(struct reading *reading, size_t bytes, size_t *out_bytes)
 {
     /* Blocks behind the end of the file are not unreadable. */
     struct file_info info;
@@ -73,15 +71,36 @@ static enum err read_steps(const struct reading *reading, size_t bytes, size_t *
     return OK;
 }
 
+/* A recovery records a skipped block as lost for good, so an error that passes, such as a reset of
+ * the controller, must not count. Only as many failures again after a pause are bad sectors. */
+static enum err read_until_stable(struct reading *reading, size_t bytes, size_t *out_bytes)
+{
+    for (unsigned pass = 1;; pass++) {
+        uint32_t former_count = reading->failed_count;
+        reading->failed_count = 0;
+        TRY(read_steps(reading, bytes, out_bytes));
+        if (reading->failed_count == 0 || reading->failed_count == former_count ||
+            pass == PASSES_MAX)
+            return OK;
+        TRY(io_sleep_ms(reading->io, PAUSE_MS));
+    }
+}
+
 enum err read_around(struct io *io, struct file *file, struct buf *buf, uint64_t offset,
                      size_t bytes, uint32_t *left, unreadable_fn *fn, void *context,
                      size_t *out_bytes)
 {
-    struct reading reading = {io, file, buf, offset, left, fn, context};
+    struct reading reading = {io, file, buf, offset, .failed_max = *left};
     size_t got = 0;
     enum err err = io_read(io, file, buf, 0, bytes, offset, &got);
-    if (err == ERR_IO)
-        err = read_steps(&reading, bytes, &got);
+    if (err == ERR_IO) {
+        reading.failed = mem_alloc_array(bytes / RECORD_ALIGN_BYTES + 1, sizeof *reading.failed);
+        err = read_until_stable(&reading, bytes, &got);
+    }
+    for (uint32_t i = 0; i < reading.failed_count; i++)
+        fn(context, offset + reading.failed[i]);
+    *left -= reading.failed_count;
+    mem_free(reading.failed);
     TRY(err);
     size_t whole = (size_t)record_align(got);
     memset(buf->data + got, 0, whole - got);

@@ -5,7 +5,7 @@
 typedef void unreadable_fn(void *context, uint64_t offset);
 
 /* Read whole blocks of RECORD_ALIGN_BYTES into the start of `buf`; fewer than asked at the end of
- * the file, the last one completed with zeros. A block that cannot be read becomes bytes that are
+ * the file, the last one completed with zeros. A block that stays unreadable becomes bytes that are
  * nothing (0xff), so that the rest is still understood; `fn` is told of each. ERR_IO: more than
  * *left of them, which is counted down. */
 enum err read_around(struct io *io, struct file *file, struct buf *buf, uint64_t offset,

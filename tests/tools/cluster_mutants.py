@@ -340,6 +340,8 @@ MUTANTS = (
            ("test_replica_cap",)),
     Mutant("emptied-drive-opens", "storaged/drive/drive.c",
            "drive_check_mount(io, drive);\n    TRY(drive_check(drive));", "", ("test_storage_drives",)),
+    Mutant("passing-read-error-loses-a-record", "storaged/drive/read_around.c", "PASSES_MAX = 4", "PASSES_MAX = 1",
+           ("test_storage_faults",)),
     Mutant("too-many-shards-on-a-host", "storaged/placement/spread.c", "    if (failures == 0)", "    if (true)",
            ("test_spread",)),
     Mutant("draw-forgets-hosts", "storaged/placement/spread.c",

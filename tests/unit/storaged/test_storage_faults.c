@@ -512,7 +512,6 @@ static void start_with_bad_sectors(struct io *io, struct node *node)
     struct faulty *f = (struct faulty *)(void *)node;
     AUTO(file) mark = NULL;
     assert_int_equal(io_open(io, "/d0/index/damaged", FILE_WRITE | FILE_CREATE, &mark), OK);
-    sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/d0/superblock", .bad_to = 512});
     sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/d0/segments/0000000000000001.seg",
                                                      .bad_from = 700000,
                                                      .bad_to = 700512});
@@ -528,8 +527,38 @@ static void a_sector_that_cannot_be_read_costs_one_record(void **state)
     struct faulty *f = faulty_new(1, 1, 1, 0, 0);
     node_run(&f->node, fill);
     quiet();
+    sim_set_fault(f->node.machine, &(struct sim_fault){.prefix = "/d0/superblock", .bad_to = 512});
     node_run(&f->node, start_with_bad_sectors);
     assert_int_equal(f->right, BLOCKS - 1);
+    faulty_free(f);
+}
+
+static void end_read_errors(struct io *io, void *argument)
+{
+    struct node *node = argument;
+    /* Of the whole piece, of a part of it, and of the block itself. */
+    while (sim_fault_count(node->sim, "read_error") < 3)
+        assert_int_equal(io_sleep_ms(io, 1), OK);
+    sim_clear_faults(node->machine);
+}
+
+static void start_with_passing_errors(struct io *io, struct node *node)
+{
+    struct fiber_group ending;
+    fiber_group_init(&ending);
+    assert_int_equal(fiber_group_spawn(io, &ending, end_read_errors, node), OK);
+    start_with_bad_sectors(io, node);
+    fiber_group_wait(io, &ending);
+}
+
+static void a_read_error_that_passes_costs_no_record(void **state)
+{
+    (void)state;
+    struct faulty *f = faulty_new(1, 1, 1, 0, 0);
+    node_run(&f->node, fill);
+    quiet();
+    node_run(&f->node, start_with_passing_errors);
+    assert_int_equal(f->right, BLOCKS);
     faulty_free(f);
 }
 
@@ -540,6 +569,7 @@ int main(void)
         cmocka_unit_test(flipped_bits_of_one_drive_are_decoded_around),
         cmocka_unit_test(a_failed_write_fences_the_drive_until_a_restart),
         cmocka_unit_test(a_sector_that_cannot_be_read_costs_one_record),
+        cmocka_unit_test(a_read_error_that_passes_costs_no_record),
         cmocka_unit_test(deletes_that_find_no_space_count_once),
         cmocka_unit_test(zeros_that_land_late_destroy_nothing_acknowledged),
         cmocka_unit_test(writes_go_on_to_the_drive_that_is_left),

@@ -531,8 +531,8 @@ static void wait_until_whole(struct world *world, const char *what)
         for (unsigned j = 0; j < world->host_count; j++) {
             if (!world->hosts[j].running)
                 host_start(&world->hosts[j]);
-            whole =
-                whole && host_is_whole(&world->hosts[j]) && metadata_is_at_target(&world->hosts[j]);
+            whole = whole && sim_now_ns(world->sim) >= world->hosts[j].paused_until_ns &&
+                    host_is_whole(&world->hosts[j]) && metadata_is_at_target(&world->hosts[j]);
         }
         good = whole ? good + 1 : 0;
         if (i == SECONDS_MAX)
@@ -552,6 +552,13 @@ static void cut_links(struct world *world, const struct host *host, bool one_way
         if (!one_way)
             sim_set_link(world->hosts[i].machine, host->machine, &link);
     }
+}
+
+static void pause_host(struct host *host, uint64_t until_ns)
+{
+    sim_pause(host->machine, until_ns);
+    if (until_ns > host->paused_until_ns)
+        host->paused_until_ns = until_ns;
 }
 
 struct wipe {
@@ -604,7 +611,7 @@ static void strike(struct world *world, struct host *host, enum fault fault)
         cut_links(world, host, fault == FAULT_CUT_ONE_WAY);
         return;
     case FAULT_PAUSE:
-        sim_pause(host->machine, sim_now_ns(world->sim) + draw(world, 20 * SECOND_NS));
+        pause_host(host, sim_now_ns(world->sim) + draw(world, 20 * SECOND_NS));
         return;
     case FAULT_STOP:
         host->stopping = true;

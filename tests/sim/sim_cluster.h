@@ -48,6 +48,7 @@ struct host {
     struct world *world;
     unsigned number;
     char name[16];
+    uint64_t paused_until_ns;     /* its metrics stand still until then */
     unsigned drive_count, zone;   /* from its next start on; zone 0: none */
     struct redundancy redundancy; /* likewise */
     uint32_t roles;               /* likewise; 0: all */

@@ -51,13 +51,13 @@ static enum err add_thread(struct place *place)
 }
 
 /* False: the place has no thread and gets none. */
-static bool push_job(struct place *place, unsigned threads_max, struct io_message *message)
+static bool push_job(struct place *place, struct io_message *message)
 {
     message->next = NULL;
     pthread_mutex_lock(&place->mutex);
     assert(!place->stop);
     bool all_busy = place->first != NULL || place->idle_count == 0;
-    if (all_busy && place->thread_count < threads_max)
+    if (all_busy && place->thread_count < PLACE_THREADS_MAX)
         (void)add_thread(place); /* those that are there do it, later */
     bool taken = place->thread_count > 0;
     if (taken && place->last == NULL)
@@ -73,9 +73,9 @@ static bool push_job(struct place *place, unsigned threads_max, struct io_messag
 
 void places_run(struct places *places, unsigned index, struct io_message *message)
 {
-    if (push_job(&places->places[index], places->threads_max, message))
+    if (push_job(&places->places[index], message))
         return;
-    bool taken = push_job(&places->places[PLACE_OTHERS], places->threads_max, message);
+    bool taken = push_job(&places->places[PLACE_OTHERS], message);
     assert(taken); /* places_init made its threads */
 }
 
@@ -125,7 +125,6 @@ void places_add(struct places *places, const char *directory)
 enum err places_init(struct places *places)
 {
     pthread_mutex_init(&places->adding, NULL);
-    places->threads_max = PLACE_THREADS;
     place_init(&places->places[PLACE_OTHERS], "");
     place_init(&places->places[PLACE_HOSTS], "");
     atomic_store(&places->count, PLACES_FIRST);

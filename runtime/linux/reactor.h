@@ -15,8 +15,8 @@
 enum {
     REACTORS_MAX = 64,
     PLACES_MAX = 64,
-    PLACE_THREADS = 4,
-    PLACE_THREADS_MAX = 32, /* where they transfer too */
+    PLACE_THREADS = 4, /* of PLACE_OTHERS, made at the start */
+    PLACE_THREADS_MAX = 32,
     /* In the ring at once, of one reactor. All may wait in the kernel, each on a thread of it. */
     PLACE_OPERATIONS_MAX = 64,
     RING_THREADS_MAX = PLACES_MAX * PLACE_OPERATIONS_MAX,
@@ -50,7 +50,6 @@ struct place {
 struct places {
     pthread_mutex_t adding;
     _Atomic unsigned count; /* only grows */
-    unsigned threads_max;   /* of a place */
     struct place places[PLACES_MAX];
 };
 
@@ -187,6 +186,8 @@ extern const struct engine ring_engine;
 /* --- threads.c --- */
 
 extern const struct engine threads_engine;
+/* Run an operation on a thread of its file's place, for either engine. transfer_ended follows. */
+void threads_transfer(struct reactor *reactor, struct io_operation *operation);
 
 /* --- transfer.c --- */
 

@@ -1,4 +1,8 @@
-/* The engine of io_uring: operations, polls and the wake-up go through a ring of each reactor. */
+/* The engine of io_uring: operations, polls and the wake-up go through a ring of each reactor.
+ *
+ * Writes that may block, allocations and punches are the exception. The kernel's workers serialize
+ * them by a 6-bit hash of the inode, so one that hangs would stop unrelated files on other drives.
+ * They run on the threads of their place. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "reactor.h"
@@ -166,7 +170,14 @@ static void prepare_write(struct io_uring_sqe *sqe, struct io_operation *operati
         memcpy(operation->backend_data, first, count * sizeof *first);
         io_uring_prep_writev(sqe, fd, operation->backend_data, count, operation->offset + done);
     }
-    sqe->rw_flags = (operation->flags & WRITE_DURABLE) != 0 ? RWF_DSYNC : 0;
+    sqe->rw_flags = RWF_NOWAIT | ((operation->flags & WRITE_DURABLE) != 0 ? RWF_DSYNC : 0);
+}
+
+static bool needs_thread(const struct io_operation *operation)
+{
+    if (operation->kind == IO_WRITE)
+        return !file_is_direct(operation->file) || operation->backend_value > 0;
+    return operation->kind == IO_ALLOCATE || operation->kind == IO_PUNCH;
 }
 
 static void prepare(struct io_uring_sqe *sqe, struct io_operation *operation)
@@ -184,13 +195,7 @@ static void prepare(struct io_uring_sqe *sqe, struct io_operation *operation)
                             (file->file.flags & FILE_DIRECTORY) != 0 ? 0 : IORING_FSYNC_DATASYNC);
         break;
     case IO_ALLOCATE:
-        io_uring_prep_fallocate(sqe, file->fd, 0, (off_t)operation->offset,
-                                (off_t)operation->bytes);
-        break;
     case IO_PUNCH:
-        io_uring_prep_fallocate(sqe, file->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                (off_t)operation->offset, (off_t)operation->bytes);
-        break;
     case IO_OPEN:
     case IO_TRUNCATE:
     case IO_LOCK:
@@ -213,6 +218,10 @@ static void prepare(struct io_uring_sqe *sqe, struct io_operation *operation)
 
 static bool ring_start(struct reactor *reactor, struct io_operation *operation)
 {
+    if (needs_thread(operation)) {
+        threads_transfer(reactor, operation);
+        return true;
+    }
     struct io_uring_sqe *sqe = get_sqe(reactor);
     if (sqe == NULL)
         return false;
@@ -242,6 +251,15 @@ static bool ring_unwatch(struct reactor *reactor, struct poller *poller)
 
 /* --- completion --- */
 
+static void operation_completed(struct reactor *reactor, struct io_operation *operation, int result)
+{
+    /* Under RWF_NOWAIT: the write would have blocked, or the file system cannot tell. */
+    if (operation->kind == IO_WRITE && (result == -EAGAIN || result == -EOPNOTSUPP))
+        threads_transfer(reactor, operation);
+    else
+        transfer_ended(reactor, operation, result);
+}
+
 static void completed(struct reactor *reactor, uint64_t user_data, int result)
 {
     if (user_data == LIBURING_UDATA_TIMEOUT)
@@ -249,7 +267,7 @@ static void completed(struct reactor *reactor, uint64_t user_data, int result)
     void *pointer = (void *)(uintptr_t)(user_data & ~(uint64_t)TAG_MASK);
     switch ((enum tag)(user_data & TAG_MASK)) {
     case TAG_OPERATION:
-        transfer_ended(reactor, pointer, result);
+        operation_completed(reactor, pointer, result);
         break;
     case TAG_POLLER:
         poller_ended(pointer, result);

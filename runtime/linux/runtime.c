@@ -186,7 +186,6 @@ static enum err make_reactors_by(struct runtime *runtime, enum io_way way)
         log_warn("%s. Falling back to threaded I/O", runtime->refusal);
         free_reactors(runtime);
     }
-    runtime->offload.places.threads_max = PLACE_THREADS_MAX;
     return make_reactors(runtime, &threads_engine);
 }
 

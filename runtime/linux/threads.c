@@ -153,15 +153,19 @@ static bool read_cached(struct io_operation *operation)
     return operation->backend_result >= 0;
 }
 
-static bool threads_start(struct reactor *reactor, struct io_operation *operation)
+void threads_transfer(struct reactor *reactor, struct io_operation *operation)
 {
-    if (read_cached(operation)) {
-        list_push_back(&reactor->ended, &operation->node);
-        return true;
-    }
     operation->message = (struct io_message){.arrive = job};
     places_run(&reactor->runtime->offload.places, open_file_of(operation->file)->place,
                &operation->message);
+}
+
+static bool threads_start(struct reactor *reactor, struct io_operation *operation)
+{
+    if (read_cached(operation))
+        list_push_back(&reactor->ended, &operation->node);
+    else
+        threads_transfer(reactor, operation);
     return true;
 }
 

@@ -2,7 +2,7 @@ foreach(name fiber scheduler sync task lane metrics sim_file sim_disk sim sim_ne
     shale_unit_test(${name} USES base Threads::Threads PRIVATE runtime runtime_sim)
 endforeach()
 shale_unit_test(budget USES base runtime runtime_sim)
-foreach(name file reactor stream)
+foreach(name file hanging reactor stream)
     shale_unit_test(${name} KERNEL USES base Threads::Threads PRIVATE runtime runtime_sim)
 endforeach()
 

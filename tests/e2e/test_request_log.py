@@ -31,7 +31,9 @@ def test_each_request_has_a_line(server, tmp_path):
         connection.send(b"GET /photos/x HTTP/1.1\r\nHost: h\r\nUser-Agent: \xff\r\n\r\n")
         assert connection.read_answer().status == 403
     assert eventually(lambda: len(lines_of(path)) == 5)
-    created, put, got, missed, stranger = lines_of(path)
+    by_outcome = {(line["operation"], line["status"]): line for line in lines_of(path)}  # in no fixed order
+    created, put, got = (by_outcome[operation, 200] for operation in ("CreateBucket", "PutObject", "GetObject"))
+    missed, stranger = by_outcome["GetObject", 404], by_outcome["GetObject", 403]
     assert [created["operation"], created["bucket"], created["key"]] == ["CreateBucket", "photos", None]
     assert [put["key"], put["status"], put["error"], put["access_key"]] == [key, 200, None, ACCESS_KEY]
     assert put["received_bytes"] >= 5 and got["sent_bytes"] == 5 and 0 < got["ms"] < 10_000

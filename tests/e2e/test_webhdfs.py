@@ -480,9 +480,10 @@ def test_only_credentials_authenticate_and_the_log_has_none(site, fs, bucket):
     def changes():
         lines = [json.loads(line) for line in log.read_text().splitlines() if bucket in line and line.endswith("}")]
         names = ("PutObject", "RenameObject", "DeleteObject")
-        return [(one["protocol"], one["operation"], one["status"]) for one in lines if one["operation"] in names]
+        found = [(one["protocol"], one["operation"], one["status"]) for one in lines if one["operation"] in names]
+        return sorted(found)  # a line is written after its response, so the next request can overtake it
 
-    expected = [("PutObject", 201), ("RenameObject", 404), ("DeleteObject", 200)]
+    expected = [("DeleteObject", 200), ("PutObject", 201), ("RenameObject", 404)]
     assert eventually(lambda: changes() == [("webhdfs", *line) for line in expected], 5), changes()
     assert token.split("~")[1] not in log.read_text() + server.log() and "ticket=" not in log.read_text()
 

@@ -487,6 +487,7 @@ char *layout_oracle_find_superseded(struct layout_oracle *oracle, uint32_t membe
 /* --- balance --- */
 
 struct loads {
+    const struct committed *state;
     uint64_t of[HOSTS_MAX][DRIVES_MAX];
     uint64_t *slot_bytes; /* by the position of the volume */
     uint64_t total;
@@ -494,7 +495,8 @@ struct loads {
 
 static struct loads measure_loads(struct layout_oracle *oracle, const struct committed *state)
 {
-    struct loads loads = {.slot_bytes = mem_alloc_array(state->volume_count + 1, sizeof(uint64_t))};
+    struct loads loads = {.state = state,
+                          .slot_bytes = mem_alloc_array(state->volume_count + 1, sizeof(uint64_t))};
     for (uint32_t i = 0; i < state->block_count; i++) {
         const struct volume *holder = holder_of(oracle, state, state->blocks[i].id);
         uint64_t bytes = state->blocks[i].bytes / holder->data_shards;
@@ -523,6 +525,26 @@ static bool can_take_slot(struct layout_oracle *oracle, const struct volume *vol
            there <= __builtin_popcount(slots_on(oracle, volume, UINT32_C(1) << from));
 }
 
+/* A host with many drives cannot fill them like the others, because it may hold only so many slots
+ * of a volume. Its drives are balanced within 5% of what they would hold with all those slots. */
+static bool is_near_host_limit(struct layout_oracle *oracle, const struct loads *loads,
+                               const struct drive_view *drive)
+{
+    const struct committed *state = loads->state;
+    unsigned drive_count = oracle->world->hosts[drive->host].drive_count;
+    uint64_t limit = 0;
+    for (uint32_t i = 0; i < state->volume_count; i++) {
+        unsigned most = 0;
+        for (unsigned host = 0; host < HOSTS_MAX; host++) {
+            unsigned count = (unsigned)__builtin_popcount(
+                slots_on(oracle, &state->volumes[i], UINT32_C(1) << host));
+            most = count > most ? count : most;
+        }
+        limit += loads->slot_bytes[i] * (most < drive_count ? most : drive_count);
+    }
+    return loads->of[drive->host][drive->number] * drive_count >= limit - limit / 20;
+}
+
 /* Whether some drive that is clearly emptier can take the slot. */
 static bool is_movable(struct layout_oracle *oracle, const struct loads *loads, uint32_t members,
                        const struct volume *volume, unsigned slot, uint64_t gap_bytes)
@@ -533,7 +555,7 @@ static bool is_movable(struct layout_oracle *oracle, const struct loads *loads, 
         uint64_t load = loads->of[i / DRIVES_MAX][i % DRIVES_MAX];
         if (to->is_formatted && contains(members, to->host) &&
             loads->of[from->host][from->number] > load + gap_bytes &&
-            can_take_slot(oracle, volume, slot, to))
+            can_take_slot(oracle, volume, slot, to) && !is_near_host_limit(oracle, loads, to))
             return true;
     }
     return false;

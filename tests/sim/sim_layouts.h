@@ -71,7 +71,8 @@ char *layout_oracle_find_off_target(struct layout_oracle *oracle, uint32_t membe
 /* The drives of `members` hold no record that a move or a re-encoding has superseded. */
 char *layout_oracle_find_superseded(struct layout_oracle *oracle, uint32_t members);
 
-/* No slot could move to a drive that holds much less, without crowding a host.
- * `slack_bytes` is the difference that the balancer may ignore beyond a fifth of the mean. */
+/* No slot could move to a drive that holds much less, and less than its host's limit allows,
+ * without crowding a host. `slack_bytes` is the difference that the balancer may ignore beyond a
+ * fifth of the mean. */
 char *layout_oracle_find_imbalance(struct layout_oracle *oracle, uint32_t members,
                                    uint64_t slack_bytes);

@@ -54,9 +54,10 @@ struct segment_file {
     uint32_t extents_settled;      /* leading extents that are durable or done */
     struct segment_entry *entries; /* for the trailer; NULL once sealed */
     uint32_t entries_count, entries_capacity;
-    uint32_t users; /* who hold it; memory and files stay */
-    bool dirty;     /* its row must be written */
-    bool doomed;    /* out of the table: freed by the last user */
+    uint32_t users;  /* who hold it; memory and files stay */
+    bool dirty;      /* its row must be written */
+    bool has_unread; /* recovery could not read all of it, so it is not sealed yet (recovery.h) */
+    bool doomed;     /* out of the table: freed by the last user */
     struct file *direct;
     struct file *buffered;
     uint64_t used_at;          /* for closing the least recently used files */
@@ -261,6 +262,8 @@ void drive_extent_abandon(struct drive *drive, struct segment_file *segment, uin
                           uint64_t used_bytes);
 /* No more reservations; sealed by a tick once every extent is done. May be called again. */
 void drive_segment_close(struct drive *drive, struct segment_file *segment);
+/* Nothing that recovery could not read is needed any more: its segments may be sealed. */
+void drive_give_up_unread(struct drive *drive);
 /* Write the trailers of closing segments that are done, delete sealed ones without records, punch
  * dead extents. */
 void drive_tidy_segments(struct io *io, struct drive *drive);

@@ -386,6 +386,14 @@ void drive_segment_close(struct drive *drive, struct segment_file *segment)
     pthread_mutex_unlock(&drive->mutex);
 }
 
+void drive_give_up_unread(struct drive *drive)
+{
+    pthread_mutex_lock(&drive->mutex);
+    for (uint32_t i = 0; i < drive->segment_count; i++)
+        drive->segments[i]->has_unread = false;
+    pthread_mutex_unlock(&drive->mutex);
+}
+
 /* --- sealing, deleting, punching --- */
 
 /* Not durable yet: the sync of the whole seal follows, and until then the scan finds the
@@ -489,7 +497,8 @@ static struct segment_file *next_to_tidy(struct drive *drive, uint64_t *after, b
     for (uint32_t i = lower_bound(drive, *after); found == NULL && i < drive->segment_count; i++) {
         struct segment_file *segment = drive->segments[i];
         *after = segment->identity.segment + 1;
-        bool seal = segment->state == SEGMENT_CLOSING && segment->extents_count == 0;
+        bool seal = segment->state == SEGMENT_CLOSING && segment->extents_count == 0 &&
+                    !segment->has_unread;
         bool remove = segment->state == SEGMENT_SEALED && segment->live_count == 0;
         if (seal || remove) {
             found = segment;

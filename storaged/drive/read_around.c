@@ -71,8 +71,8 @@ static enum err read_steps(struct reading *reading, size_t bytes, size_t *out_by
     return OK;
 }
 
-/* A recovery records a skipped block as lost for good, so an error that passes, such as a reset of
- * the controller, must not count. Only as many failures again after a pause are bad sectors. */
+/* A skipped block is not read again before the next start, so a short fault, such as a reset of the
+ * controller, should not count. Only as many failures again after a pause are bad sectors. */
 static enum err read_until_stable(struct reading *reading, size_t bytes, size_t *out_bytes)
 {
     for (unsigned pass = 1;; pass++) {

@@ -44,6 +44,8 @@ static void push_offset(uint64_t **offsets, uint32_t *count, uint32_t *capacity,
 static void note_unfinished(struct recovery *recovery, const struct segment_event *event)
 {
     struct drive *drive = recovery->drive;
+    if (recovery->segment->has_unread)
+        return; /* its footer may be what could not be read */
     if (drive->dead_count == drive->dead_capacity) {
         drive->dead_capacity = drive->dead_capacity == 0 ? 16 : 2 * drive->dead_capacity;
         drive->dead = mem_resize(drive->dead, drive->dead_capacity * sizeof(struct dead_extent));
@@ -83,9 +85,10 @@ static enum err put_events(struct io *io, struct recovery *recovery)
     return OK;
 }
 
-static void log_unreadable(void *context, uint64_t offset)
+static void note_unreadable(void *context, uint64_t offset)
 {
-    const struct recovery *recovery = context;
+    struct recovery *recovery = context;
+    recovery->segment->has_unread = true;
     log_error("recovery: cannot read part of a segment directory=%s segment=%" PRIu64
               " offset=%" PRIu64,
               recovery->drive->directory, recovery->segment->identity.segment, offset);
@@ -94,7 +97,7 @@ static void log_unreadable(void *context, uint64_t offset)
 static enum err read_blocks(struct io *io, struct recovery *recovery, struct file *file,
                             struct buf *buf, uint64_t offset, size_t bytes, size_t *out_bytes)
 {
-    return read_around(io, file, buf, offset, bytes, &recovery->unreadable_left, log_unreadable,
+    return read_around(io, file, buf, offset, bytes, &recovery->unreadable_left, note_unreadable,
                        recovery, out_bytes);
 }
 
@@ -164,6 +167,8 @@ static void report(struct io *io, const struct recovery *recovery)
     const char *directory = recovery->drive->directory;
     uint64_t segment = recovery->segment->identity.segment;
     const struct segment_scan *scan = &recovery->scan;
+    if (recovery->segment->has_unread)
+        inventory_note_loss(io, recovery->drive);
     for (uint32_t i = 0; i < recovery->bad_count; i++) {
         uint64_t offset = recovery->bad_offsets[i];
         if (scan->sealed || offset < scan->durable_offset) {
@@ -188,7 +193,7 @@ static enum err seal(struct io *io, struct recovery *recovery)
 {
     struct drive *drive = recovery->drive;
     struct segment_file *segment = recovery->segment;
-    if (recovery->scan.sealed) {
+    if (recovery->scan.sealed && !segment->has_unread) {
         pthread_mutex_lock(&drive->mutex);
         segment->state = SEGMENT_SEALED;
         segment->end = recovery->scan.position;
@@ -202,6 +207,13 @@ static enum err seal(struct io *io, struct recovery *recovery)
     uint64_t end = recovery->scan.used_end;
     if (count > 0 && entries[count - 1].offset + entries[count - 1].bytes > end)
         end = entries[count - 1].offset + entries[count - 1].bytes;
+    if (segment->has_unread) {
+        /* For drive_tidy_segments, which seals it later. */
+        segment->entries = entries;
+        segment->entries_count = segment->entries_capacity = count;
+        segment->end = end;
+        return drive_index_put_segment(io, drive, segment);
+    }
     enum err err = drive_segment_seal(io, drive, segment, entries, count, end);
     mem_free(entries);
     return err;

@@ -4,7 +4,11 @@
  * from its watermark on, its rows are put, and it is sealed: nothing is ever appended to a
  * segment of an earlier start. Damage is never dropped silently: a record that says who it is
  * but fails its checksums gets a row marked bad (reads give ERR_CORRUPT), everything else is
- * logged. */
+ * logged.
+ *
+ * A read error may pass. A segment that could not be read completely therefore stays unsealed and
+ * keeps its watermark, so that the next start scans it again, until the drive is found to hold
+ * every shard that it should (drive_inventory.h). */
 #pragma once
 #include "drive_index.h"
 

@@ -20,6 +20,8 @@ struct faulty {
     struct node node;
     struct known_block blocks[BLOCKS];
     uint32_t corrupt, right;
+    unsigned victim;    /* the block whose record cannot be read */
+    struct place place; /* of that record */
 };
 
 static void write_blocks(struct io *io, struct faulty *f)
@@ -507,11 +509,16 @@ static void deletes_that_find_no_space_count_once(void **state)
 /* --- sectors that cannot be read --- */
 
 /* The index is made anew, so that every record is looked for. */
+static void condemn_index(struct io *io)
+{
+    AUTO(file) mark = NULL;
+    assert_int_equal(io_open(io, "/d0/index/damaged", FILE_WRITE | FILE_CREATE, &mark), OK);
+}
+
 static void start_with_bad_sectors(struct io *io, struct node *node)
 {
     struct faulty *f = (struct faulty *)(void *)node;
-    AUTO(file) mark = NULL;
-    assert_int_equal(io_open(io, "/d0/index/damaged", FILE_WRITE | FILE_CREATE, &mark), OK);
+    condemn_index(io);
     sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/d0/segments/0000000000000001.seg",
                                                      .bad_from = 700000,
                                                      .bad_to = 700512});
@@ -562,6 +569,87 @@ static void a_read_error_that_passes_costs_no_record(void **state)
     faulty_free(f);
 }
 
+static void locate_victim(struct io *io, struct node *node)
+{
+    struct faulty *f = (struct faulty *)(void *)node;
+    struct shard_key key = {.block = f->blocks[f->victim].ref.id};
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(drive_index_find(io, node->storage->drives[0], &key, &f->place), OK);
+    node_stop(io, node);
+    condemn_index(io);
+}
+
+enum record_part { PART_FIRST, PART_MIDDLE, PART_LAST, PART_COUNT };
+
+static struct faulty *with_unreadable_record(unsigned victim, enum record_part part)
+{
+    struct faulty *f = faulty_new(1, 1, 1, 0, 0);
+    f->victim = victim;
+    node_run(&f->node, fill);
+    node_run(&f->node, locate_victim);
+    quiet();
+    uint64_t offset = f->place.offset + (f->place.bytes - 1) * part / PART_LAST;
+    AUTO_STRING path = mem_format("/d0/segments/%016llx.seg", (unsigned long long)f->place.segment);
+    sim_set_fault(f->node.machine,
+                  &(struct sim_fault){.prefix = path, .bad_from = offset, .bad_to = offset + 1});
+    return f;
+}
+
+/* Long enough for segments to be sealed, punched and deleted. */
+static void serve_for_a_minute(struct io *io, struct node *node)
+{
+    struct faulty *f = (struct faulty *)(void *)node;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(io_sleep_ms(io, 60000), OK);
+    f->right = 0;
+    for (unsigned i = 0; i < BLOCKS; i++)
+        f->right += check_block(io, node->client, &f->blocks[i], node->pool) == OK;
+    assert_int_equal(atomic_load(&node->storage->drives[0]->health.lacks_shards),
+                     f->right < BLOCKS);
+    node_stop(io, node);
+}
+
+static void a_record_returns_at_the_first_start_that_can_read_it(void **state)
+{
+    (void)state;
+    static const unsigned victims[] = {6, 18, 1, 23}; /* streamed and one-shot */
+    for (unsigned i = 0; i < sizeof victims / sizeof *victims * PART_COUNT; i++) {
+        struct faulty *f = with_unreadable_record(victims[i / PART_COUNT], i % PART_COUNT);
+        for (unsigned start = 0; start < 2; start++) {
+            node_run(&f->node, serve_for_a_minute);
+            assert_int_equal(f->right, BLOCKS - 1);
+        }
+        sim_clear_faults(f->node.machine);
+        node_run(&f->node, serve_for_a_minute);
+        assert_int_equal(f->right, BLOCKS);
+        faulty_free(f);
+    }
+}
+
+static void delete_everything(struct io *io, struct node *node)
+{
+    struct faulty *f = (struct faulty *)(void *)node;
+    assert_int_equal(node_start(io, node), OK);
+    struct drive *drive = node->storage->drives[0];
+    assert_true(atomic_load(&drive->health.lacks_shards));
+    for (unsigned i = 0; i < BLOCKS; i++)
+        fake_meta_delete(node->server, f->blocks[i].ref.id);
+    assert_int_equal(io_sleep_ms(io, 60000), OK);
+    assert_false(atomic_load(&drive->health.lacks_shards));
+    assert_int_equal(drive_contents_of(drive).segment_count, 0);
+    node_stop(io, node);
+}
+
+static void a_segment_with_a_bad_sector_goes_once_nothing_in_it_is_needed(void **state)
+{
+    (void)state;
+    for (enum record_part part = 0; part < PART_COUNT; part++) {
+        struct faulty *f = with_unreadable_record(6, part);
+        node_run(&f->node, delete_everything);
+        faulty_free(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -570,6 +658,8 @@ int main(void)
         cmocka_unit_test(a_failed_write_fences_the_drive_until_a_restart),
         cmocka_unit_test(a_sector_that_cannot_be_read_costs_one_record),
         cmocka_unit_test(a_read_error_that_passes_costs_no_record),
+        cmocka_unit_test(a_record_returns_at_the_first_start_that_can_read_it),
+        cmocka_unit_test(a_segment_with_a_bad_sector_goes_once_nothing_in_it_is_needed),
         cmocka_unit_test(deletes_that_find_no_space_count_once),
         cmocka_unit_test(zeros_that_land_late_destroy_nothing_acknowledged),
         cmocka_unit_test(writes_go_on_to_the_drive_that_is_left),

@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "client_core.h"
+#include "meta/recovery.h"
 #include "meta/settings.h"
 
 struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t token)
@@ -14,15 +15,44 @@ struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t 
     return child;
 }
 
-enum err meta_site_check_open(struct io *io, struct meta_client *client, char **out_cause)
+/* Zeros if the cluster is not paired. */
+static enum err find_fence(struct io *io, struct meta_client *client, struct site_fence *out_fence)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    *out_fence = (struct site_fence){0};
     enum err err = meta_setting_find(io, client, SETTING_SITE, SITE_ROW_FENCE, &value);
-    if (err != OK) /* the root decides at commit, so only its own ERR_FENCED must not pass */
-        return err == ERR_NOT_FOUND || err == ERR_FENCED ? OK : err;
-    struct site_fence fence = {0};
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
     struct codec codec = codec_reader(bytes_slice(&value));
-    codec_site_fence(&codec, &fence);
+    codec_site_fence(&codec, out_fence);
+    return OK;
+}
+
+enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root)
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, client, &recovery));
+    *out_root = recovery.incarnation ^ recovery.id;
+    return OK;
+}
+
+enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bool *out_defers)
+{
+    struct site_fence fence;
+    TRY(find_fence(io, client, &fence));
+    uint64_t root = fence.root;
+    if (fence.leads)
+        TRY(meta_site_root(io, client, &root));
+    *out_defers = fence.is_forced || root != fence.root;
+    return OK;
+}
+
+enum err meta_site_check_open(struct io *io, struct meta_client *client, char **out_cause)
+{
+    struct site_fence fence;
+    enum err err = find_fence(io, client, &fence);
+    if (err != OK) /* the root decides at commit, so only its own ERR_FENCED must not pass */
+        return err == ERR_FENCED ? OK : err;
     if (!fence.is_closed)
         return OK;
     *out_cause =

@@ -497,6 +497,11 @@ const struct action admin_actions[] = {
      .scope = JSON | TIMEOUT | ACCEPT_LOSS,
      .help = "On the standby: show what may be lost, and with --accept-loss become the primary. "
              "Needs no contact."},
+    {.name = "site resume",
+     RUN(admin_site_resume),
+     .scope = JSON | TIMEOUT,
+     .help = "On the standby: accept the users, keys and policies of a promoted primary, which "
+             "status lists, and continue copying."},
     {.name = "site remove",
      RUN(admin_site_remove),
      .scope = JSON | TIMEOUT,

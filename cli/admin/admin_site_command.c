@@ -217,6 +217,11 @@ int admin_site_promote(struct admin_run *run)
                   "primary");
 }
 
+int admin_site_resume(struct admin_run *run)
+{
+    return change(run, "/site/resume", NULL);
+}
+
 int admin_site_remove(struct admin_run *run)
 {
     return change(run, "/site/remove", "none");

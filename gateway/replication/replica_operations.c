@@ -9,6 +9,7 @@
 #include "grants.h"
 #include "meta/class_names.h"
 #include "meta/replication_receive.h"
+#include "meta/site_fence.h"
 #include "object_lock.h"
 #include "reauthorize.h"
 #include "replica_contents.h"
@@ -223,7 +224,10 @@ static enum s3_error compare_access(struct io *io, struct arrival *arrival)
     TRY(s3_error_from(replication_access_digest(io, context->gateway, context->bucket.name,
                                                 context->bucket.id, &digest),
                       "access settings"));
-    arrival->must_wait = digest != arrival->descriptor.access_digest;
+    TRY(s3_error_from(
+        meta_site_defers_versions(io, context->gateway->options.meta, &arrival->must_wait),
+        "site"));
+    arrival->must_wait |= digest != arrival->descriptor.access_digest;
     if (!arrival->must_wait)
         return S3_OK;
     TRY(check_incarnation(io, arrival));

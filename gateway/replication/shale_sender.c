@@ -128,8 +128,9 @@ static enum err take_response(struct shipment *shipment)
     if (shipment->needs_data)
         return OK;
     if (slice_equal_text(result, WIRE_LATER)) {
-        job->error = explanation_of("the bucket's policy or other access settings differ between "
-                                    "the sites; see `shale admin site status`");
+        job->error =
+            explanation_of("the sites do not agree yet on the users, or on the bucket's policy or "
+                           "other access settings; see `shale admin site status`");
         return ERR_BUSY;
     }
     if (!slice_equal_text(result, WIRE_APPLIED)) {

@@ -242,6 +242,7 @@ const struct admin_route ADMIN_ROUTES[] = {
     {POST("/site/cancel", admin_cancel_site_switch), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/promote", admin_promote_site), .needs = NEEDS_ALL, .timeout_s = 15,
      TAKES({SWITCH("accept_loss")})},
+    {POST("/site/resume", admin_resume_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/remove", admin_remove_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/discard", admin_discard_site_bucket), .needs = NEEDS_ALL, .timeout_s = 15,
      TAKES(BUCKET, {SWITCH("accept_loss")})},

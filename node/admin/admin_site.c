@@ -77,6 +77,11 @@ void admin_promote_site(struct io *io, const struct admin *admin, struct exchang
         change(io, admin, exchange, "promote the site", site_promote);
 }
 
+void admin_resume_site(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    change(io, admin, exchange, "resume copying", site_resume);
+}
+
 void admin_remove_site(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
     change(io, admin, exchange, "end the pair", site_remove);

@@ -52,6 +52,8 @@ enum err site_switch(struct io *io, struct site *site, char **out_cause);
 enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause);
 /* Become the primary of a new epoch, without contact. */
 enum err site_promote(struct io *io, struct site *site, char **out_cause);
+/* At the standby: accept the users of a promoted primary (site_review.h). */
+enum err site_resume(struct io *io, struct site *site, char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);
 /* Give up a bucket of the standby that the primary does not have. */

@@ -156,11 +156,16 @@ static enum err apply_revocations(struct site_copy *copy, const struct site_sect
     return err == ERR_PRECONDITION ? ERR_WOULD_BLOCK : err;
 }
 
-const struct site_section SITE_POLICIES = {"policy", ACCESS_POLICY, read_records, apply_record};
-const struct site_section SITE_GROUPS = {"group", ACCESS_GROUP, read_records, apply_record};
-const struct site_section SITE_USERS = {"user", ACCESS_USER, read_records, apply_record};
-const struct site_section SITE_KEYS = {"access key", ACCESS_KEY, read_records, apply_key};
+const struct site_section SITE_POLICIES = {"policy", ACCESS_POLICY, read_records, apply_record,
+                                           .grants = true};
+/* Its policies may deny what a member's own allow. */
+const struct site_section SITE_GROUPS = {"group",      ACCESS_GROUP,   read_records,
+                                         apply_record, .grants = true, .restricts = true};
+const struct site_section SITE_USERS = {"user", ACCESS_USER, read_records, apply_record,
+                                        .grants = true};
+const struct site_section SITE_KEYS = {"access key", ACCESS_KEY, read_records, apply_key,
+                                       .grants = true};
 const struct site_section SITE_TENANCY = {"tenant record", ACCESS_TENANCY, read_records,
-                                          apply_record};
+                                          .apply = apply_record};
 const struct site_section SITE_REVOCATIONS = {"revoked sessions", ACCESS_REVOCATIONS, read_records,
-                                              apply_revocations};
+                                              apply_revocations, .restricts = true};

@@ -132,9 +132,16 @@ static enum err create_bucket(struct site_run *run, const struct site_item *item
     return err == ERR_EXISTS ? ERR_WOULD_BLOCK : err;
 }
 
+/* A recovered primary may lack any version, and the link may not have noticed the recovery yet. */
+enum err site_primary_may_lack(const struct site_copy *copy, const struct bucket *bucket,
+                               bool *out_may_lack)
+{
+    return copy->follows_recovery ? site_find_contents(copy->run, bucket, out_may_lack)
+                                  : site_find_unsent(copy->run, bucket, out_may_lack);
+}
+
 /* Versions that the primary lacks were written under this site's access settings, so neither site
- * may serve them under others until an operator agrees (I275). A recovered primary may lack any
- * version, and the link may not have noticed the recovery yet. */
+ * may serve them under others until an operator agrees (I275). */
 static enum err hold_if_access_differs(struct site_copy *copy, const struct bucket *bucket,
                                        struct site_link link, const json_t *own,
                                        const json_t *wanted)
@@ -147,8 +154,7 @@ static enum err hold_if_access_differs(struct site_copy *copy, const struct buck
         (link.is_held && !link.is_paused))
         return OK;
     if (!has_unsent)
-        TRY(copy->follows_recovery ? site_find_contents(run, bucket, &has_unsent)
-                                   : site_find_unsent(run, bucket, &has_unsent));
+        TRY(site_primary_may_lack(copy, bucket, &has_unsent));
     if (!has_unsent)
         return OK;
     if (!link.is_held)

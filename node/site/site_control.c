@@ -155,6 +155,23 @@ enum err site_promote(struct io *io, struct site *site, char **out_cause)
     return site_command(io, site, promote, NULL, out_cause);
 }
 
+static enum err resume(struct site_run *run, const void *argument)
+{
+    (void)argument;
+    TRY(require_pair(run));
+    if (run->record.role != SITE_STANDBY)
+        return site_refuse(run, "this site is not the standby; run the command there");
+    if (!run->record.needs_review)
+        return OK;
+    run->record.needs_review = false;
+    return site_run_store(run);
+}
+
+enum err site_resume(struct io *io, struct site *site, char **out_cause)
+{
+    return site_command(io, site, resume, NULL, out_cause);
+}
+
 static enum err find_remains(struct io *io, struct site_run *run, const struct bucket *bucket,
                              void *context)
 {

@@ -129,14 +129,19 @@ static bool is_replaced(const struct site_section *section, const struct site_it
            (section != &SITE_KMS_KEYS || item->wanted != NULL);
 }
 
+static json_t *describe_change(const struct site_section *section, const struct site_item *item)
+{
+    const char *fate = item->own == NULL ? "added" : item->wanted == NULL ? "removed" : "replaced";
+    AUTO_STRING text = mem_format("%s %s: %s", section->name, item->name, fate);
+    return site_message_json(text, REPLACED_TEXT_BYTES_MAX);
+}
+
 enum err site_note_replaced(struct site_copy *copy, const struct site_section *section,
                             const struct site_item *item)
 {
     if (copy->replaced == NULL)
         return OK;
-    const char *fate = item->own == NULL ? "added" : item->wanted == NULL ? "removed" : "replaced";
-    AUTO_STRING text = mem_format("%s %s: %s", section->name, item->name, fate);
-    json_auto_t *line = site_message_json(text, REPLACED_TEXT_BYTES_MAX);
+    json_auto_t *line = describe_change(section, item);
     json_t *lines = json_object_get(copy->replaced, "items");
     for (size_t i = 0; i < json_array_size(lines); i++) {
         if (json_equal(json_array_get(lines, i), line))
@@ -148,6 +153,16 @@ enum err site_note_replaced(struct site_copy *copy, const struct site_section *s
     return site_row_store(copy->run, SITE_ROW_REPLACED, copy->replaced, "items");
 }
 
+/* An empty item stands for a key that cannot be used. */
+static void note_if_wider(struct site_copy *copy, const struct site_section *section,
+                          const struct site_item *item)
+{
+    bool is_wider = (section->grants && json_object_size(item->wanted) > 0) ||
+                    (section->restricts && item->own != NULL);
+    if (is_wider && copy->wider_count++ < SITE_PROBLEMS_MAX)
+        (void)json_array_append_new(copy->wider, describe_change(section, item));
+}
+
 static enum err apply_item(struct site_copy *copy, const struct site_section *section,
                            const struct site_item *item)
 {
@@ -157,6 +172,10 @@ static enum err apply_item(struct site_copy *copy, const struct site_section *se
         return OK;
     if (item->name[0] == '\0' || (item->wanted != NULL && !json_is_object(item->wanted)))
         return site_refuse(copy->run, "the primary has sent a malformed setting");
+    if (copy->wider != NULL) {
+        note_if_wider(copy, section, item);
+        return OK;
+    }
     if (is_replaced(section, item))
         TRY(site_note_replaced(copy, section, item));
     enum err err = section->apply(copy, section, item);
@@ -217,6 +236,25 @@ static enum err copy_page(struct site_copy *copy, const struct site_section *sec
     return OK;
 }
 
+static enum err copy_section(struct site_copy *copy, const struct site_section *section)
+{
+    char after[META_ACCESS_NAME_BYTES_MAX + 1] = "";
+    do
+        TRY(copy_page(copy, section, after));
+    while (after[0] != '\0');
+    return OK;
+}
+
+enum err site_compare_access(struct site_copy *copy)
+{
+    assert(copy->wider != NULL);
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        if (SECTIONS[i]->grants || SECTIONS[i]->restricts)
+            TRY(copy_section(copy, SECTIONS[i]));
+    }
+    return OK;
+}
+
 enum err site_copy_all(struct site_copy *copy)
 {
     json_auto_t *replaced = NULL;
@@ -227,12 +265,8 @@ enum err site_copy_all(struct site_copy *copy)
     }
     copy->replaced = replaced;
     enum err err = OK;
-    for (size_t i = 0; err == OK && i < SECTION_COUNT; i++) {
-        char after[META_ACCESS_NAME_BYTES_MAX + 1] = "";
-        do
-            err = copy_page(copy, SECTIONS[i], after);
-        while (err == OK && after[0] != '\0');
-    }
+    for (size_t i = 0; err == OK && i < SECTION_COUNT; i++)
+        err = copy_section(copy, SECTIONS[i]);
     copy->replaced = NULL;
     return err;
 }

@@ -19,6 +19,10 @@ struct site_copy {
     /* The primary has been recovered since the last copy, so it may have lost buckets, versions
      * and changes of settings that this site has. */
     bool follows_recovery;
+    /* Not NULL: change nothing, and list here, as far as status can show them, the items by which
+     * the primary may grant more than this site. */
+    json_t *wider;
+    uint32_t wider_count;
     /* The results. */
     bool has_failed;    /* an item could not be applied */
     bool is_incomplete; /* that, or one has to wait */
@@ -45,6 +49,7 @@ struct site_section {
      * same, but an operator must act, and site_problem has said how. */
     enum err (*apply)(struct site_copy *copy, const struct site_section *section,
                       const struct site_item *item);
+    bool grants, restricts; /* what an item can do to a user's access */
 };
 
 extern const struct site_section SITE_CLASSES, SITE_KMS_KEYS, SITE_TARGETS; /* site_services.c */
@@ -60,8 +65,14 @@ enum err site_page_add(struct site_page *page, struct slice name, json_t *item);
 enum err site_note_replaced(struct site_copy *copy, const struct site_section *section,
                             const struct site_item *item);
 
+/* Whether the primary may lack versions that this site has. Errors: site_find_unsent. */
+enum err site_primary_may_lack(const struct site_copy *copy, const struct bucket *bucket,
+                               bool *out_may_lack);
+
 /* At the standby. An error ends the copy early. */
 enum err site_copy_all(struct site_copy *copy);
+/* The same walk over the sections that decide access, to fill copy->wider. */
+enum err site_compare_access(struct site_copy *copy);
 
 /* --- operations of the primary --- */
 

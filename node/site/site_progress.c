@@ -143,3 +143,11 @@ enum err site_progress_load(struct site_run *run, json_t **out_row)
         site_set_number(*out_row, "up_to_ms", 0);
     return OK;
 }
+
+bool site_peer_may_write(const struct site_record *record, const json_t *row)
+{
+    bool has_stepped_down =
+        strcmp(site_text(row, "peer_role"), site_role_name(SITE_STANDBY)) == 0 &&
+        site_number(row, "peer_epoch") == record->epoch && site_flag(row, "peer_settled");
+    return record->is_forced && !has_stepped_down;
+}

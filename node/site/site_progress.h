@@ -20,3 +20,5 @@ enum err site_serve_progress(struct site_run *run, const json_t *request, json_t
 
 /* SITE_ROW_PROGRESS, without a time that a recovery has withdrawn. */
 enum err site_progress_load(struct site_run *run, json_t **out_row);
+/* Whether the other site may still accept writes after a forced promotion, given that row. */
+bool site_peer_may_write(const struct site_record *record, const json_t *row);

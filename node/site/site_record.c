@@ -24,16 +24,16 @@ static void walk_record(struct codec *codec, struct site_record *record)
 {
     codec_version(codec, RECORD_VERSION);
     CODEC_NUMBER(codec, record->role, SITE_LEAVING);
-    uint64_t *numbers[] = {&record->epoch,    &record->pair_id,   &record->paired_ms,
-                           &record->since_ms, &record->switch_id, &record->offer,
-                           &record->own_root, &record->peer_root};
+    uint64_t *numbers[] = {&record->epoch,     &record->pair_id,       &record->paired_ms,
+                           &record->since_ms,  &record->switch_id,     &record->offer,
+                           &record->peer_root, &record->copied_version};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_u64(codec, numbers[i]);
     CODEC_NUMBER(codec, record->is_settled, 1);
-    CODEC_NUMBER(codec, record->is_forced, 1);
     CODEC_NUMBER(codec, record->needs_snapshots, 1);
     CODEC_NUMBER(codec, record->is_rejoining, 1);
     CODEC_NUMBER(codec, record->has_unsent, 1);
+    CODEC_NUMBER(codec, record->needs_review, 1);
     codec_text(codec, record->peer_cluster, sizeof record->peer_cluster);
     CODEC_NUMBER(codec, record->https, 1);
     codec_text(codec, record->address, sizeof record->address);
@@ -47,7 +47,10 @@ void site_record_encode(struct bytes *out, const struct site_record *record)
     struct site_record copy = *record;
     struct site_fence fence = {.token = record->token,
                                .is_closed =
-                                   record->role == SITE_STANDBY || record->role == SITE_SWITCHING};
+                                   record->role == SITE_STANDBY || record->role == SITE_SWITCHING,
+                               .leads = site_role_leads(record->role),
+                               .is_forced = record->is_forced,
+                               .root = record->own_root};
     AUTO_STRING url = site_record_url(record);
     if (record->role == SITE_STANDBY)
         (void)snprintf(fence.primary, sizeof fence.primary, "%s", url); /* it fits */
@@ -67,6 +70,8 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
         codec_fail(&codec);
     TRY(codec_finish(&codec, "site record"));
     record.token = fence.token;
+    record.is_forced = fence.is_forced;
+    record.own_root = fence.root;
     *out_record = record;
     return OK;
 }
@@ -94,8 +99,9 @@ struct replication_target site_record_target(const struct site_record *record)
 
 json_t *site_view_json(const struct site_view *view)
 {
-    json_t *json = json_pack("{s:s, s:b, s:b}", "role", site_role_name(view->role), "settled",
-                             view->is_settled, "recovered", view->is_recovered);
+    json_t *json =
+        json_pack("{s:s, s:b, s:b, s:b}", "role", site_role_name(view->role), "settled",
+                  view->is_settled, "recovered", view->is_recovered, "review", view->needs_review);
     site_set_number(json, "epoch", view->epoch);
     site_set_number(json, "since_ms", view->since_ms);
     site_set_number(json, "now_ms", view->now_ms);
@@ -115,6 +121,7 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .switch_id = site_id(json, "switch"),
                              .offer = site_id(json, "offer"),
                              .is_settled = site_flag(json, "settled"),
+                             .needs_review = site_flag(json, "review"),
                              .is_recovered = site_flag(json, "recovered"),
                              .root = site_id(json, "root"),
                              .incarnation = site_id(json, "incarnation"),

@@ -11,6 +11,7 @@ void site_role_take(struct site_record *record, enum site_role role, uint64_t ep
     record->switch_id = record->offer = 0;
     record->is_settled = record->is_forced = false;
     record->needs_snapshots = record->is_rejoining = record->has_unsent = false;
+    record->needs_review = false;
 }
 
 /* Two promotions without contact can choose the same epoch. The later one holds. */
@@ -31,11 +32,14 @@ static bool react_as_primary(struct site_record *record, const struct site_conta
     if (is_superseded(record, contact)) {
         site_role_take(record, SITE_STANDBY, peer->epoch, &contact->own);
         record->needs_snapshots = record->is_rejoining = record->has_unsent = true;
+        record->needs_review = true;
+        record->copied_version =
+            contact->own.is_recovered ? SITE_VERSION_UNKNOWN : contact->copied_version;
         return true;
     }
     if (peer->role != SITE_STANDBY || peer->epoch != record->epoch)
         return false;
-    if (record->is_forced && peer->is_settled) {
+    if (record->is_forced && peer->is_settled && !peer->needs_review) {
         record->is_forced = record->is_settled = false;
         return true;
     }
@@ -55,6 +59,7 @@ static bool react_as_standby(struct site_record *record, const struct site_conta
         bool ends_handover = record->offer != 0 && peer->is_settled;
         if (peer->epoch < record->epoch || (peer->epoch == record->epoch && !ends_handover))
             return false;
+        record->needs_review |= peer->epoch > record->epoch && peer->root != record->peer_root;
         record->epoch = peer->epoch;
         record->offer = 0;
         return true;

@@ -11,8 +11,9 @@ void site_role_take(struct site_record *record, enum site_role role, uint64_t ep
 
 struct site_contact {
     struct site_view own, peer;
-    bool is_response; /* `peer` was read after `own`. A request may have been delayed */
-    bool wins_ties;   /* true at exactly one of the two sites */
+    bool is_response;        /* `peer` was read after `own`. A request may have been delayed */
+    uint64_t copied_version; /* of a primary's settings, as the peer last reported */
+    bool wins_ties;          /* true at exactly one of the two sites */
 };
 /* Change the record as the contact demands. False: it is unchanged. */
 bool site_role_react(struct site_record *record, const struct site_contact *contact);

@@ -4,7 +4,6 @@
 #include "base/encode.h"
 #include "base/log.h"
 #include "meta/lost_found_bucket.h"
-#include "meta/recovery.h"
 #include "runtime/fan_out.h"
 #include "site_role.h"
 
@@ -47,6 +46,7 @@ static void adopt_record(struct site_run *run)
     own->switch_id = record->switch_id;
     own->offer = record->offer;
     own->is_settled = record->is_settled;
+    own->needs_review = record->needs_review;
     own->is_recovered = site_role_leads(record->role) && record->own_root != own->root;
     meta_client_free(run->meta);
     run->meta = meta_client_with_token(run->site->options.meta, record->token);
@@ -57,11 +57,7 @@ static enum err read_view(struct site_run *run)
 {
     const struct site_options *options = &run->site->options;
     AUTO_VALUE(bytes) version = {0};
-    struct meta_recovery *recovery = mem_new(struct meta_recovery);
-    enum err err = meta_recovery_find(run->io, options->meta, recovery);
-    run->own.root = recovery->incarnation ^ recovery->id;
-    mem_free(recovery);
-    TRY(err);
+    TRY(meta_site_root(run->io, options->meta, &run->own.root));
     TRY(replication_recoveries_find(run->io, options->gateway, &run->recoveries));
     run->own.incarnation = run->recoveries;
     run->own.now_ms = io_wall_ms(run->io);
@@ -124,8 +120,11 @@ enum err site_run_store(struct site_run *run)
 
 enum err site_run_react(struct site_run *run, const struct site_view *peer, bool is_response)
 {
+    json_auto_t *progress = NULL;
+    TRY(site_row_load(run, SITE_ROW_PROGRESS, &progress));
     struct site_contact contact = {.own = run->own,
                                    .peer = *peer,
+                                   .copied_version = site_id(progress, "copied_version"),
                                    .is_response = is_response,
                                    .wins_ties =
                                        strcmp(run->site->cluster, run->record.peer_cluster) > 0};

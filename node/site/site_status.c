@@ -38,7 +38,7 @@ static void collect_problems(struct site_run *run, const json_t *row)
         site_problem(run, "this site's metadata was recovered or restored, so the standby copies "
                           "no settings; run `shale admin site promote` on the standby, or here to "
                           "go back to this site's users, keys and policies");
-    if (run->record.is_forced)
+    if (site_peer_may_write(&run->record, row))
         site_problem(run, "the other site has not confirmed the promotion, and may still accept "
                           "writes; keep clients away from it");
     if ((checked_ms != 0 ? checked_ms : run->record.since_ms) + OUTDATED_MS < run->own.now_ms)

@@ -5,6 +5,7 @@
 #include "site_copy.h"
 #include "site_links.h"
 #include "site_progress.h"
+#include "site_review.h"
 
 enum {
     ROUND_MS = 1000,
@@ -107,11 +108,16 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
                                const struct site_view *peer)
 {
     struct site_progress progress;
+    if (run->record.needs_review)
+        TRY(note(run, "compare the users", site_review(run, peer)));
+    if (run->record.needs_review)
+        return OK;
     TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(tenure->progress, &progress);
     if (!tenure->has_copy)
         return OK;
+    site_set(tenure->progress, "copied_version", site_id_json(peer->version));
     uint64_t settings_ms = peer->now_ms - REPLICATION_TOLERANCE_MS;
     uint64_t up_to_ms = progress.up_to_ms < settings_ms ? progress.up_to_ms : settings_ms;
     if (up_to_ms > site_number(tenure->progress, "up_to_ms"))
@@ -166,6 +172,7 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
                                           "bytes",    "failed",  "unsent"};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         site_set_number(tenure->progress, numbers[i], site_number(reported, numbers[i]));
+    site_set(tenure->progress, "copied_version", site_id_json(site_id(reported, "copied_version")));
     const json_t *problems = json_object_get(reported, "problems");
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const char *text = json_string_value(json_array_get(problems, i));
@@ -187,6 +194,7 @@ static enum err greet(struct site_run *run, struct tenure *tenure, struct site_v
     site_set_number(tenure->progress, "contact_ms", io_wall_ms(run->io));
     site_set(tenure->progress, "peer_role", json_string(site_role_name(out_peer->role)));
     site_set_number(tenure->progress, "peer_epoch", out_peer->epoch);
+    site_set(tenure->progress, "peer_settled", json_boolean(out_peer->is_settled));
     return site_run_react(run, out_peer, true);
 }
 
@@ -235,7 +243,7 @@ static void set_gauges(struct site_worker *worker, const struct site_run *run)
         values[LAG] = seconds_since(run, site_number(row, "up_to_ms"));
         values[BACKLOG] = site_number(row, "versions");
         values[PROBLEMS] = run->problem_count;
-        values[TWO_PRIMARIES] = run->record.is_forced;
+        values[TWO_PRIMARIES] = site_peer_may_write(&run->record, row);
     }
     for (unsigned i = 0; i < GAUGE_COUNT; i++)
         gauge_set(worker->gauges[i], (int64_t)values[i]);

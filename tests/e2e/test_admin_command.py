@@ -183,6 +183,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/site/switch": "site switch",
         "/site/cancel": "site cancel",
         "/site/promote": "site promote",
+        "/site/resume": "site resume",
         "/site/remove": "site remove",
         "/site/discard": "site discard nobody",
         "/tenants": "tenants",
@@ -203,7 +204,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
     assert set(commands) | of_controller == set(API["paths"])
     for path, command in commands.items():
         is_refused = "drain" in path or "nobody" in command or path == "/ranges/recover"
-        is_refused |= path in ("/site/switch", "/site/cancel", "/site/promote")  # it has no peer
+        is_refused |= path in ("/site/switch", "/site/cancel", "/site/promote", "/site/resume")  # it has no peer
         assert admin(cluster.hosts[0], *command.split(), status=int(is_refused)) or path in quiet
 
 

@@ -67,6 +67,7 @@ ROUTES = {
     "POST site/switch": "*",
     "POST site/cancel": "*",
     "POST site/promote": "*",
+    "POST site/resume": "*",
     "POST site/remove": "*",
     "POST site/discard?bucket=none": "*",
     "GET tenants": "*",

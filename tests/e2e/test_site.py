@@ -238,6 +238,8 @@ def test_failback_keeps_what_the_former_primary_had_not_sent(two):
     b.client().delete_bucket(Bucket="dropped")
 
     a.start()
+    wait(lambda: "user ann: added" in problems(a), a)  # it cannot tell whether it has removed ann
+    admin(a, "site", "resume")
     merged = {"unsent": b"a", "both": b"from b"}
     wait(lambda: contents(a, "data") == contents(b, "data") == merged, a, b)
     wait(lambda: contents(b, "only-here") == {"key": b"a"}, a, b)
@@ -370,6 +372,8 @@ def test_a_deleted_bucket_with_unsent_versions_is_kept(two):
         b.client().delete_bucket(Bucket=bucket)
     fill(b, "taken", other=b"b")
     a.start()
+    wait(lambda: "user ann: added" in problems(a), a)
+    admin(a, "site", "resume")
     everything = {"old": b"old", "unsent": b"a"}
     wait(lambda: contents(b, "gone") == everything and "discard taken" in problems(b), a, b)
     refusal(client_of(b, key).get_object, Bucket="gone", Key="unsent")
@@ -502,10 +506,88 @@ def test_a_restored_primary_removes_nothing_until_one_site_is_chosen(two, tmp_pa
     assert users(b) == [] and contents(b, "late") == {"third": b"3"}
 
     admin(a if chosen == "restored" else b, "site", "promote", "--accept-loss")
+    if chosen == "restored":
+        wait(lambda: "user departed: added" in problems(b), b)
+        assert users(b) == [] and contents(a, "early") == {"first": b"1"}
+        admin(b, "site", "resume")
     everything = [{"first": b"1", "second": b"2"}, {"third": b"3"}]
     wait(lambda: all([contents(host, name) for name in ("early", "late")] == everything for host in two), a, b)
     wait(lambda: users(a) == users(b) == (["departed"] if chosen == "restored" else []), a, b)
     assert ("user departed: added" in status_of(b)["replaced_settings"]) == (chosen == "restored")
+
+
+WITHDRAWALS = {
+    "user": lambda key: ("user", "remove", "ann"),
+    "key": lambda key: ("key", "remove", key["access_key"]),
+    "permission": lambda key: ("user", "set", "ann", "writeonly"),
+}
+
+
+def can_read(host, key, name):
+    try:
+        return bool(client_of(host, key).get_object(Bucket="data", Key=name)["Body"].read())
+    except ClientError:
+        return False
+
+
+@pytest.mark.parametrize(
+    ("loss", "withdrawal"),
+    [
+        ("promotion", "user"),
+        pytest.param("promotion", "permission", marks=pytest.mark.full),
+        pytest.param("restore", "user", marks=pytest.mark.full),
+        pytest.param("restore", "key", marks=pytest.mark.full),
+    ],
+)
+def test_withdrawn_access_does_not_return_for_later_objects(two, tmp_path, loss, withdrawal):
+    a, b = two
+    key = new_key(a, "ann")
+    withdraw = WITHDRAWALS[withdrawal](key)
+    fill(a, "data", old=b"old")
+    add(a, b)
+    wait(lambda: can_read(b, key, "old"), a, b)
+    backups = back_up(a, tmp_path) if loss == "restore" else b.stop()
+    admin(a, *withdraw)
+    fill(a, "data", secret=b"private")
+    if loss == "restore":
+        wait(lambda: "secret" in contents(b, "data") and not can_read(b, key, "old"), a, b)
+        restore_without_catalog(a, backups)
+        wait(lambda: "do not agree" in str(b.admin("/replication?bucket=data")), b)
+        admin(a, "site", "promote", "--accept-loss")
+        primary, standby = a, b
+    else:
+        promote_without(a, b)
+        a.start()
+        primary, standby = b, a
+
+    wait(lambda: all("site resume" in problems(host) for host in two), a, b)
+    standby.kill9()
+    standby.start()
+    wait(lambda: "may still accept writes" not in problems(primary), a, b)
+    assert "not the standby" in admin(primary, "site", "resume", status=1)
+    assert can_read(primary, key, "old") and contents(primary, "data") == {"old": b"old"}
+    assert not can_read(standby, key, "secret")
+
+    admin(primary, *withdraw)
+    wait(lambda: "secret" in contents(primary, "data"), a, b)
+    assert not any(can_read(host, key, "secret") for host in two)
+    wait(lambda: up_to(standby) > 0 and not any(status_of(host)["problems"] for host in two), a, b)
+
+
+@pytest.mark.full
+def test_a_failback_needs_no_consent_if_no_setting_was_missed(two):
+    a, b = two
+    new_key(a, "ann")
+    fill(a, "data", old=b"old")
+    add(a, b)
+    begun = time.time()
+    wait(lambda: up_to(a) > begun, a, b)
+    b.stop()
+    fill(a, "data", unsent=b"a")
+    promote_without(a, b)
+    new_key(b, "bob")
+    a.start()
+    wait(lambda: "unsent" in contents(b, "data") and users(a) == ["ann", "bob"], a, b)
 
 
 @pytest.mark.full

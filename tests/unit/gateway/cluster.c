@@ -1201,3 +1201,10 @@ enum err meta_site_check_open(struct io *io, struct meta_client *client, char **
     (void)io, (void)client, (void)out_cause;
     return OK; /* it has no peer */
 }
+
+enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bool *out_defers)
+{
+    (void)io, (void)client;
+    *out_defers = false;
+    return OK;
+}

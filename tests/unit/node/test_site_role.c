@@ -47,7 +47,8 @@ static struct site_view view_of(struct pair *pair, const struct model_site *site
 static void react(struct pair *pair, unsigned at, struct site_view peer, bool is_response)
 {
     struct model_site *site = &pair->sites[at];
-    struct site_contact contact = {view_of(pair, site), peer, is_response, at == 0};
+    struct site_contact contact = {
+        .own = view_of(pair, site), .peer = peer, .is_response = is_response, .wins_ties = at == 0};
     bool was_standby = site->record.role == SITE_STANDBY;
     if (peer.role != SITE_NONE && site_role_react(&site->record, &contact))
         site->record.token = ++pair->now_ms;

@@ -1,0 +1,54 @@
+/* See site_review.h. */
+#include "site_review.h"
+
+#include "site_copy.h"
+
+struct search {
+    const struct site_copy *copy;
+    bool has_found;
+};
+
+static enum err find_lacking(struct io *io, struct site_run *run, const struct bucket *bucket,
+                             void *context)
+{
+    (void)io, (void)run; /* the copy has both */
+    struct search *search = context;
+    bool may_lack = false;
+    if (!search->has_found)
+        TRY(site_primary_may_lack(search->copy, bucket, &may_lack));
+    search->has_found |= may_lack;
+    return OK;
+}
+
+static void report(struct site_run *run, const struct site_copy *copy)
+{
+    site_problem(run, "the primary may grant access that this site has withdrawn, so nothing is "
+                      "copied in either direction; repeat removals of users, keys and permissions "
+                      "there, then run `shale admin site resume` at the standby if this remains");
+    for (uint32_t i = 0; i < copy->wider_count; i++) {
+        const char *change = json_string_value(json_array_get(copy->wider, i));
+        site_problem(run, "waiting to be taken from the primary: %s", change != NULL ? change : "");
+    }
+}
+
+enum err site_review(struct site_run *run, const struct site_view *peer)
+{
+    struct site_record *record = &run->record;
+    assert(record->needs_review && record->is_settled);
+    json_auto_t *wider = json_array();
+    struct site_copy copy = {
+        .run = run, .follows_recovery = record->peer_root != peer->root, .wider = wider};
+    struct search search = {.copy = &copy};
+    /* Otherwise the primary has missed nothing, and every difference is its own change. */
+    if (copy.follows_recovery || record->copied_version != run->own.version)
+        TRY(site_compare_access(&copy));
+    enum err err = copy.wider_count > 0 ? site_visit_all(run, find_lacking, &search) : OK;
+    if (search.has_found) {
+        report(run, &copy);
+        return OK;
+    }
+    if (err != OK)
+        return err == ERR_WOULD_BLOCK ? OK : err;
+    record->needs_review = false;
+    return site_run_store(run);
+}

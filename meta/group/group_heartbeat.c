@@ -111,7 +111,7 @@ static void describe_replicas(const struct meta_group *group, struct host_word *
         const struct meta_server *server = r->drives[i]->server;
         if (server == NULL || server->failed || word->replica_count == GROUP_REPLICAS_MAX)
             continue;
-        uint64_t term = server_effective_term(server);
+        uint64_t term = server_leader_term_min(server);
         word->term = term > word->term ? term : word->term;
         uint64_t id = server->options.replica_id;
         word->replicas[word->replica_count++] = (struct host_replica){

@@ -49,9 +49,9 @@ static uint64_t known_leader(const struct meta_group *group, uint64_t *out_term)
     for (uint32_t i = 0; i < group->replica_count; i++) {
         const struct meta_server *server = group->replicas[i];
         if (server->failed || server->stopping || server->driver == NULL ||
-            server_effective_term(server) < *out_term)
+            server_leader_term_min(server) < *out_term)
             continue;
-        *out_term = server_effective_term(server);
+        *out_term = server_leader_term_min(server);
         leader = raft_leader(server->raft);
     }
     return leader;

@@ -327,7 +327,7 @@ static void obey(struct io *io, struct reconciler *r, const struct group_host *l
     uint64_t unwanted = leader->word.unwanted;
     struct group_drive *drive = unwanted == 0 ? NULL : drive_of(r, unwanted);
     if (drive == NULL || drive->server->failed ||
-        leader->word.term < server_effective_term(drive->server))
+        leader->word.term < server_leader_term_min(drive->server))
         return;
     if (running > 1 || (leader->flags & HEARTBEAT_RETIRED) != 0)
         group_delete_replica(io, r, drive);

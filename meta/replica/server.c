@@ -139,7 +139,7 @@ bool server_stalls_for_space(const struct meta_server *server)
     return status.commit_index < status.last_index;
 }
 
-uint64_t server_effective_term(const struct meta_server *server)
+uint64_t server_leader_term_min(const struct meta_server *server)
 {
     return raft_leader(server->raft) != 0 ? server->term : server->durable_term;
 }

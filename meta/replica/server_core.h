@@ -147,7 +147,7 @@ enum err server_propose_entry(struct meta_server *server, const struct entry_hea
 bool server_stalls_for_space(const struct meta_server *server);
 /* The term below which this replica's host disregards a leader. A candidate whose drive is full or
  * hangs cannot store its new term. It then sends nothing, and the former leader stays in office. */
-uint64_t server_effective_term(const struct meta_server *server);
+uint64_t server_leader_term_min(const struct meta_server *server);
 /* A write of the log has been outstanding for two seconds. */
 bool server_log_hangs(const struct meta_server *server, uint64_t now_ns);
 /* The membership in force at `index`, which the log must not have been cut beyond. */

@@ -329,7 +329,7 @@ MUTANTS = (
     Mutant("uninvited-host-makes-a-replica", "meta/group/group_reconcile.c",
            "return (leader->flags & HEARTBEAT_INVITED) != 0;", "return true;", ("test_replica_cap",)),
     Mutant("late-order-deletes-a-voter", "meta/group/group_reconcile.c",
-           "leader->word.term < server_effective_term(drive->server)", "false", ("test_replica_cap",)),
+           "leader->word.term < server_leader_term_min(drive->server)", "false", ("test_replica_cap",)),
     Mutant("unstored-term-hides-the-leader", "meta/replica/server.c", "server->term : server->durable_term",
            "server->term : server->term", ("test_replica_cap",)),
     Mutant("copying-host-forgets-the-leader", "meta/group/group_heartbeat.c", "group_hosts_complain(io, group);", "",

@@ -241,6 +241,14 @@ static void the_last_host_recovers_every_range(struct world *world)
     start_and_unite(world, 2, 3);
 }
 
+/* A power cut may keep the log writes that are in flight on a slow drive. These take their
+ * place. */
+static void pad_log(struct world *world, struct host *host, const char *path)
+{
+    for (unsigned i = 0; i < 16; i++)
+        CHECK(world, put(host, path, 4, SMALL));
+}
+
 /* The survivor's replica has missed a write, and that its lease was closed. Its host stored a
  * shard, so the block is in a volume that stays in use. */
 static void blocks_of_lost_writes_stay_until_the_loss_is_accepted(struct world *world)
@@ -250,8 +258,7 @@ static void blocks_of_lost_writes_stay_until_the_loss_is_accepted(struct world *
     split_at(first, "m");
     sim_set_fault(survivor->machine,
                   &(struct sim_fault){.prefix = "/d1/ranges", .latency_ns = 400 * SECOND_NS});
-    for (unsigned i = 0; i < 16; i++) /* a power cut may keep the log writes that are in flight */
-        CHECK(world, put(first, "/bucket/padding", 4, SMALL));
+    pad_log(world, first, "/bucket/padding");
     CHECK(world, put(first, "/bucket/missed", 3, LARGE));
     stop(first);
     start(first);
@@ -437,8 +444,7 @@ static void a_split_that_only_the_log_of_the_source_has_divides_the_range(struct
     pass_time(world, SECOND_NS);
     struct sim_fault hang = {.prefix = "/d1/meta", .latency_ns = 400 * SECOND_NS};
     sim_set_fault(last->machine, &hang);
-    for (unsigned i = 0; i < 16; i++) /* a power cut may keep the log writes that are in flight */
-        CHECK(world, put(first, "/bucket/b", 4, SMALL));
+    pad_log(world, first, "/bucket/b");
     hang.prefix = "/d1/ranges";
     for (uint32_t i = 0; i < 2; i++)
         sim_set_fault(world->hosts[i].machine, &hang);

@@ -262,6 +262,7 @@ void drive_extent_abandon(struct drive *drive, struct segment_file *segment, uin
                           uint64_t used_bytes);
 /* No more reservations; sealed by a tick once every extent is done. May be called again. */
 void drive_segment_close(struct drive *drive, struct segment_file *segment);
+bool drive_has_unread(struct drive *drive);
 /* Nothing that recovery could not read is needed any more: its segments may be sealed. */
 void drive_give_up_unread(struct drive *drive);
 /* Write the trailers of closing segments that are done, delete sealed ones without records, punch

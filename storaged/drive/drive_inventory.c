@@ -61,7 +61,6 @@ void inventory_note_complete(struct io *io, struct drive *drive)
     encode_note(drive, &note);
     /* A lost note costs another comparison. */
     (void)drive_index_put_note(io, drive, NOTE_INVENTORY, bytes_slice(&note));
-    drive_give_up_unread(drive);
     if (atomic_exchange(&drive->health.lacks_shards, false))
         log_info("repair: all shards of the drive are restored directory=%s", drive->directory);
 }

@@ -386,6 +386,16 @@ void drive_segment_close(struct drive *drive, struct segment_file *segment)
     pthread_mutex_unlock(&drive->mutex);
 }
 
+bool drive_has_unread(struct drive *drive)
+{
+    bool found = false;
+    pthread_mutex_lock(&drive->mutex);
+    for (uint32_t i = 0; i < drive->segment_count; i++)
+        found |= drive->segments[i]->has_unread;
+    pthread_mutex_unlock(&drive->mutex);
+    return found;
+}
+
 void drive_give_up_unread(struct drive *drive)
 {
     pthread_mutex_lock(&drive->mutex);

@@ -7,8 +7,8 @@
  * logged.
  *
  * A read error may pass. A segment that could not be read completely therefore stays unsealed and
- * keeps its watermark, so that the next start scans it again, until the drive is found to hold
- * every shard that it should (drive_inventory.h). */
+ * keeps its watermark, so that the next start scans it again, until nothing can be missing because
+ * of it (inventory.h). */
 #pragma once
 #include "drive_index.h"
 

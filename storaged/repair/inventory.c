@@ -3,8 +3,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "damage.h"
 #include "drive_inventory.h"
 #include "drives.h"
+#include "meta/recovery.h"
 #include "needed.h"
 #include "placement.h"
 #include "runtime/task.h"
@@ -15,13 +17,15 @@ enum {
     PAUSE_MS = 1000,  /* between comparisons, */
     PAUSE_FACTOR = 4, /* plus this many times the duration of the last one, */
     PAUSE_MS_MAX = 600000,
-    RANGE_PAUSE_MS = 16000, /* to which PAUSE_MS doubles while only a key range is missing */
+    RANGE_PAUSE_MS = 16000,  /* to which PAUSE_MS doubles while only a key range is missing */
+    UNREAD_PAUSE_MS = 30000, /* also lets a new coordinator learn of the damage */
 };
 
 struct inventory {
     struct storage *storage;
     struct drive *drive;
     bool has_logged;
+    bool is_complete; /* a comparison has found every shard */
     uint64_t base_ms; /* of the pause */
     /* Of this comparison: */
     uint64_t missing; /* shards */
@@ -95,6 +99,23 @@ static enum err compare(struct io *io, struct inventory *inventory)
     return OK;
 }
 
+/* The comparison covers only the drive's present slots. An unread record could also be the last
+ * copy of a shard that has moved away (I112), or of a block that a recovery has forgotten. */
+static enum err give_up_unread(struct io *io, struct task *task, const struct inventory *inventory)
+{
+    struct meta_recovery recovery;
+    TRY(meta_recovery_find(io, inventory->storage->meta, &recovery));
+    struct damage_list *damage = mem_new(struct damage_list);
+    bool may_be_needed =
+        recovery.holds || damage_fetch(io, inventory->storage, damage) != OK || damage->count > 0;
+    mem_free(damage);
+    task->pause_ms = UNREAD_PAUSE_MS;
+    if (may_be_needed)
+        return OK;
+    drive_give_up_unread(inventory->drive);
+    return task_done(task);
+}
+
 static enum err step(struct io *io, struct task *task)
 {
     struct inventory *inventory = task->state;
@@ -103,11 +124,15 @@ static enum err step(struct io *io, struct task *task)
     task->subject = drive->directory;
     if (atomic_load(&drive->health.fenced))
         return task_done(task);
+    if (inventory->is_complete)
+        return give_up_unread(io, task, inventory);
     inventory->base_ms = PAUSE_MS;
     TRY(compare(io, inventory));
     if (inventory->missing == 0 && !inventory->has_gaps) {
         inventory_note_complete(io, drive);
-        return task_done(task);
+        inventory->is_complete = true;
+        task->pause_ms = UNREAD_PAUSE_MS;
+        return drive_has_unread(drive) ? OK : task_done(task);
     }
     if (inventory->missing > 0 && !inventory->has_logged)
         log_error("repair: a drive has lost shards, rebuilding them from the other drives "

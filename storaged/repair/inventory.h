@@ -4,7 +4,10 @@
  * The scrub would find them only within its schedule. Instead, the drive is compared with the
  * metadata at once and what it lacks is reported to repair, until a comparison finds nothing. Only
  * that result is stored (a note in the index), so a restart of either host loses no work. While
- * shards are known to be missing, `lacks_shards` is set in the drive's health on every host. */
+ * shards are known to be missing, `lacks_shards` is set in the drive's health on every host.
+ *
+ * Segments that recovery could not read completely are released for sealing afterwards, once no
+ * block of the cluster is known to be damaged and no recovery hold is on. */
 #pragma once
 #include "storage.h"
 

@@ -27,6 +27,7 @@ struct meta_group {
     pthread_mutex_t mutex; /* callers may be on several threads */
     struct drive_record drives[FAKE_DRIVES_MAX];
     uint32_t drive_count;
+    bool holds; /* of a recovery */
     struct volume volumes[FAKE_VOLUMES_MAX];
     uint32_t volume_count;
     struct fake_lease leases[FAKE_MAX];
@@ -315,11 +316,16 @@ enum err meta_volume_count(struct io *io, struct meta_client *client, struct vol
     return ERR_UNSUPPORTED;
 }
 
+void fake_meta_set_hold(struct meta_group *server, bool holds)
+{
+    server->holds = holds;
+}
+
 enum err meta_recovery_find(struct io *io, struct meta_client *client,
                             struct meta_recovery *out_recovery)
 {
-    (void)io, (void)client;
-    *out_recovery = (struct meta_recovery){.holds = false};
+    (void)io;
+    *out_recovery = (struct meta_recovery){.holds = client->server->holds};
     return OK;
 }
 

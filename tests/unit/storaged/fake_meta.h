@@ -17,6 +17,8 @@ void fake_meta_delete(struct meta_group *server, struct block_id block);
 void fake_meta_delete_after_split(struct meta_group *server, struct block_id block);
 /* While it is down, meta_volume_blocks_available lacks blocks. */
 void fake_meta_set_range_down(struct meta_group *server, bool is_down);
+/* Turn the hold of a recovery on or off. */
+void fake_meta_set_hold(struct meta_group *server, bool holds);
 /* Enable backups, with a catalog that has no rows and last changed at `index`. */
 void fake_meta_set_catalog(struct meta_group *server, uint64_t index);
 uint32_t fake_meta_free_count(const struct meta_group *server);

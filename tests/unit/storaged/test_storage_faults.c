@@ -632,10 +632,14 @@ static void delete_everything(struct io *io, struct node *node)
     assert_int_equal(node_start(io, node), OK);
     struct drive *drive = node->storage->drives[0];
     assert_true(atomic_load(&drive->health.lacks_shards));
+    fake_meta_set_hold(node->server, true);
     for (unsigned i = 0; i < BLOCKS; i++)
         fake_meta_delete(node->server, f->blocks[i].ref.id);
     assert_int_equal(io_sleep_ms(io, 60000), OK);
     assert_false(atomic_load(&drive->health.lacks_shards));
+    assert_true(drive_has_unread(drive));
+    fake_meta_set_hold(node->server, false);
+    assert_int_equal(io_sleep_ms(io, 60000), OK);
     assert_int_equal(drive_contents_of(drive).segment_count, 0);
     node_stop(io, node);
 }

@@ -4,6 +4,7 @@
 #include "meta/lost_found_bucket.h"
 #include "site_links.h"
 #include "site_progress.h"
+#include "site_review.h"
 #include "site_role.h"
 
 enum { ATTEMPTS_MAX = 10, SETTLE_MS_MAX = 3000, OBSTACLE_MS_MAX = 10000, OBSTACLE_POLL_MS = 250 };
@@ -163,6 +164,11 @@ static enum err resume(struct site_run *run, const void *argument)
         return site_refuse(run, "this site is not the standby; run the command there");
     if (!run->record.needs_review)
         return OK;
+    json_auto_t *row = NULL;
+    TRY(site_progress_load(run, &row));
+    if (!site_review_is_reported(&run->record, row))
+        return site_refuse(run,
+                           "the users have not been compared yet; see `shale admin site status`");
     run->record.needs_review = false;
     return site_run_store(run);
 }

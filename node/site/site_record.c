@@ -24,9 +24,9 @@ static void walk_record(struct codec *codec, struct site_record *record)
 {
     codec_version(codec, RECORD_VERSION);
     CODEC_NUMBER(codec, record->role, SITE_LEAVING);
-    uint64_t *numbers[] = {&record->epoch,     &record->pair_id,       &record->paired_ms,
-                           &record->since_ms,  &record->switch_id,     &record->offer,
-                           &record->peer_root, &record->copied_version};
+    uint64_t *numbers[] = {&record->epoch,     &record->pair_id,        &record->paired_ms,
+                           &record->since_ms,  &record->switch_id,      &record->offer,
+                           &record->peer_root, &record->copied_version, &record->reviewed_root};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_u64(codec, numbers[i]);
     CODEC_NUMBER(codec, record->is_settled, 1);
@@ -102,6 +102,8 @@ json_t *site_view_json(const struct site_view *view)
     json_t *json =
         json_pack("{s:s, s:b, s:b, s:b}", "role", site_role_name(view->role), "settled",
                   view->is_settled, "recovered", view->is_recovered, "review", view->needs_review);
+    site_set(json, "forced", json_boolean(view->is_forced));
+    site_set(json, "reviewed_root", site_id_json(view->reviewed_root));
     site_set_number(json, "epoch", view->epoch);
     site_set_number(json, "since_ms", view->since_ms);
     site_set_number(json, "now_ms", view->now_ms);
@@ -121,6 +123,8 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .switch_id = site_id(json, "switch"),
                              .offer = site_id(json, "offer"),
                              .is_settled = site_flag(json, "settled"),
+                             .is_forced = site_flag(json, "forced"),
+                             .reviewed_root = site_id(json, "reviewed_root"),
                              .needs_review = site_flag(json, "review"),
                              .is_recovered = site_flag(json, "recovered"),
                              .root = site_id(json, "root"),

@@ -36,11 +36,12 @@ struct site_record {
     uint64_t own_root, peer_root;
     /* After stepping down: the version of its settings that the peer is known to have copied. */
     uint64_t copied_version;
-    bool is_settled;      /* the buckets agree with this record */
-    bool is_forced;       /* promoted; nothing is exchanged until the peer is ready for it */
-    bool needs_snapshots; /* it has stepped down, and has not yet saved its state */
-    bool is_rejoining;    /* it has stepped down, and has not yet copied the new settings */
-    bool has_unsent;      /* it has stepped down, and is not yet known to have sent everything */
+    uint64_t reviewed_root; /* the peer's, when the last review began */
+    bool is_settled;        /* the buckets agree with this record */
+    bool is_forced;         /* promoted; nothing is exchanged until the peer is ready for it */
+    bool needs_snapshots;   /* it has stepped down, and has not yet saved its state */
+    bool is_rejoining;      /* it has stepped down, and has not yet copied the new settings */
+    bool has_unsent;        /* it has stepped down, and is not yet known to have sent everything */
     bool needs_review; /* the promoted peer may have users that were removed here (site_review.h) */
 
     char peer_cluster[SITE_CLUSTER_CHARS + 1];
@@ -62,7 +63,8 @@ struct replication_target site_record_target(const struct site_record *record);
 struct site_view {
     enum site_role role;
     uint64_t epoch, since_ms, switch_id, offer;
-    bool is_settled, needs_review;
+    bool is_settled, is_forced, needs_review;
+    uint64_t reviewed_root;
     bool is_recovered;    /* a primary whose root has been recovered or restored in this role */
     uint64_t root;        /* changes with each recovery or restore of the root */
     uint64_t incarnation; /* the same for the root and every key range */

@@ -31,7 +31,17 @@ static void report(struct site_run *run, const struct site_copy *copy)
     }
 }
 
-enum err site_review(struct site_run *run, const struct site_view *peer)
+static uint64_t review_id(const struct site_record *record)
+{
+    return record->epoch ^ record->reviewed_root;
+}
+
+bool site_review_is_reported(const struct site_record *record, const json_t *progress)
+{
+    return site_id(progress, "review") == review_id(record);
+}
+
+enum err site_review(struct site_run *run, const struct site_view *peer, json_t *progress)
 {
     struct site_record *record = &run->record;
     assert(record->needs_review && record->is_settled);
@@ -39,16 +49,21 @@ enum err site_review(struct site_run *run, const struct site_view *peer)
     struct site_copy copy = {
         .run = run, .follows_recovery = record->peer_root != peer->root, .wider = wider};
     struct search search = {.copy = &copy};
-    /* Otherwise the primary has missed nothing, and every difference is its own change. */
-    if (copy.follows_recovery || record->copied_version != run->own.version)
+    /* If the primary has missed nothing, every difference is its own change. */
+    if (peer->is_forced && (copy.follows_recovery || record->copied_version != run->own.version))
         TRY(site_compare_access(&copy));
     enum err err = copy.wider_count > 0 ? site_visit_all(run, find_lacking, &search) : OK;
     if (search.has_found) {
         report(run, &copy);
+        site_set(progress, "review", site_id_json(review_id(record)));
         return OK;
     }
-    if (err != OK)
-        return err == ERR_WOULD_BLOCK ? OK : err;
+    if (err == ERR_WOULD_BLOCK) {
+        site_problem(run, "nothing is copied until every key range of the standby can tell whether "
+                          "it has unsent versions");
+        return OK;
+    }
+    TRY(err);
     record->needs_review = false;
     return site_run_store(run);
 }

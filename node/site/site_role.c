@@ -26,20 +26,28 @@ static bool is_superseded(const struct site_record *record, const struct site_co
                                                : !contact->wins_ties);
 }
 
+static void begin_review(struct site_record *record, const struct site_view *peer)
+{
+    record->needs_review = true;
+    record->reviewed_root = peer->root;
+}
+
 static bool react_as_primary(struct site_record *record, const struct site_contact *contact)
 {
     const struct site_view *peer = &contact->peer;
     if (is_superseded(record, contact)) {
         site_role_take(record, SITE_STANDBY, peer->epoch, &contact->own);
         record->needs_snapshots = record->is_rejoining = record->has_unsent = true;
-        record->needs_review = true;
+        begin_review(record, peer);
         record->copied_version =
             contact->own.is_recovered ? SITE_VERSION_UNKNOWN : contact->copied_version;
         return true;
     }
     if (peer->role != SITE_STANDBY || peer->epoch != record->epoch)
         return false;
-    if (record->is_forced && peer->is_settled && !peer->needs_review) {
+    /* A restored site can be promoted to the standby's epoch, of which the standby may not know. */
+    bool has_reviewed = !peer->needs_review && peer->reviewed_root == contact->own.root;
+    if (record->is_forced && peer->is_settled && has_reviewed) {
         record->is_forced = record->is_settled = false;
         return true;
     }
@@ -57,9 +65,13 @@ static bool react_as_standby(struct site_record *record, const struct site_conta
     const struct site_view *peer = &contact->peer;
     if (site_role_leads(peer->role)) {
         bool ends_handover = record->offer != 0 && peer->is_settled;
-        if (peer->epoch < record->epoch || (peer->epoch == record->epoch && !ends_handover))
+        bool is_promoted = peer->is_forced && !peer->is_recovered &&
+                           (peer->epoch > record->epoch || peer->root != record->reviewed_root);
+        if (peer->epoch < record->epoch ||
+            (peer->epoch == record->epoch && !ends_handover && !is_promoted))
             return false;
-        record->needs_review |= peer->epoch > record->epoch && peer->root != record->peer_root;
+        if (is_promoted)
+            begin_review(record, peer);
         record->epoch = peer->epoch;
         record->offer = 0;
         return true;

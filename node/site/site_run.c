@@ -46,6 +46,8 @@ static void adopt_record(struct site_run *run)
     own->switch_id = record->switch_id;
     own->offer = record->offer;
     own->is_settled = record->is_settled;
+    own->is_forced = record->is_forced;
+    own->reviewed_root = record->reviewed_root;
     own->needs_review = record->needs_review;
     own->is_recovered = site_role_leads(record->role) && record->own_root != own->root;
     meta_client_free(run->meta);

@@ -109,10 +109,11 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
 {
     struct site_progress progress;
     if (run->record.needs_review)
-        TRY(note(run, "compare the users", site_review(run, peer)));
+        TRY(note(run, "compare the users", site_review(run, peer, tenure->progress)));
     if (run->record.needs_review)
-        return OK;
-    TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
+        tenure->has_copy = false;
+    else
+        TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(tenure->progress, &progress);
     if (!tenure->has_copy)

@@ -567,11 +567,34 @@ def test_withdrawn_access_does_not_return_for_later_objects(two, tmp_path, loss,
     assert "not the standby" in admin(primary, "site", "resume", status=1)
     assert can_read(primary, key, "old") and contents(primary, "data") == {"old": b"old"}
     assert not can_read(standby, key, "secret")
+    fill(primary, "data", meanwhile=b"waits")
+    wait(lambda: all(status_of(host)["backlog"]["versions"] > 0 for host in two), a, b)
 
     admin(primary, *withdraw)
     wait(lambda: "secret" in contents(primary, "data"), a, b)
     assert not any(can_read(host, key, "secret") for host in two)
     wait(lambda: up_to(standby) > 0 and not any(status_of(host)["problems"] for host in two), a, b)
+
+
+@pytest.mark.full
+def test_a_site_that_is_promoted_to_the_standbys_epoch_is_reviewed(two, tmp_path):
+    a, b = two
+    key = new_key(b, "ann")
+    fill(b, "data", old=b"old")
+    add(b, a)
+    wait(lambda: can_read(a, key, "old"), a, b)
+    backups = back_up(a, tmp_path)
+    admin(b, "site", "switch")
+    admin(a, "user", "remove", "ann")
+    fill(a, "data", secret=b"private")
+    wait(lambda: "secret" in contents(b, "data") and users(b) == [], a, b)
+    b.stop()
+    restore_without_catalog(a, backups)
+    admin(a, "site", "promote", "--accept-loss")
+    b.start()
+    wait(lambda: "user ann: added" in problems(b), a, b)
+    assert status_of(a)["epoch"] == status_of(b)["epoch"] == 2
+    assert users(b) == [] and contents(a, "data") == {"old": b"old"}
 
 
 @pytest.mark.full

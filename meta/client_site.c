@@ -40,10 +40,9 @@ enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bo
 {
     struct site_fence fence;
     TRY(find_fence(io, client, &fence));
-    uint64_t root = fence.root;
-    if (fence.leads)
-        TRY(meta_site_root(io, client, &root));
-    *out_defers = fence.is_forced || root != fence.root;
+    uint64_t root = 0;
+    TRY(meta_site_root(io, client, &root));
+    *out_defers = fence.is_forced || fence.has_old_users || root != fence.root;
     return OK;
 }
 

@@ -213,6 +213,8 @@ int admin_site_promote(struct admin_run *run)
         return status;
     if (has_role(site, "standby"))
         warn_of_promotion(site);
+    else if (!run->accept_loss)
+        show_list(site, "problems", "problem_count", "problem", stderr);
     return change(run, run->accept_loss ? "/site/promote?accept_loss=true" : "/site/promote",
                   "primary");
 }

@@ -10,8 +10,8 @@ void codec_site_fence(struct codec *codec, struct site_fence *fence)
     codec_version(codec, FENCE_VERSION);
     codec_u64(codec, &fence->token);
     CODEC_NUMBER(codec, fence->is_closed, 1);
-    CODEC_NUMBER(codec, fence->leads, 1);
     CODEC_NUMBER(codec, fence->is_forced, 1);
+    CODEC_NUMBER(codec, fence->has_old_users, 1);
     codec_u64(codec, &fence->root);
     codec_text(codec, fence->primary, sizeof fence->primary);
 }

@@ -163,7 +163,7 @@ static enum err resume(struct site_run *run, const void *argument)
     if (run->record.role != SITE_STANDBY)
         return site_refuse(run, "this site is not the standby; run the command there");
     if (!run->record.needs_review)
-        return OK;
+        return site_refuse(run, "no review of users is waiting");
     json_auto_t *row = NULL;
     TRY(site_progress_load(run, &row));
     if (!site_review_is_reported(&run->record, row))

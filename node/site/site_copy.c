@@ -159,8 +159,14 @@ static void note_if_wider(struct site_copy *copy, const struct site_section *sec
 {
     bool is_wider = (section->grants && json_object_size(item->wanted) > 0) ||
                     (section->restricts && item->own != NULL);
-    if (is_wider && copy->wider_count++ < SITE_PROBLEMS_MAX)
-        (void)json_array_append_new(copy->wider, describe_change(section, item));
+    if (!is_wider)
+        return;
+    json_auto_t *line = describe_change(section, item);
+    if (copy->logs_wider)
+        log_warn("site: the primary may grant more than this site change=\"%s\"",
+                 json_string_value(line));
+    if (copy->wider_count++ < SITE_PROBLEMS_MAX)
+        (void)json_array_append(copy->wider, line); /* only memory can fail */
 }
 
 static enum err apply_item(struct site_copy *copy, const struct site_section *section,

@@ -23,6 +23,7 @@ struct site_copy {
      * the primary may grant more than this site. */
     json_t *wider;
     uint32_t wider_count;
+    bool logs_wider; /* all of them */
     /* The results. */
     bool has_failed;    /* an item could not be applied */
     bool is_incomplete; /* that, or one has to wait */

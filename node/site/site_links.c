@@ -89,7 +89,7 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
     struct replication_target target;
     describe_target(io, run, bucket, link, &sealed, &target);
     target.is_held |= wanted.is_held;
-    target.is_paused = target.is_held || run->record.is_forced || wanted.state == LINK_DISCARDED;
+    target.is_paused = target.is_held || site_pauses_links(run) || wanted.state == LINK_DISCARDED;
     TRY(link == NULL ? replication_draft_add_link(io, draft, &target, &link)
                      : replication_draft_set_target(draft, link, &target));
     link->id = wanted.id;

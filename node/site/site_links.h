@@ -23,6 +23,11 @@ struct site_link {
 /* `out_draft` may be NULL. */
 enum err site_link_read(struct io *io, struct site_run *run, const struct bucket *bucket,
                         struct site_link *out_link, struct replication_draft **out_draft);
+/* Whether every link is paused, because the other site copies no settings for now. */
+static inline bool site_pauses_links(const struct site_run *run)
+{
+    return run->record.is_forced || run->own.is_recovered;
+}
 /* Also renews the address and the credentials from the record. ERR_LIMIT: too many links. */
 enum err site_link_write(struct io *io, struct site_run *run, const struct bucket *bucket,
                          enum site_link_state state, uint64_t id);

@@ -10,9 +10,8 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
 {
     struct link_status status;
     TRY(site_link_status(io, run, bucket, draft, link.id, &status));
-    /* A promotion pauses every link by itself. */
     if (link.is_paused && status.sum.backlog.versions > 0 && run->record.is_settled &&
-        !run->record.is_forced)
+        !site_pauses_links(run))
         site_set(item, "paused", json_true());
     site_set_number(item, "up_to_ms", status.up_to_ms);
     site_set(item, "drained", json_boolean(status.is_drained));

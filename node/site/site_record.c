@@ -48,7 +48,7 @@ void site_record_encode(struct bytes *out, const struct site_record *record)
     struct site_fence fence = {.token = record->token,
                                .is_closed =
                                    record->role == SITE_STANDBY || record->role == SITE_SWITCHING,
-                               .leads = site_role_leads(record->role),
+                               .has_old_users = record->has_old_users,
                                .is_forced = record->is_forced,
                                .root = record->own_root};
     AUTO_STRING url = site_record_url(record);
@@ -71,6 +71,7 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
     TRY(codec_finish(&codec, "site record"));
     record.token = fence.token;
     record.is_forced = fence.is_forced;
+    record.has_old_users = fence.has_old_users;
     record.own_root = fence.root;
     *out_record = record;
     return OK;

@@ -39,6 +39,7 @@ struct site_record {
     uint64_t reviewed_root; /* the peer's, when the last review began */
     bool is_settled;        /* the buckets agree with this record */
     bool is_forced;         /* promoted; nothing is exchanged until the peer is ready for it */
+    bool has_old_users;     /* as in struct site_fence */
     bool needs_snapshots;   /* it has stepped down, and has not yet saved its state */
     bool is_rejoining;      /* it has stepped down, and has not yet copied the new settings */
     bool has_unsent;        /* it has stepped down, and is not yet known to have sent everything */

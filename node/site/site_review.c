@@ -46,8 +46,10 @@ enum err site_review(struct site_run *run, const struct site_view *peer, json_t 
     struct site_record *record = &run->record;
     assert(record->needs_review && record->is_settled);
     json_auto_t *wider = json_array();
-    struct site_copy copy = {
-        .run = run, .follows_recovery = record->peer_root != peer->root, .wider = wider};
+    struct site_copy copy = {.run = run,
+                             .follows_recovery = record->peer_root != peer->root,
+                             .wider = wider,
+                             .logs_wider = !site_review_is_reported(record, progress)};
     struct search search = {.copy = &copy};
     /* If the primary has missed nothing, every difference is its own change. */
     if (peer->is_forced && (copy.follows_recovery || record->copied_version != run->own.version))

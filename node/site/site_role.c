@@ -11,7 +11,7 @@ void site_role_take(struct site_record *record, enum site_role role, uint64_t ep
     record->switch_id = record->offer = 0;
     record->is_settled = record->is_forced = false;
     record->needs_snapshots = record->is_rejoining = record->has_unsent = false;
-    record->needs_review = false;
+    record->needs_review = record->has_old_users = false;
 }
 
 /* Two promotions without contact can choose the same epoch. The later one holds. */
@@ -38,6 +38,7 @@ static bool react_as_primary(struct site_record *record, const struct site_conta
     if (is_superseded(record, contact)) {
         site_role_take(record, SITE_STANDBY, peer->epoch, &contact->own);
         record->needs_snapshots = record->is_rejoining = record->has_unsent = true;
+        record->has_old_users = true;
         begin_review(record, peer);
         record->copied_version =
             contact->own.is_recovered ? SITE_VERSION_UNKNOWN : contact->copied_version;

@@ -36,7 +36,7 @@ static void collect_problems(struct site_run *run, const json_t *row)
     uint64_t checked_ms = site_number(row, "checked_ms");
     if (run->own.is_recovered)
         site_problem(run, "this site's metadata was recovered or restored, so the standby copies "
-                          "no settings; run `shale admin site promote` on the standby, or here to "
+                          "nothing; run `shale admin site promote` on the standby, or here to "
                           "go back to this site's users, keys and policies");
     if (site_peer_may_write(&run->record, row))
         site_problem(run, "the other site has not confirmed the promotion, and may still accept "

@@ -96,10 +96,14 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     tenure->has_copy = !copy.is_incomplete;
     tenure->copied_own = run->own;
     tenure->copied_peer = *peer;
-    if (copy.has_failed || !site_copy_may_lose(&copy))
+    bool has_rejoined = !copy.has_failed && site_copy_may_lose(&copy);
+    if (!has_rejoined && !record->has_old_users)
         return OK;
-    record->peer_root = peer->root;
-    record->is_rejoining = false;
+    record->has_old_users = false;
+    if (has_rejoined) {
+        record->peer_root = peer->root;
+        record->is_rejoining = false;
+    }
     return site_run_store(run);
 }
 
@@ -148,7 +152,8 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
 {
     const struct site_record *record = &run->record;
     if (peer->role == SITE_STANDBY && peer->offer == 0 && record->offer == 0)
-        site_problem(run, "both sites are standbys; run `shale admin site promote` on one");
+        site_problem(run, "both sites are standbys; run `shale admin site promote` on one, "
+                          "preferably the one that was not recovered");
     else if (peer->is_recovered)
         site_problem(run, "the primary's metadata was recovered or restored, so its settings may "
                           "be outdated and are not copied; run `shale admin site promote` here, "
@@ -179,6 +184,9 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
         const char *text = json_string_value(json_array_get(problems, i));
         site_problem(run, "at the standby: %s", text != NULL ? text : "");
     }
+    if (site_number(reported, "problem_count") > json_array_size(problems))
+        run->problem_count +=
+            (uint32_t)(site_number(reported, "problem_count") - json_array_size(problems));
     return OK;
 }
 
@@ -263,7 +271,7 @@ static enum err store_progress(struct site_run *run, struct tenure *tenure)
 }
 
 /* A new token fences whatever an earlier worker still has on its way. A recovered standby may have
- * lost the marks of its buckets. */
+ * lost the marks of its buckets, and a recovered primary pauses its links. */
 static enum err begin_tenure(struct site_run *run, struct tenure *tenure)
 {
     struct site_record *record = &run->record;
@@ -271,8 +279,10 @@ static enum err begin_tenure(struct site_run *run, struct tenure *tenure)
     if (record->role == SITE_STANDBY && record->own_root != run->own.root) {
         record->own_root = run->own.root;
         record->is_settled = false;
+        record->has_old_users = true;
         record->offer = 0;
     }
+    record->is_settled &= !run->own.is_recovered;
     TRY(site_run_store(run));
     return site_progress_load(run, &tenure->progress);
 }

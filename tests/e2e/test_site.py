@@ -510,6 +510,7 @@ def test_a_restored_primary_removes_nothing_until_one_site_is_chosen(two, tmp_pa
         wait(lambda: "user departed: added" in problems(b), b)
         assert users(b) == [] and contents(a, "early") == {"first": b"1"}
         admin(b, "site", "resume")
+        assert "no review" in admin(b, "site", "resume", status=1)
     everything = [{"first": b"1", "second": b"2"}, {"third": b"3"}]
     wait(lambda: all([contents(host, name) for name in ("early", "late")] == everything for host in two), a, b)
     wait(lambda: users(a) == users(b) == (["departed"] if chosen == "restored" else []), a, b)
@@ -521,6 +522,10 @@ WITHDRAWALS = {
     "key": lambda key: ("key", "remove", key["access_key"]),
     "permission": lambda key: ("user", "set", "ann", "writeonly"),
 }
+
+
+def is_deferred(sender):
+    return "do not agree" in str(sender.admin("/replication?bucket=data"))
 
 
 def can_read(host, key, name):
@@ -552,7 +557,7 @@ def test_withdrawn_access_does_not_return_for_later_objects(two, tmp_path, loss,
     if loss == "restore":
         wait(lambda: "secret" in contents(b, "data") and not can_read(b, key, "old"), a, b)
         restore_without_catalog(a, backups)
-        wait(lambda: "do not agree" in str(b.admin("/replication?bucket=data")), b)
+        wait(lambda: is_deferred(b), b)
         admin(a, "site", "promote", "--accept-loss")
         primary, standby = a, b
     else:
@@ -577,7 +582,8 @@ def test_withdrawn_access_does_not_return_for_later_objects(two, tmp_path, loss,
 
 
 @pytest.mark.full
-def test_a_site_that_is_promoted_to_the_standbys_epoch_is_reviewed(two, tmp_path):
+@pytest.mark.parametrize("has_contact", [True, False])
+def test_a_site_that_is_restored_to_an_earlier_epoch_is_reviewed(two, tmp_path, has_contact):
     a, b = two
     key = new_key(b, "ann")
     fill(b, "data", old=b"old")
@@ -588,13 +594,38 @@ def test_a_site_that_is_promoted_to_the_standbys_epoch_is_reviewed(two, tmp_path
     admin(a, "user", "remove", "ann")
     fill(a, "data", secret=b"private")
     wait(lambda: "secret" in contents(b, "data") and users(b) == [], a, b)
-    b.stop()
+    if not has_contact:
+        b.stop()
     restore_without_catalog(a, backups)
+    if has_contact:
+        wait(lambda: "both sites are standbys" in problems(a) and is_deferred(b), a, b)
     admin(a, "site", "promote", "--accept-loss")
-    b.start()
+    if not has_contact:
+        b.start()
     wait(lambda: "user ann: added" in problems(b), a, b)
-    assert status_of(a)["epoch"] == status_of(b)["epoch"] == 2
+    assert status_of(a)["epoch"] == status_of(b)["epoch"] == (3 if has_contact else 2)
     assert users(b) == [] and contents(a, "data") == {"old": b"old"}
+
+
+@pytest.mark.full
+def test_objects_do_not_bypass_a_removal_at_a_restored_primary(two, tmp_path):
+    a, b = two
+    key = new_key(a, "ann")
+    fill(a, "data", old=b"old")
+    add(a, b)
+    wait(lambda: can_read(b, key, "old"), a, b)
+    restore_without_catalog(a, back_up(a, tmp_path))
+    wait(
+        lambda: "recovered or restored" in problems(b) and status_of(a)["peer"]["role"] and status_of(a)["settled"],
+        a,
+        b,
+    )
+    admin(a, "user", "remove", "ann")
+    fill(a, "data", secret=b"private")
+    assert "paused" in admin(a, "replication", "status", "data")
+    admin(b, "site", "promote", "--accept-loss")
+    wait(lambda: "user ann: added" in problems(a), a, b)
+    assert contents(b, "data") == {"old": b"old"}
 
 
 @pytest.mark.full

@@ -22,9 +22,9 @@ enum { SITE_URL_BYTES_MAX = 264 };
 struct site_fence {
     uint64_t token; /* never 0 */
     bool is_closed;
-    bool leads;                           /* it is the primary, or switching */
-    bool is_forced;                       /* promoted, and the other site has not confirmed it */
-    uint64_t root;                        /* meta_site_root when the site took its role */
+    bool is_forced;     /* promoted, and the other site has not confirmed it */
+    bool has_old_users; /* a standby that has not copied them since a recovery or a step-down */
+    uint64_t root;      /* meta_site_root when the site took its role */
     char primary[SITE_URL_BYTES_MAX + 1]; /* for messages; empty: a switch is in progress */
 };
 
@@ -41,8 +41,8 @@ struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t 
 /* A number that changes with each recovery or restore of the root. */
 enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root);
 
-/* Whether versions from the other site have to wait. A promoted or recovered primary may have users
- * that the other site has removed, and that site has yet to compare them (I275). */
+/* Whether versions from the other site have to wait. That is so while this site may have users that
+ * the other has removed (I275). */
 enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bool *out_defers);
 
 /* ERR_FENCED: the fence is closed. *out_cause then has the cause and the remedy, for the caller to

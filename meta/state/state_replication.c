@@ -6,7 +6,10 @@
 
 /* --- clock stamps --- */
 
-enum { SITE_MASK = (1 << CLOCK_SITE_BITS) - 1 };
+enum {
+    SITE_MASK = (1 << CLOCK_SITE_BITS) - 1,
+    TERM_MODULUS = 65521, /* a prime, because a recovery may change only the term's high bits */
+};
 
 static uint64_t with_site(uint64_t stamp, uint64_t site)
 {
@@ -19,7 +22,9 @@ uint64_t clock_stamp_next(struct change *change)
     assert(*last >= STAMP_CLOCK);
     uint64_t now = with_site(clock_stamp_of_ms(change->wall_ms), *last);
     *last = now > *last ? now : *last + SITE_MASK + 1;
-    return *last;
+    /* While a peer's clock keeps the stamps ahead of this one, they only count up. A recovery would
+     * then issue those of the lost entries again, which the peer may have. */
+    return with_site(*last, *last + change->applied.term % TERM_MODULUS);
 }
 
 void clock_stamps_begin(struct change *change, uint16_t site, uint64_t seen)

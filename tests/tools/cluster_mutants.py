@@ -545,6 +545,8 @@ MUTANTS = (
            "    probe.settings = &(struct link_settings){.region = \"us-east-1\"};\n"
            "    TRY(apply_settings(io, &probe, draft, link));\n    replication_draft_remove_link(draft, link->id);\n",
            SITES),
+    Mutant("recovery-repeats-ids", "meta/state/state_replication.c", "change->applied.term % TERM_MODULUS",
+           "change->applied.term", ("test_state_replication",)),
     Mutant("p6-promotion-waits-for-a-hung-request", "node/site/site_control.c", "(void)site_settle(run);", "", SITES),
     Mutant("p6-switch-ignores-the-backlog", "node/site/site_task.c", "if (progress.is_drained && ", "if (", SITES),
     Mutant("p10-standby-ignores-an-append", "meta/state/state_receive.c",

@@ -467,6 +467,28 @@ static void the_first_version_of_a_cluster_is_accepted(void **state)
     close_world();
 }
 
+/* Of the same write in one of several histories, which differ from its entry on. */
+static uint64_t stamp_in_epoch(uint64_t epoch)
+{
+    open_sites(true);
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    the.cluster.wall_ms += 60000;
+    put_object("a", LAYOUT_INLINE);
+    the.cluster.wall_ms -= 60000;
+    the.cluster.stores[0].epoch = epoch;
+    put_object("a", LAYOUT_INLINE);
+    uint64_t stamp = stamp_of("a");
+    close_world();
+    return stamp;
+}
+
+static void a_recovery_repeats_no_id_while_the_stamps_are_ahead_of_the_clock(void **state)
+{
+    (void)state;
+    assert_int_equal(stamp_in_epoch(0), stamp_in_epoch(0));
+    assert_int_not_equal(stamp_in_epoch(0), stamp_in_epoch(1));
+}
+
 /* --- both ways --- */
 
 static void a_lock_prevails_over_a_deletion_that_has_not_seen_it(void **state)
@@ -626,6 +648,7 @@ int main(void)
         cmocka_unit_test(a_late_duplicate_does_not_bring_back_a_deleted_version),
         cmocka_unit_test(a_null_version_of_the_target_is_not_replaced),
         cmocka_unit_test(the_first_version_of_a_cluster_is_accepted),
+        cmocka_unit_test(a_recovery_repeats_no_id_while_the_stamps_are_ahead_of_the_clock),
         cmocka_unit_test(a_lock_prevails_over_a_deletion_that_has_not_seen_it),
         cmocka_unit_test(a_read_only_bucket_only_receives),
         cmocka_unit_test(sites_converge_whatever_the_order_of_messages),

@@ -85,17 +85,6 @@ static void pull(struct host *host, struct drive_place *drive)
         drive->away = true;
 }
 
-void drives_put_back(struct host *host)
-{
-    for (unsigned i = 0; i < host->drive_count; i++) {
-        struct drive_place *drive = &host->drives[i];
-        AUTO_STRING path = away_path(drive);
-        if (drive->away && sim_move_directory(host->machine, path, drive->directory) != OK)
-            die(host->world, "drive cannot be put back", drive->directory);
-        drive->away = false;
-    }
-}
-
 static void empty(struct host *host, struct drive_place *drive)
 {
     AUTO_STRING path = mem_format("/gone%llu", (unsigned long long)host->world->hurts);
@@ -145,6 +134,43 @@ void drives_prepare(struct host *host)
     struct hands hands = {.drive = NULL};
     if (host->drive_count > 1)
         run_hands(host, make_empty, &hands);
+}
+
+static void check_unused(struct io *io, void *argument)
+{
+    struct hands *hands = argument;
+    AUTO_STRING segments = mem_format("%s/segments", hands->path);
+    AUTO_STRING replica = mem_format("%s/meta", hands->path);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    struct file_info info;
+    enum err err = io_list_directory(io, segments, &names);
+    if ((err != OK && err != ERR_NOT_FOUND) || names.bytes > 0 ||
+        io_stat(io, replica, &info) != ERR_NOT_FOUND)
+        die(hands->host->world, "a drive that was away has been replaced", hands->drive->directory);
+    hands->done = true;
+}
+
+/* A node makes a new drive in the place of one that it has formatted but never opened. */
+static void put_back(struct host *host, const struct drive_place *drive)
+{
+    AUTO_STRING path = away_path(drive);
+    if (sim_move_directory(host->machine, path, drive->directory) == OK)
+        return;
+    struct hands hands = {.drive = drive};
+    snprintf(hands.path, sizeof hands.path, "%s", path);
+    run_hands(host, check_unused, &hands);
+    AUTO_STRING aside = mem_format("/unused%llu", (unsigned long long)host->world->hurts);
+    if (sim_move_directory(host->machine, path, aside) != OK)
+        die(host->world, "drive cannot be put aside", drive->directory);
+}
+
+void drives_put_back(struct host *host)
+{
+    for (unsigned i = 0; i < host->drive_count; i++) {
+        if (host->drives[i].away)
+            put_back(host, &host->drives[i]);
+        host->drives[i].away = false;
+    }
 }
 
 static void choose_file(struct io *io, struct hands *hands)

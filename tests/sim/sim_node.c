@@ -712,9 +712,9 @@ static void read_without_some(struct host *host)
 {
     for (unsigned i = 0; i < READ_SETS; i++) {
         sim_power_on(host->machine);
+        drives_put_back(host);
         drives_take_away(host);
         live_quietly(host, PURPOSE_READ);
-        drives_put_back(host);
     }
 }
 

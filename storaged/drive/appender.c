@@ -98,7 +98,7 @@ static enum err reserve_slowly(struct io *io, struct appender *appender, enum ap
     drive_segment_use(appender->drive, out->segment);
     enum err err = allocate_ahead(io, appender, mode, out->offset + bytes);
     if (err != OK) {
-        drive_extent_abandon(appender->drive, out->segment, out->offset, 0);
+        drive_extent_abandon(appender->drive, out->segment, out->offset, false);
         drive_segment_release(appender->drive, out->segment);
     }
     return err;

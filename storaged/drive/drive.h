@@ -256,10 +256,10 @@ bool drive_segment_reserve(struct drive *drive, struct segment_file *segment, ui
  * follows, else punched. */
 void drive_extent_trim(struct drive *drive, struct segment_file *segment, uint64_t offset,
                        uint64_t used_bytes);
-/* The extent never became a record. Nothing was written beyond `used_bytes`, as in trim; the rest
- * is punched later. */
+/* The extent never became a record. If anything was written, all of it is punched later; otherwise
+ * it is trimmed to nothing. */
 void drive_extent_abandon(struct drive *drive, struct segment_file *segment, uint64_t offset,
-                          uint64_t used_bytes);
+                          bool was_written);
 /* No more reservations; sealed by a tick once every extent is done. May be called again. */
 void drive_segment_close(struct drive *drive, struct segment_file *segment);
 bool drive_has_unread(struct drive *drive);

@@ -362,9 +362,12 @@ void drive_extent_trim(struct drive *drive, struct segment_file *segment, uint64
 }
 
 void drive_extent_abandon(struct drive *drive, struct segment_file *segment, uint64_t offset,
-                          uint64_t used_bytes)
+                          bool was_written)
 {
     pthread_mutex_lock(&drive->mutex);
+    /* Space that is reserved again stays allocated, which a full drive cannot afford for the rest
+     * of a long record. */
+    uint64_t used_bytes = was_written ? find_extent(segment, offset)->bytes : 0;
     trim(drive, segment, offset, used_bytes);
     if (segment->end == offset) {
         /* It was the last one, and the next one will begin where it did. */

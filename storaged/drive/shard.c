@@ -159,13 +159,8 @@ static void give_up(struct shard *shard)
     shard->done = true;
     if (!shard->reserved)
         return;
-    struct drive *drive = shard->appender->drive;
-    uint64_t used = shard->submitted_bytes == 0
-                        ? 0
-                        : RECORD_HEADER_BYTES + record_align(shard->submitted_bytes);
-    if (shard->finished)
-        used = shard->extent_bytes;
-    drive_extent_abandon(drive, shard->place.segment, shard->place.offset, used);
+    drive_extent_abandon(shard->appender->drive, shard->place.segment, shard->place.offset,
+                         shard->submitted_bytes > 0 || shard->finished);
 }
 
 void shard_free(struct shard *shard)

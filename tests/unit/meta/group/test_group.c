@@ -250,7 +250,7 @@ static void node_fiber(struct io *io, void *argument)
         err = meta_group_settle(io, world->group, io_now_ns(io) + 300 * SECOND_NS);
     if (err == OK)
         world->made = true;
-    else if (err != ERR_CANCELED)
+    else if (err != ERR_CANCELED && sim_is_on(world->machine)) /* a cut write fences the log */
         die(world, err_text(err), NULL);
     while (err == OK && !world->ended) {
         err = io_sleep_ms(io, 10);
@@ -261,7 +261,7 @@ static void node_fiber(struct io *io, void *argument)
                          !any_failed(world->group);
     }
     world->settled = false;
-    if (err != OK && err != ERR_CANCELED)
+    if (err != OK && err != ERR_CANCELED && sim_is_on(world->machine))
         die(world, err_text(err), NULL);
     group_stop(io, world);
     world->running = false;

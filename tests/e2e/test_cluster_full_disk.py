@@ -36,10 +36,11 @@ def start_with_small_disk(new_cluster, loop_disk, number, drives):
 def write_until(host, done):
     """Small objects. None may be refused for lack of space; 503 is expected while a leader is elected."""
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        for _ in range(100):
+        for first in range(0, 20_000, 200):
             if done():
                 return
-            statuses = pool.map(lambda n: request(host, "PUT", "data", f"{n}", body=SMALL).status, range(200))
+            keys = range(first, first + 200)  # with overwrites, flushes can stay small and free the log for ever
+            statuses = pool.map(lambda n: request(host, "PUT", "data", f"{n}", body=SMALL).status, keys)
             assert set(statuses) <= {200, 503}
     pytest.fail("300 MB did not exhaust the log of the full disk")
 

@@ -78,7 +78,8 @@ def test_a_starved_host_loses_its_share_of_new_blocks_and_regains_it(new_role_cl
         before, total = records([slow]), records(storage)
         for _ in range(COUNTED):
             write()
-        assert eventually(lambda: records(storage) == total + COUNTED * WIDTH, 60)
+        # A block that is written again leaves orphans, which come and go.
+        assert eventually(lambda: records(storage) - total == pytest.approx(COUNTED * WIDTH, abs=2 * WIDTH), 60)
         return (records([slow]) - before) * len(storage) / (COUNTED * WIDTH)
 
     assert eventually(cluster.is_whole, 60)

@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import itertools
 import os
 import pathlib
 import re
@@ -32,6 +33,17 @@ class NotStarted(Exception):
     """The process ended before it was ready; the text is its log."""
 
 
+def own_ports():
+    """Ports of this test process. They lie below those that the kernel hands out, so that no other
+    test gets one while its server restarts."""
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    first, count = 20000 + worker % 12 * 1000, 1000
+    return (first + number % count for number in itertools.count(os.getpid()))
+
+
+PORTS = own_ports()
+
+
 class Server:
     """Life: start -> (stop | kill9) -> start again on the same directory and ports."""
 
@@ -58,12 +70,16 @@ class Server:
 
     def start(self, ready=True):
         """Returns when /health/ready says so; without `ready`, when the S3 port is open. NotStarted: it ended."""
+        may_move = self.was_up or self.port == self.admin_port == 0
+        self.admin_port = self.admin_port or next(PORTS)
+        if self.serves_s3:
+            self.port = self.port or next(PORTS)
         try:
             self._start(ready)
         except NotStarted as error:
-            if not self.was_up or "in use by another program" not in str(error):
+            if not may_move or "in use by another program" not in str(error):
                 raise
-            self.port = self.admin_port = 0  # another test has got the port that was free meanwhile
+            self.port = self.admin_port = 0  # such as by another run of the tests
             self._start(ready)
         self.was_up = True
         return self

@@ -156,7 +156,7 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
                           "preferably the one that was not recovered");
     else if (peer->is_recovered)
         site_problem(run, "the primary's metadata was recovered or restored, so its settings may "
-                          "be outdated and are not copied; run `shale admin site promote` here, "
+                          "be outdated and nothing is copied; run `shale admin site promote` here, "
                           "or there to go back to its users, keys and policies");
     else if (site_role_leads(peer->role) && peer->epoch == record->epoch && record->is_settled)
         TRY(note(run, "read the progress", follow_primary(run, tenure, peer)));

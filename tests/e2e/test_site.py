@@ -629,6 +629,31 @@ def test_objects_do_not_bypass_a_removal_at_a_restored_primary(two, tmp_path):
 
 
 @pytest.mark.full
+def test_a_review_names_every_difference(two):
+    """node/site/site_review.c. A group that only the standby has counts, because it can deny."""
+    a, b = two
+    names = [f"user{number}" for number in range(12)]
+    for name in names:
+        admin(a, "user", "set", name)
+    fill(a, "data", old=b"old")
+    add(a, b)
+    wait(lambda: users(b) == sorted(names) and contents(b, "data"), a, b)
+    b.stop()
+    for name in names:
+        admin(a, "user", "remove", name)
+    admin(a, "group", "set", "limited")
+    fill(a, "data", unsent=b"a")
+    promote_without(a, b)
+    a.start()
+    wait(lambda: all("site resume" in problems(host) and status_of(host)["problem_count"] > 13 for host in two), a, b)
+    assert "group limited: removed" in problems(a)
+    assert all(f'may grant more than this site change="user {name}: added"' in a.log() for name in names)
+    assert contents(b, "data") == {"old": b"old"}
+    admin(a, "site", "resume")
+    wait(lambda: "unsent" in contents(b, "data") and users(a) == sorted(names), a, b)
+
+
+@pytest.mark.full
 def test_a_failback_needs_no_consent_if_no_setting_was_missed(two):
     a, b = two
     new_key(a, "ann")

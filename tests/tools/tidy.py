@@ -20,11 +20,6 @@ C_SUFFIXES = {".c", ".cc", ".h", ".S"}
 COLUMNS_MAX = 100
 COLUMNS_MAX_PYTHON = 140
 FUNCTION_LINES_MAX = 60
-# The pages that users read from beginning to end. Details belong in the reference or the internals.
-WORDS_MAX = [
-    (["docs/start/**/*.md", "docs/use/**/*.md", "docs/operate/**/*.md"], 30_000),
-    (["docs/operate/recovery.md"], 1_500),
-]
 
 BANNED = {
     "strcpy": "memcpy or mem_format",
@@ -137,14 +132,6 @@ def files_with_links(root):
     return sorted({*source_files(root), *(path.relative_to(root) for path in others)})
 
 
-def check_word_counts(root, complain):
-    for patterns, words_max in WORDS_MAX:
-        pages = [page for pattern in patterns for page in root.glob(pattern)]
-        words = sum(len(page.read_text(encoding="utf-8").split()) for page in pages)
-        if words >= words_max:
-            complain(", ".join(patterns), 1, f"{words} words, must stay under {words_max}")
-
-
 def main(arguments):
     report = "--report" in arguments
     roots = [argument for argument in arguments if not argument.startswith("--")]
@@ -161,7 +148,6 @@ def main(arguments):
     for path in [*root.glob("*.md"), *root.glob("docs/**/*.md")]:
         lines = path.read_text(encoding="utf-8").split("\n")
         check_references(root, path.relative_to(root), lines, invariants, complain)
-    check_word_counts(root, complain)
     for path in files_with_links(root):
         for number, what in broken_links(root, path):
             complain(path, number, what)

@@ -33,7 +33,6 @@ struct transfer {
     uint64_t start, bytes;
     uint8_t md5[MD5_BYTES];
     bool read_failed;
-    char etag[ETAG_CHARS_MAX + 1]; /* computed from the latest complete read */
 };
 
 static void transfer_deinit(struct transfer *transfer)
@@ -87,8 +86,7 @@ static void digest_piece(struct lane *lane, void *argument)
     assert(done == 1);
 }
 
-/* ERR_CORRUPT: read again. Some ETags only look like digests, so data that two reads agree on is
- * accepted; the changed ETag is reported later. */
+/* ERR_CORRUPT: read again. */
 static enum err check_etag(struct transfer *transfer, const uint8_t md5[MD5_BYTES])
 {
     char etag[ETAG_CHARS_MAX + 1];
@@ -96,15 +94,12 @@ static enum err check_etag(struct transfer *transfer, const uint8_t md5[MD5_BYTE
     if (transfer->part_count > 0)
         (void)snprintf(etag + 2 * MD5_BYTES, sizeof etag - 2 * MD5_BYTES, "-%" PRIu32,
                        transfer->part_count);
-    bool is_confirmed = !transfer->etag_is_digest ||
-                        strcasecmp(etag, transfer->version->etag) == 0 ||
-                        strcmp(etag, transfer->etag) == 0;
-    memcpy(transfer->etag, etag, sizeof etag);
+    bool is_confirmed = !transfer->etag_is_digest || strcasecmp(etag, transfer->version->etag) == 0;
     if (is_confirmed)
         return OK;
     transfer->worker->cause = transfer->worker->source.cause;
     return remote_fail(&transfer->worker->source, ERR_CORRUPT,
-                       "the source sends different data each time, which does not match its ETag");
+                       "the data does not match the source's ETag");
 }
 
 static enum err load_piece(struct io *io, struct transfer *transfer, uint64_t offset)
@@ -349,13 +344,8 @@ enum err version_copy(struct io *io, struct worker *worker, const struct listed 
     if (transfer.properties.etag_is_opaque || version->etag[0] == '\0' ||
         strcasecmp(out_copy->etag, version->etag) == 0)
         return OK;
-    bool is_suspect = transfer.etag_is_digest && strcasecmp(transfer.etag, version->etag) != 0;
-    JOB_NOTE(worker->job, FINDING_DIFFERS, version->key, "the ETag %s became %s%s", version->etag,
-             out_copy->etag,
-             is_suspect
-                 ? ": two reads gave the same data, but it does not match the source's ETag; "
-                   "check the object at the source"
-                 : "");
+    JOB_NOTE(worker->job, FINDING_DIFFERS, version->key, "the ETag %s became %s", version->etag,
+             out_copy->etag);
     return OK;
 }
 

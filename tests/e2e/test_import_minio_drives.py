@@ -187,3 +187,16 @@ def test_a_missing_drive_a_stale_drive_and_a_flipped_bit(new_server, tmp_path, n
     output = run_drive_import([folder / pools[0]], other, status=1, MINIO_KMS_SECRET_KEY=KMS_KEY)
     assert [(kind, text.split(":")[0]) for kind, text in findings(output)] == [("skipped", "data/new1")]
     assert inventory(other.client(), "data") == {key: found for key, found in expected.items() if key != "new1"}
+
+
+def test_objects_that_were_copied_onto_themselves_keep_their_bytes(new_server, tmp_path, noise):
+    with running_minio(tmp_path / "minio", ["d{1...4}"]) as minio:
+        minio.s3.create_bucket(Bucket="data")
+        for number in range(16):  # the keys have their shards in different orders
+            key = {"Bucket": "data", "Key": str(number)}
+            minio.s3.put_object(**key, Body=noise[: (2001, MIB + 1)[number % 2]])
+            minio.s3.copy_object(**key, CopySource=key, MetadataDirective="REPLACE", ContentType="image/png")
+        expected = inventory(minio.s3, "data")
+    new = new_server().start()
+    run_drive_import([tmp_path / "minio/d{1...4}"], new, MINIO_KMS_SECRET_KEY=KMS_KEY)
+    assert inventory(new.client(), "data") == expected

@@ -65,6 +65,14 @@ static struct slice read_metadata(struct decoder *in)
     return map;
 }
 
+static void read_distribution(struct decoder *in, uint8_t out[XL_SHARDS_MAX])
+{
+    uint32_t count = msgpack_array(in);
+    in->failed |= count > XL_SHARDS_MAX;
+    for (uint32_t i = 0; i < count && !in->failed; i++)
+        out[i] = (uint8_t)(read_number(in, 1, count) - 1);
+}
+
 static void read_field(struct decoder *in, struct xl_version *version)
 {
     struct slice name = msgpack_bytes(in);
@@ -84,8 +92,8 @@ static void read_field(struct decoder *in, struct xl_version *version)
         version->data_shards = (uint8_t)read_number(in, 1, XL_SHARDS_MAX);
     else if (slice_equal_text(name, "EcN"))
         version->parity_shards = (uint8_t)read_number(in, 0, XL_SHARDS_MAX);
-    else if (slice_equal_text(name, "EcIndex"))
-        version->shard = (uint8_t)(read_number(in, 0, XL_SHARDS_MAX) - 1);
+    else if (slice_equal_text(name, "EcDist"))
+        read_distribution(in, version->distribution);
     else if (slice_equal_text(name, "EcBSize"))
         version->block_bytes = (uint32_t)read_number(in, 1, XL_BLOCK_BYTES_MAX);
     else if (slice_equal_text(name, "PartNums"))
@@ -135,6 +143,17 @@ struct xl_part *xl_version_parts(const struct xl_version *version, uint32_t *out
     return parts;
 }
 
+static bool has_each_shard_once(const struct xl_version *version)
+{
+    unsigned count = version->data_shards + version->parity_shards;
+    uint32_t shards = 0;
+    if (count > XL_SHARDS_MAX)
+        return false;
+    for (unsigned drive = 0; drive < count; drive++)
+        shards |= 1U << version->distribution[drive];
+    return shards == (1U << count) - 1;
+}
+
 static bool is_valid_object(const struct xl_version *version)
 {
     uint32_t count = 0;
@@ -142,7 +161,7 @@ static bool is_valid_object(const struct xl_version *version)
     bool has_parts = parts != NULL;
     mem_free(parts);
     return has_parts && version->data_shards > 0 && version->block_bytes > 0 &&
-           version->data_shards + version->parity_shards <= XL_SHARDS_MAX;
+           has_each_shard_once(version);
 }
 
 /* MinIO keeps the entry of a deleted version until a tier or a replica has deleted it too. */

@@ -36,7 +36,9 @@ struct xl_version {
     uint64_t modified_ns;
     uint64_t stored_bytes; /* after compression and encryption */
     uint8_t data_shards, parity_shards;
-    uint8_t shard; /* which one this drive has; data shards come first */
+    /* The shard of each drive, by its position in the set; data shards come first. The entry's own
+     * EcIndex is useless, because a copy in place overwrites it with that position. */
+    uint8_t distribution[XL_SHARDS_MAX];
     uint32_t block_bytes;
     struct slice part_numbers, part_sizes, part_plain_sizes;
     struct slice system, user; /* maps of MinIO's own metadata, and of HTTP headers */

@@ -28,6 +28,7 @@ static uint64_t digest_of(const struct xl_version *version)
                         version->parity_shards,
                         version->block_bytes,
                         hash64_of(slice_of(version->data_dir, XL_ID_BYTES)),
+                        hash64_of(slice_of(version->distribution, XL_SHARDS_MAX)),
                         hash64_of(version->part_numbers),
                         hash64_of(version->part_sizes),
                         hash64_of(xl_version_internal(version, "transition-status"))};
@@ -94,10 +95,12 @@ static void decide(struct xl_choices *choices, const struct xl_vote *votes, uint
     uint32_t possible = silent;
     for (size_t i = 0; i < count; i++) {
         const struct xl_version *entry = claims[i].version;
-        possible |= 1U << claims[i].drive;
-        if (claims[i].digest == best->digest && entry->shard < XL_SHARDS_MAX) {
-            choice.votes[entry->shard] = &votes[claims[i].drive];
-            choice.entries[entry->shard] = entry;
+        uint32_t drive = claims[i].drive;
+        possible |= 1U << drive;
+        if (claims[i].digest == best->digest &&
+            drive < (uint32_t)(entry->data_shards + entry->parity_shards)) {
+            choice.votes[entry->distribution[drive]] = &votes[drive];
+            choice.entries[entry->distribution[drive]] = entry;
         }
     }
     if (choice.is_lost && count_of(possible) < to_write) {

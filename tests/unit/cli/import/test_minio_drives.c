@@ -214,7 +214,6 @@ static void a_quorum_decides_which_version_exists(void **state)
             char kind = cases[c].drives[i];
             versions[i] = (struct xl_version){.modified_ns = kind == '2' ? 2 : 1,
                                               .data_shards = cases[c].data_shards,
-                                              .shard = (uint8_t)i,
                                               .user = kind == 't' ? SLICE_LITERAL("\x81\xa1t\xa1v")
                                                                   : SLICE_LITERAL("\x80")};
             votes[i] = (struct xl_vote){

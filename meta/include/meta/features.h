@@ -15,7 +15,8 @@ enum {
     FEATURE_LEVEL_9 = 9,
     FEATURE_LEVEL_10 = 10,
     FEATURE_LEVEL_11 = 11,
-    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_11,
+    FEATURE_LEVEL_12 = 12,
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_12,
 };
 
 /* The level of each feature; see docs/internals/formats.md. The client checks the level of a
@@ -87,6 +88,9 @@ enum feature {
     FEATURE_TOKEN_EXPIRY = FEATURE_LEVEL_11,
     FEATURE_VAULT_LOGINS = FEATURE_LEVEL_11,
     FEATURE_VERSION_CHECK = FEATURE_LEVEL_11,
+    FEATURE_IDENTITY_CLAIMS = FEATURE_LEVEL_12,
+    FEATURE_IMPORT_REPAIR = FEATURE_LEVEL_12,
+    FEATURE_MINIO_POLICIES = FEATURE_LEVEL_12,
 };
 
 /* `level` is a feature level or a format version. */

@@ -255,6 +255,9 @@ enum condition_rule {
 struct import_request {
     uint64_t modified_ms;
     bool is_null; /* it has no id, whatever the versioning state of the bucket */
+    /* Replace the data, ETag and checksum of the version `after`, which can have any age. It must
+     * have the time and ETag below, the same size and class, and no lock. Feature level 12. */
+    bool is_repair;
     /* The latest version or delete marker of the key; VERSION_CURRENT: there is none. A null
      * version must also have this time, in whole seconds, and this ETag, zero for a marker. */
     struct version_ref after;

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import functools
 import json
 import os
 import socket
@@ -11,7 +12,7 @@ import urllib.request
 
 import botocore.exceptions
 from importing import client_of
-from programs import program
+from programs import PREFIX, program
 from server import BINARY
 from wire import eventually
 
@@ -20,7 +21,7 @@ KMS_KEY = "vault-key:" + base64.b64encode(bytes(range(32))).decode()
 
 
 class MinIO:
-    def __init__(self, folder, pools=("data",), address=None, ca=None, **settings):
+    def __init__(self, folder, pools=("data",), address=None, ca=None, prefix=PREFIX, **settings):
         """With `ca`, the folder has a certificate in .minio/certs."""
         with socket.create_server(("127.0.0.1", 0)) as probe:
             address = address or f"127.0.0.1:{probe.getsockname()[1]}"
@@ -35,10 +36,14 @@ class MinIO:
         variables["MINIO_KMS_SECRET_KEY"] = KMS_KEY
         variables = {name: value for name, value in (variables | settings).items() if value is not None}
         with open(folder / "minio.log", "wb") as log:
-            command = [program("minio"), "server", "--address", address, *(folder / pool for pool in pools)]
+            command = [program("minio", prefix), "server", "--address", address, *(folder / pool for pool in pools)]
             command += ["--certs-dir", folder / ".minio/certs"] if ca else []
             self.process = subprocess.Popen(command, env=self.environment | variables, stdout=log, stderr=log)
-        self.s3 = client_of(self.url, *KEYS, verify=ca and str(ca))
+        self.ca = ca
+
+    @functools.cached_property
+    def s3(self):
+        return client_of(self.url, *KEYS, verify=self.ca and str(self.ca))
 
     def is_ready(self):
         try:

@@ -44,19 +44,20 @@ def _hmac(key, text):
 class Signer:
     """Signature version 4 of one access key."""
 
-    def __init__(self, access_key, secret_key, region="us-east-1"):
+    def __init__(self, access_key, secret_key, region="us-east-1", service="s3"):
         self.access_key = access_key
         self.secret_key = secret_key
         self.region = region
+        self.service = service
 
     def _key(self, day):
         key = _hmac(b"AWS4" + self.secret_key.encode(), day)
-        for word in (self.region, "s3", "aws4_request"):
+        for word in (self.region, self.service, "aws4_request"):
             key = _hmac(key, word)
         return key
 
     def _scope(self, day):
-        return f"{day}/{self.region}/s3/aws4_request"
+        return f"{day}/{self.region}/{self.service}/aws4_request"
 
     def _signature(self, stamp, canonical):
         digest = hashlib.sha256(canonical.encode()).hexdigest()

@@ -31,6 +31,7 @@ full_stages=(
     "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
+    "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
     "databases        Delta Lake, DuckDB, Medusa, CockroachDB's requests (Maven, Go, micromamba)"
     "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
@@ -46,6 +47,7 @@ soak_stages=(
     "mutants-sync     every sync removed in turn"
     "mutants-cluster  every deliberate bug in the cluster code"
     "e2e-soak         the end-to-end tests that are marked soak, such as upgrades from each release"
+    "minio-histories  Shale replaces MinIO after 200 random histories (needs micromamba)"
     "no-io-uring      all quick end-to-end tests with io_uring blocked"
     "fuzz             libFuzzer, 60 s per target"
     "${simulation_stages[@]}"
@@ -287,12 +289,13 @@ stage_e2e_roles() {
 }
 
 # Debian does not package these programs, so they come from conda-forge.
-install_programs() {
-    local stamp=build/programs/.requirements
-    cmp -s tests/e2e/programs.txt $stamp && return
+install_programs() { # [LIST in tests/e2e]
+    local name=${1:-programs}
+    local stamp=build/$name/.requirements
+    cmp -s "tests/e2e/$name.txt" "$stamp" && return
     has micromamba || { echo "dev: this stage needs micromamba" >&2 && return 1; }
-    micromamba create -y -q -p "$PWD/build/programs" -c conda-forge -f tests/e2e/programs.txt
-    cp tests/e2e/programs.txt $stamp
+    micromamba create -y -q -p "$PWD/build/$name" -c conda-forge -f "tests/e2e/$name.txt"
+    cp "tests/e2e/$name.txt" "$stamp"
 }
 
 # Debian 12 has promtool in the package prometheus, which would start a server if it were installed.
@@ -318,6 +321,7 @@ stage_apps() {
     build
     need ansible
     install_programs
+    install_programs minio-oldest
     unpack_promtool
     unpack_slapd
     e2e_parallel apps || status=1
@@ -326,6 +330,25 @@ stage_apps() {
         -m "full or not full" tests/e2e/test_alerts.py tests/e2e/test_metrics.py || status=1
     return $status
 }
+
+# Release 0.11.0 corrupted objects and widened rights, so it shows that the comparisons can fail.
+stage_minio_histories() (
+    build
+    install_programs
+    install_programs minio-oldest
+    released=$(tests/tools/build_revision.sh 44423d2)
+    folder=$(e2e_folder)
+    trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
+    e2e_mount "$folder" 2>/dev/null || true
+    histories() { TMPDIR=$folder build/venv/bin/python tests/e2e/minio_histories.py "$@"; }
+    status=0 seeds=20
+    ! is_soak || seeds=200
+    SHALE_BINARY=$released SHALE_SEED_BASE=1 SHALE_SEEDS=20 histories --expect "wrong bytes" \
+        --expect "gained right after the swap" \
+        --expect "gained right after the repeated set-up" || status=1
+    SHALE_SEED_BASE=$seed_base SHALE_SEEDS=${SHALE_SEEDS:-$seeds} histories || status=1
+    return $status
+)
 
 stage_hadoop() {
     build

@@ -1,0 +1,98 @@
+"""Every version as a server returns it, and the differences that docs/reference/import.md does not permit."""
+
+import hashlib
+import math
+from datetime import datetime
+from xml.etree import ElementTree
+
+from .client import must
+
+SSE = "x-amz-server-side-encryption"
+HEADERS = f"""etag last-modified content-type cache-control content-disposition content-encoding content-language
+    expires x-amz-storage-class x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-object-lock-legal-hold
+    {SSE} {SSE}-aws-kms-key-id""".split()
+DEFAULTS = {"x-amz-storage-class": "STANDARD", "x-amz-object-lock-legal-hold": "OFF"}
+CHECKSUMS = ("x-amz-checksum-crc", "x-amz-checksum-sha")
+SETTINGS = {
+    "versioning": ["Status"],
+    "object-lock": ["ObjectLockEnabled", "Rule/DefaultRetention/Mode", "Rule/DefaultRetention/Days"],
+    "encryption": ["Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm"],
+}
+
+
+def name_of(element):
+    return element.tag.rpartition("}")[2]
+
+
+def versions(root, bucket):
+    response = must(root.s3("GET", bucket, None, "versions"))
+    assert response.text("IsTruncated") == "false", response.body
+    return [
+        {"kind": name_of(entry)} | {name_of(field): field.text for field in entry}
+        for entry in ElementTree.fromstring(response.body)
+        if name_of(entry) in ("Version", "DeleteMarker")
+    ]
+
+
+def describe(root, bucket, entry):
+    facts = {"kind": entry["kind"], "null": entry["VersionId"] == "null", "time": entry["LastModified"][:19]}
+    facts["latest"] = entry["IsLatest"]
+    if entry["kind"] == "DeleteMarker":
+        return facts
+    key, version = entry["Key"], {"versionId": entry["VersionId"]}
+    response = must(root.s3("GET", bucket, key, version, {"x-amz-checksum-mode": "ENABLED"}))
+    facts["bytes"] = (len(response.body), hashlib.sha1(response.body).hexdigest())
+    facts["listed size"] = int(entry["Size"])
+    for name, value in response.headers.items():
+        name = name.lower()
+        if (name in HEADERS or name.startswith(("x-amz-meta-", *CHECKSUMS))) and value != DEFAULTS.get(name):
+            facts[name] = value
+    if date := facts.get("x-amz-object-lock-retain-until-date"):
+        facts["x-amz-object-lock-retain-until-date"] = math.ceil(datetime.fromisoformat(date).timestamp())
+    if arn := facts.get(f"{SSE}-aws-kms-key-id"):
+        facts[f"{SSE}-aws-kms-key-id"] = arn.replace("/", ":").rpartition(":")[2]
+    tags = must(root.s3("GET", bucket, key, version | {"tagging": ""}))
+    facts["tags"] = dict(zip(tags.all("TagSet/Tag/Key"), tags.all("TagSet/Tag/Value"), strict=True))
+    return facts
+
+
+def inventory(root, bucket, known=()):
+    """The versions of each key that is not known yet, newest first."""
+    found = {}
+    for entry in versions(root, bucket):
+        if entry["Key"] not in known:
+            found.setdefault(entry["Key"], []).append(describe(root, bucket, entry))
+    return found
+
+
+def may_differ(name, old):
+    if name == "etag":
+        return old.get(SSE) == "aws:kms"
+    if name.startswith(CHECKSUMS):
+        # Shale gives every object a checksum, and multipart objects and their copies a new one.
+        return "-" in old["etag"] + old.get(name, "") or (name == "x-amz-checksum-crc64nvme" and name not in old)
+    return False
+
+
+def compare_bucket(minio, shale, bucket, before, counts):
+    """Yields the kind and the text of each fault."""
+    for name, paths in SETTINGS.items():
+        old, new = (list(map(root.s3("GET", bucket, None, name).text, paths)) for root in (minio, shale))
+        if old != new:
+            yield "wrong setting", f"{bucket}?{name}: MinIO {old}, Shale {new}"
+    after = inventory(shale, bucket)
+    for key in sorted(before | after):
+        where, olds, news = f"{bucket}/{key[:40]}", before.get(key, []), after.get(key, [])
+        old, new = ([one["kind"] + " null" * one["null"] for one in side] for side in (olds, news))
+        if old != new:
+            yield "wrong versions", f"{where}: MinIO {old}, Shale {new}"
+            continue
+        for number, (old, new) in enumerate(zip(olds, news, strict=True), 1):
+            counts["versions" if "bytes" in old else "delete markers"] += 1
+            counts["bytes"] += old.get("listed size", 0)
+            counts["encrypted versions"] += SSE in old
+            counts["attributes"] += len(old)
+            names = [name for name in old | new if old.get(name) != new.get(name) and not may_differ(name, old)]
+            for name in ["bytes"] if "bytes" in names else names:
+                text = f"{where}, version {number} of {len(olds)}: MinIO {old.get(name)!r}, Shale {new.get(name)!r}"
+                yield f"wrong {name}", text

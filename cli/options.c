@@ -509,6 +509,9 @@ const struct flag server_flags[] = {
      .help = "What to do if the directories hold data of MinIO. `off` refuses to start. `on` "
              "imports it once, before serving. `partial` also serves if some of it cannot be "
              "imported. `skip` records that it is not to be imported."},
+    {.name = "import-opaque-etags",
+     FIELD(import_opaque_etags),
+     .help = "Import data that only its ETag contradicts, as `shale import --opaque-etags` does."},
 
     {.heading = "Reverse proxies"},
     {.name = "trusted-proxy",

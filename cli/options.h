@@ -51,6 +51,7 @@ struct server_options {
     const char *provision;    /* a file, or NULL */
     const char *buckets;      /* separated by commas, or NULL */
     const char *import_minio; /* see import_record.h */
+    bool import_opaque_etags;
     const char *region;
     const char *domains[OPTIONS_DOMAINS_MAX];
     uint32_t domain_count;

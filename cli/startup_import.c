@@ -202,6 +202,7 @@ static enum err run(struct io *io, struct attempt *attempt, enum step step,
     AUTO_STRING address = mem_format("%s", http_server_address(attempt->s3));
     struct import import = {.dry_run = only_counts,
                             .final = !only_counts,
+                            .opaque_etags = startup->options->import_opaque_etags,
                             .source = startup->source,
                             .destination = {.role = "destination",
                                             .address = address,

@@ -10,7 +10,13 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-enum { PAIRS_MAX = 64, CHECKSUM_BYTES_MAX = 64, CHECKSUM_IS_TRAILER = 1, CHECKSUM_IS_FULL = 512 };
+enum { PAIRS_MAX = 64, STORED_CHECKSUM_BYTES_MAX = DARE_PLAIN_BYTES_MAX };
+enum { /* flags of a stored checksum */
+       STORED_AS_TRAILER = 1,
+       STORED_MULTIPART = 64,
+       STORED_WITH_PARTS = 128,
+       STORED_FULL_OBJECT = 512,
+};
 #define SSE_HEADER "x-amz-server-side-encryption"
 
 struct pairs {
@@ -84,33 +90,71 @@ static void add_encryption(struct remote *remote, const struct version_reader *r
                xl_version_internal(version, "server-side-encryption-context"));
 }
 
-/* MinIO stores a varint of flags and then the checksum. Other flags mark a multipart upload. */
+/* MinIO stores a varint of flags, the checksum, and for a multipart upload the number of parts. */
 static void add_checksum(struct remote *remote, const struct version_reader *reader)
 {
-    static const struct {
-        uint64_t flag;
-        size_t bytes;
-        const char *header;
-    } kinds[] = {{2, 32, "x-amz-checksum-sha256"},
-                 {4, 20, "x-amz-checksum-sha1"},
-                 {8, 4, "x-amz-checksum-crc32"},
-                 {16, 4, "x-amz-checksum-crc32c"},
-                 {256, 8, "x-amz-checksum-crc64nvme"}};
+    static const uint64_t flag_of[] = {[CHECKSUM_SHA256] = 2,
+                                       [CHECKSUM_SHA1] = 4,
+                                       [CHECKSUM_CRC32] = 8,
+                                       [CHECKSUM_CRC32C] = 16,
+                                       [CHECKSUM_CRC64NVME] = 256};
     struct decoder in = decoder_of(xl_version_internal(reader->choice->version, "crc"));
-    AUTO_VALUE(bytes) plain = {.max = CHECKSUM_BYTES_MAX};
+    AUTO_VALUE(bytes) plain = {.max = STORED_CHECKSUM_BYTES_MAX};
     if (reader->encryption != MINIO_PLAIN) {
         if (minio_value_decrypt(reader->object_key, "object-checksum", in.rest, &plain) != OK)
             return;
         in = decoder_of(bytes_slice(&plain));
     }
-    uint64_t flag = decode_varint(&in) & ~(uint64_t)(CHECKSUM_IS_TRAILER | CHECKSUM_IS_FULL);
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (kinds[i].flag != flag || kinds[i].bytes != in.rest.bytes)
-            continue;
-        AUTO_VALUE(bytes) text = {.max = CHECKSUM_BYTES_MAX};
-        text_base64(&text, in.rest);
-        set_header(remote, kinds[i].header, bytes_slice(&text));
+    uint64_t flags = decode_varint(&in);
+    uint64_t kind = flags & ~(uint64_t)(STORED_AS_TRAILER | STORED_MULTIPART | STORED_WITH_PARTS |
+                                        STORED_FULL_OBJECT);
+    enum checksum_algorithm algorithm = CHECKSUM_SHA256;
+    while (algorithm != CHECKSUM_NONE && flag_of[algorithm] != kind)
+        algorithm--;
+    AUTO_VALUE(bytes) text = {.max = CHECKSUM_TEXT_BYTES_MAX};
+    text_base64(&text, decode_raw(&in, checksum_bytes(algorithm)));
+    bool is_multipart = (flags & STORED_MULTIPART) != 0;
+    if (is_multipart && (flags & STORED_FULL_OBJECT) == 0 && algorithm != CHECKSUM_CRC64NVME)
+        bytes_append_format(&text, "-%" PRIu64, decode_varint(&in));
+    if (algorithm != CHECKSUM_NONE && !in.failed && (is_multipart || in.rest.bytes == 0))
+        set_header(remote, checksum_header(algorithm), bytes_slice(&text));
+}
+
+/* --- evidence --- */
+
+/* Empty unless each part has an MD5. Those of encrypted parts are sealed, and longer. */
+static struct etag etag_of_parts(const struct version_reader *reader)
+{
+    struct decoder in = decoder_of(reader->choice->version->part_etags);
+    uint8_t value[MD5_BYTES];
+    struct md5 md5;
+    md5_init(&md5);
+    if (msgpack_array(&in) != reader->part_count)
+        return (struct etag){0};
+    for (uint32_t i = 0; i < reader->part_count; i++) {
+        if (text_parse_hex(msgpack_bytes(&in), value, sizeof value) != OK)
+            return (struct etag){0};
+        md5_update(&md5, slice_of(value, sizeof value));
     }
+    md5_value(&md5, value);
+    struct etag etag = etag_of_md5(value);
+    (void)snprintf(etag.text + 2 * MD5_BYTES, sizeof etag.text - 2 * MD5_BYTES, "-%" PRIu16,
+                   (uint16_t)reader->part_count);
+    return etag;
+}
+
+struct drive_evidence drive_source_evidence(const struct remote *remote)
+{
+    if (drives_of(remote->service) == NULL)
+        return (struct drive_evidence){0};
+    const struct version_reader *reader = &drive_session_of(remote)->reader;
+    assert(reader->offset == reader->bytes);
+    return (struct drive_evidence){.parts_etag = etag_of_parts(reader),
+                                   .is_self_checking =
+                                       reader->is_compressed || reader->encryption != MINIO_PLAIN,
+                                   .parity = reader->part.was_inconsistent ? TESTIMONY_CONTRADICTS
+                                             : reader->part.lacked_spare   ? TESTIMONY_NONE
+                                                                           : TESTIMONY_CONFIRMS};
 }
 
 /* --- responses --- */

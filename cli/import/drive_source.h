@@ -7,6 +7,7 @@
 #include "gateway/remote.h"
 #include "history.h"
 #include "key_walk.h"
+#include "witness.h"
 
 struct drive_source {
     struct remote_stand_in stand_in;
@@ -45,5 +46,7 @@ enum err drive_source_history(struct io *io, struct remote *remote, const char *
                               const char *key, struct history *history);
 /* The number of remnants that the last drive_source_history has left out. */
 size_t drive_source_remnants(const struct remote *remote);
+/* About the version that `remote`, which can also be a server, has just read to its end. */
+struct drive_evidence drive_source_evidence(const struct remote *remote);
 /* Read the file `path` below .minio.sys into remote->body. ERR_NOT_FOUND. */
 enum err drive_source_system_file(struct io *io, struct remote *remote, const char *path);

@@ -34,7 +34,13 @@ static const struct flag flags[] = {
              "rules and quotas."},
     {.name = "verify",
      FIELD(import.verify),
-     .help = "Read every version back from the destination, and compare it with the source."},
+     .help = "Read every version back from the destination, and compare it with the source's data, "
+             "ETag and checksum."},
+    {.name = "opaque-etags",
+     .variable = "SHALE_IMPORT_OPAQUE_ETAGS",
+     FIELD(import.opaque_etags),
+     .help = "The source's ETags need not be digests, as with MinIO's `--no-compat`. Data that "
+             "only its ETag contradicts is copied, and reported as unconfirmed."},
     {.name = "delete",
      FIELD(import.delete),
      .help = "Delete versions that an earlier run has imported from ENDPOINT and that the source "

@@ -9,21 +9,20 @@
 #include "gateway/remote.h"
 #include "history.h"
 #include "import_report.h"
-
-#include <openssl/evp.h>
+#include "s3/checksum.h"
 
 /* The connections and buffers of one fiber. */
 struct worker {
     struct lane *lane;
     struct remote source, destination;
     struct bytes piece, copy_piece; /* object data of the source and of the destination */
-    EVP_MD_CTX *md5;
+    struct digest_methods *digests;
     struct bucket_job *job;
     const char *cause; /* of the last failure: one of the remotes' */
 };
 
 struct import {
-    bool dry_run, final, verify, delete, replace_settings;
+    bool dry_run, final, verify, delete, replace_settings, opaque_etags;
     const char *kms_key; /* replaces the key of every SSE-KMS object, or NULL */
     struct service source, destination;
     char *owner; /* the destination's canonical user id */

@@ -83,9 +83,11 @@ static void log_progress(const struct import_report *report)
                  report->buckets_done, report->buckets, report->copied + report->present);
     else
         log_info("import: copying buckets=%" PRIu64 "/%" PRIu64 " bytes=%" PRIu64 "/%" PRIu64
-                 " versions_copied=%" PRIu64 " versions_present=%" PRIu64 " missing=%" PRIu64,
+                 " versions_copied=%" PRIu64 " versions_present=%" PRIu64 " missing=%" PRIu64
+                 " parity_alone=%" PRIu64 " unconfirmed=%" PRIu64,
                  report->buckets_done, report->buckets, report->sent_bytes, report->expected_bytes,
-                 report->copied, report->present, import_report_missing(report));
+                 report->copied, report->present, import_report_missing(report),
+                 report->parity_only, report->unconfirmed);
 }
 
 void import_report_show(const struct import_report *report, uint64_t elapsed_ns)
@@ -115,6 +117,8 @@ static void print_totals(const struct import_report *report, bool dry_run)
     printf("  versions updated:                %" PRIu64 "\n", report->updated);
     printf("  versions deleted:                %" PRIu64 "\n", report->deleted);
     printf("  versions read back:              %" PRIu64 "\n", report->verified);
+    printf("  versions with parity alone:      %" PRIu64 "\n", report->parity_only);
+    printf("  versions unconfirmed:            %" PRIu64 "\n", report->unconfirmed);
     printf("  bucket settings written:         %" PRIu64 "\n", report->settings);
     printf("  users, groups, policies, keys:   %" PRIu64 "\n", report->accounts);
 }

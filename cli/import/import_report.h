@@ -28,12 +28,13 @@ struct import_report {
     enum report_channel channel;
     uint64_t expected_bytes; /* from an estimate, for the log */
     uint64_t buckets, buckets_done;
-    uint64_t present;            /* versions that the destination already had */
-    uint64_t copied, bytes;      /* versions and their sizes */
-    uint64_t sent_bytes;         /* also of unfinished versions and of retries */
-    uint64_t updated;            /* versions whose tags, locks or ACL were brought up to date */
-    uint64_t deleted, verified;  /* versions */
-    uint64_t settings, accounts; /* written; accounts are users, groups, policies and keys */
+    uint64_t present;           /* versions that the destination already had */
+    uint64_t copied, bytes;     /* versions and their sizes */
+    uint64_t sent_bytes;        /* also of unfinished versions and of retries */
+    uint64_t updated;           /* versions whose tags, locks or ACL were brought up to date */
+    uint64_t deleted, verified; /* versions */
+    uint64_t parity_only, unconfirmed; /* versions that were read; see enum verdict */
+    uint64_t settings, accounts;       /* written; accounts are users, groups, policies and keys */
     uint64_t findings[FINDING_KINDS];
     struct bytes lines; /* of the findings that are not yet printed */
     bool has_heading;

@@ -28,8 +28,7 @@ static enum err worker_init(struct io *io, struct import *import, struct worker 
     worker->source = remote_of(&import->source, worker->lane);
     worker->destination = remote_of(&import->destination, worker->lane);
     worker->piece.max = worker->copy_piece.max = REMOTE_PIECE_BYTES;
-    worker->md5 = EVP_MD_CTX_new();
-    assert(worker->md5 != NULL);
+    worker->digests = digest_methods_new();
     worker->cause = "an unexpected error occurred";
     return OK;
 }
@@ -40,7 +39,8 @@ static void worker_deinit(struct worker *worker)
     remote_deinit(&worker->destination);
     bytes_deinit(&worker->piece);
     bytes_deinit(&worker->copy_piece);
-    EVP_MD_CTX_free(worker->md5);
+    if (worker->digests != NULL)
+        digest_methods_free(worker->digests);
     if (worker->lane != NULL)
         lane_free(worker->lane);
 }

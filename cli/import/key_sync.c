@@ -83,14 +83,20 @@ static enum err delete_copy(struct round *round, const struct listed *copy)
 
 static enum err verify(struct round *round, const struct listed *version, const struct listed *copy)
 {
-    if (!round->import->verify || version->is_marker)
-        return OK;
     enum err err = version_compare(round->io, round->worker, version, copy);
     if (err == ERR_LOCKED)
         JOB_NOTE(round->worker->job, FINDING_DIFFERS, round->key, "cannot verify version %s: %s",
                  version->id, round->worker->cause);
     round->import->report.verified += err == OK;
     return err == ERR_LOCKED ? OK : err;
+}
+
+/* The ETag of a copy is computed from its data, so it differs if 0.11.0 has misread the drives. */
+static bool may_be_misread(const struct round *round, const struct listed *version)
+{
+    return drives_of(&round->import->source) != NULL && round->import->final &&
+           strcmp(version->etag, version->match->etag) != 0 &&
+           import_origin_is_unjudged(slice_of_text(version->match->origin));
 }
 
 static enum err check_present(struct round *round)
@@ -101,7 +107,8 @@ static enum err check_present(struct round *round)
             continue;
         if (round->import->final)
             TRY(properties_update(round->io, round->worker, version, version->match));
-        TRY(verify(round, version, version->match));
+        if (round->import->verify || may_be_misread(round, version))
+            TRY(verify(round, version, version->match));
     }
     return OK;
 }
@@ -137,7 +144,8 @@ static enum err append_new(struct round *round, size_t *copied)
         listed_deinit(&written);
         written = copy;
         latest = &written;
-        TRY(verify(round, version, &written));
+        if (round->import->verify && !version->is_marker)
+            TRY(verify(round, version, &written));
     }
     return OK;
 }

@@ -1,4 +1,4 @@
-/* See origin.h. An origin is "SERVICE-TIME-VERSION" in hexadecimal. The time is that of the
+/* See origin.h. An origin is "SERVICE-TIME-VERSION" in hexadecimal, and a suffix. The time is that of the
  * version, so a copy made by CopyObject, which inherits the origin, is not mistaken for an import.
  */
 #include "origin.h"
@@ -31,7 +31,8 @@ void origin_headers(const struct import *import, const struct listed *version,
                     const struct listed *latest, struct bytes *out)
 {
     AUTO_STRING part = version_part(version);
-    bytes_append_format(out, "x-amz-shale-import: %08" PRIx32 "%s\r\n", service_hash(import), part);
+    bytes_append_format(out, "x-amz-shale-import: %08" PRIx32 "%s" IMPORT_ORIGIN_JUDGED "\r\n",
+                        service_hash(import), part);
     bytes_append_format(out, "x-amz-shale-import-time: %" PRIu64 "\r\n", version->modified_ms);
     bytes_append_format(out, "x-amz-shale-import-null: %d\r\n", listed_is_null(version));
     if (latest == NULL)
@@ -73,5 +74,6 @@ bool origin_is_ours(const struct import *import, const struct listed *copy)
 bool origin_names(const struct listed *copy, const struct listed *version)
 {
     AUTO_STRING part = version_part(version);
-    return slice_equal_text(slice_skip(slice_of_text(copy->origin), SERVICE_CHARS), part);
+    return slice_starts_with(slice_skip(slice_of_text(copy->origin), SERVICE_CHARS),
+                             slice_of_text(part));
 }

@@ -2,6 +2,7 @@
  * came from. It tells the import's own versions from those that others have written. */
 #pragma once
 #include "import_private.h"
+#include "s3/import_origin.h"
 
 /* Append the headers that import `version` on top of `latest`, the newest version of the key at
  * the destination. `latest` is NULL if the key has no version there. */

@@ -14,7 +14,6 @@ void properties_deinit(struct properties *properties)
 {
     bytes_deinit(&properties->content);
     bytes_deinit(&properties->encryption);
-    bytes_deinit(&properties->checksum);
     bytes_deinit(&properties->grants);
     bytes_deinit(&properties->tags);
     bytes_deinit(&properties->tagging);
@@ -92,14 +91,17 @@ static bool is_content_header(const char *name)
     return slice_starts_with(slice_of_text(name), SLICE_LITERAL("x-amz-meta-"));
 }
 
-/* A checksum of the parts' checksums ends in their number. A copy of a multipart object can have
- * one, although its ETag is that of a single request. */
-static bool is_checksum_of_data(const json_t *headers, const char *name)
+/* CHECKSUM_NONE if the header is something else. */
+static struct checksum read_checksum(const json_t *headers, const char *name)
 {
-    return slice_starts_with(slice_of_text(name), SLICE_LITERAL("x-amz-checksum-")) &&
-           strcmp(name, "x-amz-checksum-type") != 0 &&
-           strchr(header_text(headers, name), '-') == NULL &&
-           strcmp(header_text(headers, "x-amz-checksum-type"), "COMPOSITE") != 0;
+    enum checksum_algorithm algorithm = checksum_by_header(slice_of_text(name));
+    struct checksum checksum;
+    if (algorithm == CHECKSUM_NONE ||
+        !checksum_parse(algorithm, slice_of_text(header_text(headers, name)), &checksum))
+        return (struct checksum){0};
+    if (strcmp(header_text(headers, "x-amz-checksum-type"), "COMPOSITE") == 0)
+        checksum.type = CHECKSUM_COMPOSITE;
+    return checksum;
 }
 
 static void read_content(json_t *headers, struct properties *properties)
@@ -110,8 +112,8 @@ static void read_content(json_t *headers, struct properties *properties)
         const char *value = json_string_value(json_object_iter_value(at));
         if (is_content_header(name))
             append_header(&properties->content, name, value);
-        else if (is_checksum_of_data(headers, name) && properties->checksum.bytes == 0)
-            append_header(&properties->checksum, name, value);
+        else if (properties->checksum.algorithm == CHECKSUM_NONE)
+            properties->checksum = read_checksum(headers, name);
     }
     const char *class = header_text(headers, "x-amz-storage-class");
     if (strcmp(class, "STANDARD") != 0)
@@ -338,47 +340,47 @@ static enum err read_head(struct io *io, struct worker *worker, struct remote *r
     return OK;
 }
 
-static enum err read_all(struct io *io, struct worker *worker, struct remote *remote,
-                         const struct listed *version, bool was_head, json_t *headers,
-                         struct properties *properties)
+static enum err read_headers(struct io *io, struct worker *worker, struct remote *remote,
+                             const struct listed *version, struct bytes *data,
+                             struct properties *properties)
 {
-    struct bucket_job *job = worker->job;
-    bool is_source = remote == &worker->source;
+    struct bytes empty = {.max = REMOTE_HEADERS_BYTES_MAX};
+    *properties = (struct properties){
+        .content = empty, .encryption = empty, .grants = empty, .tags = empty, .tagging = empty};
+    worker->cause = remote->cause;
+    TRY(read_head(io, worker, remote, version, data));
+    json_auto_t *headers = json_object();
+    remote_each_header(remote, collect_header, headers);
     read_content(headers, properties);
-    read_encryption(job->import, headers, properties);
-    TRY(read_lock(io, remote, headers, properties));
-    if (header_text(headers, "x-amz-missing-meta")[0] != '\0')
-        JOB_NOTE(job, FINDING_DIFFERS, version->key, "the source cannot send all user metadata");
-    /* Not every service counts the tags in the response to a HEAD. */
-    bool is_tagged = header_text(headers, "x-amz-tagging-count")[0] != '\0';
-    bool asks = is_tagged || (was_head && is_source && !remote->service->is_minio);
-    enum err err = asks ? read_subresource(io, worker, remote, version, "tagging") : OK;
-    if (err != OK && (is_tagged || err != ERR_UNSUPPORTED))
-        return err;
-    read_tags(asks ? remote->reply.root : NULL, properties);
-    return read_acl(io, worker, remote, version, &properties->grants);
+    read_encryption(worker->job->import, headers, properties);
+    return read_lock(io, remote, headers, properties);
+}
+
+enum err properties_read_head(struct io *io, struct worker *worker, struct remote *remote,
+                              const struct listed *version, struct properties *properties)
+{
+    return read_headers(io, worker, remote, version, NULL, properties);
 }
 
 enum err properties_read(struct io *io, struct worker *worker, struct remote *remote,
                          const struct listed *version, struct bytes *data,
                          struct properties *properties)
 {
-    struct bytes empty = {.max = REMOTE_HEADERS_BYTES_MAX};
-    *properties = (struct properties){.content = empty,
-                                      .encryption = empty,
-                                      .checksum = empty,
-                                      .grants = empty,
-                                      .tags = empty,
-                                      .tagging = empty};
-    worker->cause = remote->cause;
-    TRY(read_head(io, worker, remote, version, data));
-    json_t *headers = json_object();
-    remote_each_header(remote, collect_header, headers);
-    enum err err = read_all(io, worker, remote, version, data == NULL, headers, properties);
-    json_decref(headers);
-    TRY(err);
+    TRY(read_headers(io, worker, remote, version, data, properties));
+    if (remote_header(remote, "x-amz-missing-meta").bytes > 0)
+        JOB_NOTE(worker->job, FINDING_DIFFERS, version->key,
+                 "the source cannot send all user metadata");
+    /* Not every service counts the tags in the response to a HEAD. */
+    bool is_tagged = remote_header(remote, "x-amz-tagging-count").bytes > 0;
+    bool asks =
+        is_tagged || (data == NULL && remote == &worker->source && !remote->service->is_minio);
+    enum err err = asks ? read_subresource(io, worker, remote, version, "tagging") : OK;
+    if (err != OK && (is_tagged || err != ERR_UNSUPPORTED))
+        return err;
+    read_tags(asks ? remote->reply.root : NULL, properties);
+    TRY(read_acl(io, worker, remote, version, &properties->grants));
     if (properties->content.overflow || properties->encryption.overflow ||
-        properties->checksum.overflow || properties->tags.overflow || properties->tagging.overflow)
+        properties->tags.overflow || properties->tagging.overflow)
         return remote_fail(remote, ERR_INVALID, "the metadata or the tags are too large");
     return OK;
 }

@@ -5,12 +5,12 @@
 struct properties {
     struct bytes content;    /* header lines: content headers and user metadata */
     struct bytes encryption; /* header lines */
-    struct bytes checksum;   /* a header line, which holds for a write in one request */
     struct bytes grants;     /* header lines; empty: private */
     struct bytes tags;       /* the value of x-amz-tagging */
     struct bytes tagging;    /* the same as a document */
-    char storage_class[64];  /* empty: STANDARD */
-    bool etag_is_opaque;     /* SSE-KMS: the ETag is not a digest of the data */
+    struct checksum checksum;
+    char storage_class[64]; /* empty: STANDARD */
+    bool etag_is_opaque;    /* SSE-KMS: the ETag is not a digest of the data */
     bool hold, compliance;
     uint64_t retain_until_ms; /* 0: no retention, or an expired one */
 };
@@ -32,6 +32,10 @@ char *properties_condition(const struct remote *remote, const struct listed *ver
 enum err properties_read(struct io *io, struct worker *worker, struct remote *remote,
                          const struct listed *version, struct bytes *data,
                          struct properties *properties);
+
+/* The same without tags and grants, which take further requests. */
+enum err properties_read_head(struct io *io, struct worker *worker, struct remote *remote,
+                              const struct listed *version, struct properties *properties);
 
 /* Give `copy` the ACL of `version` if that is public. */
 enum err properties_add_acl(struct io *io, struct worker *worker, const struct listed *version,

@@ -1,4 +1,4 @@
-/* See version_copy.h. Data is checked against the source's ETag before the destination has all of
+/* See version_copy.h. Data is judged (witness.h) before the destination has all of
  * it, and the request's signature covers it from there on, so damaged data is never committed. */
 #include "version_copy.h"
 
@@ -12,13 +12,11 @@
 #include <inttypes.h>
 
 enum {
-    MD5_BYTES = 16,
-    ETAG_CHARS_MAX = 2 * MD5_BYTES + 11,
     PARTS_MAX = 10000,
     PART_BYTES_MIN = 5 << 20,
     PART_BYTES_DEFAULT = 256 << 20,
     INLINE_DIGEST_BYTES_MAX = 64 << 10,
-    READS_MAX = 3, /* of data that does not match its ETag */
+    READS_MAX = 3, /* of data that a witness contradicts */
 };
 
 struct transfer {
@@ -31,13 +29,16 @@ struct transfer {
     bool etag_is_digest; /* with this layout, the data should have the source's ETag */
     /* The range that the current request sends. */
     uint64_t start, bytes;
-    uint8_t md5[MD5_BYTES];
     bool read_failed;
+    struct witness witness;
+    enum verdict verdict;    /* of the latest complete read */
+    struct etag former_etag; /* computed from that read */
 };
 
 static void transfer_deinit(struct transfer *transfer)
 {
     properties_deinit(&transfer->properties);
+    witness_deinit(&transfer->witness);
     mem_free(transfer->part_sizes);
 }
 
@@ -78,28 +79,74 @@ static uint64_t piece_bytes(uint64_t remaining)
     return remaining < REMOTE_PIECE_BYTES ? remaining : REMOTE_PIECE_BYTES;
 }
 
-static void digest_piece(struct lane *lane, void *argument)
+static void begin_reading(struct transfer *transfer)
 {
-    (void)lane;
-    const struct worker *worker = argument;
-    int done = EVP_DigestUpdate(worker->md5, worker->piece.data, worker->piece.bytes);
-    assert(done == 1);
+    witness_deinit(&transfer->witness);
+    transfer->witness =
+        (struct witness){.methods = transfer->worker->digests,
+                         .etag = transfer->etag_is_digest ? transfer->version->etag : NULL,
+                         .checksum = transfer->properties.checksum,
+                         .part_count = transfer->part_count};
 }
 
-/* ERR_CORRUPT: read again. */
-static enum err check_etag(struct transfer *transfer, const uint8_t md5[MD5_BYTES])
+static void digest_on_lane(struct lane *lane, void *argument)
 {
-    char etag[ETAG_CHARS_MAX + 1];
-    text_hex(slice_of(md5, MD5_BYTES), etag);
-    if (transfer->part_count > 0)
-        (void)snprintf(etag + 2 * MD5_BYTES, sizeof etag - 2 * MD5_BYTES, "-%" PRIu32,
-                       transfer->part_count);
-    bool is_confirmed = !transfer->etag_is_digest || strcasecmp(etag, transfer->version->etag) == 0;
-    if (is_confirmed)
-        return OK;
-    transfer->worker->cause = transfer->worker->source.cause;
-    return remote_fail(&transfer->worker->source, ERR_CORRUPT,
-                       "the data does not match the source's ETag");
+    (void)lane;
+    struct transfer *transfer = argument;
+    witness_update(&transfer->witness, bytes_slice(&transfer->worker->piece));
+}
+
+static enum err digest_piece(struct io *io, struct transfer *transfer)
+{
+    if (transfer->worker->piece.bytes > INLINE_DIGEST_BYTES_MAX)
+        return lane_run(io, transfer->worker->lane, digest_on_lane, transfer);
+    digest_on_lane(NULL, transfer);
+    return OK;
+}
+
+static enum verdict verdict_of(struct transfer *transfer)
+{
+    struct drive_evidence evidence = drive_source_evidence(&transfer->worker->source);
+    enum verdict verdict = witness_judge(&transfer->witness, &evidence);
+    /* Services give all sorts of ETags to empty objects, and the size says everything. */
+    return transfer->version->bytes == 0 ? VERDICT_CONFIRMED : verdict;
+}
+
+/* ERR_CORRUPT. An opaque ETag is excused only if a second read rules out damage in transit. */
+static enum err enforce_verdict(struct transfer *transfer, bool is_repeated)
+{
+    struct worker *worker = transfer->worker;
+    bool is_excused = worker->job->import->opaque_etags && is_repeated;
+    worker->cause = worker->source.cause;
+    if (transfer->verdict == VERDICT_WRONG)
+        return remote_fail(&worker->source, ERR_CORRUPT,
+                           "the data of version %s contradicts its checksum or its parity at the "
+                           "source; restore it there from a backup",
+                           transfer->version->id);
+    if (transfer->verdict == VERDICT_WRONG_ETAG && !is_excused)
+        return remote_fail(&worker->source, ERR_CORRUPT,
+                           "the data of version %s does not match its ETag %s; check the object at "
+                           "the source, and if its ETags are not digests, set "
+                           "SHALE_IMPORT_OPAQUE_ETAGS=1",
+                           transfer->version->id, transfer->version->etag);
+    return OK;
+}
+
+/* After the last piece. ERR_CORRUPT: read again. */
+static enum err judge(struct transfer *transfer)
+{
+    transfer->verdict = verdict_of(transfer);
+    bool is_repeated = strcmp(transfer->former_etag.text, transfer->witness.found_etag.text) == 0;
+    transfer->former_etag = transfer->witness.found_etag;
+    return enforce_verdict(transfer, is_repeated);
+}
+
+static void count_verdict(const struct transfer *transfer)
+{
+    struct import_report *report = &transfer->worker->job->import->report;
+    assert(transfer->verdict != VERDICT_WRONG); /* I290 */
+    report->parity_only += transfer->verdict == VERDICT_PARITY_ONLY;
+    report->unconfirmed += transfer->verdict >= VERDICT_UNCONFIRMED;
 }
 
 static enum err load_piece(struct io *io, struct transfer *transfer, uint64_t offset)
@@ -110,18 +157,11 @@ static enum err load_piece(struct io *io, struct transfer *transfer, uint64_t of
         TRY(read_range(io, worker, &worker->source, transfer->version, transfer->start + offset,
                        bytes, &worker->piece));
     transfer->is_loaded = false;
-    int done = offset > 0 ? 1 : EVP_DigestInit_ex(worker->md5, EVP_md5(), NULL);
-    assert(done == 1);
-    if (bytes > INLINE_DIGEST_BYTES_MAX)
-        TRY(lane_run(io, worker->lane, digest_piece, worker));
-    else
-        digest_piece(NULL, worker);
+    if (offset == 0)
+        witness_begin_part(&transfer->witness);
+    TRY(digest_piece(io, transfer));
     worker->job->import->report.sent_bytes += bytes;
-    if (offset + bytes < transfer->bytes)
-        return OK;
-    done = EVP_DigestFinal_ex(worker->md5, transfer->md5, NULL);
-    assert(done == 1);
-    return transfer->part_count == 0 ? check_etag(transfer, transfer->md5) : OK;
+    return offset + bytes == transfer->bytes && transfer->part_count == 0 ? judge(transfer) : OK;
 }
 
 static enum err read_piece(struct io *io, void *context, uint64_t offset, struct slice *out_piece)
@@ -196,20 +236,19 @@ static enum err choose_layout(struct io *io, struct transfer *transfer)
     uint32_t count = 0;
     bool is_digest = parse_etag(transfer->version->etag, &count);
     if (count > 0) {
-        bytes_clear(&transfer->properties.checksum); /* it can be a checksum of checksums */
         enum err err = read_part_sizes(io, transfer, count);
         if (err == ERR_UNSUPPORTED) {
             mem_free(TAKE(transfer->part_sizes));
             transfer->part_count = 0;
             is_digest = false;
+            /* It can be a checksum of checksums without saying so. */
+            transfer->properties.checksum.type = CHECKSUM_COMPOSITE;
         } else {
             TRY(err);
         }
     }
-    if (transfer->part_count == 0 && transfer->version->bytes > S3_BODY_BYTES_MAX) {
+    if (transfer->part_count == 0 && transfer->version->bytes > S3_BODY_BYTES_MAX)
         divide_evenly(transfer);
-        is_digest = false;
-    }
     transfer->etag_is_digest = is_digest && !transfer->properties.etag_is_opaque;
     return OK;
 }
@@ -238,7 +277,6 @@ static enum err send_range(struct io *io, struct transfer *transfer, const char 
 static enum err send_parts(struct io *io, struct transfer *transfer, const char *upload)
 {
     struct worker *worker = transfer->worker;
-    AUTO_VALUE(bytes) digests = {.max = PARTS_MAX * MD5_BYTES};
     AUTO_VALUE(bytes) completion = {.max = REMOTE_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&completion, "CompleteMultipartUpload", true);
     transfer->start = 0;
@@ -247,17 +285,14 @@ static enum err send_parts(struct io *io, struct transfer *transfer, const char 
         transfer->bytes = transfer->part_sizes[i];
         TRY(send_range(io, transfer, query, slice_of(NULL, 0)));
         transfer->start += transfer->bytes;
-        bytes_append(&digests, slice_of(transfer->md5, MD5_BYTES));
+        witness_end_part(&transfer->witness);
         xml_open(&xml, "Part");
         xml_element_u64(&xml, "PartNumber", i + 1);
         xml_element(&xml, "ETag", remote_header(&worker->destination, "ETag"));
         xml_close(&xml);
     }
     xml_finish(&xml);
-    uint8_t md5[MD5_BYTES];
-    int done = EVP_Digest(digests.data, digests.bytes, md5, NULL, EVP_md5(), NULL);
-    assert(done == 1);
-    TRY(check_etag(transfer, md5));
+    TRY(judge(transfer));
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
     origin_headers(worker->job->import, transfer->version, transfer->latest, &headers);
     return worker_call(io, worker, &worker->destination,
@@ -274,8 +309,14 @@ static enum err send_version(struct io *io, struct transfer *transfer)
     struct worker *worker = transfer->worker;
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
     origin_headers(worker->job->import, transfer->version, transfer->latest, &headers);
-    if (transfer->part_count == 0)
-        bytes_append(&headers, bytes_slice(&transfer->properties.checksum));
+    begin_reading(transfer);
+    const struct checksum *checksum = &transfer->properties.checksum;
+    if (transfer->part_count == 0 && checksum->algorithm != CHECKSUM_NONE &&
+        checksum->type == CHECKSUM_FULL_OBJECT) {
+        bytes_append_format(&headers, "%s: ", checksum_header(checksum->algorithm));
+        checksum_append(&headers, checksum);
+        bytes_append_text(&headers, "\r\n");
+    }
     TRY(properties_to_headers(worker, &transfer->properties, &headers));
     if (transfer->part_count == 0) {
         transfer->bytes = transfer->version->bytes;
@@ -324,6 +365,23 @@ static enum err copy_marker(struct io *io, struct transfer *transfer)
                                                .headers = bytes_slice(&headers)});
 }
 
+static void report_digests(const struct transfer *transfer, const struct listed *copy)
+{
+    const struct listed *version = transfer->version;
+    struct bucket_job *job = transfer->worker->job;
+    bool is_changed = !transfer->properties.etag_is_opaque && version->etag[0] != '\0' &&
+                      strcasecmp(copy->etag, version->etag) != 0;
+    if (is_changed)
+        JOB_NOTE(job, FINDING_DIFFERS, version->key, "the ETag %s became %s; %s", version->etag,
+                 copy->etag,
+                 transfer->verdict <= VERDICT_OVERRULED ? "the data is confirmed"
+                                                        : "no digest confirms the data");
+    else if (transfer->verdict == VERDICT_OVERRULED && !transfer->properties.etag_is_opaque)
+        JOB_NOTE(job, FINDING_DIFFERS, version->key,
+                 "version %s matches its ETag, but not another digest that the source has of it",
+                 version->id);
+}
+
 enum err version_copy(struct io *io, struct worker *worker, const struct listed *version,
                       const struct listed *latest, struct listed *out_copy)
 {
@@ -341,28 +399,53 @@ enum err version_copy(struct io *io, struct worker *worker, const struct listed 
     out_copy->id =
         slice_to_text(listed_is_null(version) ? SLICE_LITERAL("null")
                                               : remote_header(remote, "x-amz-version-id"));
-    if (transfer.properties.etag_is_opaque || version->etag[0] == '\0' ||
-        strcasecmp(out_copy->etag, version->etag) == 0)
-        return OK;
-    JOB_NOTE(worker->job, FINDING_DIFFERS, version->key, "the ETag %s became %s", version->etag,
-             out_copy->etag);
+    if (!worker->job->import->verify) /* or else the comparison counts it */
+        count_verdict(&transfer);
+    report_digests(&transfer, out_copy);
+    return OK;
+}
+
+/* --- comparing --- */
+
+static enum err compare_part(struct io *io, struct transfer *transfer, const struct listed *copy,
+                             uint64_t part_bytes)
+{
+    struct worker *worker = transfer->worker;
+    witness_begin_part(&transfer->witness);
+    for (uint64_t end = transfer->start + part_bytes; transfer->start < end;) {
+        uint64_t offset = transfer->start, bytes = piece_bytes(end - offset);
+        TRY(read_range(io, worker, &worker->source, transfer->version, offset, bytes,
+                       &worker->piece));
+        TRY(read_range(io, worker, &worker->destination, copy, offset, bytes, &worker->copy_piece));
+        worker->cause = worker->destination.cause;
+        if (!slice_equal(bytes_slice(&worker->piece), bytes_slice(&worker->copy_piece)))
+            return remote_fail(
+                &worker->destination, ERR_MISMATCH,
+                "the data of version %s differs from the source's; %s", copy->id,
+                drives_of(worker->source.service) != NULL
+                    ? "run `shale import --repair`"
+                    : "delete the key's versions at the destination and import again");
+        TRY(digest_piece(io, transfer));
+        transfer->start += bytes;
+    }
     return OK;
 }
 
 enum err version_compare(struct io *io, struct worker *worker, const struct listed *version,
                          const struct listed *copy)
 {
-    for (uint64_t offset = 0; offset < version->bytes; offset += REMOTE_PIECE_BYTES) {
-        uint64_t bytes = piece_bytes(version->bytes - offset);
-        TRY(read_range(io, worker, &worker->source, version, offset, bytes, &worker->piece));
-        TRY(read_range(io, worker, &worker->destination, copy, offset, bytes, &worker->copy_piece));
-        if (slice_equal(bytes_slice(&worker->piece), bytes_slice(&worker->copy_piece)))
-            continue;
-        worker->cause = worker->destination.cause;
-        return remote_fail(&worker->destination, ERR_CORRUPT,
-                           "the data of version %s differs from the source's; delete the key's "
-                           "versions at the destination and import again",
-                           copy->id);
+    AUTO_VALUE(transfer) transfer = {.worker = worker, .version = version};
+    TRY(properties_read_head(io, worker, &worker->source, version, &transfer.properties));
+    TRY(choose_layout(io, &transfer));
+    begin_reading(&transfer);
+    if (transfer.part_count == 0)
+        TRY(compare_part(io, &transfer, copy, version->bytes));
+    for (uint32_t i = 0; i < transfer.part_count; i++) {
+        TRY(compare_part(io, &transfer, copy, transfer.part_sizes[i]));
+        witness_end_part(&transfer.witness);
     }
+    transfer.verdict = verdict_of(&transfer);
+    TRY(enforce_verdict(&transfer, true));
+    count_verdict(&transfer);
     return OK;
 }

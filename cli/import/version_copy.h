@@ -9,6 +9,7 @@
 enum err version_copy(struct io *io, struct worker *worker, const struct listed *version,
                       const struct listed *latest, struct listed *out_copy);
 
-/* Read both versions and compare every byte. ERR_CORRUPT: they differ. ERR_LOCKED as above. */
+/* Read both versions, compare every byte, and judge the data. ERR_MISMATCH: they differ.
+ * ERR_CORRUPT: a witness contradicts both. ERR_LOCKED as above. */
 enum err version_compare(struct io *io, struct worker *worker, const struct listed *version,
                          const struct listed *copy);

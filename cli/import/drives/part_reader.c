@@ -32,7 +32,7 @@ void part_reader_begin(struct part_reader *reader, const struct stored_key *stor
     reader->part = part;
     reader->start = start;
     reader->offset = 0;
-    reader->frames.max = (size_t)XL_SHARDS_MAX * (BITROT_HASH_BYTES + XL_BLOCK_BYTES_MAX);
+    reader->frames.max = (XL_SHARDS_MAX + (size_t)1) * (BITROT_HASH_BYTES + XL_BLOCK_BYTES_MAX);
 }
 
 static enum err open_file(struct shard_source *source, const struct minio_drive *drive,
@@ -83,31 +83,80 @@ static bool read_frame(const struct shard_source *source, uint64_t offset, uint8
     return xl_frame_is_intact(slice_of(frame, bytes));
 }
 
+struct block {
+    unsigned data_shards, shard_count;
+    unsigned tried_count; /* the shards below it have been read */
+    uint32_t unit_bytes, present;
+    uint64_t offset;                   /* of its frame in each shard */
+    uint8_t *units[XL_SHARDS_MAX + 1]; /* the one after the shards is scratch space */
+};
+
+static unsigned count_of(uint32_t units)
+{
+    return (unsigned)__builtin_popcount(units);
+}
+
+/* Until `wanted` units are intact, or none is left. */
+static enum err read_units(struct part_reader *reader, struct block *block, unsigned wanted)
+{
+    while (block->tried_count < block->shard_count && count_of(block->present) < wanted) {
+        unsigned shard = block->tried_count++;
+        TRY(open_shard(reader, shard));
+        if (read_frame(&reader->shards[shard], block->offset,
+                       block->units[shard] - BITROT_HASH_BYTES,
+                       BITROT_HASH_BYTES + (size_t)block->unit_bytes))
+            block->present |= 1U << shard;
+    }
+    return OK;
+}
+
+static bool units_agree(const struct block *block, uint32_t units)
+{
+    return count_of(units) > block->data_shards &&
+           xl_block_is_consistent(block->data_shards, block->units, units, block->unit_bytes,
+                                  block->units[block->shard_count]);
+}
+
+/* A unit that all the others contradict is dropped. */
+static enum err check_parity(struct part_reader *reader, struct block *block)
+{
+    TRY(read_units(reader, block, block->data_shards + 1));
+    bool has_spare = count_of(block->present) > block->data_shards;
+    reader->lacked_spare |= !has_spare;
+    if (!has_spare || units_agree(block, block->present))
+        return OK;
+    TRY(read_units(reader, block, block->shard_count));
+    for (unsigned shard = 0; shard < block->shard_count; shard++) {
+        if (units_agree(block, block->present & ~(1U << shard))) {
+            block->present &= ~(1U << shard);
+            return OK;
+        }
+    }
+    reader->was_inconsistent = true;
+    return OK;
+}
+
 static enum err read_block(struct part_reader *reader, uint32_t bytes)
 {
     const struct xl_version *version = reader->choice->version;
-    unsigned k = version->data_shards, shard_count = k + version->parity_shards, intact = 0;
-    uint32_t unit_bytes = (bytes + k - 1) / k, present = 0;
-    size_t frame_bytes = BITROT_HASH_BYTES + (size_t)unit_bytes;
-    uint64_t offset = reader->offset / version->block_bytes *
-                      (BITROT_HASH_BYTES + (version->block_bytes + k - 1) / k);
-    uint8_t *frames = bytes_extend(&reader->frames, shard_count * frame_bytes);
-    uint8_t *units[XL_SHARDS_MAX] = {0};
-    for (unsigned shard = 0; shard < shard_count; shard++)
-        units[shard] = frames + shard * frame_bytes + BITROT_HASH_BYTES;
-    for (unsigned shard = 0; shard < shard_count && intact < k; shard++) {
-        TRY(open_shard(reader, shard));
-        if (read_frame(&reader->shards[shard], offset, frames + shard * frame_bytes, frame_bytes)) {
-            present |= 1U << shard;
-            intact++;
-        }
-    }
-    if (intact < k)
-        return FAIL(ERR_CORRUPT, "only %u of %u shards are intact", intact, k);
-    reader->rebuilt_count += present >> k != 0;
-    xl_block_reconstruct(k, units, present, unit_bytes);
+    unsigned k = version->data_shards;
+    struct block block = {.data_shards = k,
+                          .shard_count = k + version->parity_shards,
+                          .unit_bytes = (bytes + k - 1) / k,
+                          .offset = reader->offset / version->block_bytes *
+                                    (BITROT_HASH_BYTES + (version->block_bytes + k - 1) / k)};
+    size_t frame_bytes = BITROT_HASH_BYTES + (size_t)block.unit_bytes;
+    uint8_t *frames = bytes_extend(&reader->frames, (block.shard_count + 1) * frame_bytes);
+    for (unsigned shard = 0; shard <= block.shard_count; shard++)
+        block.units[shard] = frames + shard * frame_bytes + BITROT_HASH_BYTES;
+    TRY(read_units(reader, &block, k));
+    if (count_of(block.present) < k)
+        return FAIL(ERR_CORRUPT, "only %u of %u shards are intact", count_of(block.present), k);
+    TRY(check_parity(reader, &block));
+    reader->rebuilt_count += count_of(block.present & ((1U << k) - 1)) < k;
+    xl_block_reconstruct(k, block.units, block.present, block.unit_bytes);
     for (unsigned shard = 0; shard < k; shard++)
-        memmove(frames + (size_t)shard * unit_bytes, units[shard], unit_bytes);
+        memmove(frames + (size_t)shard * block.unit_bytes, block.units[shard], block.unit_bytes);
     return OK;
 }
 
@@ -115,6 +164,7 @@ static enum err read_block(struct part_reader *reader, uint32_t bytes)
 static enum err read_plain_file(struct part_reader *reader, uint32_t bytes)
 {
     struct shard_source *source = &reader->shards[0];
+    reader->lacked_spare = true;
     if (!source->was_opened) {
         source->was_opened = true;
         TRY(open_file(source, reader->stored->sets[0].drives, reader->stored->path));

@@ -1,5 +1,6 @@
 /* Reads one part of a version as MinIO stored it, block by block. Each unit is verified, and one
- * that is missing or corrupt is reconstructed from the parity. Blocks. */
+ * that is missing or corrupt is reconstructed from the parity. A unit's hash does not tell where
+ * it belongs, so each block is also checked against a spare unit. Blocks. */
 #pragma once
 #include "stored_key.h"
 
@@ -15,7 +16,8 @@ struct part_reader {
         struct slice inside; /* the shard, if it is in xl.meta */
     } shards[XL_SHARDS_MAX];
     struct bytes frames;
-    uint64_t rebuilt_count; /* of blocks */
+    uint64_t rebuilt_count;              /* of blocks */
+    bool lacked_spare, was_inconsistent; /* some block so far, of any part */
 };
 
 /* Begin another part. The reader is zeroed, or was used before. */

@@ -57,7 +57,8 @@ static void find_etag(struct version_reader *reader)
         if (etag.data[i] <= ' ' || etag.data[i] > '~' || i == VERSION_ETAG_CHARS_MAX)
             return;
     }
-    if (etag.bytes > 0)
+    /* MinIO's placeholder for a plain file that it has not written itself. */
+    if (etag.bytes > 0 && !slice_equal_text(etag, "00000000000000000000000000000000-1"))
         memcpy(reader->etag, etag.data, etag.bytes);
 }
 

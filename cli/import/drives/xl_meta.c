@@ -102,6 +102,8 @@ static void read_field(struct decoder *in, struct xl_version *version)
         version->part_sizes = msgpack_skip(in);
     else if (slice_equal_text(name, "PartASizes"))
         version->part_plain_sizes = msgpack_skip(in);
+    else if (slice_equal_text(name, "PartETags"))
+        version->part_etags = msgpack_skip(in);
     else if (slice_equal_text(name, "MetaSys"))
         version->system = read_metadata(in);
     else if (slice_equal_text(name, "MetaUsr"))

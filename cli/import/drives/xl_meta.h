@@ -40,7 +40,7 @@ struct xl_version {
      * EcIndex is useless, because a copy in place overwrites it with that position. */
     uint8_t distribution[XL_SHARDS_MAX];
     uint32_t block_bytes;
-    struct slice part_numbers, part_sizes, part_plain_sizes;
+    struct slice part_numbers, part_sizes, part_plain_sizes, part_etags;
     struct slice system, user; /* maps of MinIO's own metadata, and of HTTP headers */
 };
 

@@ -13,7 +13,7 @@ enum { PAGE_TIMEOUT_S = 60 };
 
 struct tally {
     uint64_t differences, extra, failed;
-    uint64_t matching, pending, kept, unread, compared_bytes;
+    uint64_t matching, pending, kept, unread, unconfirmed, compared_bytes;
 };
 
 /* Skips a NULL value. */
@@ -68,6 +68,7 @@ static void take_page(const struct admin_run *run, const json_t *page, struct ta
     tally->pending += number_of(page, "pending");
     tally->kept += number_of(page, "kept");
     tally->unread += number_of(page, "unread");
+    tally->unconfirmed += number_of(page, "unconfirmed");
     tally->compared_bytes += number_of(page, "compared_bytes");
     (void)fflush(stdout); /* only for those who watch */
 }
@@ -79,6 +80,10 @@ static void print_summary(const struct admin_run *run, const struct tally *tally
            tally->matching, tally->pending, tally->differences);
     if (run->replication.data)
         printf("data compared: %s\n", table_size(tally->compared_bytes, size));
+    else
+        puts("the data was not read; --data compares it");
+    if (tally->unconfirmed > 0)
+        printf("equal, but not confirmed by an ETag: %" PRIu64 "\n", tally->unconfirmed);
     if (tally->unread > 0)
         printf("checked only for presence, because they use SSE-C: %" PRIu64 "\n", tally->unread);
     if (tally->kept > 0)
@@ -113,8 +118,10 @@ int admin_replication_verify(struct admin_run *run)
     } while (cursor[0] != '\0');
     if (run->json)
         printf("],\n \"matching\": %" PRIu64 ", \"pending\": %" PRIu64 ", \"kept\": %" PRIu64
-               ", \"unread\": %" PRIu64 ", \"compared_bytes\": %" PRIu64 "}\n",
-               tally.matching, tally.pending, tally.kept, tally.unread, tally.compared_bytes);
+               ", \"unread\": %" PRIu64 ", \"unconfirmed\": %" PRIu64
+               ", \"compared_bytes\": %" PRIu64 "}\n",
+               tally.matching, tally.pending, tally.kept, tally.unread, tally.unconfirmed,
+               tally.compared_bytes);
     else
         print_summary(run, &tally);
     return tally.differences > 0 ? ADMIN_CARE : 0;

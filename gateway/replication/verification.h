@@ -1,5 +1,6 @@
 /* The parts of gateway/replication_verify.h. ERR_IO is explained in `key`. */
 #pragma once
+#include "base/md5.h"
 #include "gateway/replication_verify.h"
 #include "s3_replica.h"
 #include "source_read.h"
@@ -26,10 +27,17 @@ static inline bool verification_is_of_shale(const struct verification *run)
 
 /* --- verify_version.c --- */
 
+#define ETAG_UNCHECKED UINT64_MAX
+
 /* Where the comparison of a version stands. */
 struct version_progress {
     bool is_covered; /* by a newer version that the rules select */
     uint64_t offset; /* of its data; not 0 afterwards: the time of the page has run out */
+    /* Meaningful only with an offset: how far the data has been checked against its ETags. */
+    struct etag_progress {
+        uint64_t part;  /* the number of the last complete one; ETAG_UNCHECKED */
+        struct md5 md5; /* of the next */
+    } etags;
 };
 /* Compare a version of run->key with the target, and note the result in the page. */
 enum err verify_source_version(struct io *io, struct verification *run,
@@ -39,7 +47,9 @@ enum err verify_target_version(struct io *io, struct verification *run, const st
 
 /* --- verify_data.c --- */
 
-/* Compare the bytes from *offset on with those of the remote version `id`, until the time of the
- * page runs out. *offset is 0 if nothing is left. A difference is described in *out_difference. */
+/* Compare the bytes from progress->offset on with those of the remote version `id`, until the time
+ * of the page runs out. The offset is 0 if nothing is left. A difference is described in
+ * *out_difference. ERR_MISMATCH: both have the same data, but it is not that of the ETag. */
 enum err verify_data(struct io *io, struct verification *run, const struct object *object,
-                     const char *id, uint64_t *offset, struct explanation *out_difference);
+                     const char *id, struct version_progress *progress,
+                     struct explanation *out_difference);

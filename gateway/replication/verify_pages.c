@@ -1,7 +1,7 @@
 /* The pages of gateway/replication_verify.h. A cursor is one of
  *
- *     s STAMP . OFFSET . COVERED . KEY   the next version of the source, with the key in hex
- *     t QUERY                            the next page of the target's listing */
+ *     s STAMP . OFFSET . COVERED . KEY [. ETAGS]  the next version of the source; the last two in hex
+ *     t QUERY                                     the next page of the target's listing */
 #include "verification.h"
 
 #include "base/mem.h"
@@ -59,18 +59,29 @@ static enum err parse_position(struct slice text, struct source_position *positi
     TRY(text_parse_u64(slice_take_field(&text, '.'), UINT64_MAX, &position->progress.offset));
     TRY(text_parse_u64(slice_take_field(&text, '.'), 1, &is_covered));
     position->progress.is_covered = is_covered != 0;
-    position->key_bytes = text.bytes / 2;
+    struct slice key = slice_take_field(&text, '.');
+    struct etag_progress *etags = &position->progress.etags;
+    etags->part = ETAG_UNCHECKED;
+    if (text.bytes > 0)
+        TRY(text_parse_hex(text, (uint8_t *)etags, sizeof *etags));
+    position->key_bytes = key.bytes / 2;
     if (position->key_bytes == 0 || position->key_bytes > sizeof position->key)
         return ERR_INVALID;
-    return text_parse_hex(text, position->key, position->key_bytes);
+    return text_parse_hex(key, position->key, position->key_bytes);
 }
 
 static char *format_position(const struct list_entry *entry, struct version_progress progress)
 {
     AUTO_STRING key = mem_alloc(2 * entry->key.bytes + 1);
     text_hex(entry->key, key);
-    return mem_format("s%" PRIu64 ".%" PRIu64 ".%d.%s", entry->stamp, progress.offset,
-                      progress.is_covered, key);
+    /* The MD5 holds up to 63 bytes of data, which must not reach the client or its logs. */
+    if (progress.etags.md5.bytes % MD5_BLOCK_BYTES != 0)
+        progress.etags = (struct etag_progress){.part = ETAG_UNCHECKED};
+    memset(progress.etags.md5.rest, 0, sizeof progress.etags.md5.rest);
+    char etags[1 + 2 * sizeof progress.etags + 1] = ".";
+    text_hex(slice_of(&progress.etags, sizeof progress.etags), etags + 1);
+    return mem_format("s%" PRIu64 ".%" PRIu64 ".%d.%s%s", entry->stamp, progress.offset,
+                      progress.is_covered, key, progress.offset != 0 ? etags : "");
 }
 
 /* Sets page->next if the page ends before the listing. */

@@ -12,11 +12,12 @@ enum { LOOKS = 2 };
 struct verdict {
     enum verify_finding_kind kind;
     struct explanation detail;
+    bool is_final; /* a second look that agreed would only show that one side is unreliable */
 };
 
 static enum err decide(struct verdict *verdict, enum verify_finding_kind kind, const char *detail)
 {
-    *verdict = (struct verdict){kind, explanation_of("%s", detail)};
+    *verdict = (struct verdict){.kind = kind, .detail = explanation_of("%s", detail)};
     return OK;
 }
 
@@ -160,8 +161,9 @@ static enum err compare(struct io *io, struct verification *run, struct comparis
     if (!has_tags)
         return decide(verdict, VERIFY_DIFFERENT, "its tags differ");
     verdict->kind = VERIFY_DIFFERENT;
+    verdict->is_final = object->has_id && strcmp(comparison->id, "null") != 0;
     return run->request->with_data ? verify_data(io, run, object, comparison->id,
-                                                 &comparison->progress->offset, &verdict->detail)
+                                                 comparison->progress, &verdict->detail)
                                    : OK;
 }
 
@@ -173,6 +175,10 @@ static enum err judge(struct io *io, struct verification *run, const struct obje
     comparison = {.object = object, .version = replicated_version_of(object), .progress = progress};
     enum err err = compare(io, run, &comparison);
     *out_verdict = comparison.verdict;
+    if (err == ERR_MISMATCH)
+        return decide(out_verdict, VERIFY_UNVERIFIED,
+                      "both sides have the same data, but it does not match the ETag; restore it "
+                      "from a backup");
     if (err == ERR_CORRUPT)
         return decide(out_verdict, VERIFY_UNVERIFIED,
                       "the source cannot read its data; see `shale admin unreadable`");
@@ -203,12 +209,12 @@ static enum err look(struct io *io, struct verification *run, struct version_ref
         progress->offset = 0;
     struct version_id id = version_id_of(object->has_id, object->stamp);
     if (standing.failure.text[0] != '\0')
-        note(run, id.text, &(struct verdict){VERIFY_FAILED, standing.failure});
+        note(run, id.text, &(struct verdict){.kind = VERIFY_FAILED, .detail = standing.failure});
     else if (standing.is_queued || (differs && (standing.is_busy || run->is_copying)))
         run->page->pending++;
     else if (!differs)
         run->page->matching += progress->offset == 0;
-    else if (is_last)
+    else if (is_last || verdict.is_final)
         note(run, id.text, &verdict);
     else
         return ERR_STALE;
@@ -227,14 +233,16 @@ enum err verify_source_version(struct io *io, struct verification *run,
                                const struct list_entry *entry, struct version_progress *progress)
 {
     struct version_ref ref = version_ref_of(entry->has_id, entry->stamp);
-    uint64_t offset = progress->offset, newest = 0;
+    const struct version_progress start = *progress;
+    uint64_t newest = 0;
     enum err err = look(io, run, ref, false, progress);
     if (err == ERR_STALE) {
         remote_key_forget(&run->key);
         TRY(source_history_walk(io, &run->context, run->bucket.id, entry->key, 0, find_newer,
                                 &newest));
         progress->is_covered |= entry->is_latest && newest > entry->stamp; /* since the listing */
-        progress->offset = offset;
+        progress->offset = start.offset;
+        progress->etags = start.etags;
         err = look(io, run, ref, true, progress);
     }
     if (err == ERR_NOT_FOUND)
@@ -316,13 +324,13 @@ enum err verify_target_version(struct io *io, struct verification *run, const st
     bool is_replica = !verification_is_of_shale(run)    ? replica.label.stamp != 0
                       : replica.kind == REPLICA_PRESENT ? slice_equal_text(status, "REPLICA")
                                                         : !entry->is_latest;
-    struct verdict verdict = {VERIFY_EXTRA,
-                              explanation_of("%s", is_replica ? "it has been deleted here"
-                                                   : entry->is_marker
-                                                       ? "only the target has this delete marker"
-                                                       : "it was written at the target")};
+    struct verdict verdict = {
+        .kind = VERIFY_EXTRA,
+        .detail = explanation_of("%s", is_replica         ? "it has been deleted here"
+                                       : entry->is_marker ? "only the target has this delete marker"
+                                                          : "it was written at the target")};
     if (standing.failure.text[0] != '\0')
-        note(run, entry->id, &(struct verdict){VERIFY_FAILED, standing.failure});
+        note(run, entry->id, &(struct verdict){.kind = VERIFY_FAILED, .detail = standing.failure});
     else if (standing.is_queued || (is_replica && standing.is_busy) ||
              (verification_is_of_shale(run) && slice_equal_text(status, "PENDING")))
         run->page->pending++;

@@ -35,10 +35,10 @@ enum err admin_replication_verify_page(struct io *io, struct gateway *gateway,
                       text_or_placeholder(finding->key), "version_id",
                       text_or_placeholder(finding->version_id), "detail", finding->detail));
     }
-    *out_response =
-        json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:s?}", "differences", differences, "matching",
-                  (json_int_t)page.matching, "pending", (json_int_t)page.pending, "kept",
-                  (json_int_t)page.kept, "unread", (json_int_t)page.unread, "compared_bytes",
-                  (json_int_t)page.compared_bytes, "next", page.next);
+    *out_response = json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:s?}", "differences",
+                              differences, "matching", (json_int_t)page.matching, "pending",
+                              (json_int_t)page.pending, "kept", (json_int_t)page.kept, "unread",
+                              (json_int_t)page.unread, "unconfirmed", (json_int_t)page.unconfirmed,
+                              "compared_bytes", (json_int_t)page.compared_bytes, "next", page.next);
     return OK;
 }

@@ -6,7 +6,18 @@ import types
 
 import pytest
 from foreign_target import differences, disguised, verify
-from replicating import add, await_drained, await_link, new_bucket, replication, start_server
+from replicating import (
+    add,
+    await_drained,
+    await_link,
+    descriptor,
+    heartbeat,
+    new_bucket,
+    replication,
+    send_change,
+    start_server,
+    upload_parts,
+)
 
 
 @pytest.fixture(scope="module")
@@ -42,6 +53,7 @@ def test_it_tells_wrong_versions_from_pending_ones(pair):
     ours.delete_object(Bucket=bucket, Key="in/erased", VersionId=erased)
     theirs.put_object(Bucket=bucket, Key="unrelated", Body=b"")
     report = verify(source, bucket, "--data")
+    assert report.pop("unconfirmed") == 0
     assert report == {"differences": [], "matching": 5, "pending": 0, "kept": 1, "unread": 0, "compared_bytes": 16}
 
     replication(source, "set", bucket, "--pause")
@@ -77,6 +89,14 @@ def test_it_finds_other_bytes_and_another_current_version(pair):
     pair.target.tamper = spoil
     assert verify(source, bucket)["matching"] == 2
     assert "differs at byte 299999" in verify(source, bucket, "--data", status=1)["differences"][0]["detail"]
+
+    def spoil_once(method, path, forward):
+        if method == "GET" and "/spoiled" in path and "tagging" not in path:
+            pair.target.tamper = lambda method, path, forward: forward()
+        return spoil(method, path, forward)
+
+    pair.target.tamper = spoil_once
+    assert "differs at byte" in verify(source, bucket, "--data", status=1)["differences"][0]["detail"]
     pair.theirs.delete_object(Bucket=bucket, Key="covered")
     assert differences(source, bucket) == [("different", "covered")]
     replication(source, "resync", bucket)
@@ -97,7 +117,7 @@ def test_pages_continue_within_objects_and_lose_no_difference(pair):
     for key in keys:
         pair.theirs.put_object(Bucket=bucket, Key=key, Body=b"")
     report = verify(source, bucket, "--data", status=1)
-    assert (report["matching"], report["compared_bytes"]) == (1, 330_000)
+    assert (report["matching"], report["compared_bytes"], report["unconfirmed"]) == (1, 330_000, 0)
     assert [each["key"] for each in report["differences"]] == keys
 
 
@@ -110,3 +130,18 @@ def test_bad_input_is_refused(pair):
     for cursor in ("x", "s", "s1.0.2.61", "s1.0.0.6", "s1.0.0." + "61" * 1025, "tacl=", "tkey-marker=%20"):
         status, text = source.admin(f"/replication/verify?bucket={bucket}&cursor={cursor}")
         assert status == 400 and "cursor" in text, cursor
+
+
+def test_equal_copies_must_also_match_the_etags(pair):
+    source, bucket = pair.source, pair.bucket
+    add(source, bucket, pair.target)
+    upload_parts(pair.ours, bucket, "parts", {1: os.urandom((5 << 20) + 1), 3: b"end"})
+    pair.ours.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/parts", ServerSideEncryption="AES256")
+    pair.ours.put_object(Bucket=bucket, Key="opaque", Body=b"data", ServerSideEncryption="aws:kms")
+    # The writer of a replica chooses its ETag.
+    answer = send_change(source, bucket, "wrong", descriptor(heartbeat(source, bucket)[2], b"right"), b"wrong")
+    assert answer.status == 200, answer
+    await_drained(source, bucket)
+    report = verify(source, bucket, "--data", status=1)
+    assert [(each["kind"], each["key"]) for each in report["differences"]] == [("unverified", "wrong")]
+    assert (report["matching"], report["unconfirmed"]) == (3, 1)

@@ -34,6 +34,7 @@ struct verify_page {
     uint64_t matching, pending; /* versions */
     uint64_t kept;   /* deleted here, under a rule that does not replicate permanent deletions */
     uint64_t unread; /* of the matching ones: SSE-C, so that only their presence was checked */
+    uint64_t unconfirmed; /* likewise: their data is equal, but was not checked against an MD5 */
     uint64_t compared_bytes;
     char *next; /* NULL after the last page */
 };

@@ -35,11 +35,13 @@ static void read_file(const char *drive, enum import_state state, struct import_
     if (record->state == state && (root == NULL || ran_s <= record->minio_ran_s))
         return;
     import_record_deinit(record);
-    *record = (struct import_record){.state = state,
-                                     .minio_ran_s = ran_s,
-                                     .formatted_s = number_of(root, "formatted"),
-                                     .missing = number_of(root, "missing"),
-                                     .finished = json_incref(json_object_get(root, "finished"))};
+    *record =
+        (struct import_record){.state = state,
+                               .lacks_notice = !json_is_true(json_object_get(root, "noticed")),
+                               .minio_ran_s = ran_s,
+                               .formatted_s = number_of(root, "formatted"),
+                               .missing = number_of(root, "missing"),
+                               .finished = json_incref(json_object_get(root, "finished"))};
 }
 
 /* In whole seconds, which survive a copy to another file system. */
@@ -160,10 +162,10 @@ enum err import_record_save(struct io *io, const struct server_options *options,
 {
     assert(record->state != IMPORT_NOT_BEGUN);
     bool is_complete = record->state == IMPORT_COMPLETE, is_saved = false;
-    json_auto_t *root =
-        json_pack("{s:I, s:I, s:I, s:O*}", "minio_ran", (json_int_t)record->minio_ran_s,
-                  "formatted", (json_int_t)record->formatted_s, "missing",
-                  (json_int_t)record->missing, "finished", is_complete ? NULL : record->finished);
+    json_auto_t *root = json_pack(
+        "{s:b, s:I, s:I, s:I, s:O*}", "noticed", !record->lacks_notice, "minio_ran",
+        (json_int_t)record->minio_ran_s, "formatted", (json_int_t)record->formatted_s, "missing",
+        (json_int_t)record->missing, "finished", is_complete ? NULL : record->finished);
     AUTO_STRING text = json_dumps(root, JSON_COMPACT);
     if (strlen(text) >= DRIVE_FILE_BYTES_MAX)
         return OK; /* the next start compares the remaining buckets again */

@@ -10,6 +10,7 @@ enum import_state { IMPORT_NOT_BEGUN, IMPORT_BEGUN, IMPORT_COMPLETE };
 
 struct import_record {
     enum import_state state;
+    bool lacks_notice;    /* 0.11.0 has written it, and the status does not show that yet */
     uint64_t minio_ran_s; /* when MinIO had last used the directories */
     uint64_t formatted_s; /* see minio_formatted_ns; 0: unknown */
     uint64_t missing;     /* findings that the operator has accepted */

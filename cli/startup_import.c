@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/secret_file.h"
 #include "gateway/http_transport.h"
+#include "gateway/import_notices.h"
 #include "import_run.h"
 #include "minio_health.h"
 #include "storaged/estimate.h"
@@ -114,6 +115,20 @@ static enum err record_beginning(struct io *io, struct startup_import *startup, 
         record->finished = json_object();
     }
     return import_record_save(io, startup->options, record);
+}
+
+/* The record tells more than the search of node/import_search.h: one drive was never misread. */
+static enum err add_notices(struct io *io, struct startup_import *startup, struct meta_client *meta)
+{
+    const struct server_options *options = startup->options;
+    bool had_set = options->directory_count > 1 || options->cluster.count > 0;
+    if (startup->record.missing > 0)
+        TRY(import_notice_put(io, meta, SLICE_LITERAL("the first start of 0.11.0"),
+                              IMPORT_OUTCOME_INCOMPLETE));
+    TRY(had_set ? import_notice_add_earlier(io, meta, IMPORT_OUTCOME_UNCHECKED)
+                : import_notice_put(io, meta, slice_of(NULL, 0), IMPORT_OUTCOME_COMPLETE));
+    startup->record.lacks_notice = false;
+    return OK;
 }
 
 /* Each start passes the record on to drives that are new. */
@@ -324,6 +339,8 @@ static enum err run_stage(struct io *io, struct startup_import *startup, struct 
 enum err startup_import_begin(struct io *io, struct startup_import *startup, struct admin *admin,
                               const struct http_options *s3_options)
 {
+    if (startup->record.lacks_notice) /* the next start tries again, and the search still runs */
+        (void)add_notices(io, startup, node_meta_client(admin->node));
     if (!startup->is_due)
         return keep_record(io, startup);
     TRY(record_beginning(io, startup, admin->node));

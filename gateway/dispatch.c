@@ -3,6 +3,7 @@
 
 #include "authorize.h"
 #include "base/mem.h"
+#include "imported.h"
 #include "meta/site_fence.h"
 #include "operations.h"
 #include "read_only.h"
@@ -185,9 +186,10 @@ enum s3_error dispatch_admit(struct io *io, struct context *context)
     if (operation->run == NULL)
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED, "%s is not implemented.",
                            s3_operation_name(s3_request_operation(context->request)));
-    if (operation->configures || (operation->writes && context->bucket.is_read_only))
+    bool writes = operation->writes && !imported_is_repair(context);
+    if (operation->configures || (writes && context->bucket.is_read_only))
         TRY(check_site(io, context));
-    if (operation->writes) /* the bucket of a form is found later, by its handler */
+    if (writes) /* the bucket of a form is found later, by its handler */
         TRY(read_only_check(context));
     /* Below the reserve deletes and reads go on, and what was begun may be completed. */
     if (operation->grows)

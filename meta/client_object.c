@@ -45,7 +45,8 @@ static enum err check_conditions(struct io *io, struct meta_client *client,
                                  const struct write_conditions *conditions)
 {
     if (conditions->kind == CONDITION_IMPORT)
-        return client_require_level(io, client, FEATURE_IMPORTS);
+        return client_require_level(
+            io, client, conditions->import.is_repair ? FEATURE_IMPORT_REPAIR : FEATURE_IMPORTS);
     if (conditions->kind == CONDITION_UNCHANGED)
         return client_require_level(io, client, FEATURE_MUTABLE_ATTRIBUTES);
     if (conditions->kind == CONDITION_ETAG && conditions->etag.part_count > META_PARTS_MAX)

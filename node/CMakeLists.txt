@@ -15,7 +15,7 @@ shale_library(node
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c
-            check_record.c checker.c recovery_accept.c version_audit.c
+            import_search.c check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c
     HEADERS node/recover.h
             node/upgrade_control.h

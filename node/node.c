@@ -11,6 +11,7 @@
 #include "gateway/directory.h"
 #include "gateway/replicator.h"
 #include "gateway_start.h"
+#include "import_search.h"
 #include "lost_found_task.h"
 #include "meta/bucket_lookup.h"
 #include "meta/bucket_snapshots.h"
@@ -432,8 +433,10 @@ static enum err services_start(struct io *io, const struct node_options *options
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
     if (!node->reads_only)
         TRY(start_backups(io, node));
-    if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
+    if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY) {
         TRY(lost_found_start(io, node, options->kv, is_steward));
+        TRY(import_search_start(io, node, is_steward));
+    }
     TRY(checker_start(io, node, is_steward, &node->checker));
     TRY(start_range_tasks(io, options, node));
     TRY(start_snapshot_scheduler(io, node));
@@ -605,6 +608,7 @@ void node_stop(struct io *io, struct node *node)
     task_stop(io, &HEALTH_TASK, node);
     site_stop(io, TAKE(node->site));
     backup_runner_stop(io, TAKE(node->backup));
+    task_stop(io, &IMPORT_SEARCH_TASK, node);
     task_stop(io, &LOST_FOUND_TASK, node);
     task_stop(io, &SNAPSHOT_SCHEDULER_TASK, node);
     task_stop(io, NULL, node->checker);

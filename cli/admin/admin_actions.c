@@ -5,6 +5,7 @@
 #include "admin_bucket_class_command.h"
 #include "admin_gcs_key.h"
 #include "admin_holds_command.h"
+#include "admin_imports_command.h"
 #include "admin_kms_command.h"
 #include "admin_maintenance_command.h"
 #include "admin_people.h"
@@ -208,6 +209,15 @@ const struct action admin_actions[] = {
      RUN(admin_cancel_removal_command),
      .scope = JSON,
      .help = "Keep a host that is still draining."},
+    {.name = "imports",
+     RUN(admin_imports),
+     .scope = JSON | WATCH,
+     .help = "List the imports that are unfinished, incomplete or unchecked."},
+    {.name = "imports acknowledge",
+     .operands = "ID",
+     RUN(admin_imports_acknowledge),
+     .scope = JSON,
+     .help = "Accept an import as it is, and remove it from the status."},
     {.name = "upgrade",
      RUN(admin_upgrade),
      .scope = JSON | WATCH,

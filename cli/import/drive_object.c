@@ -136,11 +136,7 @@ static struct etag etag_of_parts(const struct version_reader *reader)
             return (struct etag){0};
         md5_update(&md5, slice_of(value, sizeof value));
     }
-    md5_value(&md5, value);
-    struct etag etag = etag_of_md5(value);
-    (void)snprintf(etag.text + 2 * MD5_BYTES, sizeof etag.text - 2 * MD5_BYTES, "-%" PRIu16,
-                   (uint16_t)reader->part_count);
-    return etag;
+    return etag_of_stream(&md5, reader->part_count);
 }
 
 struct drive_evidence drive_source_evidence(const struct remote *remote)

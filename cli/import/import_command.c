@@ -7,14 +7,16 @@
 #include "drive_source.h"
 #include "expand.h"
 #include "import_run.h"
+#include "repair.h"
 
+#include <errno.h>
 #include <strings.h>
 
 enum { PARALLEL_MAX = 64, RETRIES_MAX = 1000, ADMIN_PORT = 9001 };
 
 struct settings {
     struct import import;
-    const char *to, *region, *source_ca, *iam_path, *master_key;
+    const char *to, *region, *source_ca, *iam_path, *log_path, *master_key;
     bool iam_only, from_drives;
     struct drive_source drives;
     char *paths[DEPLOYMENT_DRIVES_MAX];
@@ -75,6 +77,18 @@ static const struct flag flags[] = {
      .default_value = "8",
      .help = "Number of times to repeat a request after a network or server error. The delay "
              "doubles from 0.25 to 16 seconds."},
+    {.heading = "Repair"},
+    {.name = "repair",
+     FIELD(import.repair),
+     .help = "Import nothing. Find the versions that 0.11.0 has misread from MinIO's drives, and "
+             "replace their data. The operands are those drives; without any, damaged versions are "
+             "only listed."},
+    {.name = "import-log",
+     .value = "FILE",
+     FIELD(log_path),
+     .needs = "repair",
+     .help = "The log or report of the import by 0.11.0. It identifies the damaged versions when "
+             "the drives are gone."},
     {.heading = "Source"},
     {.name = "minio-drives",
      FIELD(from_drives),
@@ -146,6 +160,7 @@ static void settings_deinit(struct settings *settings)
     http_trust_free(import->source.trust);
     http_trust_free(import->destination.trust);
     admin_disconnect(&import->admin);
+    json_decref(import->misread);
     drive_source_deinit(&settings->drives);
     for (uint32_t i = 0; i < settings->path_count; i++)
         mem_free(settings->paths[i]);
@@ -273,7 +288,11 @@ static enum err set_destination(struct settings *settings, char **out_access_key
 
 static enum err check_selection(const struct settings *settings, const struct command_line *line)
 {
-    if (settings->from_drives)
+    if (line->operand_count == 0 && !settings->import.repair)
+        return command_refuse(&import_command, "missing operand; usage: shale import %s",
+                              settings->from_drives ? "--minio-drives DIR..."
+                                                    : "ENDPOINT [BUCKET...]");
+    if (settings->from_drives || settings->import.repair)
         return OK;
     if (settings->iam_only && line->operand_count > 1)
         return command_refuse(&import_command, "cannot combine --iam-only with buckets");
@@ -281,6 +300,31 @@ static enum err check_selection(const struct settings *settings, const struct co
         if (line->operands[i][0] == '\0' || strchr(line->operands[i], '/') != NULL)
             return command_refuse_operand(&import_command, line->operands[i], "a bucket name");
     }
+    return OK;
+}
+
+static enum err set_repair(struct settings *settings, const struct command_line *line)
+{
+    static const char *const excluded[] = {"final", "verify",  "delete",        "replace-settings",
+                                           "iam",   "kms-key", "source-region", "source-ca"};
+    struct import *import = &settings->import;
+    for (size_t i = 0; i < sizeof excluded / sizeof excluded[0]; i++) {
+        if (command_line_has(line, excluded[i]))
+            return command_refuse(&import_command, "cannot combine --repair with --%s",
+                                  excluded[i]);
+    }
+    settings->from_drives = true;
+    import->misread = json_object();
+    import->report.has_heading = true;
+    if (settings->log_path != NULL && repair_read_log(import, settings->log_path) != OK)
+        return command_refuse(&import_command, "cannot read %s: %s", settings->log_path,
+                              strerror(errno));
+    if (settings->log_path != NULL && json_object_size(import->misread) == 0)
+        fprintf(stderr, "shale: %s names no misread version\n", settings->log_path);
+    if (line->operand_count > 0)
+        return set_drives(settings, line);
+    import->source.address = mem_format("%s", "");
+    import->source.transport = &HTTP_TRANSPORT; /* it gets no request */
     return OK;
 }
 
@@ -294,8 +338,9 @@ static int import_main(int argc, char **argv)
     if (!command_parse(&import_command, argc, argv, &settings, &line))
         return line.status;
     if (check_selection(&settings, &line) != OK ||
-        (settings.from_drives ? set_drives(&settings, &line)
-                              : set_source(&settings, line.operands[0])) != OK ||
+        (settings.import.repair ? set_repair(&settings, &line)
+         : settings.from_drives ? set_drives(&settings, &line)
+                                : set_source(&settings, line.operands[0])) != OK ||
         set_destination(&settings, &access_key) != OK)
         return IMPORT_USAGE;
     if (settings.iam_path != NULL && iam_export_read(settings.iam_path, &export, &cause) != OK) {
@@ -314,17 +359,19 @@ static int import_main(int argc, char **argv)
 
 static const struct exit_status statuses[] = {
     {0, "Everything was carried over."},
-    {IMPORT_INCOMPLETE, "Some versions are missing, or a request failed. The report lists them."},
+    {IMPORT_INCOMPLETE,
+     "Some versions are missing or damaged, or a request failed. The report lists them."},
     {IMPORT_USAGE, "The import could not start, or usage error."},
     {IMPORT_DIFFERENT, "All versions were copied, but the report lists settings, users or "
-                       "properties that differ, are deferred or become public."},
+                       "properties that differ, are deferred or become public. With --repair, some "
+                       "versions could not be judged."},
     {0},
 };
 
 const struct command import_command = {
     .name = "shale import",
     .summary = "copy buckets and users from MinIO or another S3 service",
-    .operands = "ENDPOINT [BUCKET...]",
+    .operands = "[ENDPOINT] [BUCKET...]",
     .description =
         "Copy the named buckets, or all of them, from the S3 service at ENDPOINT into a running "
         "Shale, with their settings and all versions. ENDPOINT is `http://HOST:PORT` or "
@@ -334,7 +381,8 @@ const struct command import_command = {
         "Run the command again to resume after an interruption, or to catch up with a source that "
         "is in use. Add `--final` once the applications have stopped writing to the source.\n"
         "`shale import --minio-drives DIR...` reads the drives of a stopped MinIO instead, and "
-        "never changes them.",
+        "never changes them. `shale import --repair [DIR...]` checks what 0.11.0 has imported that "
+        "way.",
     .flags = flags,
     .statuses = statuses,
     .usage_status = IMPORT_USAGE,

@@ -18,11 +18,14 @@ struct worker {
     struct bytes piece, copy_piece; /* object data of the source and of the destination */
     struct digest_methods *digests;
     struct bucket_job *job;
-    const char *cause; /* of the last failure: one of the remotes' */
+    const char *source_bucket; /* NULL: the job's */
+    const char *cause;         /* of the last failure: one of the remotes' */
 };
 
 struct import {
     bool dry_run, final, verify, delete, replace_settings, opaque_etags;
+    bool repair;
+    json_t *misread;     /* of a repair: an object whose names are the ETags of misread data */
     const char *kms_key; /* replaces the key of every SSE-KMS object, or NULL */
     struct service source, destination;
     char *owner; /* the destination's canonical user id */
@@ -55,7 +58,8 @@ struct bucket_job {
 static inline enum err worker_call(struct io *io, struct worker *worker, struct remote *remote,
                                    struct remote_request request)
 {
-    request.bucket = worker->job->name;
+    bool is_elsewhere = remote == &worker->source && worker->source_bucket != NULL;
+    request.bucket = is_elsewhere ? worker->source_bucket : worker->job->name;
     enum err err = remote_call(io, remote, &request);
     if (err != OK && request.stream == NULL)
         worker->cause = remote->cause;
@@ -73,6 +77,14 @@ void bucket_copy(struct io *io, struct import *import, const char *name);
 /* Do only what comes before its objects, in a destination that has served no client, and remove its
  * policy there. A failure is left for bucket_copy to report. */
 void bucket_copy_empty(struct io *io, struct import *import, const char *name);
+
+/* Have the workers visit each key that `side`, the drives or the destination, has in the bucket.
+ * `copies` are its versions at the destination, oldest first; none for the drives. ERR_NOT_FOUND
+ * lists them again, and any other error becomes a finding. */
+typedef enum err key_visit_fn(struct io *io, struct worker *worker, const char *key,
+                              struct history *copies);
+void bucket_visit_keys(struct io *io, struct import *import, const char *name,
+                       const struct service *side, key_visit_fn *visit);
 
 /* --- bucket_settings.c --- */
 

@@ -6,12 +6,15 @@
 #include "drive_iam.h"
 #include "drive_source.h"
 #include "iam_copy.h"
+#include "origin.h"
+#include "repair.h"
 #include "runtime/runtime.h"
 #include "runtime/sync.h"
 
 #include <unistd.h>
 
 enum { BUCKET_PAGES_MAX = 1000, TERMINAL_INTERVAL_S = 1, LOG_INTERVAL_S = 10 };
+#define USERS_SUFFIX " (users)"
 
 struct run {
     struct import *import;
@@ -74,11 +77,17 @@ static enum err check_destination(struct io *io, struct import *import)
     struct remote_request request = {.method = "GET",
                                      .query = "max-buckets=1",
                                      .headers = SLICE_LITERAL("x-amz-shale-import: probe\r\n")};
+    bool repairs = import->repair && !import->dry_run;
+    if (repairs)
+        request.headers = SLICE_LITERAL(IMPORT_ORIGIN ": probe\r\n" ORIGIN_REPAIR_HEADER);
     if (first_call(io, remote, request) != OK)
         return complain("import", remote->cause, "check --to and Shale's root credentials");
     if (!slice_equal_text(remote_header(remote, "x-amz-shale-import"), "probe"))
         return complain("import", "the destination is not a release of Shale that supports imports",
                         "check --to, or finish the upgrade first");
+    if (repairs && remote_header(remote, IMPORT_ORIGIN "-repair").bytes == 0)
+        return complain("repair", "the destination runs a release before 0.12.0",
+                        "upgrade it first");
     import->owner =
         mem_format("%s", s3_reply_text(s3_reply_child(remote->reply.root, "Owner"), "ID"));
     return OK;
@@ -112,7 +121,7 @@ static enum err select_buckets(struct io *io, struct run *run)
     static const char remedy[] = "check the endpoint, its region and the source's credentials";
     const struct import_selection *selection = run->selection;
     struct remote *remote = &run->import->main.source;
-    if (selection->iam_only)
+    if (selection->iam_only || (run->import->repair && drives_of(remote->service) == NULL))
         return OK;
     if (drives_of(remote->service) != NULL)
         return drive_source_buckets(io, remote, run->buckets) == OK
@@ -134,6 +143,58 @@ static enum err select_buckets(struct io *io, struct run *run)
         slice_starts_with(remote_header(remote, "Server"), SLICE_LITERAL("MinIO"));
     remote->service->is_shale = slice_equal_text(remote_header(remote, "Server"), "Shale");
     return OK;
+}
+
+/* --- the destination's status (gateway/import_notices.h) --- */
+
+/* `subject` is NULL for a repair. */
+static enum err send_outcome(struct io *io, struct import *import, const char *subject,
+                             const char *outcome)
+{
+    if (import->dry_run)
+        return OK;
+    AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
+    bytes_append_format(&headers, IMPORT_ORIGIN ": probe\r\n" IMPORT_ORIGIN "-outcome: %s\r\n",
+                        outcome);
+    if (subject != NULL)
+        bytes_append_format(&headers, IMPORT_ORIGIN "-subject: %.*s\r\n",
+                            (int)strcspn(subject, "\r\n"), subject);
+    struct remote_request request = {
+        .method = "GET", .query = "max-buckets=1", .headers = bytes_slice(&headers)};
+    return remote_call(io, &import->main.destination, &request);
+}
+
+/* A run vouches only for what it was asked to import: the users of an archive, and either the
+ * source or single buckets. `suffix` and `bucket` tell those apart. */
+static void record(struct io *io, struct import *import, const char *suffix, const char *bucket,
+                   const char *outcome)
+{
+    AUTO_STRING subject = mem_format("%s%s%s", import->source.address, suffix, bucket);
+    if (!service_is_down(&import->destination) && send_outcome(io, import, subject, outcome) != OK)
+        import_report_note(&import->report, FINDING_FAILED, subject, NULL,
+                           "cannot record the import as %s: %s", outcome,
+                           import->main.destination.cause);
+}
+
+static const char *outcome_since(const struct import *import, uint64_t missing)
+{
+    return import_report_missing(&import->report) > missing ? "incomplete" : "complete";
+}
+
+static bool selects_all_buckets(const struct import_selection *selection)
+{
+    return selection->bucket_count == 0 && !selection->iam_only;
+}
+
+static void record_beginning(struct io *io, const struct run *run)
+{
+    const struct import_selection *selection = run->selection;
+    if (selection->iam != NULL)
+        record(io, run->import, USERS_SUFFIX, "", "unfinished");
+    if (selects_all_buckets(selection))
+        record(io, run->import, "", "", "unfinished");
+    for (uint32_t i = 0; i < selection->bucket_count; i++)
+        record(io, run->import, "/", selection->buckets[i], "unfinished");
 }
 
 /* --- the run --- */
@@ -183,6 +244,8 @@ static void copy_bucket(struct io *io, const struct run *run, const char *name)
         bucket_copy_empty(io, run->import, name);
     else
         bucket_copy(io, run->import, name);
+    if (selection->bucket_count > 0)
+        record(io, run->import, "/", name, outcome_since(run->import, missing));
     if (selection->on_finished != NULL && import_report_missing(report) == missing)
         selection->on_finished(io, selection->context, name);
 }
@@ -190,26 +253,63 @@ static void copy_bucket(struct io *io, const struct run *run, const char *name)
 static void copy_all(struct io *io, struct run *run)
 {
     struct import *import = run->import;
-    struct fiber_group display;
-    fiber_group_init(&display);
-    signal_init(&run->ended);
-    (void)fiber_group_spawn(io, &display, show_progress, run); /* it is the second fiber */
+    record_beginning(io, run);
     import->report.buckets = json_array_size(run->buckets);
     if (drives_of(&import->source) != NULL)
         create_kms_key(io, import);
     if (!run->selection->only_creates)
         copy_users(io, import, run->selection->iam);
+    uint64_t missing_users =
+        run->selection->iam != NULL ? import_report_missing(&import->report) : 0;
+    if (run->selection->iam != NULL)
+        record(io, import, USERS_SUFFIX, "", outcome_since(import, 0));
     for (size_t i = 0; i < json_array_size(run->buckets); i++)
         copy_bucket(io, run, json_string_value(json_array_get(run->buckets, i)));
     if (drives_of(&import->source) != NULL && drive_source_has_changed(drives_of(&import->source)))
         import_report_note(&import->report, FINDING_FAILED, "MinIO", NULL,
                            "it has used the drives during the import; stop it and import again "
                            "with --delete");
+    if (selects_all_buckets(run->selection) && !run->selection->only_creates)
+        record(io, import, "", "", outcome_since(import, missing_users));
+    run->status =
+        import_report_finish(&import->report, import->dry_run, import->final, &import->source);
+}
+
+static void repair_all(struct io *io, struct run *run)
+{
+    struct import *import = run->import;
+    struct remote *destination = &import->main.destination;
+    json_auto_t *buckets = json_array();
+    if (list_buckets(io, destination, buckets) != OK)
+        import_report_note(&import->report, FINDING_FAILED, "Shale", NULL,
+                           "cannot list the buckets: %s", destination->cause);
+    import->report.buckets = json_array_size(buckets);
+    for (size_t i = 0; i < json_array_size(run->buckets); i++)
+        repair_survey_bucket(io, import, json_string_value(json_array_get(run->buckets, i)));
+    for (size_t i = 0; i < json_array_size(buckets); i++)
+        repair_bucket(io, import, json_string_value(json_array_get(buckets, i)));
+    run->status = import_report_finish_repair(&import->report);
+    bool is_decided = run->status == 0 || import->report.findings[FINDING_DAMAGED] > 0;
+    if (is_decided &&
+        send_outcome(io, import, NULL, run->status == 0 ? "complete" : "unchecked") != OK) {
+        (void)complain("record the result", destination->cause, "run the repair again");
+        run->status = IMPORT_INCOMPLETE;
+    }
+}
+
+static void run_with_progress(struct io *io, struct run *run)
+{
+    struct fiber_group display;
+    fiber_group_init(&display);
+    signal_init(&run->ended);
+    (void)fiber_group_spawn(io, &display, show_progress, run); /* it is the second fiber */
+    if (run->import->repair)
+        repair_all(io, run);
+    else
+        copy_all(io, run);
     run->is_over = true;
     signal_wake_all(io, &run->ended);
     fiber_group_wait(io, &display);
-    run->status =
-        import_report_finish(&import->report, import->dry_run, import->final, &import->source);
 }
 
 static void run_on_reactor(struct io *io, void *argument)
@@ -223,7 +323,7 @@ static void run_on_reactor(struct io *io, void *argument)
     if (err != OK)
         (void)complain("start", "out of threads", "lower --parallel"); /* the status is set */
     else if (check_destination(io, import) == OK && select_buckets(io, run) == OK)
-        copy_all(io, run);
+        run_with_progress(io, run);
     for (uint32_t i = 0; i < import->worker_count; i++)
         worker_deinit(&import->workers[i]);
     worker_deinit(&import->main);

@@ -64,11 +64,18 @@ enum err origin_read(struct io *io, struct worker *worker, struct listed *copy)
     return OK;
 }
 
+bool origin_is_own(const struct listed *copy)
+{
+    AUTO_STRING time = mem_format("-%" PRIx64 "-", copy->modified_ms / 1000);
+    return slice_starts_with(slice_skip(slice_of_text(copy->origin), SERVICE_CHARS),
+                             slice_of_text(time));
+}
+
 bool origin_is_ours(const struct import *import, const struct listed *copy)
 {
-    AUTO_STRING prefix =
-        mem_format("%08" PRIx32 "-%" PRIx64 "-", service_hash(import), copy->modified_ms / 1000);
-    return slice_starts_with(slice_of_text(copy->origin), slice_of_text(prefix));
+    AUTO_STRING service = mem_format("%08" PRIx32, service_hash(import));
+    return slice_starts_with(slice_of_text(copy->origin), slice_of_text(service)) &&
+           origin_is_own(copy);
 }
 
 bool origin_names(const struct listed *copy, const struct listed *version)

@@ -22,6 +22,7 @@ enum {
 struct transfer {
     struct worker *worker;
     const struct listed *version, *latest;
+    bool replaces_data; /* of `latest`, which then can have any age */
     struct properties properties;
     bool is_loaded;       /* worker->piece holds all of the data */
     uint64_t *part_sizes; /* NULL: the version is written by one PUT */
@@ -44,9 +45,9 @@ static void transfer_deinit(struct transfer *transfer)
 
 /* --- reading --- */
 
-static enum err read_range(struct io *io, struct worker *worker, struct remote *remote,
-                           const struct listed *version, uint64_t offset, uint64_t bytes,
-                           struct bytes *out)
+enum err version_read_range(struct io *io, struct worker *worker, struct remote *remote,
+                            const struct listed *version, uint64_t offset, uint64_t bytes,
+                            struct bytes *out)
 {
     bytes_clear(out);
     if (bytes == 0)
@@ -154,8 +155,8 @@ static enum err load_piece(struct io *io, struct transfer *transfer, uint64_t of
     struct worker *worker = transfer->worker;
     uint64_t bytes = piece_bytes(transfer->bytes - offset);
     if (!transfer->is_loaded || worker->piece.bytes != bytes)
-        TRY(read_range(io, worker, &worker->source, transfer->version, transfer->start + offset,
-                       bytes, &worker->piece));
+        TRY(version_read_range(io, worker, &worker->source, transfer->version,
+                               transfer->start + offset, bytes, &worker->piece));
     transfer->is_loaded = false;
     if (offset == 0)
         witness_begin_part(&transfer->witness);
@@ -255,6 +256,23 @@ static enum err choose_layout(struct io *io, struct transfer *transfer)
 
 /* --- writing --- */
 
+/* A repair also finds copies under other keys. */
+static const char *destination_key(const struct transfer *transfer)
+{
+    return transfer->latest != NULL ? transfer->latest->key : transfer->version->key;
+}
+
+static struct slice repair_header(const struct transfer *transfer)
+{
+    return slice_of_text(transfer->replaces_data ? ORIGIN_REPAIR_HEADER : "");
+}
+
+static void append_origin(const struct transfer *transfer, struct bytes *headers)
+{
+    origin_headers(transfer->worker->job->import, transfer->version, transfer->latest, headers);
+    bytes_append(headers, repair_header(transfer));
+}
+
 static enum err send_range(struct io *io, struct transfer *transfer, const char *query,
                            struct slice headers)
 {
@@ -262,7 +280,7 @@ static enum err send_range(struct io *io, struct transfer *transfer, const char 
     struct remote_stream stream = {
         .bytes = transfer->bytes, .read = read_piece, .context = transfer};
     struct remote_request request = {
-        .method = "PUT", .key = transfer->version->key, .query = query, .headers = headers};
+        .method = "PUT", .key = destination_key(transfer), .query = query, .headers = headers};
     transfer->read_failed = false;
     if (transfer->bytes > REMOTE_PIECE_BYTES)
         request.stream = &stream;
@@ -283,7 +301,7 @@ static enum err send_parts(struct io *io, struct transfer *transfer, const char 
     for (uint32_t i = 0; i < transfer->part_count; i++) {
         AUTO_STRING query = mem_format("partNumber=%" PRIu32 "&%s", i + 1, upload);
         transfer->bytes = transfer->part_sizes[i];
-        TRY(send_range(io, transfer, query, slice_of(NULL, 0)));
+        TRY(send_range(io, transfer, query, repair_header(transfer)));
         transfer->start += transfer->bytes;
         witness_end_part(&transfer->witness);
         xml_open(&xml, "Part");
@@ -294,10 +312,10 @@ static enum err send_parts(struct io *io, struct transfer *transfer, const char 
     xml_finish(&xml);
     TRY(judge(transfer));
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
-    origin_headers(worker->job->import, transfer->version, transfer->latest, &headers);
+    append_origin(transfer, &headers);
     return worker_call(io, worker, &worker->destination,
                        (struct remote_request){.method = "POST",
-                                               .key = transfer->version->key,
+                                               .key = destination_key(transfer),
                                                .query = upload,
                                                .headers = bytes_slice(&headers),
                                                .body = bytes_slice(&completion)});
@@ -308,7 +326,7 @@ static enum err send_version(struct io *io, struct transfer *transfer)
 {
     struct worker *worker = transfer->worker;
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
-    origin_headers(worker->job->import, transfer->version, transfer->latest, &headers);
+    append_origin(transfer, &headers);
     begin_reading(transfer);
     const struct checksum *checksum = &transfer->properties.checksum;
     if (transfer->part_count == 0 && checksum->algorithm != CHECKSUM_NONE &&
@@ -324,7 +342,7 @@ static enum err send_version(struct io *io, struct transfer *transfer)
     }
     TRY(worker_call(io, worker, &worker->destination,
                     (struct remote_request){.method = "POST",
-                                            .key = transfer->version->key,
+                                            .key = destination_key(transfer),
                                             .query = "uploads=",
                                             .headers = bytes_slice(&headers)}));
     AUTO_STRING upload =
@@ -358,10 +376,10 @@ static enum err copy_marker(struct io *io, struct transfer *transfer)
 {
     struct worker *worker = transfer->worker;
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
-    origin_headers(worker->job->import, transfer->version, transfer->latest, &headers);
+    append_origin(transfer, &headers);
     return worker_call(io, worker, &worker->destination,
                        (struct remote_request){.method = "DELETE",
-                                               .key = transfer->version->key,
+                                               .key = destination_key(transfer),
                                                .headers = bytes_slice(&headers)});
 }
 
@@ -405,6 +423,28 @@ enum err version_copy(struct io *io, struct worker *worker, const struct listed 
     return OK;
 }
 
+enum err version_repair(struct io *io, struct worker *worker, const struct listed *version,
+                        const struct listed *copy, enum repair_place place)
+{
+    assert(version->bytes == copy->bytes);
+    AUTO_VALUE(transfer)
+    transfer = {.worker = worker,
+                .version = version,
+                .latest = copy,
+                .replaces_data = place == REPAIR_IN_PLACE};
+    struct properties *properties = &transfer.properties;
+    TRY(properties_read_head(io, worker, &worker->source, version, properties));
+    TRY(choose_layout(io, &transfer));
+    struct checksum checksum = properties->checksum;
+    properties_deinit(properties);
+    TRY(properties_read(io, worker, &worker->destination, copy, NULL, properties));
+    properties->checksum = checksum;
+    if (properties->storage_class[0] == '\0') /* the bucket's default may be another */
+        memcpy(properties->storage_class, "STANDARD", sizeof "STANDARD");
+    enum err err = send_version(io, &transfer);
+    return err == ERR_CORRUPT ? send_version(io, &transfer) : err;
+}
+
 /* --- comparing --- */
 
 static enum err compare_part(struct io *io, struct transfer *transfer, const struct listed *copy,
@@ -414,9 +454,10 @@ static enum err compare_part(struct io *io, struct transfer *transfer, const str
     witness_begin_part(&transfer->witness);
     for (uint64_t end = transfer->start + part_bytes; transfer->start < end;) {
         uint64_t offset = transfer->start, bytes = piece_bytes(end - offset);
-        TRY(read_range(io, worker, &worker->source, transfer->version, offset, bytes,
-                       &worker->piece));
-        TRY(read_range(io, worker, &worker->destination, copy, offset, bytes, &worker->copy_piece));
+        TRY(version_read_range(io, worker, &worker->source, transfer->version, offset, bytes,
+                               &worker->piece));
+        TRY(version_read_range(io, worker, &worker->destination, copy, offset, bytes,
+                               &worker->copy_piece));
         worker->cause = worker->destination.cause;
         if (!slice_equal(bytes_slice(&worker->piece), bytes_slice(&worker->copy_piece)))
             return remote_fail(

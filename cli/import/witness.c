@@ -1,7 +1,20 @@
 /* See witness.h. */
 #include "witness.h"
 
+#include <stdio.h>
 #include <strings.h>
+
+struct etag etag_of_stream(const struct md5 *md5, uint32_t part_count)
+{
+    uint8_t value[MD5_BYTES];
+    md5_value(md5, value);
+    struct etag etag = etag_of_md5(value);
+    assert(part_count <= CHECKSUM_PART_COUNT_MAX);
+    if (part_count > 0)
+        (void)snprintf(etag.text + 2 * MD5_BYTES, sizeof etag.text - 2 * MD5_BYTES, "-%hu",
+                       (unsigned short)part_count);
+    return etag;
+}
 
 void witness_deinit(struct witness *witness)
 {
@@ -56,11 +69,10 @@ void witness_end_part(struct witness *witness)
     struct checksum checksum = finish_part(witness, md5);
     witness->md5_of_ended_parts = witness->md5;
     for (enum checksum_type type = 0; type <= CHECKSUM_COMPOSITE; type++) {
-        bool applies =
-            checksum.algorithm != CHECKSUM_NONE && checksum_type_allowed(checksum.algorithm, type);
+        if (!checksum_type_allowed(checksum.algorithm, type))
+            continue;
         if (witness->parts[type] == NULL)
-            witness->parts[type] = multipart_digest_new(
-                witness->methods, applies ? checksum.algorithm : CHECKSUM_NONE, type);
+            witness->parts[type] = multipart_digest_new(witness->methods, checksum.algorithm, type);
         multipart_digest_add(witness->parts[type], md5, &checksum, bytes);
     }
 }
@@ -96,11 +108,12 @@ enum verdict witness_judge(struct witness *witness, const struct drive_evidence 
     uint8_t md5[MD5_BYTES];
     if (witness->part_count == 0)
         found[CHECKSUM_FULL_OBJECT] = finish_part(witness, md5);
-    for (unsigned type = 0; witness->part_count > 0 && type <= CHECKSUM_COMPOSITE; type++)
-        multipart_digest_finish(witness->parts[type], &witness->found_etag, &found[type]);
-    md5_value(&witness->md5, md5);
+    for (unsigned type = 0; type <= CHECKSUM_COMPOSITE; type++) {
+        if (witness->parts[type] != NULL)
+            multipart_digest_finish(witness->parts[type], &witness->found_etag, &found[type]);
+    }
     if (!has_etag_of_parts(witness))
-        witness->found_etag = etag_of_md5(md5);
+        witness->found_etag = etag_of_stream(&witness->md5, 0);
 
     enum testimony checksum = judge_checksum(&witness->checksum, found);
     unsigned heard = 1U << checksum | 1U << judge_etag(witness->etag, &witness->found_etag) |

@@ -4,6 +4,9 @@
 #include "base/md5.h"
 #include "s3/checksum.h"
 
+/* The ETag of data, or with a `part_count` that of the MD5s of so many parts. */
+struct etag etag_of_stream(const struct md5 *md5, uint32_t part_count);
+
 enum testimony { TESTIMONY_NONE, TESTIMONY_CONFIRMS, TESTIMONY_CONTRADICTS };
 
 /* What only MinIO's drives tell about a version that has been read. Zero for a server. */

@@ -2,17 +2,35 @@
 #include "imported.h"
 
 #include "attributes.h"
+#include "gateway/import_notices.h"
 #include "meta/features.h"
 #include "s3/date.h"
+#include "s3/import_origin.h"
 #include "s3/sigv4.h"
 #include "version_id.h"
 
-#define ORIGIN "x-amz-shale-import"
+#define ORIGIN IMPORT_ORIGIN
 enum { ORIGIN_BYTES_MAX = 64 };
 
 bool imported_is_requested(const struct context *context)
 {
     return s3_request_header(context->request, ORIGIN).data != NULL;
+}
+
+static bool has_repair_header(const struct context *context)
+{
+    return s3_request_header(context->request, ORIGIN "-repair").data != NULL;
+}
+
+bool imported_is_repair(const struct context *context)
+{
+    enum s3_operation operation = s3_request_operation(context->request);
+    bool uploads = operation == S3_OP_PUT_OBJECT || operation == S3_OP_CREATE_MULTIPART_UPLOAD ||
+                   operation == S3_OP_COMPLETE_MULTIPART_UPLOAD ||
+                   operation == S3_OP_ABORT_MULTIPART_UPLOAD;
+    return context->is_root && context->session.kind == SESSION_NONE &&
+           has_repair_header(context) &&
+           (operation == S3_OP_UPLOAD_PART || (uploads && imported_is_requested(context)));
 }
 
 static enum s3_error admit(struct io *io, struct context *context)
@@ -33,7 +51,27 @@ static enum s3_error admit(struct io *io, struct context *context)
     if (!level_has(level, FEATURE_IMPORTS))
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "Imports need format version 8; finish the upgrade first.");
+    if (has_repair_header(context) && !level_has(level, FEATURE_IMPORT_REPAIR))
+        return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
+                           "Repairs need format version 12; finish the upgrade first.");
     return S3_OK;
+}
+
+/* Not a route of the admin listener, because an import need not be able to reach that. */
+static enum s3_error note_outcome(struct io *io, struct context *context)
+{
+    struct slice name = s3_request_header(context->request, ORIGIN "-outcome");
+    struct slice subject = slice_first(s3_request_header(context->request, ORIGIN "-subject"),
+                                       IMPORT_SUBJECT_BYTES_MAX);
+    if (name.data == NULL)
+        return S3_OK;
+    for (unsigned outcome = 0; outcome < IMPORT_OUTCOME_COUNT; outcome++) {
+        if (slice_equal_text(name, import_outcome_name(outcome)))
+            return s3_error_from(
+                import_notice_put(io, context->gateway->options.meta, subject, outcome),
+                "import notice");
+    }
+    return s3_fail_argument(&context->failure, ORIGIN "-outcome", name, "Unknown outcome.");
 }
 
 enum s3_error imported_probe(struct io *io, struct context *context)
@@ -41,6 +79,9 @@ enum s3_error imported_probe(struct io *io, struct context *context)
     if (!imported_is_requested(context))
         return S3_OK;
     TRY(admit(io, context));
+    TRY(note_outcome(io, context));
+    if (has_repair_header(context))
+        exchange_header_text(context->exchange, ORIGIN "-repair", "1");
     exchange_header(context->exchange, ORIGIN, s3_request_header(context->request, ORIGIN));
     return S3_OK;
 }
@@ -87,6 +128,7 @@ enum s3_error imported_conditions(struct io *io, struct context *context,
                                 "The modification time is missing or in the future.");
     TRY(read_predecessor(context, &import));
     import.is_null = is_null == 1;
+    import.is_repair = has_repair_header(context);
     *conditions = (struct write_conditions){.kind = CONDITION_IMPORT, .import = import};
     return S3_OK;
 }

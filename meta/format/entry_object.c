@@ -19,7 +19,13 @@ static void walk_version_ref(struct codec *codec, struct version_ref *ref)
 static void walk_import(struct codec *codec, struct import_request *import)
 {
     codec_number(codec, &import->modified_ms, UINT64_MAX);
-    CODEC_NUMBER(codec, import->is_null, 1);
+    enum { IS_NULL = 1, IS_REPAIR = 2 };
+    unsigned flags = (import->is_null ? IS_NULL : 0U) | (import->is_repair ? IS_REPAIR : 0U);
+    CODEC_NUMBER(codec, flags, IS_NULL | IS_REPAIR);
+    if (codec_reading(codec)) {
+        import->is_null = (flags & IS_NULL) != 0;
+        import->is_repair = (flags & IS_REPAIR) != 0;
+    }
     walk_version_ref(codec, &import->after);
     codec_number(codec, &import->after_ms, UINT64_MAX);
     codec_etag(codec, &import->after_etag);

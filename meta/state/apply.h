@@ -97,6 +97,14 @@ enum err version_read_newest_kept(struct change *change, uint64_t bucket_id, str
 enum err import_admit(struct change *change, uint64_t bucket_id, struct slice key,
                       const struct version *current, const struct import_request *import,
                       enum bucket_versioning *versioning);
+/* If the write is a repair, give its numbered `row` the stamp that it will have. The references to
+ * blocks record the stamp, so call it before they are claimed. Errors as for import_admit. */
+enum err import_repair_number(struct change *change, uint64_t bucket_id, struct slice key,
+                              const struct write_conditions *conditions, struct version_row *row);
+/* Put the contents of that row into the version that the repair names. */
+enum err import_repair(struct change *change, uint64_t bucket_id, struct slice key,
+                       const struct import_request *import, struct version_row *row,
+                       struct result *result);
 
 /* --- state_version.c --- */
 /* Make `row` a new version, with its own stamp and serial. */

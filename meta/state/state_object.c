@@ -121,6 +121,8 @@ enum err version_replace(struct change *change, uint64_t bucket_id, struct slice
 {
     assert(version_row_serial(row) == change->applied.stamp); /* I14 */
     bool is_import = conditions->kind == CONDITION_IMPORT;
+    if (is_import && conditions->import.is_repair)
+        return import_repair(change, bucket_id, key, &conditions->import, row, result);
     row->modified_ms = time_of_successor(change, old, conditions);
     row->renamed_ms = 0;
     row->origin_session = change->session;
@@ -194,6 +196,7 @@ static enum err put_version(struct change *change, const struct command_put *com
 {
     TRY(version_judge(old, &command->conditions));
     struct version_row row = put_row(change, command);
+    TRY(import_repair_number(change, command->bucket_id, command->key, &command->conditions, &row));
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     TRY(put_contents(change, command, &row, &blocks));
     TRY(version_replace(change, command->bucket_id, command->key, old, &command->conditions, &row,

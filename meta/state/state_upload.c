@@ -248,6 +248,7 @@ static enum err complete_version(struct change *change, const struct command_com
                               .storage_class = upload->storage_class,
                               .acl = upload->protection.acl};
     version_number(change, &row);
+    TRY(import_repair_number(change, command->bucket_id, command->key, &command->conditions, &row));
     struct row_key referrer = row_key_manifest_referrer(&row);
     CHANGE_WRITE(change, &referrer, bytes_row, slice_of(NULL, 0));
     struct row_key key = row_key_upload(command->bucket_id, command->key, command->upload_id);

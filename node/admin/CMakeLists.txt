@@ -12,7 +12,7 @@ shale_module(node_admin
             startup_provision.c admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c admin_tasks.c
             admin_range_recovery.c
-            admin_upgrade.c
+            admin_imports.c admin_upgrade.c
             admin_tenants.c tenancy_bucket.c tenancy_grant.c tenancy_record.c
             admin_request.c admin_routes.c
             admin_sessions.c admin_site.c admin_delegation.c

@@ -3,6 +3,7 @@
 #include "admin_health.h"
 #include "admin_holds.h"
 #include "admin_ids.h"
+#include "admin_imports.h"
 #include "admin_json.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
@@ -272,6 +273,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     note_skipped_provisioning(io, admin->node, json_object_get(response, "actions"));
     note_worker_problems(io, admin->node, json_object_get(response, "actions"));
     note_site_problems(io, admin->node, json_object_get(response, "actions"));
+    admin_note_imports(io, admin->node, json_object_get(response, "actions"));
     admin_describe_holds(admin->node, response);
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);

@@ -5,6 +5,7 @@
 #include "admin_backup.h"
 #include "admin_bucket_class.h"
 #include "admin_holds.h"
+#include "admin_imports.h"
 #include "admin_keys.h"
 #include "admin_kms.h"
 #include "admin_lost_found.h"
@@ -83,6 +84,9 @@ const struct admin_route ADMIN_ROUTES[] = {
     {POST("/upgrade/hold", admin_hold_upgrade), .needs = NEEDS(CONFIG_UPDATE), .timeout_s = 10},
     {POST("/upgrade/finalize", admin_finalize_upgrade), .needs = NEEDS(CONFIG_UPDATE),
      .timeout_s = 20},
+    {GET("/imports", admin_list_imports), .needs = NEEDS(SERVER_INFO), .timeout_s = 10},
+    {POST("/imports/acknowledge", admin_acknowledge_import), .needs = NEEDS(CONFIG_UPDATE),
+     .timeout_s = 10, TAKES({TEXT("id"), REQUIRED})},
     {GET("/drives", admin_list_drives), STATUS},
     {POST("/drives/drain", admin_drain), .needs = NEEDS(DECOMMISSION), .timeout_s = 10,
      TAKES({TEXT("id"), REQUIRED})},

@@ -126,6 +126,8 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/hosts/remove": "hosts remove nobody",
         "/hosts/cancel-removal": "hosts cancel-removal nobody",
         "/hosts/versions": "hosts",
+        "/imports": "imports",
+        "/imports/acknowledge": "imports acknowledge 1",
         "/upgrade": "upgrade",
         "/upgrade/hold": "upgrade hold",
         "/upgrade/finalize": "upgrade finalize",

@@ -26,6 +26,8 @@ ROUTES = {
     "POST drives/drain": "Decommission",
     "POST drives/undrain": "Decommission",
     "GET hosts/versions": "ServerInfo",
+    "GET imports": "ServerInfo",
+    "POST imports/acknowledge": "ConfigUpdate",
     "GET upgrade": "ServerInfo",
     "POST upgrade/hold": "ConfigUpdate",
     "POST upgrade/finalize": "ConfigUpdate",

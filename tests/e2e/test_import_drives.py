@@ -109,6 +109,7 @@ def test_what_cannot_be_read_is_named_and_stops_the_first_start(drives, new_serv
     assert contents(start(server, "partial").client(), "plain").keys() == OBJECTS.keys() - {"parts.txt"}
     server.stop()
     assert "some of MinIO's data was left out" in start(server, "on").log()
+    assert "an import has left out data" in server.admin("/cluster")[1]
 
 
 @pytest.mark.full

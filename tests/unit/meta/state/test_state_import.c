@@ -126,11 +126,57 @@ static void a_bucket_without_versions_takes_only_null_objects(void **state)
     world_deinit(&world);
 }
 
+static void a_repair_changes_only_the_data_of_the_expected_version(void **state)
+{
+    (void)state;
+    struct world world;
+    uint64_t first = 0, marker = 0, other = 0;
+    struct object_written written;
+    begin(&world, VERSIONING_ENABLED);
+    assert_int_equal(put(&world, (struct import_request){.modified_ms = 2000}, &first), OK);
+    assert_int_equal(mark(&world, (struct import_request){.after = ID(first)}, &marker), OK);
+    const struct import_request right = {
+        .is_repair = true, .after = ID(first), .after_ms = 2000, .after_etag = {.md5 = {1}}};
+    assert_int_equal(put(&world, right, &other), ERR_UNSUPPORTED);
+    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_12), OK);
+    assert_int_equal(mark(&world, right, &other), ERR_INVALID);
+
+    struct object_put repair = {.bucket_id = world.bucket_id,
+                                .key = KEY,
+                                .etag = {.md5 = {2}},
+                                .tags = SLICE_LITERAL("ignored"),
+                                .conditions = {.kind = CONDITION_IMPORT, .import = right}};
+    struct object_put wrong[] = {repair, repair, repair, repair, repair};
+    wrong[0].conditions.import.after = ID(marker);
+    wrong[1].conditions.import.after = NULL_VERSION;
+    wrong[2].conditions.import.after_ms = 3000;
+    wrong[3].conditions.import.after_etag.md5[0] = 3;
+    wrong[4].inline_bytes = SLICE_LITERAL("x");
+    wrong[4].bytes = 1;
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_int_equal(meta_object_put(NULL, world.client, &wrong[i], &written),
+                         ERR_PRECONDITION);
+    assert_int_equal(meta_object_put(NULL, world.client, &repair, &written), OK);
+    assert_int_equal(meta_object_put(NULL, world.client, &repair, &written), ERR_PRECONDITION);
+
+    AUTO(object) found = NULL;
+    assert_int_equal(
+        meta_version_find(NULL, world.client, world.bucket_id, KEY, &NONE, false, &found),
+        ERR_NOT_FOUND);
+    assert_int_equal(
+        meta_version_find(NULL, world.client, world.bucket_id, KEY, &ID(first), false, &found), OK);
+    assert_int_equal(found->etag.md5[0], 2);
+    assert_int_equal(found->modified_ms, 2000);
+    assert_int_equal(found->tags.bytes, 0);
+    world_deinit(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_repeated_write_is_refused_even_below_a_marker),
         cmocka_unit_test(only_the_named_null_version_is_replaced),
+        cmocka_unit_test(a_repair_changes_only_the_data_of_the_expected_version),
         cmocka_unit_test(a_locked_null_version_is_not_replaced),
         cmocka_unit_test(a_bucket_without_versions_takes_only_null_objects),
     };

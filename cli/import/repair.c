@@ -1,0 +1,299 @@
+/* See repair.h. */
+#include "repair.h"
+
+#include "base/mem.h"
+#include "drive_source.h"
+#include "misread.h"
+#include "origin.h"
+#include "properties.h"
+#include "version_copy.h"
+
+enum {
+    ETAGS_MAX = 1000 * 1000,
+    LOG_LINE_BYTES_MAX = 8192,
+    OLDER_VERSIONS_MAX = 4,
+    /* A client can well write fewer bytes that equal misread ones. */
+    DISTINCTIVE_BYTES_MIN = 16,
+};
+
+/* --- the ETags of misread data --- */
+
+/* `source` is "VERSION/BUCKET/KEY", or empty if it is not known. */
+static void remember(struct import *import, const char *etag, const char *source)
+{
+    if (json_object_size(import->misread) == ETAGS_MAX)
+        return;
+    (void)json_object_set_new_nocheck(import->misread, etag, json_string_nocheck(source));
+    if (json_object_size(import->misread) == ETAGS_MAX)
+        import_report_note(
+            &import->report, FINDING_UNSURE, "MinIO", NULL,
+            "over %d versions were misread, so not all later copies of them are found", ETAGS_MAX);
+}
+
+enum err repair_read_log(struct import *import, const char *path)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return ERR_IO;
+    char line[LOG_LINE_BYTES_MAX];
+    while (fgets(line, sizeof line, file) != NULL) {
+        char *end = strstr(line, ": two reads gave the same data"); /* after the new ETag */
+        if (end == NULL)
+            continue;
+        *end = '\0';
+        const char *space = strrchr(line, ' ');
+        if (space != NULL)
+            remember(import, space + 1, "");
+    }
+    bool has_failed = ferror(file) != 0;
+    (void)fclose(file); /* it was only read */
+    return has_failed ? ERR_IO : OK;
+}
+
+static enum err is_copy_of(void *context, const struct listed *version, struct listed *copy,
+                           bool *out_same)
+{
+    (void)context;
+    *out_same = origin_names(copy, version);
+    return OK;
+}
+
+static enum err match(struct io *io, struct worker *worker, struct history *source,
+                      struct history *copies)
+{
+    size_t first_new = 0;
+    for (size_t i = 0; i < copies->count; i++)
+        TRY(origin_read(io, worker, &copies->versions[i]));
+    return history_match(source, copies, is_copy_of, NULL, &first_new);
+}
+
+/* Adding it now could undo a deletion of its key. */
+static enum err report_if_missing(struct io *io, struct worker *worker, struct listed *version)
+{
+    AUTO_VALUE(history) copies = {0};
+    enum err err = key_list(io, worker, &worker->destination, version->key, &copies);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err; /* the bucket has been deleted */
+    TRY(match(io, worker, &(struct history){.versions = version, .count = 1}, &copies));
+    if (TAKE(version->match) == NULL)
+        JOB_NOTE(worker->job, FINDING_SKIPPED, version->key,
+                 "version %s is missing, and 0.11.0 could not read it; if it is needed, import the "
+                 "drives into an empty server and copy it from there",
+                 version->id);
+    return OK;
+}
+
+static enum err survey_version(struct io *io, struct worker *worker, struct listed *version,
+                               size_t index)
+{
+    struct misreading misreading;
+    worker->cause = worker->source.cause;
+    TRY(drive_source_misread(io, &worker->source, index, &misreading));
+    if (misreading.was_refused)
+        TRY(report_if_missing(io, worker, version));
+    AUTO_STRING source = mem_format("%s/%s/%s", version->id, worker->job->name, version->key);
+    if (misreading.of_whole.text[0] != '\0')
+        remember(worker->job->import, misreading.of_whole.text, source);
+    if (misreading.of_parts.text[0] != '\0' && strchr(version->etag, '-') != NULL)
+        remember(worker->job->import, misreading.of_parts.text, source);
+    return OK;
+}
+
+/* A key that the drives cannot describe has no versions there. */
+static enum err list_source(struct io *io, struct worker *worker, const char *key,
+                            struct history *source)
+{
+    if (drives_of(worker->source.service) == NULL)
+        return OK;
+    enum err err = key_list(io, worker, &worker->source, key, source);
+    return err == ERR_LOCKED ? OK : err;
+}
+
+static enum err survey_key(struct io *io, struct worker *worker, const char *key,
+                           struct history *copies)
+{
+    assert(copies->count == 0);
+    AUTO_VALUE(history) source = {0};
+    TRY(list_source(io, worker, key, &source));
+    for (size_t i = 0; i < source.count; i++)
+        TRY(survey_version(io, worker, &source.versions[i], i));
+    return OK;
+}
+
+void repair_survey_bucket(struct io *io, struct import *import, const char *name)
+{
+    bucket_visit_keys(io, import, name, &import->source, survey_key);
+}
+
+/* --- with MinIO's files --- */
+
+static void note_damaged(struct worker *worker, const struct listed *copy, const char *detail)
+{
+    JOB_NOTE(worker->job, FINDING_DAMAGED, copy->key, "version %s: %s", copy->id, detail);
+}
+
+/* Not even a repair changes a locked version, but readers of the key need not wait for the lock. */
+static void cover_locked(struct io *io, struct worker *worker, const struct listed *version,
+                         const struct listed *copy)
+{
+    bool covers = copy->is_latest && !listed_is_null(version) &&
+                  version_repair(io, worker, version, copy, REPAIR_ON_TOP) == OK;
+    AUTO_STRING detail = mem_format("it is locked%s; repeat the repair when the lock has ended",
+                                    covers ? ", so the right data was added as a new version" : "");
+    note_damaged(worker, copy, detail);
+}
+
+/* ERR_LOCKED: the drives cannot supply the data. */
+static enum err replace_if_different(struct io *io, struct worker *worker,
+                                     const struct listed *version, const struct listed *copy)
+{
+    struct import *import = worker->job->import;
+    enum err err =
+        strcmp(version->etag, copy->etag) == 0 ? OK : version_compare(io, worker, version, copy);
+    import->report.verified += err == OK;
+    if (err != ERR_MISMATCH)
+        return err;
+    if (import->dry_run) {
+        note_damaged(worker, copy, "it differs from MinIO's; repair it without --dry-run");
+        return OK;
+    }
+    AUTO_VALUE(properties) properties = {0};
+    TRY(properties_read_head(io, worker, &worker->destination, copy, &properties));
+    if (properties.hold || properties.retain_until_ms != 0)
+        cover_locked(io, worker, version, copy);
+    else if (version_repair(io, worker, version, copy, REPAIR_IN_PLACE) == OK)
+        JOB_NOTE(worker->job, FINDING_REPAIRED, copy->key, "version %s", copy->id);
+    else
+        note_damaged(worker, copy, worker->cause);
+    return OK;
+}
+
+/* A version with the data of a misread one. It is written only if its key or its origin shows that
+ * it stems from that version. */
+static enum err replace_descendant(struct io *io, struct worker *worker, const struct listed *copy,
+                                   struct slice source)
+{
+    AUTO_STRING id = slice_to_text(slice_take_field(&source, '/'));
+    AUTO_STRING bucket = slice_to_text(slice_take_field(&source, '/'));
+    AUTO_STRING key = slice_to_text(source);
+    AUTO_VALUE(history) history = {0};
+    worker->cause = worker->source.cause;
+    TRY(drive_source_history(io, &worker->source, bucket, key, &history));
+    bool is_same_key = strcmp(bucket, worker->job->name) == 0 && strcmp(key, copy->key) == 0;
+    for (size_t i = 0; i < history.count; i++) {
+        const struct listed *version = &history.versions[i];
+        if (strcmp(version->id, id) != 0 || version->bytes != copy->bytes ||
+            !(is_same_key || import_origin_is_unjudged(slice_of_text(copy->origin))))
+            continue;
+        worker->source_bucket = bucket;
+        enum err err = replace_if_different(io, worker, version, copy);
+        worker->source_bucket = NULL;
+        return err;
+    }
+    AUTO_STRING detail =
+        mem_format("it has the misread data of %s/%s; copy that again", bucket, key);
+    note_damaged(worker, copy, detail);
+    return OK;
+}
+
+/* --- without them --- */
+
+static enum err read_first_block(struct io *io, struct worker *worker, const struct listed *copy,
+                                 struct bytes *out)
+{
+    uint64_t bytes = copy->bytes < MISREAD_BLOCK_BYTES ? copy->bytes : MISREAD_BLOCK_BYTES;
+    return version_read_range(io, worker, &worker->destination, copy, 0, bytes, out);
+}
+
+/* With versioning, MinIO's copy in place left the original as an older version. */
+static enum err find_original(struct io *io, struct worker *worker, const struct history *copies,
+                              const struct listed *copy, const struct listed **out_original)
+{
+    unsigned tried = 0;
+    for (const struct listed *older = copies->versions; older < copy; older++) {
+        if (older->bytes != copy->bytes || strcmp(older->etag, copy->etag) == 0 ||
+            older->origin[0] == '\0' || tried++ >= OLDER_VERSIONS_MAX)
+            continue;
+        TRY(read_first_block(io, worker, older, &worker->piece));
+        if (block_is_misread_copy(bytes_slice(&worker->copy_piece), bytes_slice(&worker->piece)))
+            *out_original = older;
+    }
+    return OK;
+}
+
+static enum err judge_content(struct io *io, struct worker *worker, const struct history *copies,
+                              const struct listed *copy)
+{
+    struct import_report *report = &worker->job->import->report;
+    AUTO_VALUE(properties) properties = {0};
+    TRY(properties_read_head(io, worker, &worker->destination, copy, &properties));
+    /* Shale adds only a CRC64NVME. Any other checksum is MinIO's, and was verified. */
+    enum checksum_algorithm algorithm = properties.checksum.algorithm;
+    if (algorithm != CHECKSUM_NONE && algorithm != CHECKSUM_CRC64NVME && origin_is_own(copy)) {
+        report->verified++;
+        return OK;
+    }
+    const struct listed *original = NULL;
+    TRY(read_first_block(io, worker, copy, &worker->copy_piece));
+    TRY(find_original(io, worker, copies, copy, &original));
+    struct slice block = bytes_slice(&worker->copy_piece);
+    if (original != NULL)
+        JOB_NOTE(worker->job, FINDING_DAMAGED, copy->key,
+                 "version %s: it is a misreading of version %s; copy that onto the key", copy->id,
+                 original->id);
+    else if (block_is_recognized(block))
+        report->plausible++;
+    else if (block_is_misread_file(block))
+        note_damaged(worker, copy,
+                     "it looks like a misread file; check it, and restore it from a backup");
+    else
+        JOB_NOTE(worker->job, FINDING_UNSURE, copy->key,
+                 "version %s cannot be judged without MinIO's files", copy->id);
+    return OK;
+}
+
+/* --- the second pass --- */
+
+static enum err judge(struct io *io, struct worker *worker, const struct history *copies,
+                      const struct listed *copy)
+{
+    const char *source =
+        json_string_value(json_object_get(worker->job->import->misread, copy->etag));
+    bool is_unjudged = import_origin_is_unjudged(slice_of_text(copy->origin));
+    bool is_distinctive = copy->bytes >= DISTINCTIVE_BYTES_MIN;
+    bool is_misread =
+        source != NULL && (is_unjudged || (is_distinctive && copy->origin[0] == '\0'));
+    if (copy->bytes == 0 || (!is_unjudged && !is_misread))
+        return OK;
+    enum err err = ERR_LOCKED;
+    if (copy->match != NULL)
+        err = replace_if_different(io, worker, copy->match, copy);
+    else if (is_misread && is_distinctive && source[0] != '\0')
+        err = replace_descendant(io, worker, copy, slice_of_text(source));
+    if (err != ERR_LOCKED)
+        return err;
+    if (!is_misread)
+        return judge_content(io, worker, copies, copy);
+    note_damaged(worker, copy, "it has the ETag of misread data; restore it from a backup");
+    return OK;
+}
+
+static enum err repair_key(struct io *io, struct worker *worker, const char *key,
+                           struct history *copies)
+{
+    AUTO_VALUE(history) source = {0};
+    TRY(list_source(io, worker, key, &source));
+    TRY(match(io, worker, &source, copies));
+    for (size_t i = 0; i < copies->count; i++) {
+        if (judge(io, worker, copies, &copies->versions[i]) != OK)
+            JOB_NOTE(worker->job, FINDING_FAILED, key, "cannot check version %s: %s",
+                     copies->versions[i].id, worker->cause);
+    }
+    return OK;
+}
+
+void repair_bucket(struct io *io, struct import *import, const char *name)
+{
+    bucket_visit_keys(io, import, name, &import->destination, repair_key);
+    import->report.buckets_done++;
+}

@@ -1,0 +1,16 @@
+/* `shale import --repair`: finds the versions that 0.11.0 has misread (misread.h), and replaces
+ * their data where MinIO's files remain.
+ *
+ * A first pass over the drives computes the ETags that misread data has, so that later copies and
+ * renames are found too. A second pass judges each version of the destination. Only a version that
+ * the drives prove wrong is written, and nothing is ever deleted (I291). */
+#pragma once
+#include "import_private.h"
+
+/* Add the ETags that the log or report of an import by 0.11.0 names to import->misread.
+ * ERR_IO: errno says why. */
+enum err repair_read_log(struct import *import, const char *path);
+/* The first pass, for a bucket on the drives. */
+void repair_survey_bucket(struct io *io, struct import *import, const char *name);
+/* The second pass, for a bucket of the destination. */
+void repair_bucket(struct io *io, struct import *import, const char *name);

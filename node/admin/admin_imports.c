@@ -1,0 +1,75 @@
+/* See admin_imports.h. */
+#include "admin_imports.h"
+
+#include "admin_json.h"
+#include "admin_request.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "gateway/import_notices.h"
+
+#include <inttypes.h>
+
+enum { STATUS_TIMEOUT_S = 1 };
+
+void admin_list_imports(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    AUTO(setting_page) page = NULL;
+    enum err err = import_notices_list(io, node_meta_client(admin->node), &page);
+    if (err != OK) {
+        admin_refuse_err(io, exchange, "list the imports", err);
+        return;
+    }
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct import_notice notice = import_notice_of(&page->settings[i]);
+        AUTO_STRING source = slice_to_text(
+            notice.subject.bytes > 0 ? notice.subject : SLICE_LITERAL("imports before 0.12.0"));
+        (void)json_array_append_new(list, json_pack("{s:I, s:s, s:o}", "id", (json_int_t)notice.id,
+                                                    "state", import_outcome_name(notice.outcome),
+                                                    "source", admin_json_text(source)));
+    }
+    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "imports", list));
+}
+
+void admin_acknowledge_import(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    const char *action = "acknowledge the import";
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    uint64_t id = 0;
+    enum err err = text_parse_u64(admin_query_text(&query, "id"), UINT64_MAX, &id) == OK
+                       ? import_notice_acknowledge(io, node_meta_client(admin->node), id)
+                       : ERR_NOT_FOUND;
+    if (err == OK) {
+        log_info("admin: an import is acknowledged id=%" PRIu64, id);
+        admin_list_imports(io, admin, exchange);
+    } else if (err == ERR_NOT_FOUND) {
+        admin_refuse(io, exchange, 404, action, "none has that id; see `shale admin imports`");
+    } else {
+        admin_refuse_err(io, exchange, action, err);
+    }
+}
+
+void admin_note_imports(struct io *io, struct node *node, json_t *actions)
+{
+    static const char *const texts[IMPORT_OUTCOME_COUNT] = {
+        [IMPORT_OUTCOME_UNFINISHED] =
+            "an import is running or was interrupted: see `shale admin imports`",
+        [IMPORT_OUTCOME_INCOMPLETE] = "an import has left out data: see `shale admin imports`",
+        [IMPORT_OUTCOME_UNCHECKED] =
+            "objects that 0.11.0 imported from MinIO's erasure sets may be damaged: keep MinIO's "
+            "files, and run `shale import --repair DIR...`"};
+    AUTO(setting_page) page = NULL;
+    if (!node_ready(node)) /* the status says so */
+        return;
+    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + STATUS_TIMEOUT_S * IO_NS_PER_S);
+    enum err err = import_notices_list(io, node_meta_client(node), &page);
+    (void)io_set_deadline(io, former_ns);
+    bool is_noted[IMPORT_OUTCOME_COUNT] = {[IMPORT_OUTCOME_COMPLETE] = true};
+    for (uint32_t i = 0; err == OK && i < page->count; i++) {
+        enum import_outcome outcome = import_notice_of(&page->settings[i]).outcome;
+        if (!is_noted[outcome])
+            (void)json_array_append_new(actions, json_string(texts[outcome]));
+        is_noted[outcome] = true;
+    }
+}

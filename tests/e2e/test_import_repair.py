@@ -1,0 +1,191 @@
+"""`shale import --repair` on a store that 0.11.0 has damaged (docs/operate/import-repair.md)."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import misread_sample
+import pytest
+from importing import inventory, run_drive_import, run_import, total, versions
+from misread_sample import BODIES, BUCKETS
+from replicating import actions, admin, error_of
+from server import ACCESS_KEY, BINARY, SECRET_KEY, run
+from wire import eventually
+
+ASKS = "shale import --repair"
+
+
+@pytest.fixture
+def drives(tmp_path):
+    return misread_sample.extract(tmp_path / "minio")
+
+
+def upgrade(server):
+    server.start()
+    assert eventually(lambda: server.metrics().get("shale_feature_level", 0) >= 12, 60)
+    return server
+
+
+def repair(server, *words, status=0):
+    return run_import("--repair", server, *words, keys=("", ""), status=status)
+
+
+def wrong(server):
+    """(bucket, key, version) of each version that has the size of what MinIO was given, but other bytes."""
+    s3 = server.client()
+    return {
+        (bucket, entry["Key"], entry["VersionId"])
+        for bucket, bodies in BUCKETS.items()
+        for entry in s3.list_object_versions(Bucket=bucket)["Versions"]
+        if entry["Size"] == len(body := bodies.get(entry["Key"], b""))
+        and s3.get_object(Bucket=bucket, Key=entry["Key"], VersionId=entry["VersionId"])["Body"].read() != body
+    }
+
+
+def lines(output, kind):
+    return set(re.findall(rf"^  {kind} +(\w+)/(\S+): version ([\w-]+)", output, re.M))
+
+
+def keys_of(found, bucket, prefix=""):
+    return sorted(key for name, key, _ in found if name == bucket and key.startswith(prefix))
+
+
+def without_data(s3, bucket):
+    ids = {key: [entry["VersionId"] for entry in entries] for key, entries in versions(s3, bucket).items()}
+    return ids, [facts | {"data": 0, "etag": 0} for entries in inventory(s3, bucket).values() for facts in entries]
+
+
+def test_it_repairs_the_data_and_undoes_nothing(drives, new_server, tmp_path):
+    server = upgrade(new_server(drives))
+    s3, damaged = server.client(), wrong(server)
+    assert ASKS in admin(server, "status", status=1)
+    assert lines(repair(server, "--dry-run", *drives, status=1), "damaged") == damaged
+    assert ASKS in run_drive_import(drives, server, "--dry-run", status=1)
+
+    for bucket in ("plain", "versioned"):
+        assert "parts" in keys_of(damaged, bucket) and keys_of(damaged, bucket, "large")
+        replaced, deleted, tagged, edited, *_ = ({"Bucket": bucket, "Key": k} for k in keys_of(damaged, bucket, "s"))
+        s3.put_object(**replaced, Body=b"later")
+        s3.delete_object(**deleted)
+        s3.put_object_tagging(**tagged, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+        s3.copy_object(**edited, CopySource=edited, MetadataDirective="REPLACE", ServerSideEncryption="AES256")
+        s3.copy_object(Bucket=bucket, Key="copy", CopySource="plain/parts")
+        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}
+        s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    before = [without_data(s3, bucket) for bucket in BUCKETS]
+
+    repair(server, *drives)
+    assert not wrong(server) and [without_data(s3, bucket) for bucket in BUCKETS] == before
+    for bucket in ("plain", "versioned"):
+        assert s3.get_object(Bucket=bucket, Key=keys_of(damaged, bucket, "s")[0])["Body"].read() == b"later"
+        assert s3.get_object(Bucket=bucket, Key="copy")["Body"].read() == BODIES["parts"]
+    assert total(repair(server, *drives), "repaired") == 0
+    server.stop()
+    run(BINARY, "fsck", *drives)
+    assert not actions(server.start())
+
+    variables = os.environ | {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+    command = [
+        sys.executable,
+        "-m",
+        "awscli",
+        "--endpoint-url",
+        server.url,
+        "s3",
+        "sync",
+        "s3://plain",
+        tmp_path / "out",
+    ]
+    subprocess.run(command, env=variables | {"AWS_DEFAULT_REGION": "us-east-1"}, check=True, capture_output=True)
+    replaced, deleted, *_ = keys_of(damaged, "plain", "s")
+    expected = {key: body for key, body in BODIES.items() if key != deleted}
+    expected |= {replaced: b"later", "copy": BODIES["parts"]}
+    assert {path.name: path.read_bytes() for path in (tmp_path / "out").iterdir()} == expected
+
+
+def test_it_finds_the_damage_when_minios_files_are_gone(drives, new_server):
+    for path in [path for drive in drives for path in drive.iterdir() if path.name != ".shale"]:
+        shutil.rmtree(path)
+    server = upgrade(new_server(drives))
+    damaged = wrong(server)
+    assert lines(repair(server, "--import-log", drives[0].parent / "import.log", status=1), "damaged") == damaged
+
+    output = repair(server, status=1)
+    evident = {each for each in damaged if each[0] != "plain" or each[1].startswith(("picture", "text"))}
+    assert keys_of(evident, "plain", "picture") and keys_of(evident, "plain", "text")
+    assert lines(output, "damaged") == evident and lines(output, "unsure") >= damaged - evident
+    assert wrong(server) == damaged and ASKS in actions(server)
+    admin(server, "imports", "acknowledge", "0")
+    assert not actions(server.restart())
+
+
+def test_a_locked_version_is_never_changed(drives, new_server):
+    server = upgrade(new_server(drives))
+    s3, held = server.client(), min(each for each in wrong(server) if each[0] == "locked")
+    key = {"Bucket": held[0], "Key": held[1]}
+    s3.put_object_legal_hold(**key, LegalHold={"Status": "ON"})
+    head = s3.head_object(**key)
+
+    def as_repair(request, **_):
+        time = str(int(head["LastModified"].timestamp() * 1000))
+        fields = {"": "x", "-repair": "1", "-time": time, "-after-time": time, "-after": held[2]}
+        for name, value in (fields | {"-after-etag": head["ETag"].strip('"')}).items():
+            request.headers["x-amz-shale-import" + name] = value
+
+    direct = server.client()
+    direct.meta.events.register("before-sign.s3.PutObject", as_repair)
+    assert "AccessDenied" in str(error_of(direct.put_object, **key, Body=bytes(head["ContentLength"])))
+    direct.meta.events.unregister("before-sign.s3.PutObject", as_repair)
+    for _ in range(2):
+        assert lines(repair(server, *drives, status=1), "damaged") == wrong(server) == {held}
+        assert len(versions(s3, "locked")[held[1]]) == 3
+    assert s3.get_object(**key)["Body"].read() == BUCKETS["locked"][held[1]] and ASKS in actions(server)
+    s3.put_object_legal_hold(**key, VersionId=held[2], LegalHold={"Status": "OFF"})
+    assert lines(repair(server, *drives), "repaired") == {held}
+
+
+@pytest.mark.full
+def test_a_held_upgrade_only_lists_the_damage(drives, new_server):
+    server = new_server(drives, ["--hold-upgrade"]).start()
+    assert ASKS in actions(server)
+    assert "finish the upgrade" in repair(server, *drives, status=2)
+    assert lines(repair(server, "--dry-run", *drives, status=1), "damaged") == wrong(server)
+
+
+@pytest.mark.full
+def test_a_store_on_other_drives_asks_for_the_repair_too(drives, new_server, tmp_path):
+    others = [(drive / ".shale").rename(tmp_path / drive.name) for drive in drives]
+    for other in others:
+        (other / "minio-imported").unlink()
+    server = upgrade(new_server(others))
+    assert eventually(lambda: ASKS in actions(server), 60)
+    repair(server, *drives[1:])
+    assert not wrong(server) and not actions(server)
+
+
+@pytest.mark.full
+def test_with_packs_a_snapshot_and_a_standby(drives, new_server):
+    primary, standby = upgrade(new_server(drives, ["--pack-delay", "1"])), upgrade(new_server())
+    keys = {"SHALE_TARGET_ACCESS_KEY": ACCESS_KEY, "SHALE_TARGET_SECRET_KEY": SECRET_KEY}
+    admin(primary, "site", "add", standby.url, "--own-url", primary.url, "--allow-http", **keys)
+    admin(primary, "snapshot", "create", "plain", "before")
+    assert eventually(lambda: json.loads(primary.admin("/site")[1]).get("replicated_up_to"), 90)
+    damaged = wrong(primary)
+    assert wrong(standby) == damaged
+
+    repair(primary, *drives)
+    assert eventually(lambda: not keys_of(wrong(standby), "plain"), 90) and not wrong(primary)
+    assert eventually(lambda: actions(primary), 90)
+    repair(standby, *drives)
+    assert not wrong(standby)
+    assert eventually(lambda: not actions(primary), 120), admin(primary, "site", status=1)
+
+    admin(primary, "snapshot", "restore", "plain", "before")
+    assert keys_of(wrong(primary), "plain") == keys_of(damaged, "plain")
+    repair(primary, *drives)
+    assert not wrong(primary)
+    primary.stop()
+    run(BINARY, "fsck", *drives)

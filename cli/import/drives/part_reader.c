@@ -59,7 +59,7 @@ static enum err open_shard(struct part_reader *reader, unsigned shard)
     bool is_marked = xl_version_internal(entry, "inline-data").data != NULL;
     if (reader->start == 0 && (is_marked || inside.bytes == BITROT_HASH_BYTES + unit_bytes))
         source->inside = inside;
-    if (is_marked)
+    if (is_marked && inside.bytes > 0) /* a copy inherits the mark even if it has part files */
         return OK;
     char directory[XL_ID_CHARS + 1];
     xl_id_format(entry->data_dir, directory);

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import types
 import urllib.parse
 
 import madmin
@@ -18,7 +19,7 @@ class Fault(Exception):
 def must(response):
     if response.status >= 300:
         raise Fault(
-            f"{response.request}: {response.headers['server']} responds {response.status} {response.body[:300]!r}"
+            f"{response.request}: {response.headers.get('server', 'MinIO')} responds {response.status} {response.body[:300]!r}"
         )
     return response
 
@@ -27,11 +28,36 @@ def xml(name, *children, **leaves):
     return f"<{name}>{''.join(children)}{''.join(xml(tag, str(text)) for tag, text in leaves.items())}</{name}>"
 
 
+class Connection(wire.Connection):
+    def read_answer(self, method):
+        """The parser of http.client takes half of this process's time."""
+        file, headers = self.reader.file, {}
+
+        def read_line():
+            if not (line := file.readline()):
+                raise ConnectionResetError
+            return line.decode("latin-1").strip()
+
+        status = int(read_line().split()[1])
+        for line in iter(read_line, ""):
+            name, _, value = line.partition(":")
+            headers[name.lower()] = value.strip()
+        size = 0 if method == "HEAD" else int(headers.get("content-length", 0))
+        if len(body := file.read(size)) < size:
+            raise ConnectionResetError
+        has_more = method != "HEAD" and "transfer-encoding" in headers
+        while has_more:
+            size = int(read_line(), 16)
+            body, has_more = body + file.read(size + 2)[:size], size > 0
+        will_close = headers.get("connection") == "close"
+        return wire.Answer(types.SimpleNamespace(status=status, headers=headers, will_close=will_close), body)
+
+
 class Client:
     def __init__(self, url, keys=KEYS):
         """`keys` is an access key, its secret and possibly a session token, or empty for anonymous requests."""
         self.url, self.keys, self.port = url, keys, urllib.parse.urlsplit(url).port
-        self.connection = wire.Connection(self, timeout=120)
+        self.connection = Connection(self, timeout=120)
 
     def send(self, method, path, query=(), headers=None, body=b"", payload=None, encode=None, signed=True, **scope):
         """`encode` makes the body from the signer and the signed headers. `scope` is a region or service."""
@@ -64,7 +90,7 @@ class Client:
         response = self.connection.read_answer_if_any(method)
         if response is None or response.will_close:
             self.connection.close()
-            self.connection = wire.Connection(self, timeout=120)
+            self.connection = Connection(self, timeout=120)
         return response
 
     def s3(self, method, bucket, key=None, query=(), headers=None, body=b"", **more):

@@ -15,7 +15,7 @@ from wire import eventually
 
 from .client import Client, Fault, must
 
-WAIT_SECONDS = 300
+WAIT_SECONDS = 180
 
 
 def free_address():
@@ -123,10 +123,9 @@ class Deployment:
 
     def heal(self, root, replaced):
         def are_rebuilt():
-            if not all((self.folder / drive / ".minio.sys/format.json").exists() for drive in replaced):
-                return False
-            drives = json.loads(must(root.admin("GET", "storageinfo")).body)["Disks"]
-            return all(drive["state"] == "ok" and not drive.get("healing") for drive in drives)
+            """The admin API can call a drive "healing" long afterwards."""
+            log = (self.folder / "minio.log").read_text()
+            return all(f"Healing of drive '{self.folder / drive}'" in log for drive in replaced)
 
         def has_finished():
             return json.loads(must(root.admin("POST", "heal/", {"clientToken": token})).body)["Summary"] == "finished"
@@ -143,7 +142,7 @@ class Deployment:
     def copy_for_shale(self):
         """MinIO heals what it reads, so the oracle must not run on the drives that Shale gets."""
         folder = self.folder.with_name("shale")
-        shutil.copytree(self.folder, folder)
+        subprocess.run(["cp", "-a", self.folder, folder], check=True)
         missing = self.victims(self.tolerance) if self.random.random() < 0.3 else []
         for drive in missing:
             self.note("drives missing at the swap", drive)

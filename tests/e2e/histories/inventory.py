@@ -44,7 +44,6 @@ def describe(root, bucket, entry):
     facts["bytes"] = (len(response.body), hashlib.sha1(response.body).hexdigest())
     facts["listed size"] = int(entry["Size"])
     for name, value in response.headers.items():
-        name = name.lower()
         if (name in HEADERS or name.startswith(("x-amz-meta-", *CHECKSUMS))) and value != DEFAULTS.get(name):
             facts[name] = value
     if date := facts.get("x-amz-object-lock-retain-until-date"):

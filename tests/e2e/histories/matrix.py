@@ -1,6 +1,7 @@
 """Requests whose access decisions do not depend on each other, and the objects that they need."""
 
 import json
+import re
 import typing
 
 import rights_matrix
@@ -11,6 +12,7 @@ from .identities import PUBLIC, SUBJECTS, USERS, document
 
 FOLDERS = {"app": ["", "home/"], "web-logs": [""], PUBLIC: ["", "home/"]}
 VAULT = "app-vault"
+RETAINED = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": "2099-01-01T00:00:00Z"}
 SAMPLE = 24
 
 
@@ -56,6 +58,10 @@ def all_requests():
     yield Request(VAULT, "PUT", "new.txt", "", {"x-amz-object-lock-legal-hold": "ON"}, "x")
     retention = xml("Retention", Mode="GOVERNANCE", RetainUntilDate="2099-01-01T00:00:00Z")
     yield Request(VAULT, "PUT", "b", "retention", {}, retention)
+    yield Request(VAULT, "PUT", "new.txt", "", RETAINED, "x")
+    yield Request(VAULT, "DELETE", "kept", "versionId=", {"x-amz-bypass-governance-retention": "true"})
+    for method, query in (("GET", "uploadId="), ("PUT", "partNumber=1&uploadId="), ("DELETE", "uploadId=")):
+        yield Request("app", method, "home/parts.txt", query)
     yield Request(None, "GET", "info-canned-policy", "name=writeonly")
 
 
@@ -63,6 +69,7 @@ def draw_requests(random, identity):
     """The requests that matter most, and a sample of the others."""
     rows = list(all_requests())
     if identity.kind == "anonymous":
+        rows.remove(Request(PUBLIC, "PUT", None))  # a bucket that has a policy cannot be created on either server
         return [row for row in rows if row.bucket == PUBLIC or random.random() < 0.05]
     unused = json.dumps(document([statement("Allow", "s3:GetObject", "none/*")]))
     return [
@@ -76,14 +83,19 @@ def draw_requests(random, identity):
     ]
 
 
-def decide(client, row):
-    """The status of the response, which is 403 for every kind of refusal."""
+def decide(root, client, row):
+    """The status of the response, which is 403 for every kind of refusal. Root creates what an empty id stands for."""
     if client is None:
         return 403
+    if row.query.endswith("uploadId="):
+        row = row._replace(query=row.query + must(root.s3("POST", row.bucket, row.key, "uploads")).text("UploadId"))
+    elif row.query.endswith("versionId="):
+        created = must(root.s3("PUT", row.bucket, row.key, (), RETAINED, "x"))
+        row = row._replace(query=row.query + created.headers["x-amz-version-id"])
     if row.bucket is None:
         response = client.admin(row.method, row.key, row.query, json.loads(row.body or "null"))
     else:
         response = client.s3(row.method, row.bucket, row.key, row.query, row.headers, row.body)
     if response.status >= 500 or b"SignatureDoesNotMatch" in response.body:
-        raise Fault(f"{row}: {response.headers['server']} responds {response.status} {response.body[:300]!r}")
-    return 403 if b"<Code>AccessDenied<" in response.body else response.status
+        raise Fault(f"{row}: {response.headers.get('server')} responds {response.status} {response.body[:300]!r}")
+    return 403 if re.search(b"<Code>AccessDenied<|WORM protected", response.body) else response.status

@@ -28,6 +28,8 @@ OF_HEADERS = {
     "x-amz-copy-source": "CopyObject GetObject GetObjectTagging",
     "x-amz-tagging": "PutObjectTagging",
     "x-amz-object-lock-legal-hold": "PutObjectLegalHold PutObjectRetention",
+    "x-amz-object-lock-mode": "PutObjectRetention",
+    "x-amz-bypass-governance-retention": "BypassGovernanceRetention",
 }
 LISTINGS = {"versions": "ListObjectVersions ListBucketVersions ListBucket", "uploads": "ListBucketMultipartUploads"}
 ON_BUCKET = {"GET": "ListBucket", "HEAD": "HeadBucket ListBucket", "PUT": "CreateBucket", "DELETE": "DeleteBucket"}
@@ -40,6 +42,8 @@ def names_of(row):
     if row.bucket is None:
         return ["GetPolicy" if row.method == "GET" else "CreatePolicy"]
     subresource = next(iter(urllib.parse.parse_qs(row.query, True)), "")
+    if subresource == "uploadId":
+        return ["ListParts", "ListMultipartUploadParts"] if row.method == "GET" else ["AbortMultipartUpload"]
     if ends := OF_OBJECTS.get(subresource, "Object") if row.key else OF_BUCKETS.get(subresource):
         names = [VERBS[row.method] + end for end in ends.split()]
     else:

@@ -10,7 +10,7 @@ def compare_rights(minio, shale, provider, population, matrix, report, counts):
         old, new = (identity.sign_in(root.url, provider) for root in (minio, shale))
         faults = {}
         for row in rows:
-            statuses = decide(old, row), decide(new, row)
+            statuses = decide(minio, old, row), decide(shale, new, row)
             before, after = (status != 403 for status in statuses)
             counts["decisions"] += 1
             counts["allowed by MinIO"] += before

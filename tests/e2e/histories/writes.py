@@ -67,7 +67,7 @@ class Writer:
 
     def send(self, kind, method, bucket, key, query=(), headers=None, body=b"", **more):
         response = self.root.s3(method, bucket, key, query, headers, body, **more)
-        details = (response.request, headers, len(body), response.status, response.headers["x-amz-version-id"])
+        details = (response.request, headers, len(body), response.status, response.headers.get("x-amz-version-id"))
         if response.status >= 300:
             self.note("refused writes", kind, response.code, *details)
             return None
@@ -202,9 +202,9 @@ class Writer:
         headers["x-amz-metadata-directive"] = "REPLACE" if replaces else "COPY"
         if "x-amz-tagging" in headers:
             headers["x-amz-tagging-directive"] = "REPLACE"
-        # An unencrypted copy would inherit the context, after which MinIO can neither read it nor list its bucket.
-        if CONTEXT in self.root.s3("HEAD", *source).headers:
-            headers |= KMS
+        # A copy inherits the context. MinIO cannot read it again unless it is encrypted with that context.
+        if context := self.root.s3("HEAD", *source).headers.get(CONTEXT):
+            headers |= KMS | {CONTEXT: context}
         return self.send(kind, "PUT", bucket, key, (), headers)
 
     def read(self, *version):

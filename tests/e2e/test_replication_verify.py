@@ -5,6 +5,7 @@ import os
 import types
 
 import pytest
+from certificates import Authority
 from foreign_target import differences, disguised, verify
 from replicating import (
     add,
@@ -136,12 +137,28 @@ def test_equal_copies_must_also_match_the_etags(pair):
     source, bucket = pair.source, pair.bucket
     add(source, bucket, pair.target)
     upload_parts(pair.ours, bucket, "parts", {1: os.urandom((5 << 20) + 1), 3: b"end"})
-    pair.ours.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/parts", ServerSideEncryption="AES256")
-    pair.ours.put_object(Bucket=bucket, Key="opaque", Body=b"data", ServerSideEncryption="aws:kms")
+    pair.ours.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/parts")
     # The writer of a replica chooses its ETag.
     answer = send_change(source, bucket, "wrong", descriptor(heartbeat(source, bucket)[2], b"right"), b"wrong")
     assert answer.status == 200, answer
     await_drained(source, bucket)
     report = verify(source, bucket, "--data", status=1)
     assert [(each["kind"], each["key"]) for each in report["differences"]] == [("unverified", "wrong")]
-    assert (report["matching"], report["unconfirmed"]) == (3, 1)
+    assert (report["matching"], report["unconfirmed"]) == (2, 0)
+
+
+def test_data_without_a_digest_is_counted(tmp_path):
+    authority = Authority(tmp_path)
+    source, target = (start_server(tmp_path, name, authority) for name in ("source", "target"))
+    try:
+        bucket = new_bucket(source)
+        add(source, bucket, target)
+        for mode in ("AES256", "aws:kms"):
+            source.client().put_object(Bucket=bucket, Key=mode, Body=b"data", ServerSideEncryption=mode)
+            upload_parts(source.client(), bucket, mode, {1: b"data"}, ServerSideEncryption=mode)
+        await_drained(source, bucket)
+        report = verify(source, bucket, "--data")
+        assert (report["matching"], report["unconfirmed"]) == (4, 2)
+    finally:
+        source.stop()
+        target.stop()

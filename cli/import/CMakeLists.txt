@@ -7,6 +7,6 @@ shale_module(cli_import
             history.c iam_copy.c iam_export.c import_command.c import_report.c import_run.c
             key_sync.c listing.c minio_action.c minio_condition.c minio_policy.c minio_resource.c
             origin.c properties.c statement.c version_copy.c witness.c
-            drive_misread.c repair.c
+            drive_misread.c known_etags.c repair.c
     USES runtime_linux PkgConfig::ZIP
     EXPORTS cli_admin cli_minio_drives http_client s3_remote PkgConfig::CRYPTO PkgConfig::JANSSON)

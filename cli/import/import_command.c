@@ -7,7 +7,6 @@
 #include "drive_source.h"
 #include "expand.h"
 #include "import_run.h"
-#include "repair.h"
 
 #include <errno.h>
 #include <strings.h>
@@ -160,7 +159,7 @@ static void settings_deinit(struct settings *settings)
     http_trust_free(import->source.trust);
     http_trust_free(import->destination.trust);
     admin_disconnect(&import->admin);
-    json_decref(import->misread);
+    known_etags_deinit(&import->etags);
     drive_source_deinit(&settings->drives);
     for (uint32_t i = 0; i < settings->path_count; i++)
         mem_free(settings->paths[i]);
@@ -314,12 +313,12 @@ static enum err set_repair(struct settings *settings, const struct command_line 
                                   excluded[i]);
     }
     settings->from_drives = true;
-    import->misread = json_object();
     import->report.has_heading = true;
-    if (settings->log_path != NULL && repair_read_log(import, settings->log_path) != OK)
+    if (settings->log_path != NULL &&
+        known_etags_read_log(&import->etags, settings->log_path) != OK)
         return command_refuse(&import_command, "cannot read %s: %s", settings->log_path,
                               strerror(errno));
-    if (settings->log_path != NULL && json_object_size(import->misread) == 0)
+    if (settings->log_path != NULL && import->etags.misread == NULL)
         fprintf(stderr, "shale: %s names no misread version\n", settings->log_path);
     if (line->operand_count > 0)
         return set_drives(settings, line);

@@ -9,6 +9,7 @@
 #include "gateway/remote.h"
 #include "history.h"
 #include "import_report.h"
+#include "known_etags.h"
 #include "s3/checksum.h"
 
 /* The connections and buffers of one fiber. */
@@ -25,8 +26,8 @@ struct worker {
 struct import {
     bool dry_run, final, verify, delete, replace_settings, opaque_etags;
     bool repair;
-    json_t *misread;     /* of a repair: an object whose names are the ETags of misread data */
-    const char *kms_key; /* replaces the key of every SSE-KMS object, or NULL */
+    struct known_etags etags; /* of a repair */
+    const char *kms_key;      /* replaces the key of every SSE-KMS object, or NULL */
     struct service source, destination;
     char *owner; /* the destination's canonical user id */
     struct admin_run admin;

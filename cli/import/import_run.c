@@ -288,6 +288,9 @@ static void repair_all(struct io *io, struct run *run)
         repair_survey_bucket(io, import, json_string_value(json_array_get(run->buckets, i)));
     for (size_t i = 0; i < json_array_size(buckets); i++)
         repair_bucket(io, import, json_string_value(json_array_get(buckets, i)));
+    if (import->etags.lacks_misread)
+        import_report_note(&import->report, FINDING_UNSURE, "MinIO", NULL,
+                           "too many versions were misread to find all later copies of them");
     run->status = import_report_finish_repair(&import->report);
     bool is_decided = run->status == 0 || import->report.findings[FINDING_DAMAGED] > 0;
     if (is_decided &&

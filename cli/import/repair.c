@@ -9,46 +9,10 @@
 #include "version_copy.h"
 
 enum {
-    ETAGS_MAX = 1000 * 1000,
-    LOG_LINE_BYTES_MAX = 8192,
     OLDER_VERSIONS_MAX = 4,
     /* A client can well write fewer bytes that equal misread ones. */
     DISTINCTIVE_BYTES_MIN = 16,
 };
-
-/* --- the ETags of misread data --- */
-
-/* `source` is "VERSION/BUCKET/KEY", or empty if it is not known. */
-static void remember(struct import *import, const char *etag, const char *source)
-{
-    if (json_object_size(import->misread) == ETAGS_MAX)
-        return;
-    (void)json_object_set_new_nocheck(import->misread, etag, json_string_nocheck(source));
-    if (json_object_size(import->misread) == ETAGS_MAX)
-        import_report_note(
-            &import->report, FINDING_UNSURE, "MinIO", NULL,
-            "over %d versions were misread, so not all later copies of them are found", ETAGS_MAX);
-}
-
-enum err repair_read_log(struct import *import, const char *path)
-{
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return ERR_IO;
-    char line[LOG_LINE_BYTES_MAX];
-    while (fgets(line, sizeof line, file) != NULL) {
-        char *end = strstr(line, ": two reads gave the same data"); /* after the new ETag */
-        if (end == NULL)
-            continue;
-        *end = '\0';
-        const char *space = strrchr(line, ' ');
-        if (space != NULL)
-            remember(import, space + 1, "");
-    }
-    bool has_failed = ferror(file) != 0;
-    (void)fclose(file); /* it was only read */
-    return has_failed ? ERR_IO : OK;
-}
 
 static enum err is_copy_of(void *context, const struct listed *version, struct listed *copy,
                            bool *out_same)
@@ -66,6 +30,8 @@ static enum err match(struct io *io, struct worker *worker, struct history *sour
         TRY(origin_read(io, worker, &copies->versions[i]));
     return history_match(source, copies, is_copy_of, NULL, &first_new);
 }
+
+/* --- the first pass --- */
 
 /* Adding it now could undo a deletion of its key. */
 static enum err report_if_missing(struct io *io, struct worker *worker, struct listed *version)
@@ -86,16 +52,18 @@ static enum err report_if_missing(struct io *io, struct worker *worker, struct l
 static enum err survey_version(struct io *io, struct worker *worker, struct listed *version,
                                size_t index)
 {
+    struct known_etags *etags = &worker->job->import->etags;
     struct misreading misreading;
+    known_etags_add_right(etags, version->etag);
     worker->cause = worker->source.cause;
     TRY(drive_source_misread(io, &worker->source, index, &misreading));
     if (misreading.was_refused)
         TRY(report_if_missing(io, worker, version));
     AUTO_STRING source = mem_format("%s/%s/%s", version->id, worker->job->name, version->key);
     if (misreading.of_whole.text[0] != '\0')
-        remember(worker->job->import, misreading.of_whole.text, source);
+        known_etags_add_misread(etags, misreading.of_whole.text, source);
     if (misreading.of_parts.text[0] != '\0' && strchr(version->etag, '-') != NULL)
-        remember(worker->job->import, misreading.of_parts.text, source);
+        known_etags_add_misread(etags, misreading.of_parts.text, source);
     return OK;
 }
 
@@ -257,24 +225,29 @@ static enum err judge_content(struct io *io, struct worker *worker, const struct
 static enum err judge(struct io *io, struct worker *worker, const struct history *copies,
                       const struct listed *copy)
 {
-    const char *source =
-        json_string_value(json_object_get(worker->job->import->misread, copy->etag));
+    struct import *import = worker->job->import;
+    const char *source = known_etags_find_misread(&import->etags, copy->etag);
     bool is_unjudged = import_origin_is_unjudged(slice_of_text(copy->origin));
     bool is_distinctive = copy->bytes >= DISTINCTIVE_BYTES_MIN;
     bool is_misread =
         source != NULL && (is_unjudged || (is_distinctive && copy->origin[0] == '\0'));
     if (copy->bytes == 0 || (!is_unjudged && !is_misread))
         return OK;
+    /* Without parity, one object can be the misreading of another. */
+    bool is_right = known_etags_is_right(&import->etags, copy->etag);
     enum err err = ERR_LOCKED;
     if (copy->match != NULL)
         err = replace_if_different(io, worker, copy->match, copy);
-    else if (is_misread && is_distinctive && source[0] != '\0')
+    else if (is_misread && !is_right && is_distinctive && source[0] != '\0')
         err = replace_descendant(io, worker, copy, slice_of_text(source));
     if (err != ERR_LOCKED)
         return err;
-    if (!is_misread)
+    if (is_misread)
+        note_damaged(worker, copy, "it has the ETag of misread data; restore it from a backup");
+    else if (is_right)
+        import->report.verified++;
+    else
         return judge_content(io, worker, copies, copy);
-    note_damaged(worker, copy, "it has the ETag of misread data; restore it from a backup");
     return OK;
 }
 

@@ -7,9 +7,6 @@
 #pragma once
 #include "import_private.h"
 
-/* Add the ETags that the log or report of an import by 0.11.0 names to import->misread.
- * ERR_IO: errno says why. */
-enum err repair_read_log(struct import *import, const char *path);
 /* The first pass, for a bucket on the drives. */
 void repair_survey_bucket(struct io *io, struct import *import, const char *name);
 /* The second pass, for a bucket of the destination. */

@@ -18,12 +18,9 @@ struct etag etag_of_stream(const struct md5 *md5, uint32_t part_count)
 
 void witness_deinit(struct witness *witness)
 {
-    if (witness->part != NULL)
-        digest_free(witness->part);
-    for (unsigned type = 0; type <= CHECKSUM_COMPOSITE; type++) {
-        if (witness->parts[type] != NULL)
-            multipart_digest_free(witness->parts[type]);
-    }
+    digest_free(witness->part);
+    for (unsigned type = 0; type <= CHECKSUM_COMPOSITE; type++)
+        multipart_digest_free(witness->parts[type]);
     *witness = (struct witness){0};
 }
 
@@ -39,8 +36,7 @@ void witness_begin_part(struct witness *witness)
         md5_init(&witness->md5);
     else
         witness->md5 = witness->md5_of_ended_parts;
-    if (witness->part != NULL)
-        digest_free(witness->part);
+    digest_free(witness->part);
     witness->part = digest_new(witness->methods, digest_bit(witness->checksum.algorithm));
 }
 

@@ -1,4 +1,4 @@
-"""An import judges data by what the source recorded, and the status shows what is missing (docs/reference/import.md)."""
+"""An import judges data by what the source recorded, and the status shows what is missing."""
 
 import json
 import shutil

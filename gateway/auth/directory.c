@@ -175,12 +175,14 @@ enum s3_error directory_sign_in(struct io *io, struct context *context, struct s
     if (!directory->options->allows_plaintext)
         TRY(credentials_require_privacy(context));
     AUTO_STRING folded = directory_name_is_plain(name) ? directory_name_fold(name) : NULL;
+    AUTO_STRING typed = slice_to_text(name);
     struct throttle throttle = {.limiter = context->gateway->logins,
                                 .peer = context->exchange->peer,
                                 .now_ms = io_now_ns(io) / IO_NS_PER_MS};
     AUTO_VALUE(directory_query)
     query = {.options = directory->options,
              .name = folded,
+             .typed_name = typed,
              .password = password,
              .may_bind = may_bind,
              .context = &throttle};

@@ -46,6 +46,36 @@ char *directory_dn_fold(struct slice text)
     return folded;
 }
 
+static void append_as_minio(struct bytes *out, const LDAPAVA *pair)
+{
+    for (size_t i = 0; i < pair->la_attr.bv_len; i++)
+        bytes_append_byte(out, (uint8_t)tolower((uint8_t)pair->la_attr.bv_val[i]));
+    bytes_append_byte(out, '=');
+    for (size_t i = 0; i < pair->la_value.bv_len; i++) {
+        uint8_t c = (uint8_t)pair->la_value.bv_val[i];
+        bool is_special = strchr("\"+,;<>\\", c) != NULL || (i == 0 && c == '#') ||
+                          (c == ' ' && (i == 0 || i + 1 == pair->la_value.bv_len));
+        bytes_append_format(out, !isprint(c) ? "\\%02x" : is_special ? "\\%c" : "%c", c);
+    }
+}
+
+char *directory_dn_as_minio(const char *text)
+{
+    AUTO_VALUE(bytes) out = {.max = 3 * strlen(text) + 1};
+    LDAPDN dn = NULL;
+    if (ldap_str2dn(text, &dn, LDAP_DN_FORMAT_LDAP) != LDAP_SUCCESS || dn == NULL)
+        return mem_format("%s", text);
+    for (size_t i = 0; dn[i] != NULL; i++) {
+        for (size_t k = 0; dn[i][k] != NULL; k++) {
+            bytes_append_text(&out, k > 0 ? "+" : i > 0 ? "," : "");
+            append_as_minio(&out, dn[i][k]);
+        }
+    }
+    ldap_dnfree(dn);
+    assert(!out.overflow);
+    return slice_to_text(bytes_slice(&out));
+}
+
 static void append_escaped(struct bytes *out, const char *value)
 {
     for (const uint8_t *c = (const uint8_t *)value; *c != '\0'; c++)

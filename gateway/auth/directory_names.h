@@ -10,6 +10,9 @@ bool directory_name_is_plain(struct slice name);
 char *directory_name_fold(struct slice name);
 /* One spelling for the DNs that differ in case, spaces and escapes; NULL if `text` is no DN. */
 char *directory_dn_fold(struct slice text);
+/* The spelling that MinIO's policies see: attribute types in lower case, and bytes beyond ASCII
+ * escaped. Text that is no DN is copied. */
+char *directory_dn_as_minio(const char *text);
 
 /* `filter` with `name` for each %s and `dn` for each %d, escaped as RFC 4515 §3 requires. */
 char *directory_filter_expand(const char *filter, const char *name, const char *dn);

@@ -305,8 +305,7 @@ static bool identify(struct directory_query *query, LDAP *ldap, struct account *
         return false;
     if (dn == NULL || (!is_as_typed && strcmp(again.dn, out_account->dn) != 0))
         return refuse(query, "an entry's own name leads to another entry");
-    query->identity = (struct external_identity){
-        .provider = PROVIDER_LDAP, .subject = TAKE(dn), .name = TAKE(name), .groups = json_array()};
+    query->identity.name = TAKE(name);
     return true;
 }
 
@@ -326,7 +325,8 @@ static bool check_password(struct directory_query *query, LDAP *ldap, const stru
 }
 
 /* A partial result is a failure, because a missing group could be one whose policy denies. */
-static bool find_groups(struct directory_query *query, LDAP *ldap, const struct account *account)
+static bool find_groups(struct directory_query *query, LDAP *ldap, const struct account *account,
+                        json_t *groups)
 {
     const struct directory_options *options = query->options;
     if (options->group_filter == NULL)
@@ -337,12 +337,20 @@ static bool find_groups(struct directory_query *query, LDAP *ldap, const struct 
         !succeeded(query, "searching --ldap-group-base",
                    search(ldap, options->group_base, filter, LDAP_NO_ATTRS, GROUPS_MAX, found)))
         return false;
-    for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
-        AUTO_STRING dn = directory_dn_fold(slice_of_text(json_object_iter_key(at)));
-        if (json_array_append_new(query->identity.groups, json_string(dn)) != 0)
-            return fail(query, "searching --ldap-group-base", "a group has no valid DN");
-    }
+    for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at))
+        (void)json_array_append_new(groups, json_string(json_object_iter_key(at)));
     return true;
+}
+
+static bool describe(struct directory_query *query, LDAP *ldap, const struct account *account)
+{
+    json_auto_t *entry =
+        json_pack("{s:s, s:s, s:[]}", "name", account->name, "dn", account->dn, "groups");
+    if (!find_groups(query, ldap, account, json_object_get(entry, "groups")))
+        return false;
+    external_identity_deinit(&query->identity);
+    return external_identity_init_ldap(&query->identity, entry, query->typed_name) ||
+           fail(query, "searching --ldap-group-base", "a group has no valid DN");
 }
 
 void directory_query_run(struct lane *lane, void *argument)
@@ -353,7 +361,7 @@ void directory_query_run(struct lane *lane, void *argument)
     LDAP *ldap = NULL;
     if (open_connection(query, &ldap) && bind_for_lookups(query, ldap) &&
         identify(query, ldap, &account) && check_password(query, ldap, &account) &&
-        find_groups(query, ldap, &account))
+        describe(query, ldap, &account))
         query->outcome = DIRECTORY_ACCEPTED;
     if (ldap != NULL)
         (void)ldap_unbind_ext(ldap, NULL, NULL); /* it frees the handle in any case */

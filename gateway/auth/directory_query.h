@@ -17,13 +17,14 @@ enum directory_outcome {
 struct directory_query {
     const struct directory_options *options;
     const char *name; /* folded (directory_names.h) */
+    const char *typed_name;
     struct slice password;
     /* Whether the password may be tried for the account with that name. Called on the lane. */
     bool (*may_bind)(void *context, const char *name);
     void *context;
 
     enum directory_outcome outcome;
-    /* Its name and subject are set once the account is found, whatever the outcome. The name is the
+    /* Its name is set once the account is found, whatever the outcome. The name is the
      * directory's, however the person spelled it. */
     struct external_identity identity;
     char cause[256]; /* for the log, or empty; it has nothing that the person typed */

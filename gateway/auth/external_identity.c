@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "directory_names.h"
 #include "gateway/sign_in_options.h"
+#include "identity_claims.h"
 #include "meta/types.h"
 #include "s3/policy.h"
 #include "s3/uri.h"
@@ -14,12 +15,41 @@
 
 enum { NAME_HASH_BYTES = 20 };
 
+static struct slice text_of(const json_t *string)
+{
+    return slice_of_text(json_string_value(string));
+}
+
+bool external_identity_init_ldap(struct external_identity *identity, json_t *entry,
+                                 const char *typed_name)
+{
+    const json_t *groups = json_object_get(entry, "groups");
+    *identity = (struct external_identity){
+        .provider = PROVIDER_LDAP,
+        .subject = directory_dn_fold(text_of(json_object_get(entry, "dn"))),
+        .name = directory_name_fold(text_of(json_object_get(entry, "name"))),
+        .groups = json_array(),
+        .entry = json_incref(entry),
+    };
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        AUTO_STRING dn = directory_dn_fold(text_of(json_array_get(groups, i)));
+        if (json_array_append_new(identity->groups, json_string(dn)) != 0)
+            return false;
+    }
+    if (identity->subject == NULL)
+        return false;
+    identity->claims = identity_claims_of_entry(entry, typed_name);
+    return true;
+}
+
 void external_identity_deinit(struct external_identity *identity)
 {
     mem_free(identity->subject);
     mem_free(identity->name);
     json_decref(identity->groups);
     json_decref(identity->policies);
+    json_decref(identity->claims);
+    json_decref(identity->entry);
 }
 
 bool external_identity_is_ldap(const struct external_identity *identity)

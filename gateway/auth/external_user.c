@@ -29,9 +29,16 @@ static bool grant_includes(const json_t *whole, const json_t *part)
 }
 
 /* Providers list claims in any order. */
-static bool grants_equal(const json_t *a, const json_t *b)
+static bool rights_equal(const json_t *a, const json_t *b)
 {
     return grant_includes(a, b) && grant_includes(b, a);
+}
+
+static bool grants_equal(const json_t *a, const json_t *b)
+{
+    const json_t *left = json_object_get(a, "claims");
+    const json_t *right = json_object_get(b, "claims");
+    return rights_equal(a, b) && (left == right || json_equal(left, right));
 }
 
 static json_int_t number_of(const json_t *object, const char *field)
@@ -72,6 +79,7 @@ static void keep_earlier(json_t *after, json_t *before, uint64_t now_ms)
         json_pack("{s:I, s:I}", "id", number_of(before, "id"), "until", (json_int_t)until_ms);
     for (size_t i = 0; i < GRANT_FIELD_COUNT; i++)
         (void)json_object_set(latest, GRANT_FIELDS[i], json_object_get(before, GRANT_FIELDS[i]));
+    (void)json_object_set(latest, "claims", json_object_get(before, "claims")); /* if any */
     (void)json_array_append_new(kept, latest);
     const json_t *earlier = json_object_get(before, "earlier");
     for (size_t i = 0; i < json_array_size(earlier); i++) {
@@ -84,11 +92,20 @@ static void keep_earlier(json_t *after, json_t *before, uint64_t now_ms)
     }
 }
 
-/* The record as text, without as many of the oldest grants as do not fit; or NULL. */
+static bool fits(const json_t *record)
+{
+    return json_dumpb(record, NULL, 0, JSON_COMPACT) <= META_ACCESS_VALUE_BYTES_MAX;
+}
+
+/* The record as text, or NULL. To fit, it loses claims and then grants, the oldest first. */
 static char *encode(json_t *record)
 {
     json_t *earlier = json_object_get(record, "earlier");
-    while (json_dumpb(record, NULL, 0, JSON_COMPACT) > META_ACCESS_VALUE_BYTES_MAX)
+    for (size_t i = json_array_size(earlier); i > 0 && !fits(record); i--)
+        (void)json_object_del(json_array_get(earlier, i - 1), "claims"); /* if any */
+    if (!fits(record))
+        (void)json_object_del(record, "claims");
+    while (!fits(record))
         if (json_array_remove(earlier, json_array_size(earlier) - 1) != 0)
             return NULL;
     return json_dumps(record, JSON_COMPACT);
@@ -123,8 +140,15 @@ static enum err try_store(struct io *io, struct meta_client *meta,
     AUTO_STRING text = encode(after);
     if (text == NULL)
         return FAIL(ERR_LIMIT, "the grant is too large user=%s", name);
-    TRY(meta_access_replace(io, meta, ACCESS_USER, slice_of_text(name), bytes_slice(&stored),
-                            slice_of_text(text)));
+    enum err err = meta_access_replace(io, meta, ACCESS_USER, slice_of_text(name),
+                                       bytes_slice(&stored), slice_of_text(text));
+    /* A standby cannot record the claims, but a grant without them allows no more. */
+    if (err == ERR_FENCED && is_same_subject && rights_equal(grant, before) &&
+        json_object_get(before, "claims") == NULL) {
+        *out_stored = (struct stored_grant){.user_id = (uint64_t)number_of(before, "id")};
+        return OK;
+    }
+    TRY(err);
     *out_stored = (struct stored_grant){.user_id = (uint64_t)number_of(after, "id"),
                                         .ends_earlier = ends_earlier};
     return OK;

@@ -5,7 +5,10 @@
  * [PATTERN...]}, the last being the patterns by which those groups admitted the identity. Each
  * distinct grant has a user id of its own, which its sessions carry, so a session never gains the
  * rights of another token of the same subject (I211). The latest grant is the record itself, along
- * with "subject"; "earlier" lists the others, each "until" its sessions have expired. */
+ * with "subject"; "earlier" lists the others, each "until" its sessions have expired.
+ *
+ * From feature level 12, a grant also has "claims" (identity_claims.h). Without them, all values
+ * are unknown. */
 #pragma once
 #include "gateway/external_identity.h"
 #include "meta/client.h"

@@ -167,6 +167,8 @@ static enum err add_own_user(struct io *io, struct mapping *mapping)
     TRY(meta_feature_level(io, mapping->meta, &level));
     if (!level_has(level, FEATURE_ACCESS_IDS))
         return FAIL(ERR_UNSUPPORTED, "external users need feature level 5");
+    if (!is_empty && level_has(level, FEATURE_IDENTITY_CLAIMS))
+        (void)json_object_set(mapping->grant, "claims", mapping->identity->claims);
     TRY(external_user_store(io, mapping->meta, mapping->identity, mapping->grant, &stored));
     if (stored.ends_earlier)
         access_forget(mapping->context->gateway->access);

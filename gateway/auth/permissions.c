@@ -10,6 +10,7 @@
 struct permissions {
     uint32_t reference_count;
     uint64_t user_id;
+    json_t *claims;
     char account[sizeof(((struct identity *)NULL)->access_key)];
     uint32_t policy_count;
     struct s3_policy *policies[PERMISSIONS_POLICIES_MAX];
@@ -65,6 +66,7 @@ void permissions_unref(struct permissions *permissions)
         mem_free(permissions->names[i]);
         mem_free(permissions->groups[i]);
     }
+    json_decref(permissions->claims);
     mem_free(permissions);
 }
 
@@ -76,6 +78,11 @@ const char *permissions_account(const struct permissions *permissions)
 uint64_t permissions_user_id(const struct permissions *permissions)
 {
     return permissions->user_id;
+}
+
+const json_t *permissions_claims(const struct permissions *permissions)
+{
+    return permissions->claims;
 }
 
 bool permissions_policy_at(const struct permissions *permissions, uint32_t index,
@@ -225,6 +232,8 @@ enum err permissions_load(struct io *io, struct meta_client *meta, struct slice 
     const json_t *grant = grant_of(record, user_id);
     AUTO(permissions) permissions = mem_new(struct permissions);
     *permissions = (struct permissions){.reference_count = 1, .user_id = id_of(grant)};
+    permissions->claims =
+        is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
     enum err err = load(io, meta, grant, permissions);
     json_decref(record);
     TRY(err);

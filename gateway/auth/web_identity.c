@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "gateway/key_document.h"
 #include "gateway/sign_in_options.h"
+#include "identity_claims.h"
 #include "runtime/sync.h"
 #include "s3/web_claims.h"
 
@@ -136,7 +137,7 @@ static const char *text_claim(const json_t *claims, const char *path)
 
 /* `claims` are verified. */
 static enum s3_error describe(struct context *context, const struct issuer_options *options,
-                              const json_t *claims, struct external_identity *out_identity)
+                              json_t *claims, struct external_identity *out_identity)
 {
     const char *name_claim = options->username_claim != NULL ? options->username_claim : "sub";
     const char *name = text_claim(claims, name_claim);
@@ -149,6 +150,7 @@ static enum s3_error describe(struct context *context, const struct issuer_optio
         .groups = web_claim_groups(claims, options->groups_claim != NULL ? options->groups_claim
                                                                          : "groups"),
         .policies = web_claim_policies(claims, options->policy_claim, options->policies),
+        .claims = identity_claims_of_token(claims),
     };
     return S3_OK;
 }
@@ -165,7 +167,7 @@ static bool takes_any_issuer(const struct provider *provider)
 }
 
 static enum s3_error check(struct io *io, struct context *context, const struct provider *provider,
-                           struct slice token, const json_t *claims, struct web_token_rules *rules,
+                           struct slice token, json_t *claims, struct web_token_rules *rules,
                            struct external_identity *out_identity)
 {
     if (!is_from(provider, claims) && !takes_any_issuer(provider))

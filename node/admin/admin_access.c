@@ -725,6 +725,7 @@ static void describe(void *list, struct slice name, struct slice value)
     (void)json_object_del(record, "id"); /* these are internal */
     (void)json_object_del(record, "earlier");
     (void)json_object_del(record, "matched");
+    (void)json_object_del(record, "claims");
     (void)json_object_del(record, "removed");
     (void)json_object_set_new(record, "name", json_stringn((const char *)name.data, name.bytes));
     (void)json_array_append_new(list, record);

@@ -19,7 +19,13 @@ struct external_identity {
     char *name;
     json_t *groups;   /* an array of strings, as the provider names them */
     json_t *policies; /* likewise, the policies that the provider grants; they need not exist */
+    json_t *claims;   /* for policies (gateway/auth/identity_claims.h) */
+    json_t *entry;    /* of LDAP: {"name", "dn", "groups": [DN...]}, as the directory spells them */
 };
+/* The identity of an LDAP entry whose owner has typed that name. False: a DN is not valid; deinit
+ * the identity in any case. */
+bool external_identity_init_ldap(struct external_identity *identity, json_t *entry,
+                                 const char *typed_name);
 void external_identity_deinit(struct external_identity *identity);
 bool external_identity_is_ldap(const struct external_identity *identity);
 

@@ -38,6 +38,10 @@ enum err permissions_provide_policy(struct io *io, struct meta_client *meta, str
 /* The id of the user. Credentials that carry another id belong to a removed user. */
 uint64_t permissions_user_id(const struct permissions *permissions);
 
+/* The values of the ldap: and jwt: keys (gateway/auth/identity_claims.h), of which a local user has
+ * none. NULL: all are unknown. */
+const struct json_t *permissions_claims(const struct permissions *permissions);
+
 /* Access key of the root identity: what users make belongs to it. */
 const char *permissions_account(const struct permissions *permissions);
 enum s3_verdict permissions_judge(const struct permissions *permissions,

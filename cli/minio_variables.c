@@ -334,6 +334,30 @@ static void export_setting(const char *setting, const char *suffix, const char *
         (void)setenv(name, text, 1); /* only memory can fail */
 }
 
+static enum err take_switch(struct translation *run, const char *setting, const char *suffix,
+                            bool *out_on)
+{
+    const char *text = NULL;
+    TRY(take_setting(run, OPENID, setting, suffix, &text));
+    *out_on = text != NULL && !means_off(text);
+    return OK;
+}
+
+/* The provider accepts only the URI that was registered for MinIO's console. */
+static enum err export_redirect_uri(struct translation *run, const char *suffix)
+{
+    const char *fixed = NULL, *console = NULL;
+    bool is_dynamic = false;
+    TRY(take_switch(run, "REDIRECT_URI_DYNAMIC", suffix, &is_dynamic));
+    TRY(take_setting(run, OPENID, "REDIRECT_URI", suffix, &fixed));
+    TRY(take_setting(run, "MINIO_", "BROWSER_REDIRECT_URL", "", &console));
+    struct slice base = slice_of_text(is_dynamic || console == NULL ? "" : console);
+    bool needs_slash = base.bytes > 0 && base.data[base.bytes - 1] != '/';
+    AUTO_STRING uri = mem_format("%.*s%soauth_callback", SLICE_PRINT(base), needs_slash ? "/" : "");
+    export_setting("REDIRECT_URI", suffix, fixed != NULL && !is_dynamic ? fixed : uri);
+    return OK;
+}
+
 static enum err add_issuer(struct translation *run, const struct row *row, const char *name)
 {
     (void)row;
@@ -350,8 +374,12 @@ static enum err add_issuer(struct translation *run, const struct row *row, const
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         TRY(take_setting(run, OPENID, settings[i][0], suffix, &text));
         export_setting(settings[i][1], suffix, text);
+        if (text != NULL && strcmp(settings[i][0], "CLIENT_ID") == 0)
+            TRY(export_redirect_uri(run, suffix));
         wipe(text);
     }
+    TRY(take_switch(run, "CLAIM_USERINFO", suffix, &enabled));
+    export_setting("CLAIMS_FROM", suffix, enabled ? CLAIMS_FROM_USERINFO : NULL);
     /* With a role policy, MinIO does not let tokens name policies. */
     TRY(take_setting(run, OPENID, "ROLE_POLICY", suffix, &text));
     export_setting("POLICIES", suffix, text);
@@ -462,7 +490,9 @@ static const struct row ROWS[] = {
     {"MINIO_CONSOLE_ADDRESS", set_console_text, .flag = "console-address"},
     {"MINIO_CONSOLE_PORT_NUMBER", set_console_port, .flag = "console-address"},
     {"MINIO_SERVER_URL", set_console_text, .flag = "console-s3-url"},
-    {"MINIO_BROWSER_REDIRECT_URL", NULL, .help = "Not needed: the console works under any URL."},
+    {"MINIO_BROWSER_REDIRECT_URL", NULL,
+     .help = "The base of the redirect URI `oauth_callback` for OpenID Connect. The console works "
+             "under any URL."},
     {"MINIO_PROMETHEUS_AUTH_TYPE", set_metrics_auth, "admin-require-credentials",
      "Any value but `public` sets --admin-require-credentials."},
     {"MINIO_STORAGE_CLASS_STANDARD", set_parity, "redundancy",
@@ -482,7 +512,8 @@ static const struct row ROWS[] = {
     {OPENID "CONFIG_URL " OPENID "CONFIG_URL_*", add_issuer,
      .help = "Adds the provider `openid`, or the one that the suffix names, with `" OPENID
              "CLIENT_ID` and likewise `CLIENT_SECRET`, `DISPLAY_NAME`, `SCOPES`, `ROLE_POLICY`, "
-             "`CLAIM_NAME`, `CLAIM_PREFIX` and `ENABLE`. Without a role policy, the claim `policy` "
+             "`CLAIM_NAME`, `CLAIM_PREFIX`, `CLAIM_USERINFO`, `REDIRECT_URI`, "
+             "`REDIRECT_URI_DYNAMIC` and `ENABLE`. Without a role policy, the claim `policy` "
              "names the policies. The URL must use HTTPS."},
     {LDAP "SERVER_ADDR", set_ldap_server, "ldap-server",
      "Sets --ldap-server, unless `" LDAP "ENABLE` is off. The next variables apply only with it."},

@@ -32,6 +32,8 @@ static const struct setting {
     SETTING("CLIENT_SECRET", client_secret),
     SETTING("DISPLAY_NAME", display_name),
     SETTING("SCOPES", scopes),
+    SETTING("REDIRECT_URI", redirect_uri),
+    SETTING("CLAIMS_FROM", claims_from),
     SETTING("USERNAME_CLAIM", username_claim),
     SETTING("GROUPS_CLAIM", groups_claim),
     SETTING("POLICY_CLAIM", policy_claim),
@@ -186,6 +188,12 @@ static bool are_policy_names(const char *list)
     return true;
 }
 
+static bool is_redirect_uri(const char *text)
+{
+    return strcmp(text, "console/") == 0 || strcmp(text, "oauth_callback") == 0 ||
+           strncmp(text, "http://", 7) == 0 || strncmp(text, "https://", 8) == 0;
+}
+
 /* The older flags only draw a warning without keys; see preflight.c. */
 static bool needs_keys(const struct issuer_options *issuer)
 {
@@ -211,6 +219,12 @@ static const char *find_problem(const struct issuer_options *issuer)
     if (issuer->client_id == NULL &&
         (issuer->client_secret != NULL || issuer->scopes != NULL || issuer->display_name != NULL))
         return "its client secret, scopes and display name need a client id";
+    if (issuer->redirect_uri != NULL &&
+        (issuer->client_id == NULL || !is_redirect_uri(issuer->redirect_uri)))
+        return "its redirect URI needs a client id, and must be console/, oauth_callback or a URL";
+    if (issuer->claims_from != NULL && strcmp(issuer->claims_from, "token") != 0 &&
+        (!issuer_uses_userinfo(issuer) || issuer->discovery == NULL))
+        return "its claims must come from `token`, or with a discovery URL from `userinfo`";
     if (!are_policy_names(issuer->policies))
         return "its policies must be names, separated by commas";
     return NULL;

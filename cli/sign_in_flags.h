@@ -31,6 +31,14 @@
      .help = "Name of the provider on the console's sign-in page."},                               \
     {.name = "web-identity-scopes", .value = "LIST", ISSUER_FIELD(type, scopes),                   \
      .help = "Scopes that the console requests besides `openid`, separated by commas."},           \
+    {.name = "web-identity-redirect-uri", .value = "URL", ISSUER_FIELD(type, redirect_uri),        \
+     .default_text = "console/",                                                                   \
+     .help = "Redirect URI that is registered at the provider: `console/` or `oauth_callback` "    \
+             "at the address that the browser uses, or the full URL of either."},                  \
+    {.name = "web-identity-claims-from", .value = "SOURCE", ISSUER_FIELD(type, claims_from),       \
+     .default_text = "token",                                                                      \
+     .help = "With `userinfo`, claims that a token lacks are read from the provider's UserInfo "   \
+             "endpoint. This needs the discovery URL."},                                           \
     {.name = "web-identity-username-claim", .value = "CLAIM", ISSUER_FIELD(type, username_claim),  \
      .default_text = "sub",                                                                        \
      .help = "Claim that names the user. Choose one that people cannot change themselves."},       \

@@ -18,14 +18,15 @@ static enum s3_error finish(struct context *context, enum s3_error error,
 }
 
 enum s3_error federation_verify_id_token(struct io *io, struct gateway *gateway, unsigned issuer,
-                                         struct slice token, const char *nonce,
-                                         struct s3_failure *failure,
+                                         struct slice token, struct slice access_token,
+                                         const char *nonce, struct s3_failure *failure,
                                          struct external_identity *out_identity)
 {
     struct context context = {.gateway = gateway};
-    return finish(&context,
-                  web_identity_check_id_token(io, &context, issuer, token, nonce, out_identity),
-                  failure);
+    return finish(
+        &context,
+        web_identity_check_id_token(io, &context, issuer, token, access_token, nonce, out_identity),
+        failure);
 }
 
 enum s3_error federation_verify_password(struct io *io, struct gateway *gateway,

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "directory_names.h"
+#include "s3/web_claims.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -50,11 +51,12 @@ static void copy_claim(json_t *claims, const char *key, json_t *token)
 {
     const char *name = strchr(key, ':') + 1;
     json_t *value = find_claim(token, name);
-    if (json_is_string(value))
+    bool is_withheld = web_claim_is_withheld(token, name);
+    if (!is_withheld && json_is_string(value))
         set_values(claims, key, json_pack("[O]", value));
-    else if (json_is_array(value) && strcmp(name, "groups") == 0)
+    else if (!is_withheld && json_is_array(value) && strcmp(name, "groups") == 0)
         set_values(claims, key, json_incref(value));
-    else if (value != NULL || find_claim(json_object_get(token, "_claim_names"), name) != NULL)
+    else if (value != NULL || is_withheld)
         (void)json_object_set_new(claims, key, json_null());
 }
 

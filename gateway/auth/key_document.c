@@ -84,21 +84,22 @@ static void parse(struct lane *lane, void *argument)
         job->result = web_keys_new(bytes_slice(job->document), job->out_keys, job->reason);
 }
 
-/* The jwks_uri of the discovery document; release it with mem_free. */
-static enum err discover(struct io *io, struct lane *lane, const struct issuer_options *options,
-                         char **out_url, char *reason)
+enum err key_document_discover(struct io *io, struct lane *lane,
+                               const struct issuer_options *options, const char *member,
+                               char **out_url, char reason[WEB_KEYS_REASON_BYTES])
 {
     AUTO_VALUE(fetch_response) response = {.body.max = WEB_KEYS_BYTES_MAX};
     struct fetch_request request = {.url = options->discovery, .ca_path = options->ca};
     TRY(read_url(io, lane, &request, &response, reason));
     json_auto_t *document =
         json_loadb((const char *)response.body.data, response.body.bytes, 0, NULL);
-    const char *url = json_string_value(json_object_get(document, "jwks_uri"));
+    const char *url = json_string_value(json_object_get(document, member));
     const char *issuer = json_string_value(json_object_get(document, "issuer"));
+    AUTO_STRING missing = mem_format("it is not a discovery document with an HTTPS %s", member);
     const char *problem = NULL;
     if (url == NULL || !key_document_is_url(url) ||
         (strncasecmp(options->discovery, "https:", 6) == 0 && strncasecmp(url, "https:", 6) != 0))
-        problem = "it is not a discovery document with an HTTPS jwks_uri";
+        problem = missing;
     else if (!issuer_has_url(options, slice_of_text(issuer)))
         problem = "it names another issuer; set the issuer to the one that it names";
     if (problem != NULL) {
@@ -114,7 +115,7 @@ enum err key_document_load(struct io *io, struct lane *lane, const struct issuer
 {
     AUTO_STRING discovered = NULL;
     if (options->keys == NULL)
-        TRY(discover(io, lane, options, &discovered, reason));
+        TRY(key_document_discover(io, lane, options, "jwks_uri", &discovered, reason));
     const char *source = options->keys != NULL ? options->keys : discovered;
     AUTO_VALUE(fetch_response) response = {.body.max = WEB_KEYS_BYTES_MAX};
     struct fetch_request request = {.url = source, .ca_path = options->ca};

@@ -42,3 +42,8 @@ bool provider_name_is_valid(struct slice name)
             return false;
     return name.bytes > 0 && name.bytes <= PROVIDER_NAME_BYTES_MAX;
 }
+
+bool issuer_uses_userinfo(const struct issuer_options *options)
+{
+    return options->claims_from != NULL && strcmp(options->claims_from, CLAIMS_FROM_USERINFO) == 0;
+}

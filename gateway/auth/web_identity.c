@@ -8,6 +8,7 @@
 #include "identity_claims.h"
 #include "runtime/sync.h"
 #include "s3/web_claims.h"
+#include "userinfo.h"
 
 #define KEYS_NS_MAX (300 * IO_NS_PER_S) /* then they are read again */
 #define KEYS_NS_MIN (10 * IO_NS_PER_S)  /* also for a token with an unknown key */
@@ -22,7 +23,8 @@ enum { WAITERS_MAX = 64 };
 struct reactor_keys {
     struct semaphore loading;
     struct web_keys *keys;
-    uint64_t read_ns; /* 0: never */
+    uint64_t read_ns;        /* 0: never */
+    uint32_t userinfo_count; /* of running requests */
 };
 
 struct provider {
@@ -143,12 +145,18 @@ static enum s3_error describe(struct context *context, const struct issuer_optio
     const char *name = text_claim(claims, name_claim);
     if (name == NULL || name[0] == '\0' || strlen(name) > WEB_SUBJECT_BYTES_MAX)
         return REFUSE(context, "The token's %s claim is missing or too long.", name_claim);
+    const char *groups_claim = options->groups_claim != NULL ? options->groups_claim : "groups";
+    /* A missing group could be one whose policy denies. */
+    if (web_claim_is_withheld(claims, groups_claim) ||
+        web_claim_is_withheld(claims, options->policy_claim))
+        return REFUSE(context,
+                      "The provider has left the groups or policies out of the token; "
+                      "configure it to send only those that are assigned to this application.");
     *out_identity = (struct external_identity){
         .provider = options->name,
         .subject = mem_format("%s", text_claim(claims, "sub")),
         .name = mem_format("%s", name),
-        .groups = web_claim_groups(claims, options->groups_claim != NULL ? options->groups_claim
-                                                                         : "groups"),
+        .groups = web_claim_groups(claims, groups_claim),
         .policies = web_claim_policies(claims, options->policy_claim, options->policies),
         .claims = identity_claims_of_token(claims),
     };
@@ -166,14 +174,30 @@ static bool takes_any_issuer(const struct provider *provider)
     return provider->options != NULL && issuer_url(provider->options).bytes == 0;
 }
 
+static enum s3_error add_userinfo(struct io *io, struct context *context,
+                                  const struct provider *provider, struct slice access_token,
+                                  json_t *claims)
+{
+    struct reactor_keys *reactor = &provider->reactors[io_reactor_index(io)];
+    if (reactor->userinfo_count == WAITERS_MAX)
+        return S3_FAIL(S3_SLOW_DOWN, "too many sign-ins are waiting for UserInfo");
+    reactor->userinfo_count++;
+    enum s3_error error = userinfo_complete(io, provider->lane, provider->options, access_token,
+                                            claims, &context->failure);
+    reactor->userinfo_count--;
+    return error;
+}
+
 static enum s3_error check(struct io *io, struct context *context, const struct provider *provider,
-                           struct slice token, json_t *claims, struct web_token_rules *rules,
-                           struct external_identity *out_identity)
+                           struct slice token, struct slice access_token, json_t *claims,
+                           struct web_token_rules *rules, struct external_identity *out_identity)
 {
     if (!is_from(provider, claims) && !takes_any_issuer(provider))
         return REFUSE(context, "The token's iss claim does not match the configured issuer.");
     rules->issuer = provider->options->issuer;
     TRY(verify(io, context, provider, token, rules));
+    if (issuer_uses_userinfo(provider->options))
+        TRY(add_userinfo(io, context, provider, access_token, claims));
     return describe(context, provider->options, claims, out_identity);
 }
 
@@ -220,7 +244,7 @@ static enum s3_error split(struct context *context, struct slice token,
 }
 
 enum s3_error web_identity_check(struct io *io, struct context *context, struct slice token,
-                                 struct external_identity *out_identity)
+                                 struct slice access_token, struct external_identity *out_identity)
 {
     AUTO_VALUE(web_token_parts) parts = {0};
     if (context->gateway->web_identity == NULL)
@@ -231,12 +255,12 @@ enum s3_error web_identity_check(struct io *io, struct context *context, struct 
     const struct provider *provider = NULL;
     TRY(choose(io, context, parts.claims, &provider));
     struct web_token_rules rules = sts_rules(io, provider);
-    return check(io, context, provider, token, parts.claims, &rules, out_identity);
+    return check(io, context, provider, token, access_token, parts.claims, &rules, out_identity);
 }
 
 enum s3_error web_identity_check_id_token(struct io *io, struct context *context, unsigned issuer,
-                                          struct slice token, const char *nonce,
-                                          struct external_identity *out_identity)
+                                          struct slice token, struct slice access_token,
+                                          const char *nonce, struct external_identity *out_identity)
 {
     AUTO_VALUE(web_token_parts) parts = {0};
     assert(issuer < ISSUERS_MAX);
@@ -246,5 +270,5 @@ enum s3_error web_identity_check_id_token(struct io *io, struct context *context
     const struct provider *provider = &context->gateway->web_identity->providers[issuer];
     struct web_token_rules rules = {
         .audience = provider->options->client_id, .nonce = nonce, .now_ms = io_wall_ms(io)};
-    return check(io, context, provider, token, parts.claims, &rules, out_identity);
+    return check(io, context, provider, token, access_token, parts.claims, &rules, out_identity);
 }

@@ -336,7 +336,7 @@ static enum s3_error assume_role_with_web_identity(struct io *io, struct context
     struct session session;
     TRY(read_external_session(io, context, parameters, &session));
     TRY(web_identity_check(io, context, parameter(context, parameters, "WebIdentityToken"),
-                           &identity));
+                           parameter(context, parameters, "WebIdentityAccessToken"), &identity));
     struct answer answer = {.root = "AssumeRoleWithWebIdentityResponse",
                             .result = "AssumeRoleWithWebIdentityResult",
                             .subject = slice_of_text(identity.subject)};

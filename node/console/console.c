@@ -8,8 +8,10 @@
 
 #define PREFIX "/console/"
 #define API_PREFIX PREFIX "api"
+#define CALLBACK_PATH "/oauth_callback" /* the redirect URI of MinIO's console */
 
 enum { OPEN_BODY_BYTES_MAX = 16 << 10, SESSION_BODY_BYTES_MAX = 256 << 10 };
+enum { CALLBACK_BYTES_MAX = 8 << 10 };
 
 static const struct route {
     const char *path;    /* with a final slash: everything below it */
@@ -121,7 +123,17 @@ bool console_owns(const struct exchange *exchange)
 {
     struct slice path = path_of(exchange->head.target);
     return slice_equal_text(path, "/") || slice_equal_text(path, "/console") ||
-           slice_starts_with(path, SLICE_LITERAL(PREFIX));
+           slice_equal_text(path, CALLBACK_PATH) || slice_starts_with(path, SLICE_LITERAL(PREFIX));
+}
+
+/* The provider's response, which the page needs to finish the sign-in; or empty. */
+static struct slice callback_query(struct slice target)
+{
+    bool is_callback =
+        slice_equal_text(path_of(target), CALLBACK_PATH) && target.bytes <= CALLBACK_BYTES_MAX;
+    for (size_t i = 0; i < target.bytes; i++)
+        is_callback &= target.data[i] > ' ' && target.data[i] <= '~';
+    return slice_skip(target, is_callback ? strlen(CALLBACK_PATH) : target.bytes);
 }
 
 void console_serve(struct io *io, void *context, struct exchange *exchange)
@@ -139,7 +151,8 @@ void console_serve(struct io *io, void *context, struct exchange *exchange)
     } else if (slice_starts_with(target, SLICE_LITERAL(PREFIX))) {
         assets_serve(io, console->assets, exchange, slice_skip(target, strlen(PREFIX)));
     } else {
-        exchange_header_text(exchange, "Location", "console/");       /* relative, for proxies */
+        AUTO_STRING location = mem_format("console/%.*s", SLICE_PRINT(callback_query(target)));
+        exchange_header_text(exchange, "Location", location);         /* relative, for proxies */
         (void)exchange_respond(io, exchange, 302, slice_of(NULL, 0)); /* the client may have left */
     }
 }

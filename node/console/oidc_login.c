@@ -80,16 +80,31 @@ static void respond_start(struct io *io, const struct console_request *request,
                        json_pack("{s:s, s:s}", "url", url, "flow", ticket));
 }
 
+/* `page` is the URL of the console. Release the result with mem_free. */
+static char *redirect_uri_of(const struct issuer_options *options, const char *page)
+{
+    const char *wanted = options->redirect_uri != NULL ? options->redirect_uri : page;
+    if (wanted == page || strstr(wanted, "://") != NULL)
+        return mem_format("%s", wanted);
+    const char *last = NULL;
+    for (const char *at = page; (at = strstr(at, "/console/")) != NULL; at++)
+        last = at;
+    return last != NULL ? mem_format("%.*s/%s", (int)(last - page), page, wanted)
+                        : mem_format("%s", page);
+}
+
 /* Only the browser knows the console's public URL. The provider accepts only registered ones. */
 void console_start_oidc(struct io *io, struct console_request *request)
 {
-    const char *redirect = NULL;
+    const char *page = NULL;
     const char *name = "";
     unsigned issuer = 0;
-    if (!console_unpack(io, request, request->body, "{s:s, s?s}", "redirect_uri", &redirect,
-                        "provider", &name) ||
+    if (!console_unpack(io, request, request->body, "{s:s, s?s}", "redirect_uri", &page, "provider",
+                        &name) ||
         !find_provider(io, request, slice_of_text(name), &issuer))
         return;
+    AUTO_STRING redirect =
+        redirect_uri_of(&request->console->options.sign_in->issuers[issuer], page);
     if (strlen(redirect) > REDIRECT_BYTES_MAX ||
         (strncmp(redirect, "http://", 7) != 0 && strncmp(redirect, "https://", 8) != 0)) {
         (void)console_refuse(io, request, 400,
@@ -132,17 +147,18 @@ static enum err open_flow(struct io *io, struct console_request *request, const 
 
 static bool verify_token(struct io *io, const struct console_request *request,
                          const struct oidc_flow *flow, unsigned issuer, const char *id_token,
-                         struct external_identity *out_identity)
+                         const char *access_token, struct external_identity *out_identity)
 {
     AUTO_STRING nonce = slice_to_text(flow->nonce);
     AUTO_VALUE(s3_failure) failure = {0};
     enum s3_error error =
         federation_verify_id_token(io, node_gateway(request->node), issuer, slice_of_text(id_token),
-                                   nonce, &failure, out_identity);
+                                   slice_of_text(access_token), nonce, &failure, out_identity);
     if (error == S3_OK)
         return true;
     if (s3_error_status(error) >= 500)
-        return refuse(io, request, 502, "the keys of the identity provider are unavailable");
+        return refuse(io, request, 502,
+                      "the keys or claims of the identity provider are unavailable");
     AUTO_STRING cause = mem_format("the ID token is not valid: %.*s",
                                    SLICE_PRINT(s3_failure_message(&failure, error)));
     return refuse(io, request, 401, cause);
@@ -166,12 +182,13 @@ void console_finish_oidc(struct io *io, struct console_request *request)
     if (!find_provider(io, request, flow.provider, &issuer))
         return;
     AUTO_STRING id_token = NULL;
+    AUTO_STRING access_token = NULL;
     AUTO_VALUE(external_identity) identity = {0};
     char cause[OIDC_CAUSE_BYTES];
     enum err err = oidc_redeem_code(io, request->console->oidc[issuer], &flow, slice_of_text(code),
-                                    &id_token, cause);
+                                    &id_token, &access_token, cause);
     if (err != OK)
         (void)refuse(io, request, status_of(err), cause);
-    else if (verify_token(io, request, &flow, issuer, id_token, &identity))
+    else if (verify_token(io, request, &flow, issuer, id_token, access_token, &identity))
         console_respond_sessions(io, request, &identity);
 }

@@ -198,7 +198,7 @@ static char *client_authorization(const struct issuer_options *options)
 
 enum err oidc_redeem_code(struct io *io, struct oidc_provider *provider,
                           const struct oidc_flow *flow, struct slice code, char **out_id_token,
-                          char cause[OIDC_CAUSE_BYTES])
+                          char **out_access_token, char cause[OIDC_CAUSE_BYTES])
 {
     TRY(discover(io, provider, cause));
     AUTO_STRING url = mem_format("%s", provider->token_endpoint); /* another call may replace it */
@@ -225,6 +225,7 @@ enum err oidc_redeem_code(struct io *io, struct oidc_provider *provider,
                     "the identity provider responded with ", error);
     if (reply.status != 200 || member(&reply, "id_token")[0] == '\0')
         return fail(ERR_IO, cause, "the identity provider returned no ID token", "");
+    *out_access_token = mem_format("%s", member(&reply, "access_token"));
     *out_id_token = mem_format("%s", member(&reply, "id_token"));
     return OK;
 }

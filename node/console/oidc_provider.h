@@ -29,8 +29,8 @@ struct oidc_flow {
 enum err oidc_authorization_url(struct io *io, struct oidc_provider *provider,
                                 const struct oidc_flow *flow, char **out_url,
                                 char cause[OIDC_CAUSE_BYTES]);
-/* Exchange an authorization code for an ID token, which is not yet verified; release it with
- * mem_free. ERR_PRECONDITION: the provider refuses the code. */
+/* Exchange an authorization code for an ID token, which is not yet verified, and an access token;
+ * release them with mem_free. ERR_PRECONDITION: the provider refuses the code. */
 enum err oidc_redeem_code(struct io *io, struct oidc_provider *provider,
                           const struct oidc_flow *flow, struct slice code, char **out_id_token,
-                          char cause[OIDC_CAUSE_BYTES]);
+                          char **out_access_token, char cause[OIDC_CAUSE_BYTES]);

@@ -9,8 +9,8 @@ enum { FEDERATION_USERS_MAX = 32 }; /* for which one sign-in yields sessions */
 /* Verify an ID token that provider number `issuer` has issued for the sign-in with `nonce`.
  * S3_INVALID_IDENTITY_TOKEN, S3_EXPIRED_TOKEN; S3_SERVICE_UNAVAILABLE: there are no keys. */
 enum s3_error federation_verify_id_token(struct io *io, struct gateway *gateway, unsigned issuer,
-                                         struct slice token, const char *nonce,
-                                         struct s3_failure *failure,
+                                         struct slice token, struct slice access_token,
+                                         const char *nonce, struct s3_failure *failure,
                                          struct external_identity *out_identity);
 
 /* Verify the name and password of an LDAP account, which the client of `origin` has sent. Errors

@@ -12,6 +12,10 @@ bool key_document_is_url(const char *source);
  * any error, including ERR_CANCELED, `reason` has the cause. */
 enum err key_document_load(struct io *io, struct lane *lane, const struct issuer_options *options,
                            struct web_keys **out_keys, char reason[WEB_KEYS_REASON_BYTES]);
+/* Likewise, the URL in a `member` of its discovery document; release it with mem_free. */
+enum err key_document_discover(struct io *io, struct lane *lane,
+                               const struct issuer_options *options, const char *member,
+                               char **out_url, char reason[WEB_KEYS_REASON_BYTES]);
 
 /* Check the provider's local files before the server starts: `keys`, unless it is a URL, must have
  * a usable key, and `ca` a certificate. A URL is not fetched, so that an outage of the provider

@@ -9,6 +9,8 @@ enum { ISSUERS_MAX = 9, PROVIDER_NAME_BYTES_MAX = 32 };
 /* The name of the LDAP directory; no issuer can have it. */
 #define PROVIDER_LDAP "ldap"
 
+#define CLAIMS_FROM_USERINFO "userinfo"
+
 /* An OpenID Connect provider. It is in use if it has `keys` or `discovery`. */
 struct issuer_options {
     const char *name;
@@ -20,7 +22,9 @@ struct issuer_options {
     const char *client_id, *client_secret;
     bool is_console_client; /* STS does not accept the tokens of `client_id` */
     const char *display_name;
-    const char *scopes;                      /* this and the next three are separated by commas */
+    const char *redirect_uri; /* a URL, or a path beside console/; NULL: the console's URL */
+    const char *claims_from;  /* "token" or NULL, or CLAIMS_FROM_USERINFO */
+    const char *scopes;       /* this and the next three are separated by commas */
     const char *groups_claim, *policy_claim; /* NULL: "groups", and none */
     const char *policies;                    /* of every token */
     const char *username_claim;              /* NULL: "sub" */
@@ -43,6 +47,7 @@ struct sign_in_options {
 };
 
 bool issuer_is_used(const struct issuer_options *options);
+bool issuer_uses_userinfo(const struct issuer_options *options);
 /* The `iss` that `options` require or imply; empty: any. */
 struct slice issuer_url(const struct issuer_options *options);
 /* Whether `url` is that one. A discovery URL does not tell whether it ends with a slash. */

@@ -3,12 +3,16 @@
 
 #include "base/drive_path.h"
 #include "base/secret_file.h"
+#include "gateway/http_trust.h"
 #include "minio_variables.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+enum { AUTHORITIES_BYTES_MAX = 2 << 20 };
 
 static bool exists(const char *directory, const char *name)
 {
@@ -90,7 +94,12 @@ static bool has_certificate(const char *directory)
     return exists(directory, "public.crt") || exists(directory, "private.key");
 }
 
-static const char *find_certificates(struct server_options *options)
+static bool has_authorities(const char *directory)
+{
+    return exists(directory, "CAs");
+}
+
+static const char *find_certificates(struct server_options *options, bool (*is_used)(const char *))
 {
     const char *home = getenv("HOME");
     if (options->certs_directory != NULL)
@@ -103,7 +112,7 @@ static const char *find_certificates(struct server_options *options)
         options_keep(options, mem_format("%s/.minio/certs", home != NULL ? home : "/root")),
         "/certs", "/opt/bitnami/minio/certs"};
     for (size_t i = 0; i < sizeof usual / sizeof usual[0]; i++) {
-        if (has_certificate(usual[i]))
+        if (is_used(usual[i]))
             return usual[i];
     }
     return NULL;
@@ -111,7 +120,7 @@ static const char *find_certificates(struct server_options *options)
 
 static enum err use_certificates(struct server_options *options, struct command_line *line)
 {
-    const char *directory = find_certificates(options);
+    const char *directory = find_certificates(options, has_certificate);
     if (directory == NULL)
         return OK;
     if (access(directory, X_OK) != 0 && errno != ENOENT)
@@ -127,6 +136,49 @@ static enum err use_certificates(struct server_options *options, struct command_
     TRY(set_default(options, line, "tls-key", key));
     TRY(set_default(options, line, "admin-tls-cert", chain));
     return set_default(options, line, "admin-tls-key", key);
+}
+
+/* MinIO skips what it cannot read. Kubernetes puts directories beside the files that it mounts. */
+static void add_authority(const char *directory, const char *name, struct bytes *pem)
+{
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
+    AUTO(http_trust) trust = NULL;
+    const char *cause = NULL;
+    struct stat status;
+    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
+        return;
+    if (http_trust_load_authorities(path, &trust, &cause) == OK)
+        bytes_append_format(pem, "%.*s\n", SLICE_PRINT(bytes_slice(&trust->authorities)));
+    else
+        command_warn("cannot trust %s: %s; it is skipped", path, cause);
+}
+
+/* MinIO trusts the files in CAs, and its own certificate, for every connection that it opens. */
+static enum err use_authorities(struct server_options *options, const struct command *command)
+{
+    AUTO_VALUE(bytes) pem = {.max = AUTHORITIES_BYTES_MAX};
+    const char *cause = "they are too long";
+    const char *directory = find_certificates(options, has_certificate);
+    if (directory == NULL)
+        directory = find_certificates(options, has_authorities);
+    if (directory == NULL)
+        return OK;
+    AUTO_STRING path = mem_format("%s/CAs", directory);
+    DIR *files = opendir(path);
+    if (files == NULL && errno != ENOENT)
+        command_warn("cannot list %s: %s; it is skipped", path, strerrordesc_np(errno));
+    for (const struct dirent *file; files != NULL && (file = readdir(files)) != NULL;)
+        add_authority(path, file->d_name, &pem);
+    if (files != NULL)
+        (void)closedir(files); /* it was only read */
+    add_authority(directory, "public.crt", &pem);
+    if (pem.overflow ||
+        (pem.bytes > 0 && http_trust_extend_system(bytes_slice(&pem), &cause) != OK))
+        return command_refuse(command,
+                              "cannot trust the certificates in %s: %s; move them to the file that "
+                              "SSL_CERT_FILE names",
+                              path, cause);
+    return OK;
 }
 
 /* --- defaults --- */
@@ -184,6 +236,7 @@ enum err minio_options_apply(struct server_options *options, struct command_line
     if (options->quiet)
         TRY(set_default(options, line, "log-level", "warn"));
     TRY(use_certificates(options, line));
+    TRY(use_authorities(options, line->command));
     TRY(minio_variables_apply(options, line));
     return options->acts_as_minio ? use_defaults(options, line) : OK;
 }

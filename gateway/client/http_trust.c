@@ -5,12 +5,16 @@
 #include "base/text.h"
 
 #include <assert.h>
+#include <curl/curl.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 enum { PEM_BYTES_MAX = 4 << 20 }; /* all public authorities together take about 200 KiB */
 
@@ -104,6 +108,29 @@ enum err http_trust_load_pinned(const char *path, struct http_trust **out_trust,
     (*out_trust)->pin = pin_of(first);
     X509_free(first);
     return OK;
+}
+
+/* SSL_CERT_FILE is the one setting that every TLS client of the process obeys. The file is in
+ * memory, because a container may have no directory that it can write to. */
+enum err http_trust_extend_system(struct slice pem, const char **out_cause)
+{
+    AUTO_VALUE(bytes) all = {.max = PEM_BYTES_MAX};
+    const char *system = getenv("SSL_CERT_FILE");
+    if (system == NULL)
+        system = curl_version_info(CURLVERSION_NOW)->cainfo;
+    (void)read_pem(system != NULL ? system : X509_get_default_cert_file(),
+                   &all); /* if it has any */
+    bytes_append_byte(&all, '\n');
+    bytes_append(&all, pem);
+    int fd = memfd_create("authorities", MFD_CLOEXEC); /* open as long as the process runs */
+    AUTO_STRING path = mem_format("/proc/self/fd/%d", fd);
+    if (!all.overflow && fd != -1 && write(fd, all.data, all.bytes) == (ssize_t)all.bytes &&
+        access(path, R_OK) == 0 && setenv("SSL_CERT_FILE", path, 1) == 0)
+        return OK;
+    *out_cause = all.overflow ? "they are too long" : strerrordesc_np(errno);
+    if (fd != -1)
+        (void)close(fd); /* its content is not needed */
+    return FAIL(ERR_IO, "cannot extend the trust store cause=\"%s\"", *out_cause);
 }
 
 void http_trust_free(struct http_trust *trust)

@@ -20,6 +20,9 @@ enum err http_trust_parse_authorities(struct slice pem, struct http_trust **out_
 /* Trust only the holder of the first certificate in the PEM file `path`. Errors as above. */
 enum err http_trust_load_pinned(const char *path, struct http_trust **out_trust,
                                 const char **out_cause);
+/* Add the certificates `pem` to the system's authorities for this process. Call it before a thread
+ * starts, because it changes the environment. ERR_IO, with a static `*out_cause`. */
+enum err http_trust_extend_system(struct slice pem, const char **out_cause);
 /* Accepts NULL. */
 void http_trust_free(struct http_trust *trust);
 DEFINE_AUTO(http_trust, http_trust_free)

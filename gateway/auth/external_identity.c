@@ -4,6 +4,7 @@
 #include "base/hmac.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "directory_match.h"
 #include "directory_names.h"
 #include "gateway/sign_in_options.h"
 #include "identity_claims.h"
@@ -98,6 +99,33 @@ char *identity_pattern_parse(struct slice text)
     return mem_format(PROVIDER_LDAP ":%.*s:%s", SLICE_PRINT(pattern.kind), value);
 }
 
+char *identity_pattern_of_ldap(bool is_group, const char *name)
+{
+    AUTO_STRING dn = directory_dn_fold(slice_of_text(name)); /* an escape can stand for * */
+    AUTO_STRING literal = directory_literal_pattern(slice_of_text(dn != NULL ? dn : name));
+    AUTO_STRING text = mem_format(PROVIDER_LDAP ":%s:%s", is_group ? "group" : "user", literal);
+    return identity_pattern_parse(slice_of_text(text));
+}
+
+size_t identity_pattern_find(const json_t *patterns, const char *pattern)
+{
+    struct slice wanted = slice_of_text(pattern);
+    bool is_ldap = slice_starts_with(wanted, SLICE_LITERAL(PROVIDER_LDAP ":"));
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        struct slice stored = text_of(json_array_get(patterns, i));
+        if (is_ldap ? directory_patterns_equal(stored, wanted) : slice_equal(stored, wanted))
+            return i;
+    }
+    return json_array_size(patterns);
+}
+
+static bool matches(const struct pattern *pattern, const char *text)
+{
+    return slice_equal_text(pattern->provider, PROVIDER_LDAP)
+               ? directory_matches(pattern->value, slice_of_text(text))
+               : policy_matches(pattern->value, slice_of_text(text), true);
+}
+
 bool identity_pattern_admits(const char *text, const struct external_identity *identity)
 {
     struct pattern pattern = split(slice_of_text(text));
@@ -105,10 +133,10 @@ bool identity_pattern_admits(const char *text, const struct external_identity *i
         return false;
     const char *name = names_dn(&pattern) ? identity->subject : identity->name;
     if (slice_equal_text(pattern.kind, "user"))
-        return policy_matches(pattern.value, slice_of_text(name), true);
+        return matches(&pattern, name);
     for (size_t i = 0; i < json_array_size(identity->groups); i++) {
         const char *group = json_string_value(json_array_get(identity->groups, i));
-        if (policy_matches(pattern.value, slice_of_text(group), true))
+        if (matches(&pattern, group))
             return true;
     }
     return false;

@@ -255,6 +255,14 @@ static void set_subjects(struct wish *wish, json_t *record)
     json_decref(patterns);
 }
 
+static bool remove_spellings(json_t *patterns, const char *pattern)
+{
+    bool is_found = false;
+    while (json_array_remove(patterns, identity_pattern_find(patterns, pattern)) == 0)
+        is_found = true;
+    return is_found;
+}
+
 /* Add or remove the patterns in `lines`, which can contain commas. Removing one that is absent is
  * refused: a misspelled one must not look like a revocation. */
 static void change_identities(struct wish *wish, json_t *patterns, struct slice lines, bool adds)
@@ -264,7 +272,7 @@ static void change_identities(struct wish *wish, json_t *patterns, struct slice 
         size_t index = admin_json_index(patterns, slice_of_text(pattern));
         if (pattern == NULL)
             refuse(wish, 400, "invalid identity: expected " IDENTITY_PATTERN_FORM);
-        else if (!adds && json_array_remove(patterns, index) != 0)
+        else if (!adds && !remove_spellings(patterns, pattern))
             refuse(wish, 404, "cannot remove the identity '%s': it is not admitted", pattern);
         else if (adds && index == IDENTITY_PATTERNS_MAX)
             refuse(wish, 400, "too many entries: at most %d identities are allowed",

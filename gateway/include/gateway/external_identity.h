@@ -31,6 +31,10 @@ bool external_identity_is_ldap(const struct external_identity *identity);
 
 /* The pattern as it is stored, or NULL if `text` is none. Release it with mem_free. */
 char *identity_pattern_parse(struct slice text);
+/* The same for exactly one LDAP account or group, even if its name or DN has * or ?. */
+char *identity_pattern_of_ldap(bool is_group, const char *name);
+/* The index of a stored pattern that means the same as `pattern`, or the size of the array. */
+size_t identity_pattern_find(const json_t *patterns, const char *pattern);
 /* Whether a stored pattern admits the identity. */
 bool identity_pattern_admits(const char *pattern, const struct external_identity *identity);
 

@@ -8,7 +8,7 @@
 #include "catalog_merger.h"
 #include "checker.h"
 #include "decommission.h"
-#include "gateway/directory.h"
+#include "gateway/directory_keys.h"
 #include "gateway/replicator.h"
 #include "gateway_start.h"
 #include "import_search.h"
@@ -440,6 +440,8 @@ static enum err services_start(struct io *io, const struct node_options *options
     TRY(checker_start(io, node, is_steward, &node->checker));
     TRY(start_range_tasks(io, options, node));
     TRY(start_snapshot_scheduler(io, node));
+    if (node->directory != NULL && !node->reads_only)
+        TRY(task_start(io, &DIRECTORY_KEYS_TASK, node->gateway, NULL));
     TRY(start_site(io, options, node));
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(node_health_start(io, node, node->metrics));
@@ -610,6 +612,7 @@ void node_stop(struct io *io, struct node *node)
     backup_runner_stop(io, TAKE(node->backup));
     task_stop(io, &IMPORT_SEARCH_TASK, node);
     task_stop(io, &LOST_FOUND_TASK, node);
+    task_stop(io, &DIRECTORY_KEYS_TASK, node->gateway);
     task_stop(io, &SNAPSHOT_SCHEDULER_TASK, node);
     task_stop(io, NULL, node->checker);
     task_stop(io, NULL, node->packer);

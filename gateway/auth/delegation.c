@@ -2,6 +2,7 @@
 #include "gateway/delegation.h"
 
 #include "base/mem.h"
+#include "gateway/external_identity.h"
 #include "key_lineage.h"
 #include "meta/features.h"
 #include "principal_private.h"
@@ -91,7 +92,8 @@ static enum s3_error is_delegated(struct io *io, const struct delegation *delega
     const struct context *context = &delegation->principal->context;
     const json_t *caller = json_array_get(delegation->lineage, 0);
     json_auto_t *password = NULL;
-    *out_is = is_limited(delegation) || json_array_size(delegation->lineage) > 1;
+    *out_is = is_limited(delegation) || json_array_size(delegation->lineage) > 1 ||
+              is_external_user_name(slice_of_text(context->user));
     if (*out_is || context->is_root || strcmp(context->account, context->user) == 0)
         return S3_OK;
     TRY(find_lineage(io, meta_of(delegation), slice_of_text(context->user), &password));

@@ -63,6 +63,11 @@ void directory_free(struct directory *directory)
     mem_free(directory);
 }
 
+struct directory *directory_of(const struct gateway *gateway)
+{
+    return gateway->options.directory;
+}
+
 /* --- running a query --- */
 
 struct call {
@@ -104,14 +109,35 @@ static void run(struct io *io, struct directory *directory, struct directory_que
                                        : "it has not responded in time");
 }
 
-static void warn(struct io *io, struct directory *directory, const char *cause)
+static void warn(struct io *io, struct directory *directory, const char *act, const char *cause)
 {
     uint64_t due_ns = atomic_load(&directory->next_warning_ns);
     if (io_now_ns(io) >= due_ns &&
         atomic_compare_exchange_strong(&directory->next_warning_ns, &due_ns,
                                        io_now_ns(io) + WARNING_INTERVAL_NS))
-        log_warn("gateway: cannot sign in through the LDAP server %s: %s",
-                 directory->options->server, cause);
+        log_warn("gateway: cannot %s the LDAP server %s: %s", act, directory->options->server,
+                 cause);
+}
+
+enum err directory_look_up(struct io *io, struct directory *directory, struct slice text,
+                           struct external_identity *out_identity)
+{
+    bool is_dn = slice_find(text, '=') < text.bytes;
+    AUTO_STRING given = is_dn ? slice_to_text(text) : directory_name_fold(text);
+    AUTO_VALUE(directory_query)
+    query = {
+        .options = directory->options, .name = is_dn ? NULL : given, .dn = given, .typed_name = ""};
+    directory_query_init(&query);
+    run(io, directory, &query);
+    if (query.cause[0] != '\0')
+        warn(io, directory, "look up an account on", query.cause);
+    if (query.outcome != DIRECTORY_ACCEPTED)
+        return query.outcome == DIRECTORY_FAILED ? ERR_IO
+               : query.cause[0] != '\0'          ? ERR_MISMATCH
+                                                 : ERR_NOT_FOUND;
+    *out_identity = query.identity;
+    query.identity = (struct external_identity){0};
+    return OK;
 }
 
 /* --- signing in --- */
@@ -194,7 +220,7 @@ enum s3_error directory_sign_in(struct io *io, struct context *context, struct s
     else
         run(io, directory, &query);
     if (query.cause[0] != '\0')
-        warn(io, directory, query.cause);
+        warn(io, directory, "sign in through", query.cause);
     if (query.outcome == DIRECTORY_FAILED)
         return S3_FAIL_SAY(&context->failure, S3_SERVICE_UNAVAILABLE,
                            "The LDAP directory is unavailable; the server's log has the cause.");

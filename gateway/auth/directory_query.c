@@ -217,26 +217,34 @@ static json_t *values_of(LDAP *ldap, LDAPMessage *entry)
     return texts;
 }
 
-/* Add the entries below `bases` to the object `found`, which maps a DN to the values of
+/* Add the entries in the scope of `base` to the object `found`, which maps a DN to the values of
  * `attribute`. References to other servers are skipped. Returns the result code. */
+static int search_base(LDAP *ldap, const char *base, int scope, const char *filter,
+                       const char *attribute, int count_max, json_t *found)
+{
+    char *attributes[] = {(char *)(uintptr_t)attribute, NULL};
+    LDAPMessage *result = NULL;
+    int code = ldap_search_ext_s(ldap, base, scope, filter, attributes, 0, NULL, NULL, NULL,
+                                 count_max, &result);
+    for (LDAPMessage *entry = result != NULL ? ldap_first_entry(ldap, result) : NULL; entry != NULL;
+         entry = ldap_next_entry(ldap, entry)) {
+        char *dn = ldap_get_dn(ldap, entry);
+        if (json_object_set_new(found, dn, values_of(ldap, entry)) != 0)
+            code = LDAP_DECODING_ERROR;
+        ldap_memfree(dn);
+    }
+    ldap_msgfree(result);
+    return code;
+}
+
+/* The same below each of `bases`. */
 static int search(LDAP *ldap, const char *bases, const char *filter, const char *attribute,
                   int count_max, json_t *found)
 {
     int code = LDAP_SUCCESS;
     for (struct slice rest = slice_of_text(bases); rest.bytes > 0 && code == LDAP_SUCCESS;) {
         AUTO_STRING base = take_base(&rest);
-        char *attributes[] = {(char *)(uintptr_t)attribute, NULL};
-        LDAPMessage *result = NULL;
-        code = ldap_search_ext_s(ldap, base, LDAP_SCOPE_SUBTREE, filter, attributes, 0, NULL, NULL,
-                                 NULL, count_max, &result);
-        for (LDAPMessage *entry = result != NULL ? ldap_first_entry(ldap, result) : NULL;
-             entry != NULL; entry = ldap_next_entry(ldap, entry)) {
-            char *dn = ldap_get_dn(ldap, entry);
-            if (json_object_set_new(found, dn, values_of(ldap, entry)) != 0)
-                code = LDAP_DECODING_ERROR;
-            ldap_memfree(dn);
-        }
-        ldap_msgfree(result);
+        code = search_base(ldap, base, LDAP_SCOPE_SUBTREE, filter, attribute, count_max, found);
     }
     return code;
 }
@@ -267,6 +275,7 @@ static char *choose_name(const struct name_comparison *comparison, const json_t 
     return slice_trim(least).bytes > 0 ? slice_to_text(least) : NULL;
 }
 
+/* By its `name`, or if that is NULL by the query's DN. */
 static bool find_account(struct directory_query *query, LDAP *ldap, const char *name,
                          struct account *out_account)
 {
@@ -274,9 +283,17 @@ static bool find_account(struct directory_query *query, LDAP *ldap, const char *
     struct name_comparison comparison = {0};
     (void)directory_filter_comparison(options->user_filter, &comparison); /* checked at the start */
     AUTO_STRING attribute = slice_to_text(comparison.attribute);
-    AUTO_STRING filter = directory_filter_expand(options->user_filter, name, "");
+    AUTO_STRING filter =
+        directory_filter_expand(options->user_filter, name != NULL ? name : query->dn, "");
     json_auto_t *found = json_object();
-    int code = search(ldap, options->user_base, filter, attribute, 2, found);
+    int code = name != NULL
+                   ? search(ldap, options->user_base, filter, attribute, 2, found)
+                   : search_base(ldap, query->dn, LDAP_SCOPE_BASE, NULL, attribute, 1, found);
+    /* A lookup account that may read nothing gets the same result, but also for the bases. */
+    if (name == NULL && (code == LDAP_NO_SUCH_OBJECT || code == LDAP_INVALID_DN_SYNTAX)) {
+        code = search(ldap, options->user_base, filter, attribute, 2, found);
+        (void)json_object_clear(found);
+    }
     if (code == LDAP_SIZELIMIT_EXCEEDED || json_object_size(found) > 1)
         return refuse(query, "--ldap-user-filter matches several entries for one name");
     if (!succeeded(query, "searching --ldap-user-base", code))
@@ -300,7 +317,7 @@ static bool identify(struct directory_query *query, LDAP *ldap, struct account *
         return false;
     AUTO_STRING name = directory_name_fold(slice_of_text(out_account->name));
     AUTO_STRING dn = directory_dn_fold(slice_of_text(out_account->dn));
-    bool is_as_typed = strcmp(name, query->name) == 0;
+    bool is_as_typed = query->name != NULL && strcmp(name, query->name) == 0;
     if (!is_as_typed && !find_account(query, ldap, name, &again))
         return false;
     if (dn == NULL || (!is_as_typed && strcmp(again.dn, out_account->dn) != 0))
@@ -360,7 +377,8 @@ void directory_query_run(struct lane *lane, void *argument)
     AUTO_VALUE(account) account = {0};
     LDAP *ldap = NULL;
     if (open_connection(query, &ldap) && bind_for_lookups(query, ldap) &&
-        identify(query, ldap, &account) && check_password(query, ldap, &account) &&
+        identify(query, ldap, &account) &&
+        (query->may_bind == NULL || check_password(query, ldap, &account)) &&
         describe(query, ldap, &account))
         query->outcome = DIRECTORY_ACCEPTED;
     if (ldap != NULL)

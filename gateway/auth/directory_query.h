@@ -1,5 +1,5 @@
 /* One sign-in against an LDAP server: find the account with the lookup account, bind as it, and
- * find its groups. */
+ * find its groups. A lookup does the same without the bind. */
 #pragma once
 #include "gateway/external_identity.h"
 #include "gateway/sign_in_options.h"
@@ -17,9 +17,11 @@ enum directory_outcome {
 struct directory_query {
     const struct directory_options *options;
     const char *name; /* folded (directory_names.h) */
+    const char *dn;   /* of a lookup, in place of the name */
     const char *typed_name;
     struct slice password;
-    /* Whether the password may be tried for the account with that name. Called on the lane. */
+    /* Whether the password may be tried for the account with that name. Called on the lane.
+     * NULL for a lookup. */
     bool (*may_bind)(void *context, const char *name);
     void *context;
 

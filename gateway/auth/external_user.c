@@ -2,6 +2,7 @@
 #include "external_user.h"
 
 #include "base/mem.h"
+#include "gateway/directory_keys.h"
 
 enum { ATTEMPTS_MAX = 16, CLOCK_MARGIN_MS = 15 * 60 * 1000 };
 
@@ -46,9 +47,8 @@ static json_int_t number_of(const json_t *object, const char *field)
     return json_integer_value(json_object_get(object, field));
 }
 
-/* *out_record stays NULL if there is none. */
-static enum err load(struct io *io, struct meta_client *meta, const char *name,
-                     struct bytes *stored, json_t **out_record)
+enum err external_user_load(struct io *io, struct meta_client *meta, const char *name,
+                            struct bytes *stored, json_t **out_record)
 {
     enum err err = meta_access_find(io, meta, ACCESS_USER, slice_of_text(name), stored);
     if (err != OK)
@@ -67,7 +67,7 @@ enum err external_user_check(struct io *io, struct meta_client *meta,
     AUTO_STRING name = external_user_name(identity);
     AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
     json_auto_t *record = NULL;
-    return load(io, meta, name, &stored, &record);
+    return external_user_load(io, meta, name, &stored, &record);
 }
 
 /* Move the grants of `before` that can still have sessions to `after`, the latest first. */
@@ -111,6 +111,35 @@ static char *encode(json_t *record)
     return json_dumps(record, JSON_COMPACT);
 }
 
+enum err external_user_replace(struct io *io, struct meta_client *meta, const char *name,
+                               struct slice stored, json_t *record)
+{
+    AUTO_STRING text = encode(record);
+    if (text == NULL)
+        return FAIL(ERR_LIMIT, "the grant is too large user=%s", name);
+    return meta_access_replace(io, meta, ACCESS_USER, slice_of_text(name), stored,
+                               slice_of_text(text));
+}
+
+json_int_t external_user_new_id(struct io *io)
+{
+    uint64_t random = 0;
+    io_random(io, &random, sizeof random);
+    return (json_int_t)(random >> 1 | 1);
+}
+
+json_t *external_user_new(struct io *io, const struct external_identity *identity)
+{
+    return json_pack("{s:I, s:s, s:[], s:[], s:[], s:[]}", "id", external_user_new_id(io),
+                     "subject", identity->subject, "earlier", "policies", "groups", "matched");
+}
+
+bool external_user_is(const json_t *record, const struct external_identity *identity)
+{
+    const char *subject = json_string_value(json_object_get(record, "subject"));
+    return subject != NULL && strcmp(subject, identity->subject) == 0;
+}
+
 /* ERR_PRECONDITION: the record was changed concurrently. */
 static enum err try_store(struct io *io, struct meta_client *meta,
                           const struct external_identity *identity, json_t *grant,
@@ -119,29 +148,28 @@ static enum err try_store(struct io *io, struct meta_client *meta,
     AUTO_STRING name = external_user_name(identity);
     AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
     json_auto_t *before = NULL;
-    TRY(load(io, meta, name, &stored, &before));
-    const char *subject = json_string_value(json_object_get(before, "subject"));
-    bool is_same_subject = subject != NULL && strcmp(subject, identity->subject) == 0;
+    TRY(external_user_load(io, meta, name, &stored, &before));
+    bool is_same_subject = external_user_is(before, identity);
+    bool confirms = is_same_subject && directory_keys_confirm(io, before, identity->entry);
     if ((is_same_subject || before == NULL) && grants_equal(grant, before)) {
-        *out_stored = (struct stored_grant){.user_id = (uint64_t)number_of(before, "id")};
+        enum err err =
+            confirms ? external_user_replace(io, meta, name, bytes_slice(&stored), before) : OK;
+        TRY(err == ERR_FENCED ? OK : err); /* a standby leaves that to its primary */
+        *out_stored = (struct stored_grant){.user_id = (uint64_t)number_of(before, "id"),
+                                            .revokes = confirms};
         return OK;
     }
     bool ends_earlier = before != NULL && external_identity_is_ldap(identity) &&
                         !(is_same_subject && grant_includes(grant, before));
     if (before != NULL && !is_same_subject && !ends_earlier) /* entries move, and keep their name */
         return FAIL(ERR_EXISTS, "another subject has the name user=%s", name);
-    uint64_t random = 0;
-    io_random(io, &random, sizeof random);
-    json_auto_t *after = json_pack("{s:I, s:s, s:[]}", "id", (json_int_t)(random >> 1 | 1),
-                                   "subject", identity->subject, "earlier");
+    json_auto_t *after = external_user_new(io, identity);
+    if (is_same_subject)
+        (void)json_object_set(after, "account", json_object_get(before, "account")); /* if any */
     (void)json_object_update(after, grant);
     if (before != NULL && !ends_earlier)
         keep_earlier(after, before, io_wall_ms(io));
-    AUTO_STRING text = encode(after);
-    if (text == NULL)
-        return FAIL(ERR_LIMIT, "the grant is too large user=%s", name);
-    enum err err = meta_access_replace(io, meta, ACCESS_USER, slice_of_text(name),
-                                       bytes_slice(&stored), slice_of_text(text));
+    enum err err = external_user_replace(io, meta, name, bytes_slice(&stored), after);
     /* A standby cannot record the claims, but a grant without them allows no more. */
     if (err == ERR_FENCED && is_same_subject && rights_equal(grant, before) &&
         json_object_get(before, "claims") == NULL) {
@@ -150,7 +178,7 @@ static enum err try_store(struct io *io, struct meta_client *meta,
     }
     TRY(err);
     *out_stored = (struct stored_grant){.user_id = (uint64_t)number_of(after, "id"),
-                                        .ends_earlier = ends_earlier};
+                                        .revokes = ends_earlier || confirms};
     return OK;
 }
 

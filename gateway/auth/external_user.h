@@ -17,7 +17,7 @@ enum { EXTERNAL_SESSION_SECONDS_MAX = 12 * 3600, EXTERNAL_GRANTS_MAX = 16 };
 
 struct stored_grant {
     uint64_t user_id; /* 0: the grant is empty, and the identity has no user */
-    bool ends_earlier;
+    bool revokes;     /* earlier credentials may have lost rights */
 };
 /* Make `grant` the latest one of the identity's user, which is created unless the grant is empty.
  * Writes only if that changes the record. A directory describes the person as of now, and not one
@@ -30,6 +30,20 @@ enum err external_user_store(struct io *io, struct meta_client *meta,
 /* ERR_LOCKED if the identity has a user and that is disabled. */
 enum err external_user_check(struct io *io, struct meta_client *meta,
                              const struct external_identity *identity);
+
+/* For other writers of the record (gateway/directory_keys.h). */
+
+/* *out_record stays NULL if there is none; release it in any case. ERR_LOCKED: it is disabled. */
+enum err external_user_load(struct io *io, struct meta_client *meta, const char *name,
+                            struct bytes *stored, json_t **out_record);
+/* Whether the record, which can be NULL, has the identity's subject. */
+bool external_user_is(const json_t *record, const struct external_identity *identity);
+/* A record with an empty grant. */
+json_t *external_user_new(struct io *io, const struct external_identity *identity);
+json_int_t external_user_new_id(struct io *io);
+/* ERR_PRECONDITION: the record is no longer `stored`. ERR_LIMIT: it is too large. */
+enum err external_user_replace(struct io *io, struct meta_client *meta, const char *name,
+                               struct slice stored, json_t *record);
 
 /* Whether an array of strings has `text`. */
 bool names_include(const json_t *names, const char *text);

@@ -134,6 +134,18 @@ static void consider_group(struct mapping *mapping, struct slice name, const jso
     }
 }
 
+enum err identity_map_groups(struct io *io, struct meta_client *meta,
+                             const struct external_identity *identity, json_t **out_grant)
+{
+    AUTO_VALUE(mapping)
+    mapping = {.meta = meta,
+               .identity = identity,
+               .grant = json_pack("{s:[], s:[]}", "groups", "matched")};
+    TRY(visit_all(io, &mapping, ACCESS_GROUP, consider_group));
+    *out_grant = TAKE(mapping.grant);
+    return OK;
+}
+
 /* Claims also list roles that mean nothing here, so a name without a policy is skipped. */
 static enum err add_claimed_policies(struct io *io, struct mapping *mapping)
 {
@@ -170,7 +182,7 @@ static enum err add_own_user(struct io *io, struct mapping *mapping)
     if (!is_empty && level_has(level, FEATURE_IDENTITY_CLAIMS))
         (void)json_object_set(mapping->grant, "claims", mapping->identity->claims);
     TRY(external_user_store(io, mapping->meta, mapping->identity, mapping->grant, &stored));
-    if (stored.ends_earlier)
+    if (stored.revokes)
         access_forget(mapping->context->gateway->access);
     AUTO_STRING name = external_user_name(mapping->identity);
     if (!is_empty)

@@ -24,3 +24,7 @@ enum s3_error identity_map_all(struct io *io, struct context *context,
 enum s3_error identity_map_role(struct io *io, struct context *context,
                                 const struct external_identity *identity, struct slice role_arn,
                                 struct mapped_user *out_user);
+
+/* The grant that the groups give the identity now; the caller releases it. Stores nothing. */
+enum err identity_map_groups(struct io *io, struct meta_client *meta,
+                             const struct external_identity *identity, json_t **out_grant);

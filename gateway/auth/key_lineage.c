@@ -2,6 +2,7 @@
 #include "key_lineage.h"
 
 #include "base/hash.h"
+#include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "gateway/revocations.h"
 #include "meta/settings.h"
@@ -182,7 +183,14 @@ enum err key_describe(struct io *io, struct meta_client *meta, const struct iden
             description, "maker",
             json_string(text_of(session != NULL ? session : maker, "access_key")));
     }
-    if (limits.disabled)
+    bool is_enabled = true;
+    if (is_external_user_name(slice_of_text(key->user))) { /* its keys end without being removed */
+        enum err err =
+            permissions_check_user(io, meta, slice_of_text(key->user), key->user_id, &is_enabled);
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+        is_enabled &= err == OK;
+    }
+    if (limits.disabled || !is_enabled)
         (void)json_object_set_new(description, "disabled", json_true());
     if (limits.expires_ms != 0)
         (void)json_object_set_new(description, "expires", key_options_time(limits.expires_ms));

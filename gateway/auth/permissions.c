@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "external_user.h"
+#include "gateway/directory_keys.h"
 
 #include <ctype.h>
 #include <jansson.h>
@@ -209,7 +210,7 @@ static enum err find_user(struct io *io, struct meta_client *meta, struct slice 
     TRY(read_record(io, meta, ACCESS_USER, user, out_record));
     if (*out_record != NULL && !json_is_true(json_object_get(*out_record, "disabled")))
         return OK;
-    json_decref(*out_record);
+    json_decref(TAKE(*out_record));
     return FAIL(ERR_NOT_FOUND, "no such user, or disabled user=%.*s", SLICE_PRINT(user));
 }
 
@@ -218,25 +219,28 @@ enum err permissions_check_user(struct io *io, struct meta_client *meta, struct 
 {
     json_auto_t *record = NULL;
     TRY(read_record(io, meta, ACCESS_USER, user, &record));
-    if (record == NULL || id_of(grant_of(record, user_id)) != user_id)
+    bool is_lasting = directory_keys_login(record, user_id) != NULL;
+    if (record == NULL || (!is_lasting && id_of(grant_of(record, user_id)) != user_id))
         return FAIL(ERR_NOT_FOUND, "the user was removed user=%.*s", SLICE_PRINT(user));
-    *out_is_enabled = !json_is_true(json_object_get(record, "disabled"));
+    *out_is_enabled = !json_is_true(json_object_get(record, "disabled")) &&
+                      !(is_lasting && directory_keys_are_suspended(io, record));
     return OK;
 }
 
 enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
                           uint64_t user_id, struct permissions **out_permissions)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
+    json_auto_t *lasting = NULL;
     TRY(find_user(io, meta, user, &record));
-    const json_t *grant = grant_of(record, user_id);
+    if (directory_keys_login(record, user_id) != NULL)
+        TRY(directory_keys_grant(io, meta, record, user_id, &lasting));
+    const json_t *grant = lasting != NULL ? lasting : grant_of(record, user_id);
     AUTO(permissions) permissions = mem_new(struct permissions);
     *permissions = (struct permissions){.reference_count = 1, .user_id = id_of(grant)};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
-    enum err err = load(io, meta, grant, permissions);
-    json_decref(record);
-    TRY(err);
+    TRY(load(io, meta, grant, permissions));
     *out_permissions = TAKE(permissions);
     return OK;
 }

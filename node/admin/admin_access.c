@@ -6,6 +6,7 @@
 #include "admin_keys.h"
 #include "admin_request.h"
 #include "base/mem.h"
+#include "gateway/directory_keys.h"
 #include "gateway/external_identity.h"
 #include "gateway/key_options.h"
 #include "gateway/permissions.h"
@@ -644,14 +645,66 @@ static void describe_maker(struct wish *wish, const struct identity *key, json_t
     (void)json_object_set(response, "expires", json_object_get(stored, "expires"));
 }
 
-/* A key of an external user must end with a session, or it would outlast the person's account. */
+/* Make the LDAP account `dn` the owner of the key (gateway/directory_keys.h). */
+static void set_ldap_owner(struct wish *wish, struct directory *directory, struct slice dn,
+                           struct identity *key)
+{
+    AUTO_VALUE(external_identity) identity = {0};
+    struct slice typed = parameter(wish, "ldap-username");
+    if (typed.bytes > WEB_SUBJECT_BYTES_MAX || !s3_utf8_valid(typed) ||
+        slice_find(typed, 0) < typed.bytes || slice_find(dn, 0) < dn.bytes)
+        refuse(wish, 400,
+               "invalid ?ldap-username=: expected text of at most %d bytes, and a DN as the user",
+               WEB_SUBJECT_BYTES_MAX);
+    if (directory == NULL)
+        refuse(
+            wish, 501,
+            "cannot store the key of an LDAP account: LDAP is not configured; set --ldap-server");
+    if (wish->status != 0)
+        return;
+    enum err err = directory_look_up(wish->io, directory, dn, &identity);
+    if (err != OK) {
+        refuse(wish, err == ERR_IO ? 503 : 409, "cannot store the key: %s",
+               err == ERR_IO ? "the LDAP directory is unavailable; the server's log has the cause"
+                             : "its account has left the LDAP directory, or has no unique name");
+        return;
+    }
+    AUTO_STRING name = external_user_name(&identity);
+    AUTO_STRING typed_name = slice_to_text(typed);
+    memcpy(key->user, name, strlen(name) + 1);
+    err = directory_keys_enroll(wish->io, wish->meta, &identity, typed_name, &key->user_id);
+    const char *cause =
+        err == ERR_LOCKED        ? "it is disabled; enable it"
+        : err == ERR_LIMIT       ? "it has too many groups or names; narrow --ldap-group-filter"
+        : err == ERR_UNSUPPORTED ? "this needs format version 12; finish the upgrade first"
+                                 : NULL;
+    if (cause != NULL)
+        refuse(wish, 409, "cannot store a key of '%s': %s", name, cause);
+    (void)worked(wish, err);
+}
+
+/* The user id of `access_key` if that lasts as long as the LDAP account of `user`, or else 0. */
+static uint64_t find_lasting_id(struct wish *wish, struct slice user, const char *access_key)
+{
+    struct identity found = {0};
+    json_auto_t *record = read_record(wish, ACCESS_USER, user);
+    enum err err = meta_identity_find(wish->io, wish->meta, slice_of_text(access_key), &found);
+    uint64_t id = err != ERR_NOT_FOUND && worked(wish, err) ? found.user_id : 0;
+    OPENSSL_cleanse(&found, sizeof found);
+    return directory_keys_login(record, id) != NULL ? id : 0;
+}
+
+/* Any other key of an external user must end with a session, or it would outlast the account. */
 static uint64_t find_id_for_key(struct wish *wish, const struct admin_caller *caller,
-                                struct slice user)
+                                struct slice user, const char *access_key)
 {
     if (!is_external_user_name(user))
         return find_user_id(wish, user);
     if (caller->principal != NULL && slice_equal_text(user, principal_user(caller->principal)))
         return principal_user_id(caller->principal);
+    uint64_t lasting_id = find_lasting_id(wish, user, access_key);
+    if (lasting_id != 0)
+        return lasting_id;
     refuse(wish, 400,
            "cannot store the key: only '%.*s' can create its keys, which end with its session; "
            "use a local user for a lasting key",
@@ -673,18 +726,21 @@ void admin_make_key_as(struct io *io, const struct admin *admin, struct exchange
     struct key_request request = {0};
     struct identity *key = &request.key;
     wish_begin(&wish, io, admin, exchange);
-    struct slice user = user_parameter(&wish, "user");
+    bool is_ldap = parameter(&wish, "ldap-username").data != NULL;
+    struct slice user = is_ldap ? parameter(&wish, "user") : user_parameter(&wish, "user");
     read_body(&wish, exchange, &body);
     if (wish.status == 0 && accepted(&wish,
                                      delegation_new(io, caller->principal, caller->is_federated,
                                                     &failure, &request.delegation),
                                      &failure))
-        key->user_id = find_id_for_key(&wish, caller, user);
-    if (wish.status == 0) {
-        memcpy(key->user, user.data, user.bytes);
         credentials_make(io, key);
-        if (body.bytes > 0)
-            parse_key_request(&wish, bytes_slice(&body), &request);
+    if (wish.status == 0 && body.bytes > 0)
+        parse_key_request(&wish, bytes_slice(&body), &request);
+    if (wish.status == 0 && is_ldap) {
+        set_ldap_owner(&wish, directory_of(node_gateway(admin->node)), user, key);
+    } else if (wish.status == 0) {
+        memcpy(key->user, user.data, user.bytes);
+        key->user_id = find_id_for_key(&wish, caller, user, key->access_key);
     }
     if (wish.status == 0)
         update_key(&wish, &request);
@@ -734,6 +790,7 @@ static void describe(void *list, struct slice name, struct slice value)
     (void)json_object_del(record, "earlier");
     (void)json_object_del(record, "matched");
     (void)json_object_del(record, "claims");
+    (void)json_object_del(record, "account");
     (void)json_object_del(record, "removed");
     (void)json_object_set_new(record, "name", json_stringn((const char *)name.data, name.bytes));
     (void)json_array_append_new(list, record);

@@ -286,7 +286,8 @@ const struct admin_route ADMIN_ROUTES[] = {
      .takes_document = true},
     /* These are for the keys of other users; admin_rights.c decides about the caller's own. */
     {PRIMARY_POST("/access/key", admin_make_key), .needs = NEEDS(CREATE_KEY) | NEEDS(CREATE_USER),
-     .run_as = admin_make_key_as, TAKES({TEXT("user"), REQUIRED}, {SWITCH("existing")}),
+     .run_as = admin_make_key_as,
+     TAKES({TEXT("user"), REQUIRED}, {SWITCH("existing")}, {TEXT("ldap-username")}),
      FIELDS("access_key", "secret_key", "user", "policy", "expires", "disabled", "name",
             "description", "service_account", "maker", "public_key")},
     {GET("/access/keys", admin_list_keys), .needs = NEEDS(LIST_USERS),

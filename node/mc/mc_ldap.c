@@ -2,46 +2,112 @@
 #include "mc_ldap.h"
 
 #include "base/mem.h"
-#include "gateway/external_identity.h"
+#include "gateway/directory.h"
 #include "gateway/permissions.h"
-#include "gateway/sign_in_options.h"
+#include "ldap_groups.h"
 
-#define GROUP_PREFIX PROVIDER_LDAP "."
-
-/* NULL if there is none. The caller releases it. */
-static json_t *find_group(struct mc_call *call, const char *name)
+/* Those whose names begin as in ldap_groups.h. The caller releases them. */
+static json_t *list_groups(struct mc_call *call)
 {
-    if (call->status != 0)
-        return NULL;
-    json_t *group = mc_record(call, ACCESS_GROUP, name);
-    if (call->status == 404)
-        call->status = 0;
-    return group;
+    json_t *groups = json_array();
+    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
+    bytes_append_text(&after, PROVIDER_LDAP);
+    for (bool more = call->status == 0; more;) {
+        AUTO(access_page) page = NULL;
+        if (!mc_found(call, meta_access_list(call->io, node_meta_client(call->admin->node),
+                                             ACCESS_GROUP, bytes_slice(&after), &page)))
+            break;
+        for (uint32_t i = 0; i < page->count; i++) {
+            struct slice name = page->records[i].name, value = page->records[i].value;
+            if (!slice_starts_with(name, SLICE_LITERAL(PROVIDER_LDAP)))
+                return groups;
+            json_t *group = json_loadb((const char *)value.data, value.bytes, 0, NULL);
+            (void)json_object_set_new(group, "name",
+                                      json_stringn((const char *)name.data, name.bytes));
+            (void)json_array_append_new(groups, group);
+            bytes_clear(&after);
+            bytes_append(&after, name);
+        }
+        more = page->truncated && page->count > 0;
+    }
+    return groups;
 }
 
-/* The request that changes one policy, or NULL if that is in effect already. */
-static char *plan_change(struct mc_call *call, const char *policy, const char *identity,
-                         bool attaches)
+/* Takes `pattern`, which can be NULL. */
+static void add_pattern(json_t *patterns, char *pattern)
 {
-    AUTO_STRING name = mem_format(GROUP_PREFIX "%s", policy);
-    AUTO_STRING target =
-        attaches
-            ? mc_target("/access/group", "name", name, "attach", policy, "admit", identity, NULL)
-            : mc_target("/access/group", "name", name, "expel", identity, NULL);
-    if (!permissions_name_is_valid(slice_of_text(name)) || policy[0] == '\0')
-        MC_REFUSE(call, "cannot change the policies: '%.64s' is no valid name, or too long",
-                  policy);
-    if (!mc_permit(call, "POST", target, slice_of(NULL, 0)))
-        return NULL;
+    if (pattern != NULL && identity_pattern_find(patterns, pattern) == json_array_size(patterns))
+        (void)json_array_append_new(patterns, json_string(pattern));
+    mem_free(pattern);
+}
+
+/* The patterns under which the identity can have been attached; the first is for a new mapping.
+ * MinIO maps a user's DN, whether the command has that or a name. */
+static json_t *find_patterns(struct mc_call *call, bool is_group, const char *text)
+{
+    struct directory *directory = directory_of(node_gateway(call->admin->node));
+    AUTO_VALUE(external_identity) account = {0};
+    json_t *patterns = json_array();
+    enum err err = is_group || directory == NULL
+                       ? ERR_NOT_FOUND
+                       : directory_look_up(call->io, directory, slice_of_text(text), &account);
+    if (err == ERR_IO && strchr(text, '=') == NULL)
+        mc_fail(
+            call, 503, "ServiceUnavailable",
+            "cannot change the policies: the LDAP directory is unavailable; give the user's DN");
+    if (err == OK) {
+        add_pattern(patterns, identity_pattern_of_ldap(false, account.subject));
+        add_pattern(patterns, identity_pattern_of_ldap(false, account.name));
+    }
+    add_pattern(patterns, identity_pattern_of_ldap(is_group, text));
+    AUTO_STRING with_wildcards =
+        mem_format(PROVIDER_LDAP ":%s:%s", is_group ? "group" : "user", text);
+    if (json_array_size(patterns) > 0) /* as 0.11.0 stored it */
+        add_pattern(patterns, identity_pattern_parse(slice_of_text(with_wildcards)));
+    return patterns;
+}
+
+static char *target_of(const char *group, const char *policy, const char *pattern, bool attaches)
+{
+    return attaches
+               ? mc_target("/access/group", "name", group, "attach", policy, "admit", pattern, NULL)
+               : mc_target("/access/group", "name", group, "expel", pattern, NULL);
+}
+
+static void add_target(json_t *targets, const json_t *group, const char *policy,
+                       const char *pattern, bool attaches)
+{
+    AUTO_STRING target = target_of(mc_text(group, "name"), policy, pattern, attaches);
+    (void)json_object_set_new(targets, target, json_string(policy));
+}
+
+/* Add the requests that change one policy to `targets`, which maps each to its policy. */
+static void plan_change(struct mc_call *call, json_t *groups, const char *policy,
+                        const json_t *patterns, bool attaches, json_t *targets)
+{
+    const char *wanted = json_string_value(json_array_get(patterns, 0));
     AUTO_STRING document = mc_target("/access/policy", "name", policy, NULL);
     json_decref(mc_get(call, document)); /* a misspelled name must not look like a revocation */
-    json_auto_t *group = find_group(call, name);
-    const json_t *policies = json_object_get(group, "policies");
-    if (attaches && group != NULL &&
-        (json_array_size(policies) != 1 || !mc_contains(policies, policy)))
-        MC_REFUSE(call, "cannot attach the policy: the group %s has other policies", name);
-    return mc_contains(json_object_get(group, "identities"), identity) == attaches ? NULL
-                                                                                   : TAKE(target);
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const json_t *group = json_array_get(groups, i);
+        for (size_t k = 0; k < json_array_size(patterns); k++) {
+            const char *pattern = json_string_value(json_array_get(patterns, k));
+            if (!ldap_group_is_for(group, policy) || !ldap_group_has(group, pattern))
+                continue;
+            wanted = pattern;
+            if (!attaches)
+                add_target(targets, group, policy, pattern, false);
+        }
+    }
+    if (!attaches || call->status != 0)
+        return;
+    const json_t *group = ldap_groups_choose(groups, policy, wanted);
+    if (group == NULL)
+        MC_REFUSE(call,
+                  "cannot attach the policy: the group " PROVIDER_LDAP ".%s has other policies",
+                  policy);
+    else if (!ldap_group_has(group, wanted))
+        add_target(targets, group, policy, wanted, true);
 }
 
 static json_t *change_policies(struct mc_call *call, bool attaches)
@@ -54,26 +120,28 @@ static json_t *change_policies(struct mc_call *call, bool attaches)
     if (body == NULL)
         return NULL;
     bool is_group = group[0] != '\0';
-    AUTO_STRING text =
-        mem_format(PROVIDER_LDAP ":%s:%s", is_group ? "group" : "user", is_group ? group : user);
-    AUTO_STRING identity = identity_pattern_parse(slice_of_text(text));
+    AUTO_STRING identity = identity_pattern_of_ldap(is_group, is_group ? group : user);
     if (json_array_size(policies) == 0 || json_array_size(policies) > PERMISSIONS_NAMES_MAX ||
         is_group == (user[0] != '\0') || identity == NULL) {
         MC_REFUSE(call, "cannot change the policies: specify policies, and a user or a group's DN");
         return NULL;
     }
-    json_auto_t *targets = json_object(); /* by policy; all are checked before the first change */
+    AUTO_STRING example = target_of(PROVIDER_LDAP, "any", identity, attaches);
+    if (!mc_permit(call, "POST", example, slice_of(NULL, 0)))
+        return NULL;
+    json_auto_t *patterns = find_patterns(call, is_group, is_group ? group : user);
+    json_auto_t *groups = list_groups(call);
+    json_auto_t *targets = json_object(); /* all policies are checked before the first change */
     for (size_t i = 0; i < json_array_size(policies); i++) {
         const char *policy = json_string_value(json_array_get(policies, i));
-        AUTO_STRING target = plan_change(call, policy != NULL ? policy : "", identity, attaches);
-        if (target != NULL)
-            (void)json_object_set_new(targets, policy, json_string(target));
+        plan_change(call, groups, policy != NULL ? policy : "", patterns, attaches, targets);
     }
     json_t *changed = json_array();
     for (void *at = json_object_iter(targets); at != NULL;
          at = json_object_iter_next(targets, at)) {
-        mc_change(call, json_string_value(json_object_iter_value(at)));
-        (void)json_array_append_new(changed, json_string(json_object_iter_key(at)));
+        mc_change(call, json_object_iter_key(at));
+        if (!mc_contains(changed, json_string_value(json_object_iter_value(at))))
+            (void)json_array_append(changed, json_object_iter_value(at));
     }
     return json_pack("{s:o, s:o}", attaches ? "policiesAttached" : "policiesDetached", changed,
                      "updatedAt", mc_time(io_wall_ms(call->io)));

@@ -8,5 +8,6 @@ shale_module(cli_import
             key_sync.c listing.c minio_action.c minio_condition.c minio_policy.c minio_resource.c
             origin.c properties.c statement.c version_copy.c witness.c
             drive_misread.c known_etags.c repair.c
-    USES runtime_linux PkgConfig::ZIP
+            ldap_copy.c
+    USES node_mc runtime_linux PkgConfig::ZIP
     EXPORTS cli_admin cli_minio_drives http_client s3_remote PkgConfig::CRYPTO PkgConfig::JANSSON)

@@ -77,6 +77,7 @@ static json_t *service_account_of(json_t *file)
                   "expiration", text_of(credentials, "expiration"), "name",
                   text_of(credentials, "name"), "description", text_of(credentials, "description"),
                   "sessionPolicy", inherits ? NULL : policy));
+    (void)json_object_set(account, "claims", claims);
     return TAKE(account);
 }
 
@@ -185,7 +186,7 @@ bool drive_iam_read(struct io *io, struct import *import, struct iam_export *exp
          false},
         {"policydb/users/", ".json", mapping_of, &export->user_policies, true},
         {"policydb/groups/", ".json", mapping_of, &export->group_policies, true},
-        {"policydb/sts-users/", ".json", mapping_of, &export->sts_policies, false},
+        {"policydb/sts-users/", ".json", mapping_of, &export->sts_policies, true},
     };
     enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
     for (size_t i = 0; i < KIND_COUNT; i++)

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "equivalence.h"
+#include "ldap_copy.h"
 #include "minio_policy.h"
 #include "s3/date.h"
 #include "s3/uri.h"
@@ -17,6 +18,7 @@ struct copy {
     json_t *existing; /* the destination's response to GET /access */
     /* What the destination now has: for each name in the export, its name there, or null. */
     json_t *policies, *groups, *users;
+    bool has_ldap_mappings; /* all that have a Deny */
 };
 
 static const char *text_of(const json_t *object, const char *name)
@@ -286,14 +288,14 @@ static void compare_key(struct copy *copy, const char *user_parameter, const jso
     json_decref(response);
 }
 
-/* Takes `key`, the body of the request. */
-static void store_key(struct copy *copy, const char *user, json_t *key)
+/* Takes `key`, the body of the request. `owner` is its query, or NULL if that names `user`. */
+static void store_key(struct copy *copy, const char *user, const char *owner, json_t *key)
 {
     const char *access_key = text_of(key, "access_key");
     const json_t *found = find_record(copy->existing, "keys", "access_key", access_key);
     bool is_foreign = found != NULL && strcmp(text_of(found, "user"), user) != 0;
     AUTO_STRING parameter = s3_call_parameter("user", user);
-    AUTO_STRING target = mem_format("/access/key?%s", parameter);
+    AUTO_STRING target = mem_format("/access/key?%s", owner != NULL ? owner : parameter);
     if (is_foreign)
         note(copy, ERR_EXISTS, "key", access_key, "it belongs to another user at the destination");
     else if (found == NULL || copy->import->replace_settings)
@@ -318,9 +320,32 @@ static const char *parent_of(struct copy *copy, const char *parent)
     return json_string_value(json_object_get(copy->users, ROOT_ACCOUNTS_USER));
 }
 
+/* The query for a key of an LDAP account, or NULL if it is another key. */
+static char *ldap_owner_of(const json_t *account)
+{
+    const json_t *claims = json_object_get(account, "claims");
+    if (text_of(claims, "ldapUser")[0] == '\0' || text_of(claims, "ldapUsername")[0] == '\0' ||
+        strchr(text_of(account, "parent"), '=') == NULL)
+        return NULL;
+    AUTO_STRING user = s3_call_parameter("user", text_of(account, "parent"));
+    AUTO_STRING name = s3_call_parameter("ldap-username", text_of(claims, "ldapUsername"));
+    return mem_format("%s&%s", user, name);
+}
+
 static void import_service_account(struct copy *copy, const char *name, const json_t *account)
 {
-    const char *user = parent_of(copy, text_of(account, "parent"));
+    const char *subject = text_of(json_object_get(account, "claims"), "sub");
+    AUTO_STRING owner = copy->has_ldap_mappings ? ldap_owner_of(account) : NULL;
+    const char *user = owner != NULL ? ldap_copy_user_of(json_object_get(copy->existing, "users"),
+                                                         text_of(account, "parent"))
+                                     : parent_of(copy, text_of(account, "parent"));
+    if (user == NULL && subject[0] != '\0') {
+        AUTO_STRING cause = mem_format("not imported, because it would outlast the OpenID account "
+                                       "%.200s; create it again for a local user",
+                                       subject);
+        note(copy, ERR_UNSUPPORTED, "key", name, cause);
+        return;
+    }
     if (user == NULL) {
         AUTO_STRING cause = mem_format("not imported, because its parent %.200s was not",
                                        text_of(account, "parent"));
@@ -339,7 +364,7 @@ static void import_service_account(struct copy *copy, const char *name, const js
     json_auto_t *translated = policy != NULL ? translate(copy, "key", name, policy) : NULL;
     if (policy != NULL && translated == NULL)
         return;
-    store_key(copy, user,
+    store_key(copy, user, owner,
               json_pack("{s:s, s:s, s:b, s:O?, s:s?, s:s, s:s}", "access_key", name, "secret_key",
                         text_of(account, "secretKey"), "disabled", is_disabled(account), "policy",
                         translated, "expires", expires ? expiration : NULL, "name",
@@ -348,17 +373,9 @@ static void import_service_account(struct copy *copy, const char *name, const js
 
 /* --- the whole --- */
 
-static void report_external(struct copy *copy, const char *kind, json_t *mappings,
-                            const json_t *known)
+static const char *import_ldap_policy(void *copy, const char *name)
 {
-    const char *name = NULL;
-    json_t *mapping = NULL;
-    json_object_foreach(mappings, name, mapping)
-    {
-        if (json_object_get(known, name) == NULL && text_of(mapping, "policy")[0] != '\0')
-            note(copy, ERR_UNSUPPORTED, kind, name,
-                 "the policies of an LDAP or OpenID identity are not imported");
-    }
+    return import_policy(copy, name);
 }
 
 /* A key that was revoked at the source after an earlier run would still work here. Only the keys
@@ -371,7 +388,8 @@ static void report_leftover_keys(struct copy *copy)
         const char *key = text_of(json_array_get(keys, i), "access_key");
         const char *user = text_of(json_array_get(keys, i), "user");
         bool may_be_imported = strcmp(key, user) == 0 || strcmp(user, ROOT_ACCOUNTS_USER) == 0 ||
-                               json_object_get(export->users, user) != NULL;
+                               json_object_get(export->users, user) != NULL ||
+                               strncmp(user, "ldap:", 5) == 0;
         if (may_be_imported && json_object_get(export->users, key) == NULL &&
             json_object_get(export->service_accounts, key) == NULL &&
             strcmp(key, copy->import->destination.access_key) != 0)
@@ -397,22 +415,31 @@ static void import_all(struct copy *copy)
     {
         import_group(copy, name, entry);
     }
+    bool used_ldap = ldap_copy_was_enabled(copy->import, export);
     json_object_foreach(export->users, name, entry)
     {
-        import_user(copy, name, json_object_get(export->user_policies, name), is_disabled(entry));
+        if (used_ldap && !is_disabled(entry))
+            note(copy, ERR_INVALID, "user", name,
+                 "imported as disabled, because MinIO with LDAP refuses local users; `shale admin "
+                 "user enable` enables it");
+        import_user(copy, name, json_object_get(export->user_policies, name),
+                    used_ldap || is_disabled(entry));
         if (json_is_string(json_object_get(copy->users, name)))
-            store_key(copy, name,
+            store_key(copy, name, NULL,
                       json_pack("{s:s, s:s}", "access_key", name, "secret_key",
                                 text_of(entry, "secretKey")));
     }
+    struct ldap_copy ldap = {.import = copy->import,
+                             .export = export,
+                             .groups = json_object_get(copy->existing, "groups"),
+                             .import_policy = import_ldap_policy,
+                             .context = copy};
+    copy->has_ldap_mappings = ldap_copy_mappings(copy->io, &ldap);
     json_object_foreach(export->service_accounts, name, entry)
     {
         import_service_account(copy, name, entry);
     }
     report_leftover_keys(copy);
-    report_external(copy, "user", export->user_policies, export->users);
-    report_external(copy, "user", export->sts_policies, export->users);
-    report_external(copy, "group", export->group_policies, export->groups);
 }
 
 void iam_copy(struct io *io, struct import *import, const struct iam_export *export)

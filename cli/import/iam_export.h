@@ -12,7 +12,7 @@ struct iam_export {
     json_t *policies;         /* documents */
     json_t *users;            /* {secretKey, status} */
     json_t *groups;           /* {status, members} */
-    json_t *service_accounts; /* {parent, secretKey, status, sessionPolicy, expiration, ...} */
+    json_t *service_accounts; /* {parent, secretKey, status, sessionPolicy, claims, ...} */
     json_t *user_policies, *group_policies, *sts_policies; /* {policy: "a,b"} */
 };
 

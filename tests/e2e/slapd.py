@@ -66,6 +66,10 @@ class Slapd:
         assert eventually(self._listens, 60), self.log()
         return self
 
+    def normalize(self, dn):
+        """The form in which the server compares a DN."""
+        return subprocess.check_output([*self._command("-T", "dn", "-N"), dn], env=self.environment, timeout=60)
+
     def _listens(self):
         with socket.socket() as plain, socket.socket() as tls:
             return plain.connect_ex(("127.0.0.1", self.port)) == tls.connect_ex(("127.0.0.1", self.tls_port)) == 0

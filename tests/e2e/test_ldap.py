@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import itertools
+import json
 import os
 import socket
 import subprocess
@@ -13,14 +14,19 @@ import pytest
 import slapd
 from browser import missing
 from certificates import Authority
-from console_client import Console, allow, send
+from console_client import Console, allow, deny, send
 from console_page import ConsolePage
 from gcs import Client as GoogleClient
+from importing import run_import
 from server import BINARY, NotStarted, Server
 from slapd import GROUPS, LOOKUP_DN, LOOKUP_PASSWORD, PEOPLE, Slapd, group, person, unit
 from test_admin_command import admin
+from test_cluster_clocks import LIBRARY as FAKETIME
+from test_cluster_clocks import set_clock
 from test_issuers import new_group, prepare, rights, session_of, sts
 from test_mc import Mc
+from test_minio_sign_in import ALL, set_policy, write_archive
+from test_rolling_upgrade import release, switch
 from test_sessions import client_of
 from webhdfs import WebHdfs
 from wire import eventually
@@ -380,3 +386,124 @@ def test_minios_variables_configure_the_directory(new_server, settings):
     server.environment["MINIO_IDENTITY_LDAP_SERVER_INSECURE"] = "of"
     with pytest.raises(NotStarted, match="expected on or off"):
         server.restart()
+
+
+@pytest.fixture
+def changing(directory):
+    yield directory
+    directory.serve(*ENTRIES)
+
+
+def test_dns_are_equal_exactly_if_the_directory_says_so(start, changing):
+    stored = [
+        "Ärzte",
+        "Weiß",
+        "ΟΔΟΣ",
+        "İk",
+        "Отдел кадров",
+        "ﬁle",
+        "a\\,b",
+        "co\u00adop",
+        "x™",
+        "\U0001d622",
+        "Ⴀ",
+        "각",
+    ]
+    others = ["äRZTE", "A\u0308rzte", "Arzte", "Ärzte\u00a0", "WEIß", "Weiss", "Weiẞ", "οδοσ", "οδος", "ik", "\u0131k"]
+    others += ["ОТДЕЛ\u00a0 КАДРОВ", "FILE", "a\uff0cb", "coop", "xtm", "a", "ⴀ", "\u1100\u1161\u11a8", "\uff0a"]
+    changing.serve(
+        *ACCOUNTS, *(f"dn: cn={name},{GROUPS}\nobjectClass: groupOfNames\nmember: {BOB}\n" for name in stored)
+    )
+    server = start()
+    groups = {new_group(server, "readonly", f"ldap:group:cn={name},{GROUPS}"): name for name in stored + others}
+    assert sign_in(server, "bob")[0] == 200
+    known = {changing.normalize(f"cn={name}") for name in stored}
+    expected = {name for name in stored + others if changing.normalize(f"cn={name}") in known}
+    (user,) = json.loads(server.admin("/access")[1])["users"]
+    assert {groups[name] for name in user["groups"]} == expected
+    assert "äRZTE" in expected and "Weiss" not in expected
+
+
+def test_names_and_mappings_of_the_previous_release_stay(new_server, settings, changing):
+    changing.serve(*ACCOUNTS, person("Émile", PASSWORD), person("Øy", PASSWORD), group("Ärzte", f"cn=Émile,{PEOPLE}"))
+    server = new_server()
+    server.wrapper, server.environment = release(11), settings
+    name = new_group(prepare(server.start()), "readonly", f"ldap:group:cn=Ärzte,{GROUPS}", "ldap:user:Øy")
+    old = session_of(server, sign_in(server, "émile"))
+    assert sign_in(server, "øy")[0] == 200
+    admin(server, "user", "disable", "ldap:=C3=98y")
+    switch(server, [])
+    assert "is disabled" in sign_in(server, "øy")[1]["Message"]
+    assert rights(session_of(server, sign_in(server, "ÉMILE"))) == rights(old) == {"read"}
+    admin(server, "group", "expel", name, f"ldap:group:cn=ärzte,{GROUPS}")
+    assert rights(old) == set()
+
+
+def lasting_key(server, dn):
+    query = urllib.parse.urlencode({"user": dn, "ldap-username": "typed"}, quote_via=urllib.parse.quote)
+    status, text = server.admin(f"/access/key?{query}", "POST")
+    assert status == 200, text
+    made = json.loads(text)
+    pair = made["access_key"], made["secret_key"]
+    return pair, client_of("s3", server, *pair)
+
+
+def test_a_lasting_key_follows_its_account(start, changing):
+    server = map_groups(start(USER_FILTER="(&(uid=%s)(!(title=locked)))"))
+    root = Console(server.admin_port).login()
+    new_group(server, "readonly", "ldap:user:local")
+    (pair, ann), (_, bob), (_, local) = (lasting_key(server, dn) for dn in (ANN, BOB, f"cn=local,{PEOPLE}"))
+    assert [rights(one) for one in (ann, bob, local)] == [{"read", "write"}, {"read"}, {"read"}]
+    for disabled in (True, False):
+        root.ok("POST", "api/admin/access/key?user=ldap:ann%3D20smith", {"access_key": pair[0], "disabled": disabled})
+        assert (rights(ann) == set()) == disabled
+    limit = new_group(server, root.add_policy(deny("s3:GetObject")), f"ldap:group:cn=writers,{GROUPS}")
+    assert rights(ann) == {"write"}
+    admin(server, "group", "remove", limit)
+    locked = person("local", PASSWORD, more="title: locked\n")
+    changing.serve(ACCOUNTS[0], locked, unit(f"ou=abroad,{PEOPLE}"), group("readers", ANN, BOB))
+    server.restart()  # the first check is at the start
+    assert eventually(lambda: [rights(one) for one in (ann, bob, local)] == [{"read"}, set(), set()], 60)
+    assert json.loads(server.admin("/access/keys?user=ldap:bob")[1])["keys"][0]["disabled"]
+    assert server.admin(f"/access/key?user={urllib.parse.quote(BOB)}&ldap-username=bob", "POST")[0] == 409
+    changing.serve(*ENTRIES)
+    assert sign_in(server, "bob")[0] == sign_in(server, "ann smith")[0] == 200
+    assert [rights(one) for one in (ann, lasting_key(server, BOB)[1], bob)] == [{"read", "write"}, {"read"}, set()]
+    admin(server, "user", "disable", "ldap:ann=20smith")
+    assert rights(ann) == set()
+
+
+@pytest.mark.skipif(FAKETIME is None, reason="needs libfaketime")
+def test_a_lasting_key_outlives_only_a_short_outage(start, changing):
+    server = map_groups(start(SERVER=f"127.0.0.1:{changing.port}", PLAINTEXT="on", CA=""))  # certificates expire
+    pair, bob = lasting_key(server, BOB)
+    server.environment |= {"SHALE_LDAP_LOOKUP_DN": ANN, "SHALE_LDAP_LOOKUP_PASSWORD": PASSWORD}  # it sees no entry
+    server.restart()
+    assert eventually(lambda: "cannot look up an account" in server.log(), 60) and rights(bob) == {"read"}
+
+    def is_suspended():
+        return json.loads(server.admin("/access/keys?user=ldap:bob")[1])["keys"][0].get("disabled", False)
+
+    changing.stop()
+    server.environment |= {"SHALE_LDAP_LOOKUP_DN": LOOKUP_DN, "SHALE_LDAP_LOOKUP_PASSWORD": LOOKUP_PASSWORD}
+    set_clock(server, 2)
+    server.restart()
+    assert is_suspended() and Console(server.admin_port).try_login(*pair).status != 200
+    changing.serve(*ENTRIES)
+    assert eventually(lambda: not is_suspended(), 120)
+    assert Console(server.admin_port).try_login(*pair).status == 200
+
+
+def test_a_deny_that_cannot_be_imported_denies_everything(start, new_server, tmp_path):
+    server = prepare(start())
+    set_policy(server, "taken", allow("s3:GetObject"))
+    policies = {"all": [allow("s3:*", ALL)], "taken": [deny("s3:PutObject", ALL)]}
+    groups = {f"cn=readers,{GROUPS}": "all", f"cn=Writers,{GROUPS}": "taken"}
+    archive = write_archive(tmp_path / "iam.zip", policies, {f"cn=local,{PEOPLE}": "all"}, groups)
+    run_import(new_server().start().url, server, "--iam", archive, status=3)
+    sessions = [session_of(server, sign_in(server, name)) for name in ("ann smith", "bob", "local")]
+    assert [rights(one) for one in sessions] == [set(), {"read", "write"}, {"read", "write"}]
+    mc = Mc(types.SimpleNamespace(hosts=[server]), tmp_path)
+    mc.text(f"idp ldap policy detach s import-denied --group cn=writers,{GROUPS}")
+    mc.text("idp ldap policy detach s all --user LOCAL")
+    assert [rights(one) for one in sessions] == [{"read", "write"}, {"read", "write"}, set()]

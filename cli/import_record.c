@@ -7,6 +7,7 @@
 #include "minio_activity.h"
 #include "storaged/drive_file.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
 #include <unistd.h>
@@ -44,32 +45,108 @@ static void read_file(const char *drive, enum import_state state, struct import_
                                .finished = json_incref(json_object_get(root, "finished"))};
 }
 
-/* In whole seconds, which survive a copy to another file system. */
-static void raise_to_time(uint64_t *latest_s, const char *directory, uint64_t (*time_ns)(int root))
+/* --- whether MinIO has run --- */
+
+/* A drive that has missed the latest `skip` describes an earlier state. */
+static uint64_t read_fingerprint(const char *drive, const struct import_record *record)
 {
-    int root = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (root < 0)
-        return;
-    uint64_t s = time_ns(root) / IO_NS_PER_S;
-    (void)close(root); /* it was only read */
-    *latest_s = s > *latest_s ? s : *latest_s;
+    if (record->state == IMPORT_NOT_BEGUN)
+        return 0;
+    AUTO_STRING path = mem_format("%s/%s", drive, file_names[record->state]);
+    json_auto_t *root = json_load_file(path, 0, NULL);
+    return number_of(root, "minio_ran") == record->minio_ran_s ? number_of(root, "fingerprint") : 0;
 }
+
+/* The directory of MinIO beside `drive`, or -1. */
+static int open_minio(const char *drive)
+{
+    AUTO_STRING directory = drive_path_data_directory(drive);
+    return data_directory_has_minio(drive) ? open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+}
+
+/* In whole seconds, which survive a copy to another file system. */
+static void raise_to_time(uint64_t *latest_s, uint64_t ns)
+{
+    *latest_s = ns / IO_NS_PER_S > *latest_s ? ns / IO_NS_PER_S : *latest_s;
+}
+
+enum activity { MINIO_IDLE, MINIO_RAN, MINIO_RAN_OR_COPIED };
+
+/* Content decides. Times count in addition where there is no canary, and during the import, when
+ * a MinIO in another container can have been running since before the canary was placed. */
+static enum activity find_activity(const struct server_options *options,
+                                   const struct import_record *record)
+{
+    uint64_t ran_s = 0, formatted_s = 0;
+    bool matches = false, differs = false;
+    for (uint32_t i = 0; i < options->directory_count && record->state != IMPORT_NOT_BEGUN; i++) {
+        int root = open_minio(options->directories[i]);
+        if (root < 0)
+            continue;
+        struct minio_fingerprint now = minio_fingerprint_of(root);
+        if (now.digest != 0 && record->fingerprints[i] != 0) {
+            matches |= now.digest == record->fingerprints[i];
+            differs |= now.digest != record->fingerprints[i];
+        }
+        raise_to_time(&ran_s, now.has_canary && record->state == IMPORT_COMPLETE
+                                  ? now.canary_ran_ns
+                                  : minio_last_ran_ns(root));
+        raise_to_time(&formatted_s, minio_formatted_ns(root));
+        (void)close(root); /* it was only read */
+    }
+    if (differs)
+        return MINIO_RAN;
+    if (ran_s <= record->minio_ran_s)
+        return MINIO_IDLE;
+    if (formatted_s <= record->formatted_s)
+        return MINIO_RAN;
+    return matches ? MINIO_IDLE : MINIO_RAN_OR_COPIED; /* a copy, or a healed drive */
+}
+
+/* Record the present state of MinIO's files as the one that Shale's data corresponds to. */
+static void adopt_state(const struct server_options *options, struct import_record *record)
+{
+    if (record->minio_ran_s == UINT64_MAX)
+        record->minio_ran_s = 0;
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        int root = open_minio(options->directories[i]);
+        if (root < 0)
+            continue;
+        if (record->fingerprints[i] == 0 && !minio_canary_place(root))
+            log_warn("import: cannot write to .minio.sys/tmp: %s; a return to MinIO can go "
+                     "unnoticed if the volume is then copied without its times drive=%s",
+                     strerror(errno), options->directories[i]);
+        struct minio_fingerprint now = minio_fingerprint_of(root);
+        if (now.digest != 0)
+            record->fingerprints[i] = now.digest;
+        raise_to_time(&record->minio_ran_s, now.canary_ran_ns);
+        raise_to_time(&record->minio_ran_s, minio_last_ran_ns(root));
+        raise_to_time(&record->formatted_s, minio_formatted_ns(root));
+        (void)close(root); /* it has no data */
+    }
+}
+
+/* --- the decision --- */
 
 /* Why the server must not start, or NULL. `list` has a space before each directory of MinIO. */
 static char *refusal_of(const struct server_options *options, const struct import_record *record,
-                        uint64_t ran_s, struct slice list)
+                        struct slice list)
 {
-    bool ran_again = record->state != IMPORT_NOT_BEGUN && ran_s > record->minio_ran_s;
+    enum activity activity = find_activity(options, record);
+    const char *doubt =
+        activity == MINIO_RAN_OR_COPIED ? ", or they were copied without their times" : "";
     if (record->state == IMPORT_COMPLETE)
-        return !ran_again
+        return activity == MINIO_IDLE
                    ? NULL
-                   : mem_format("MinIO has run on the directories since they were imported, "
+                   : mem_format("MinIO has run on the directories since they were imported%s, "
                                 "so Shale's copy may be out of date; start once with "
                                 "SHALE_IMPORT_MINIO=skip to keep Shale's data, or move the .shale "
-                                "folders away to import afresh, without what was written to Shale");
-    if (ran_again)
-        return mem_format("MinIO has run on the directories since the import began; delete their "
-                          ".shale folders, which hold only the unfinished copy, and start again");
+                                "folders away to import afresh, without what was written to Shale",
+                                doubt);
+    if (activity != MINIO_IDLE)
+        return mem_format("MinIO has run on the directories since the import began%s; delete their "
+                          ".shale folders, which hold only the unfinished copy, and start again",
+                          doubt);
     if (list.bytes == 0)
         return mem_format("the import is unfinished, and MinIO's data is gone; put it back, or "
                           "start once with SHALE_IMPORT_MINIO=skip to serve what was copied");
@@ -120,7 +197,6 @@ enum err import_record_decide(const struct server_options *options, struct impor
                               bool *out_must_import)
 {
     AUTO_VALUE(bytes) list = {.max = (size_t)OPTIONS_DIRECTORIES_MAX * (IO_PATH_BYTES_MAX + 1)};
-    uint64_t ran_s = 0, formatted_s = 0;
     *out_must_import = false;
     for (uint32_t i = 0; i < options->directory_count; i++) {
         const char *drive = options->directories[i];
@@ -131,28 +207,24 @@ enum err import_record_decide(const struct server_options *options, struct impor
             continue;
         }
         AUTO_STRING directory = drive_path_data_directory(drive);
-        raise_to_time(&ran_s, directory, minio_last_ran_ns);
-        raise_to_time(&formatted_s, directory, minio_formatted_ns);
         bytes_append_format(&list, " %s", directory);
     }
     if (list.bytes == 0 && record->state == IMPORT_NOT_BEGUN)
         return OK;
-    if (record->formatted_s != 0 && formatted_s > record->formatted_s)
-        record->minio_ran_s = ran_s; /* the volume is a copy, and all its times are new */
-    record->formatted_s = formatted_s > record->formatted_s ? formatted_s : record->formatted_s;
     if (strcmp(options->import_minio, "skip") == 0) {
         record->state = IMPORT_COMPLETE;
         record->missing = 0;
-        record->minio_ran_s = ran_s;
+        adopt_state(options, record);
         return OK;
     }
-    AUTO_STRING refusal = refusal_of(options, record, ran_s, bytes_slice(&list));
+    for (uint32_t i = 0; i < options->directory_count; i++)
+        record->fingerprints[i] = read_fingerprint(options->directories[i], record);
+    AUTO_STRING refusal = refusal_of(options, record, bytes_slice(&list));
     if (refusal != NULL) {
         log_error("server: %s", refusal);
         return ERR_EXISTS;
     }
-    if (record->state == IMPORT_NOT_BEGUN || record->minio_ran_s == UINT64_MAX)
-        record->minio_ran_s = ran_s;
+    adopt_state(options, record);
     *out_must_import = record->state != IMPORT_COMPLETE;
     return OK;
 }
@@ -166,11 +238,13 @@ enum err import_record_save(struct io *io, const struct server_options *options,
         "{s:b, s:I, s:I, s:I, s:O*}", "noticed", !record->lacks_notice, "minio_ran",
         (json_int_t)record->minio_ran_s, "formatted", (json_int_t)record->formatted_s, "missing",
         (json_int_t)record->missing, "finished", is_complete ? NULL : record->finished);
-    AUTO_STRING text = json_dumps(root, JSON_COMPACT);
-    if (strlen(text) >= DRIVE_FILE_BYTES_MAX)
-        return OK; /* the next start compares the remaining buckets again */
     for (uint32_t i = 0; i < options->directory_count; i++) {
         const char *drive = options->directories[i];
+        (void)json_object_set_new(root, "fingerprint",
+                                  json_integer((json_int_t)record->fingerprints[i]));
+        AUTO_STRING text = json_dumps(root, JSON_COMPACT);
+        if (strlen(text) >= DRIVE_FILE_BYTES_MAX)
+            return OK; /* the next start compares the remaining buckets again */
         if (drive_file_write(io, drive, file_names[record->state], slice_of_text(text)) != OK)
             continue;
         is_saved = true;

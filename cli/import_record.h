@@ -15,10 +15,13 @@ struct import_record {
     uint64_t formatted_s; /* see minio_formatted_ns; 0: unknown */
     uint64_t missing;     /* findings that the operator has accepted */
     json_t *finished;     /* an object whose names are buckets, until the import is complete */
+    /* Of MinIO's files beside each drive, which stores only its own; 0: unknown. */
+    uint64_t fingerprints[OPTIONS_DIRECTORIES_MAX];
 };
 void import_record_deinit(struct import_record *record);
 
-/* Fill a zeroed record with the state in which the server starts. Blocks, and changes nothing.
+/* Fill a zeroed record with the state in which the server starts. Blocks. If it may start, this
+ * places the canaries of minio_activity.h.
  * ERR_EXISTS, with a log line: the server must not start. */
 enum err import_record_decide(const struct server_options *options, struct import_record *record,
                               bool *out_must_import);

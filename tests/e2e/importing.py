@@ -15,6 +15,7 @@ import boto3
 import botocore.exceptions
 from server import ACCESS_KEY, BINARY, SECRET_KEY, SMALL_SEGMENTS
 
+CANARY = ".minio.sys/tmp/shale-import"
 HEADERS = ["ContentType", "CacheControl", "ContentDisposition", "ContentEncoding", "ContentLanguage", "Metadata"]
 HEADERS += ["ServerSideEncryption", "StorageClass", "ObjectLockMode", "ObjectLockRetainUntilDate"]
 
@@ -48,13 +49,16 @@ def run_drive_import(drives, destination, *words, **options):
 
 
 def snapshot(directories):
-    """The content and the times of everything in MinIO's directories, apart from Shale's drives."""
+    """The content and the times of everything in MinIO's directories, apart from Shale's drives and canaries."""
     found = {}
     for directory in directories:
         for top in (path for path in directory.iterdir() if path.name != ".shale"):
             for path in [top, *top.rglob("*")]:
                 digest = hashlib.sha256(path.read_bytes()).digest() if path.is_file() else None
-                found[path] = (digest, path.stat().st_mtime_ns, path.stat().st_ctime_ns)
+                changed = None if path == (directory / CANARY).parent else path.stat().st_ctime_ns
+                found[path] = (digest, path.stat().st_mtime_ns, changed)
+        if (directory / ".shale").exists():
+            found.pop(directory / CANARY, None)
     return found
 
 

@@ -71,7 +71,7 @@ def test_the_first_start_imports_once(drives, new_server):
     server.stop()
     assert snapshot(drives) == before
 
-    os.utime(drives[2] / ".minio.sys/tmp")  # as a start of MinIO does
+    shutil.rmtree(drives[2] / ".minio.sys/tmp")  # as a start of MinIO does
     with pytest.raises(NotStarted, match="MinIO has run on the directories since they were imported"):
         start(server, "on")
     start(server, "skip").stop()

@@ -1,17 +1,24 @@
 /* See minio_activity.h. */
 #include "minio_activity.h"
 
+#include "base/encode.h"
+#include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "confined.h"
 #include "deployment.h"
 #include "expand.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-enum { COMMAND_LINE_BYTES_MAX = 16 << 10 };
+enum { COMMAND_LINE_BYTES_MAX = 16 << 10, SCANNER_FILE_BYTES_MAX = 64 << 20 };
+#define TEMPORARY MINIO_SYSTEM_BUCKET "/tmp"
+#define CANARY "shale-import"
 
 struct search {
     const char *pid;
@@ -94,8 +101,7 @@ uint64_t minio_formatted_ns(int root)
 
 uint64_t minio_last_ran_ns(int root)
 {
-    static const char *const paths[] = {MINIO_SYSTEM_BUCKET "/tmp",
-                                        MINIO_SYSTEM_BUCKET "/tmp/.trash"};
+    static const char *const paths[] = {TEMPORARY, TEMPORARY "/.trash"};
     uint64_t latest_ns = 0;
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct stat status;
@@ -103,4 +109,85 @@ uint64_t minio_last_ran_ns(int root)
         latest_ns = ns > latest_ns ? ns : latest_ns;
     }
     return latest_ns;
+}
+
+static bool read_format(int root, struct drive_format *out_format)
+{
+    AUTO_VALUE(bytes) text = {.max = DRIVE_FORMAT_BYTES_MAX};
+    return confined_read(root, MINIO_SYSTEM_BUCKET "/format.json", &text) &&
+           drive_format_parse(bytes_slice(&text), out_format) == OK;
+}
+
+/* A file that is absent counts as empty. */
+static bool hash_file(int root, const char *path, struct bytes *content, struct hasher *hasher)
+{
+    if (!confined_read(root, path, content))
+        return confined_is_absent() || errno == EFBIG;
+    hasher_update(hasher, bytes_slice(content));
+    return true;
+}
+
+struct minio_fingerprint minio_fingerprint_of(int root)
+{
+    static const char *const names[] = {".bloomcycle.bin", ".usage.json"};
+    AUTO_VALUE(bytes) content = {.max = SCANNER_FILE_BYTES_MAX};
+    AUTO(hasher) hasher = hasher_new();
+    struct minio_fingerprint found = {0};
+    struct drive_format format;
+    if (!read_format(root, &format) || !hash_file(root, TEMPORARY "/" CANARY, &content, hasher))
+        return found;
+    found.has_canary =
+        text_parse_u64(bytes_slice(&content), UINT64_MAX, &found.canary_ran_ns) == OK;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        AUTO_STRING path = mem_format(MINIO_SYSTEM_BUCKET "/buckets/%s%s", names[i],
+                                      format.is_fs ? "" : "/xl.meta");
+        if (!hash_file(root, path, &content, hasher))
+            return found;
+    }
+    struct hash128 hash = hasher_value(hasher);
+    found.digest = load_u64(hash.bytes) >> 1 | 1; /* a positive integer in JSON */
+    return found;
+}
+
+/* The time also distinguishes this canary from one that was placed after another run. */
+static bool write_canary(int directory, uint64_t ran_ns)
+{
+    (void)unlinkat(directory, CANARY, 0); /* a crash can have left an empty one */
+    int file = openat(directory, CANARY, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (file < 0)
+        return false;
+    bool is_written = dprintf(file, "%" PRIu64, ran_ns) > 0 && fsync(file) == 0;
+    return close(file) == 0 && is_written && fsync(directory) == 0;
+}
+
+/* Some tools do not copy empty directories. MinIO must be able to rename this one. */
+static void restore_temporary_directory(int root)
+{
+    struct stat parent;
+    if (confined_stat(root, MINIO_SYSTEM_BUCKET, &parent) &&
+        mkdirat(root, TEMPORARY, parent.st_mode & ACCESSPERMS) == 0)
+        (void)!fchownat(root, TEMPORARY, parent.st_uid, parent.st_gid,
+                        AT_SYMLINK_NOFOLLOW); /* only root can */
+}
+
+bool minio_canary_place(int root)
+{
+    struct drive_format format;
+    if (!read_format(root, &format) || format.is_fs || minio_fingerprint_of(root).has_canary)
+        return true;
+    uint64_t ran_ns = minio_last_ran_ns(root);
+    restore_temporary_directory(root);
+    DIR *directory = confined_opendir(root, TEMPORARY);
+    if (directory == NULL)
+        return false;
+    struct stat before;
+    bool is_known = fstat(dirfd(directory), &before) == 0;
+    bool is_placed = is_known && write_canary(dirfd(directory), ran_ns);
+    int error = errno;
+    /* Release 0.11.0 takes a newer time for a run of MinIO. Only the owner can restore it. */
+    if (is_known)
+        (void)futimens(dirfd(directory), (struct timespec[]){before.st_atim, before.st_mtim});
+    (void)closedir(directory); /* it is synced */
+    errno = error;
+    return is_placed;
 }

@@ -5,11 +5,15 @@
 #include "base/drive_path.h"
 #include "base/log.h"
 #include "base/secret_file.h"
+#include "drive_config.h"
 #include "gateway/http_transport.h"
 #include "gateway/import_notices.h"
 #include "import_run.h"
+#include "kms/manage.h"
 #include "minio_health.h"
 #include "storaged/estimate.h"
+#include "storaged/profiles.h"
+#include "storaged/topology.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -230,7 +234,10 @@ static enum err run(struct io *io, struct attempt *attempt, enum step step,
                             .worker_count = WORKERS,
                             .report = {.channel = step == STEP_COPY ? REPORT_LOG : REPORT_ESTIMATE,
                                        .expected_bytes = startup->expected_bytes}};
-    import.source.access_key = import.destination.access_key;
+    const struct initial_credentials *minio = &startup->options->initial_root;
+    bool has_own_root = minio->user != NULL && minio->password != NULL;
+    import.source.access_key = has_own_root ? minio->user : import.destination.access_key;
+    import.source.secret_key = has_own_root ? minio->password : import.destination.secret_key;
     struct admin_connect_options connection = {.address =
                                                    http_server_address(attempt->admin_listener),
                                                .user = import.destination.access_key,
@@ -276,6 +283,62 @@ static enum err check_space(struct io *io, const struct attempt *attempt,
     return ERR_NO_SPACE;
 }
 
+/* MinIO's key also becomes Shale's master key. Once a wrong one has wrapped a key, the right one
+ * cannot replace it (I67), so this comes before anything creates a key. */
+static enum err check_minio_key(const struct startup_import *startup)
+{
+    if (!startup->drives.key_has_failed || startup->drives.key_has_matched ||
+        strcmp(startup->options->import_minio, "partial") == 0)
+        return OK;
+    log_error("import: cannot decrypt MinIO's data: the key fits none of it; set "
+              "MINIO_KMS_SECRET_KEY as for MinIO, or set SHALE_IMPORT_MINIO=partial to serve "
+              "without the encrypted objects and users");
+    return ERR_MISMATCH;
+}
+
+/* What an earlier start has copied would count as present, although it cannot be decrypted. */
+static enum err check_own_key(struct io *io, struct kms *kms)
+{
+    AUTO_VALUE(kms_inventory) inventory = {0};
+    AUTO(kms_reports) reports = NULL;
+    TRY(kms_inventory_read(io, kms, &inventory));
+    TRY(kms_reports_read(io, kms, &reports));
+    const struct kms_report *own = &reports->hosts[0].report; /* a cluster does not import */
+    bool is_held = inventory.master.provider != KMS_PROVIDER_FILE;
+    for (uint32_t i = 0; i < own->held_count; i++)
+        is_held |= kms_master_equal(&own->held[i], &inventory.master);
+    if (is_held)
+        return OK;
+    log_error("import: cannot resume: it began with another master key; set that key again, or "
+              "delete the .shale folders, which hold only the unfinished copy");
+    return ERR_MISMATCH;
+}
+
+/* I320. A stored profile outlives MinIO's files and variables. The report names any shortfall. */
+static enum err keep_parity(struct io *io, const struct attempt *attempt)
+{
+    const struct startup_import *startup = attempt->startup;
+    struct storage *storage = node_storage(attempt->node);
+    uint32_t parity = drive_config_parity(&startup->drives);
+    uint32_t width = drive_config_set_size(&startup->drives);
+    width = width < startup->options->directory_count ? width : startup->options->directory_count;
+    TRY(storage_profiles_refresh(io, storage));
+    if (startup->options->data_shards != 0 ||
+        storage_policy(storage).profile.parity_shards >= parity)
+        return OK;
+    for (; width > parity; width--) { /* some drives may be offline */
+        struct storage_change change = {.sets_profile = true,
+                                        .profile = {(uint8_t)(width - parity), (uint8_t)parity}};
+        struct storage_estimate estimate;
+        TRY(storage_estimate(io, storage, &change, &estimate));
+        if (estimate.verdict != ESTIMATE_OK)
+            continue;
+        log_info("import: keeping MinIO's parity profile=%u+%u", width - parity, parity);
+        return storage_profile_set(io, storage, change.storage_class, change.profile, false);
+    }
+    return OK;
+}
+
 static enum err create_buckets(struct io *io, struct attempt *attempt)
 {
     struct startup_import *startup = attempt->startup;
@@ -285,6 +348,9 @@ static enum err create_buckets(struct io *io, struct attempt *attempt)
              deployment->drive_count, deployment->missing_count);
     struct import_report report;
     TRY(run(io, attempt, STEP_MEASURE, &report));
+    TRY(check_minio_key(startup));
+    TRY(check_own_key(io, node_kms(attempt->node)));
+    TRY(keep_parity(io, attempt));
     TRY(check_space(io, attempt, &report));
     startup->expected_bytes = report.bytes;
     startup->drives.remnant_count = 0; /* they are counted again */

@@ -2,7 +2,8 @@ add_subdirectory(drives)
 
 # shale import.
 shale_module(cli_import
-    SOURCES admin_remote.c bucket_copy.c bucket_settings.c denial.c drive_iam.c drive_object.c
+    SOURCES admin_remote.c bucket_copy.c bucket_settings.c denial.c drive_config.c
+            drive_iam.c drive_object.c
             drive_session.c drive_settings.c drive_source.c equivalence.c foreign_policy.c
             history.c iam_copy.c iam_export.c import_command.c import_report.c import_run.c
             key_sync.c listing.c minio_action.c minio_condition.c minio_policy.c minio_resource.c

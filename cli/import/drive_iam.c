@@ -90,29 +90,11 @@ struct kind {
     bool can_restrict; /* leaving it out could give somebody more rights */
 };
 
-/* *out_file is NULL if it is not JSON. */
-static enum err read_json(struct io *io, struct remote *remote, const char *path, json_t **out_file)
-{
-    TRY(drive_source_system_file(io, remote, path));
-    AUTO_VALUE(bytes) plain = {.max = remote->body.max};
-    struct slice text = bytes_slice(&remote->body);
-    if (!slice_starts_with(text, SLICE_LITERAL("{"))) {
-        const struct minio_master_key *master = &drives_of(remote->service)->deployment.master_key;
-        if (minio_config_decrypt(master, path, text, &plain) != OK)
-            return remote_fail(remote, ERR_MISMATCH,
-                               "it is encrypted; set MINIO_KMS_SECRET_KEY as for MinIO, or import "
-                               "the archive of `mc admin cluster iam export` with --iam");
-        text = bytes_slice(&plain);
-    }
-    *out_file = json_loadb((const char *)text.data, text.bytes, 0, NULL);
-    return OK;
-}
-
 static enum err read_entry(struct io *io, struct remote *remote, const char *path,
                            const struct kind *kind, const char *name)
 {
     json_auto_t *file = NULL;
-    TRY(read_json(io, remote, path, &file));
+    TRY(drive_source_config_file(io, remote, path, &file));
     json_t *entry = json_is_object(file) ? kind->convert(file) : NULL;
     if (json_object_set_new(*kind->entries, name, entry) != 0)
         return remote_fail(remote, ERR_CORRUPT, "it is malformed; create it again in Shale");
@@ -159,23 +141,6 @@ static json_t *built_in_policies(void)
     return policies;
 }
 
-/* The only setting of `mc admin config` without which somebody would gain rights. */
-static void check_root_access(struct io *io, struct import *import)
-{
-    json_auto_t *config = NULL;
-    if (read_json(io, &import->main.source, "config/config.json", &config) != OK)
-        return;
-    const json_t *settings = json_object_get(json_object_get(config, "api"), "_");
-    for (size_t i = 0; i < json_array_size(settings); i++) {
-        const json_t *setting = json_array_get(settings, i);
-        if (strcmp(text_of(setting, "key"), "root_access") == 0 &&
-            strcmp(text_of(setting, "value"), "off") == 0)
-            import_report_note(&import->report, FINDING_FAILED, "IAM", NULL,
-                               "MinIO has root_access=off, but Shale cannot disable root; give "
-                               "root a new password, and accept this finding");
-    }
-}
-
 bool drive_iam_read(struct io *io, struct import *import, struct iam_export *export)
 {
     const struct kind kinds[] = {
@@ -196,7 +161,6 @@ bool drive_iam_read(struct io *io, struct import *import, struct iam_export *exp
     walk =
         key_walk_new(&drives_of(remote->service)->deployment, MINIO_SYSTEM_BUCKET, IAM_DIRECTORY);
     bool is_safe = true;
-    check_root_access(io, import);
     for (const char *path = ""; path != NULL;) {
         enum err err = drive_source_next_key(io, remote, walk, &path);
         is_safe &= err == OK;

@@ -31,7 +31,7 @@ enum err drive_session_load(struct remote *remote, const char *bucket, const cha
 struct version_reader *drive_session_select(struct remote *remote, const struct xl_choice *choice);
 /* The error of the session's reader as that of a request. */
 enum err drive_session_fail(struct remote *remote, enum err err);
-/* See drive_source_system_file. */
+/* Read the file `path` below .minio.sys into remote->body. ERR_NOT_FOUND. */
 enum err drive_session_system_file(struct remote *remote, const char *path);
 
 /* --- drive_object.c --- */

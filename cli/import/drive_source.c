@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "drive_session.h"
 #include "msgpack.h"
+#include "s3/uri.h"
 
 #include <errno.h>
 
@@ -76,7 +77,7 @@ struct job {
     const char *bucket, *key;
     struct key_walk *walk;
     struct history *history;
-    json_t *names;
+    json_t *names, **out_file;
     size_t index;
     struct misreading *misreading;
     enum err err;
@@ -149,6 +150,27 @@ enum err drive_source_next_key(struct io *io, struct remote *remote, struct key_
     return err;
 }
 
+static void note_key_use(struct drive_source *source, enum err err)
+{
+    if (err == OK)
+        source->key_has_matched = true;
+    else if (source->deployment.master_key.name[0] != '\0')
+        source->key_has_failed = true;
+}
+
+static void note_protection(const struct job *job, const struct xl_version *version)
+{
+    struct drive_source *source = drives_of(job->remote->service);
+    /* MinIO adds parity while drives are offline. */
+    if (xl_version_internal(version, "erasure-upgraded").data == NULL)
+        source->parities |= UINT32_C(1) << version->parity_shards;
+    enum minio_encryption encryption = minio_encryption_of(version);
+    uint8_t key[AEAD_KEY_BYTES];
+    if (!source->key_has_matched && (encryption == MINIO_SSE_S3 || encryption == MINIO_SSE_KMS))
+        note_key_use(source, minio_object_key(&source->deployment.master_key, version, job->bucket,
+                                              job->key, key));
+}
+
 static enum err list_versions(struct job *job)
 {
     TRY(drive_session_load(job->remote, job->bucket, job->key));
@@ -158,6 +180,8 @@ static enum err list_versions(struct job *job)
         const struct version_reader *reader =
             version->kind != XL_MARKER ? drive_session_select(job->remote, &choices->versions[i])
                                        : NULL;
+        if (version->kind == XL_OBJECT)
+            note_protection(job, version);
         char id[XL_ID_CHARS + 1];
         xl_id_format(version->id, id);
         struct listed listed = {.key = mem_format("%s", job->key),
@@ -197,12 +221,45 @@ size_t drive_source_remnants(const struct remote *remote)
     return drive_session_of(remote)->stored.choices.remnants;
 }
 
-static enum err read_system_file(struct job *job)
+static enum err decrypt_config(struct remote *remote, const char *path, struct bytes *out)
 {
-    return drive_session_system_file(job->remote, job->key);
+    const struct service *service = remote->service;
+    struct slice file = bytes_slice(&remote->body);
+    bool needs_key = minio_config_needs_master_key(file);
+    enum err err =
+        needs_key
+            ? minio_config_decrypt(&drives_of(service)->deployment.master_key, path, file, out)
+            : minio_config_decrypt_as_root(service->access_key, service->secret_key, file, out);
+    if (needs_key)
+        note_key_use(drives_of(service), err);
+    if (err == OK)
+        return OK;
+    if (err == ERR_BUSY)
+        return remote_fail(remote, ERR_IO, "out of memory");
+    return remote_fail(remote, ERR_MISMATCH,
+                       "it is encrypted; set %s as for MinIO, or import "
+                       "the archive of `mc admin cluster iam export` with --iam",
+                       needs_key ? "MINIO_KMS_SECRET_KEY"
+                                 : "the root credentials (for `shale import`, "
+                                   "SHALE_IMPORT_ACCESS_KEY and SHALE_IMPORT_SECRET_KEY)");
 }
 
-enum err drive_source_system_file(struct io *io, struct remote *remote, const char *path)
+static enum err read_config_file(struct job *job)
 {
-    return on_lane(io, &(struct job){.run = read_system_file, .remote = remote, .key = path});
+    TRY(drive_session_system_file(job->remote, job->key));
+    AUTO_VALUE(bytes) plain = {.max = job->remote->body.max};
+    struct slice text = bytes_slice(&job->remote->body);
+    if (!s3_utf8_valid(text)) { /* as MinIO decides; a salt can begin with a brace */
+        TRY(decrypt_config(job->remote, job->key, &plain));
+        text = bytes_slice(&plain);
+    }
+    *job->out_file = json_loadb((const char *)text.data, text.bytes, 0, NULL);
+    return OK;
+}
+
+enum err drive_source_config_file(struct io *io, struct remote *remote, const char *path,
+                                  json_t **out_file)
+{
+    struct job job = {.run = read_config_file, .remote = remote, .key = path, .out_file = out_file};
+    return on_lane(io, &job);
 }

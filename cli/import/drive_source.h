@@ -15,6 +15,9 @@ struct drive_source {
     bool uses_ldap;         /* by its variables or its stored settings */
     uint64_t rebuilt_count; /* blocks that were reconstructed from parity */
     uint64_t remnant_count; /* see xl_quorum.h */
+    /* Seen so far, on any lane: */
+    _Atomic bool key_has_matched, key_has_failed; /* the master key, on an encrypted item */
+    _Atomic uint32_t parities; /* bit M: MinIO chose M parity shards for some version */
 };
 
 /* NULL: the service is a server. */
@@ -57,5 +60,7 @@ enum err drive_source_misread(struct io *io, struct remote *remote, size_t index
                               struct misreading *out_misreading);
 /* About the version that `remote`, which can also be a server, has just read to its end. */
 struct drive_evidence drive_source_evidence(const struct remote *remote);
-/* Read the file `path` below .minio.sys into remote->body. ERR_NOT_FOUND. */
-enum err drive_source_system_file(struct io *io, struct remote *remote, const char *path);
+/* Read the configuration file `path` below .minio.sys, and decrypt it with the master key or the
+ * service's credentials. *out_file is NULL if it is not JSON. ERR_NOT_FOUND. */
+enum err drive_source_config_file(struct io *io, struct remote *remote, const char *path,
+                                  json_t **out_file);

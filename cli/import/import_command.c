@@ -282,6 +282,8 @@ static enum err set_destination(struct settings *settings, char **out_access_key
     if (import->source.access_key == NULL) /* of drives: MinIO's root usually keeps its name */
         import->source.access_key = destination->access_key;
     destination->secret_key = import->admin.credentials + import->admin.user_bytes + 1;
+    if (settings->from_drives && import->source.secret_key == NULL)
+        import->source.secret_key = destination->secret_key;
     return OK;
 }
 

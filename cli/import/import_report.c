@@ -72,6 +72,18 @@ void import_report_note(struct import_report *report, enum finding kind, const c
         print_findings(report);
 }
 
+void import_report_warn(struct import_report *report, const char *text)
+{
+    if (report->channel == REPORT_LOG)
+        log_warn("import: %s", text);
+    if (report->channel != REPORT_TERMINAL)
+        return;
+    report->lines.max = 2 * LINES_BYTES;
+    bytes_append_text(&report->lines, "  warning  ");
+    append_printable(&report->lines, text);
+    bytes_append_byte(&report->lines, '\n');
+}
+
 uint64_t import_report_missing(const struct import_report *report)
 {
     return report->findings[FINDING_FAILED] + report->findings[FINDING_SKIPPED];

@@ -48,6 +48,8 @@ struct import_report {
 void import_report_note(struct import_report *report, enum finding kind, const char *subject,
                         const char *key, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
+/* Report a weakness of the destination. It is no finding, so the exit status stays the same. */
+void import_report_warn(struct import_report *report, const char *text);
 /* Print one line of progress; on a terminal, it replaces the previous one. */
 void import_report_show(const struct import_report *report, uint64_t elapsed_ns);
 /* The findings that make an import incomplete. */

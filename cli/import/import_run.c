@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "drive_config.h"
 #include "drive_iam.h"
 #include "drive_source.h"
 #include "iam_copy.h"
@@ -255,8 +256,10 @@ static void copy_all(struct io *io, struct run *run)
     struct import *import = run->import;
     record_beginning(io, run);
     import->report.buckets = json_array_size(run->buckets);
-    if (drives_of(&import->source) != NULL)
+    if (drives_of(&import->source) != NULL) {
+        drive_config_check(io, import, run->selection->iam != NULL);
         create_kms_key(io, import);
+    }
     if (!run->selection->only_creates)
         copy_users(io, import, run->selection->iam);
     uint64_t missing_users =
@@ -269,6 +272,8 @@ static void copy_all(struct io *io, struct run *run)
         import_report_note(&import->report, FINDING_FAILED, "MinIO", NULL,
                            "it has used the drives during the import; stop it and import again "
                            "with --delete");
+    if (drives_of(&import->source) != NULL)
+        drive_config_compare_parity(io, import);
     if (selects_all_buckets(run->selection) && !run->selection->only_creates)
         record(io, import, "", "", outcome_since(import, missing_users));
     run->status =
@@ -291,6 +296,8 @@ static void repair_all(struct io *io, struct run *run)
     if (import->etags.lacks_misread)
         import_report_note(&import->report, FINDING_UNSURE, "MinIO", NULL,
                            "too many versions were misread to find all later copies of them");
+    if (drives_of(&import->source) != NULL)
+        drive_config_compare_parity(io, import);
     run->status = import_report_finish_repair(&import->report);
     bool is_decided = run->status == 0 || import->report.findings[FINDING_DAMAGED] > 0;
     if (is_decided &&

@@ -9,6 +9,7 @@
 #include "mc_crypto.h"
 
 #include <jansson.h>
+#include <openssl/evp.h>
 
 enum {
     DARE_HEADER_BYTES = 16,
@@ -134,7 +135,29 @@ static void append_context(struct bytes *out, json_t *context)
     bytes_append_byte(out, '}');
 }
 
-/* A sealed data key is its ciphertext, an IV and a nonce; older releases wrote them as JSON. */
+/* HChaCha20 (draft-irtf-cfrg-xchacha §2.2), which libcrypto lacks: the first and last rows of a
+ * ChaCha20 block, without the final addition of the initial state. */
+static bool hchacha20(const uint8_t key[AEAD_KEY_BYTES], const uint8_t iv[KMS_IV_BYTES],
+                      uint8_t out[AEAD_KEY_BYTES])
+{
+    static const uint8_t constants[] = "expand 32-byte k";
+    uint8_t block[64] = {0};
+    int bytes = 0;
+    EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
+    assert(context != NULL);
+    bool is_available = EVP_EncryptInit_ex(context, EVP_chacha20(), NULL, key, iv) == 1 &&
+                        EVP_EncryptUpdate(context, block, &bytes, block, sizeof block) == 1;
+    EVP_CIPHER_CTX_free(context);
+    for (size_t i = 0; i < KMS_IV_BYTES; i += 4) {
+        store_u32(out + i, load_u32(block + i) - load_u32(constants + i));
+        store_u32(out + 16 + i, load_u32(block + 48 + i) - load_u32(iv + i));
+    }
+    explicit_bzero(block, sizeof block);
+    return is_available;
+}
+
+/* A sealed data key is its ciphertext, an IV and a nonce; older releases wrote them as JSON, and
+ * used ChaCha20 on processors without AES instructions. */
 static enum err open_data_key(const struct minio_master_key *master, struct slice base64,
                               json_t *context, uint8_t out_key[AEAD_KEY_BYTES])
 {
@@ -153,10 +176,14 @@ static enum err open_data_key(const struct minio_master_key *master, struct slic
         return FAIL(ERR_MISMATCH, "no master key, or a data key of another service");
     const uint8_t *iv = sealed.data + SEALED_KEY_BYTES;
     uint8_t key[AEAD_KEY_BYTES];
-    hmac_sha256(slice_of(master->bytes, AEAD_KEY_BYTES), slice_of(iv, KMS_IV_BYTES), key);
+    bool is_aes = !slice_equal_text(text_of(fields, "aead"), "ChaCha20Poly1305");
+    if (is_aes)
+        hmac_sha256(slice_of(master->bytes, AEAD_KEY_BYTES), slice_of(iv, KMS_IV_BYTES), key);
+    else if (!hchacha20(master->bytes, iv, key))
+        return FAIL(ERR_MISMATCH, "libcrypto has no ChaCha20");
     append_context(&associated, context);
-    if (!aead_open(AEAD_AES_GCM, key, iv + KMS_IV_BYTES, bytes_slice(&associated),
-                   slice_of(sealed.data, SEALED_KEY_BYTES), out_key))
+    if (!aead_open(is_aes ? AEAD_AES_GCM : AEAD_CHACHA20_POLY1305, key, iv + KMS_IV_BYTES,
+                   bytes_slice(&associated), slice_of(sealed.data, SEALED_KEY_BYTES), out_key))
         return FAIL(ERR_MISMATCH, "the data key has another master key");
     return OK;
 }
@@ -234,11 +261,32 @@ enum err minio_config_decrypt(const struct minio_master_key *master, const char 
     json_auto_t *fields = parse_json(decode_raw(&in, decode_u32(&in)));
     json_auto_t *context = json_pack("{s:s+}", ".minio.sys", ".minio.sys/", path);
     uint8_t key[AEAD_KEY_BYTES];
-    TRY(open_data_key(master, text_of(fields, "kmskey"), context, key));
+    json_auto_t *early_context = json_pack("{s:s}", ".minio.sys", path);
+    if (open_data_key(master, text_of(fields, "kmskey"), context, key) != OK)
+        TRY(open_data_key(master, text_of(fields, "kmskey"), early_context, key));
     bool is_aes = slice_equal_text(text_of(fields, "algorithm"), "AES-256-GCM");
     struct mc_header header = {.suite = is_aes ? MC_ARGON2_AES_GCM : MC_ARGON2_CHACHA20};
     size_t bytes = 0;
     if (text_parse_base64(text_of(fields, "nonce"), header.nonce, MC_NONCE_BYTES, &bytes) != OK)
         return FAIL(ERR_MISMATCH, "malformed nonce");
     return mc_decrypt_fragments(&header, key, in.rest, out) == OK ? OK : ERR_MISMATCH;
+}
+
+bool minio_config_needs_master_key(struct slice file)
+{
+    return file.bytes > 0 && file.data[0] == CONFIG_FORMAT &&
+           slice_starts_with(slice_skip(file, 1 + sizeof(uint32_t)), SLICE_LITERAL("{\"keyid\""));
+}
+
+/* A message of MinIO's admin protocol. */
+enum err minio_config_decrypt_as_root(const char *user, const char *password, struct slice file,
+                                      struct bytes *out)
+{
+    struct mc_header header;
+    uint8_t key[MC_KEY_BYTES];
+    TRY(mc_header_parse(file, &header));
+    char *pair = mem_format("%s:%s", user, password);
+    enum err err = mc_derive_key(&header, slice_of_text(pair), key);
+    secret_free(pair);
+    return err == OK ? mc_decrypt(&header, key, file, out) : err;
 }

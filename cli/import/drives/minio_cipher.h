@@ -46,3 +46,9 @@ enum err dare_decrypt(const uint8_t key[AEAD_KEY_BYTES], uint32_t number, bool i
 /* Append the plaintext of the configuration file `path` below .minio.sys. ERR_MISMATCH. */
 enum err minio_config_decrypt(const struct minio_master_key *master, const char *path,
                               struct slice file, struct bytes *out);
+/* Whether an encrypted configuration file is of that kind. */
+bool minio_config_needs_master_key(struct slice file);
+/* The other kind: until April 2021, MinIO encrypted these files with root's credentials. Takes
+ * about 0.1 s. Errors: mc_crypto.h. */
+enum err minio_config_decrypt_as_root(const char *user, const char *password, struct slice file,
+                                      struct bytes *out);

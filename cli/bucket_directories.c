@@ -2,6 +2,7 @@
 #include "bucket_directories.h"
 
 #include "base/drive_path.h"
+#include "base/housekeeping.h"
 #include "base/log.h"
 #include "data_directory.h"
 #include "s3/name.h"
@@ -59,7 +60,7 @@ static void consider(const char *directory, const char *name, bool has_minio, st
 {
     AUTO_STRING path = mem_format("%s/%s", directory, name);
     AUTO_STRING minio_settings = mem_format("%s/.minio.sys/buckets/%s", directory, name);
-    if (name[0] == '.' || strcmp(name, "lost+found") == 0 || !is_directory(path))
+    if (name[0] == '.' || is_housekeeping_name(slice_of_text(name)) || !is_directory(path))
         return;
     bool is_empty = data_directory_looks_empty(path);
     if (has_minio && (!is_empty || is_directory(minio_settings)))

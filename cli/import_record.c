@@ -2,6 +2,7 @@
 #include "import_record.h"
 
 #include "base/drive_path.h"
+#include "base/housekeeping.h"
 #include "base/log.h"
 #include "data_directory.h"
 #include "minio_activity.h"
@@ -169,11 +170,15 @@ static bool has_xl_meta(const char *directory)
 {
     char *const roots[] = {(char *)(uintptr_t)directory, NULL};
     FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT, NULL);
-    const FTSENT *entry = NULL;
+    FTSENT *entry = NULL;
     bool found = false;
     for (unsigned i = 0;
-         tree != NULL && !found && i < SEARCH_ENTRIES_MAX && (entry = fts_read(tree)) != NULL; i++)
+         tree != NULL && !found && i < SEARCH_ENTRIES_MAX && (entry = fts_read(tree)) != NULL;
+         i++) {
         found = strcmp(entry->fts_name, "xl.meta") == 0;
+        if (entry->fts_level == 1 && is_housekeeping_name(slice_of_text(entry->fts_name)))
+            (void)fts_set(tree, entry, FTS_SKIP); /* the arguments are valid */
+    }
     if (tree != NULL)
         (void)fts_close(tree); /* it was only read */
     return found;

@@ -1,8 +1,10 @@
 /* The front of `struct io`: arguments are checked, operations and messages are made, fibers wait.
  */
 #include "runtime/io.h"
+#include "base/housekeeping.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text_list.h"
 #include "scheduler.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -525,7 +527,8 @@ enum err io_rename(struct io *io, const char *from, const char *to)
     return operation_run(io, &operation);
 }
 
-enum err io_list_directory(struct io *io, const char *path, struct bytes *out_names)
+static enum err list_directory(struct io *io, const char *path, bool lists_all,
+                               struct bytes *out_names)
 {
     assert(out_names->bytes <= out_names->max);
     AUTO(io_operation) operation = NULL;
@@ -533,10 +536,18 @@ enum err io_list_directory(struct io *io, const char *path, struct bytes *out_na
     size_t room = out_names->max - out_names->bytes;
     operation->names.max = room > 0 ? room : 1; /* no name fits in 1, and 0 is not a maximum */
     TRY(operation_run(io, &operation));
-    if (operation->names.bytes > 0)
-        bytes_append(out_names, bytes_slice(&operation->names));
+    TEXT_LIST_EACH (name, &operation->names) {
+        if (lists_all || !is_housekeeping_name(slice_of_text(name)))
+            text_list_append(out_names, name);
+    }
     assert(!out_names->overflow);
     return OK;
+}
+
+/* Others' entries must not be taken for damage or for foreign data. */
+enum err io_list_directory(struct io *io, const char *path, struct bytes *out_names)
+{
+    return list_directory(io, path, false, out_names);
 }
 
 enum err io_space(struct io *io, const char *path, struct space_info *out_space)
@@ -596,7 +607,7 @@ static enum err remove_contents(struct io *io, const char *path, unsigned depth)
     if (depth == TREE_DEPTH_MAX)
         return FAIL(ERR_LIMIT, "directory tree is too deep path=%s", path);
     AUTO_VALUE(bytes) names = {.max = TREE_NAMES_BYTES_MAX};
-    TRY(io_list_directory(io, path, &names));
+    TRY(list_directory(io, path, true, &names));
     for (size_t at = 0; at < names.bytes;) {
         const char *name = (const char *)names.data + at;
         at += strlen(name) + 1;

@@ -2,6 +2,7 @@
 #include "data_directory.h"
 
 #include "base/drive_path.h"
+#include "base/housekeeping.h"
 
 #include <dirent.h>
 #include <sys/stat.h>
@@ -26,7 +27,8 @@ bool data_directory_looks_empty(const char *path)
     if (directory == NULL)
         return false;
     const struct dirent *entry = readdir(directory);
-    while (entry != NULL && entry->d_name[0] == '.')
+    while (entry != NULL &&
+           (entry->d_name[0] == '.' || is_housekeeping_name(slice_of_text(entry->d_name))))
         entry = readdir(directory);
     bool is_empty = entry == NULL;
     (void)closedir(directory); /* only read */
@@ -41,7 +43,8 @@ static bool holds_only_buckets(const char *path)
     bool found = false;
     for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
         const char *name = entry->d_name;
-        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, "lost+found") == 0)
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
+            is_housekeeping_name(slice_of_text(name)))
             continue;
         AUTO_STRING inner = mem_format("%s/%s", path, name);
         found = name[0] != '.' && data_directory_looks_empty(inner);

@@ -103,10 +103,10 @@ static bool is_note(const char *name)
     return found;
 }
 
-/* What an interrupted format leaves, and what a new file system has. */
+/* What an interrupted format leaves. */
 static bool counts_as_empty(const char *name)
 {
-    return strcmp(name, "lost+found") == 0 || strcmp(name, "superblock.new") == 0 || is_note(name);
+    return strcmp(name, "superblock.new") == 0 || is_note(name);
 }
 
 /* What an opening drive and a metadata replica make before anything is in it. A directory that was

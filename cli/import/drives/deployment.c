@@ -5,6 +5,7 @@
 #include "confined.h"
 #include "minio_activity.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -183,6 +184,16 @@ static bool bucket_exists(const struct deployment *deployment, const char *name)
     return false;
 }
 
+/* MinIO serves no other directory, so this leaves out those of a NAS, such as @eaDir. */
+static bool can_be_bucket(const char *name)
+{
+    for (const char *c = name; *c != '\0'; c++) {
+        if (!isalnum((unsigned char)*c) && (c == name || strchr(".-_:", *c) == NULL))
+            return false;
+    }
+    return true;
+}
+
 /* A symbolic link is included, so that the walk reports it. */
 static enum err add_directories(const struct minio_drive *drive, json_t *found)
 {
@@ -191,8 +202,7 @@ static enum err add_directories(const struct minio_drive *drive, json_t *found)
     if (directory == NULL)
         return ERR_IO;
     for (const struct dirent *entry; (entry = confined_readdir(directory)) != NULL;) {
-        if ((entry->d_type == DT_DIR || entry->d_type == DT_LNK) && entry->d_name[0] != '.' &&
-            strcmp(entry->d_name, "lost+found") != 0)
+        if ((entry->d_type == DT_DIR || entry->d_type == DT_LNK) && can_be_bucket(entry->d_name))
             (void)json_object_set_new_nocheck(found, entry->d_name, json_null());
     }
     int error = errno;

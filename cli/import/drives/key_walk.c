@@ -1,6 +1,7 @@
 /* See key_walk.h. */
 #include "key_walk.h"
 
+#include "base/housekeeping.h"
 #include "base/mem.h"
 #include "confined.h"
 #include "stored_key.h"
@@ -8,6 +9,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <unistd.h>
 
 enum { DEPTH_MAX = KEY_WALK_PATH_BYTES_MAX / 2 + 1, CAUSE_BYTES_MAX = 600 };
 
@@ -49,9 +51,34 @@ void key_walk_free(struct key_walk *walk)
     mem_free(walk);
 }
 
+/* Objects can have such names too, so the walk enters these directories. It only passes in silence
+ * over what MinIO cannot have written there. */
+static bool is_in_housekeeping(const struct key_walk *walk)
+{
+    for (struct slice rest = slice_of_text(walk->path); rest.bytes > 0;) {
+        if (is_housekeeping_name(slice_take_field(&rest, '/')))
+            return true;
+    }
+    return false;
+}
+
+/* File servers store the attributes of a file in an AppleDouble file (RFC 1740) of a like name. */
+static bool is_sidecar(const struct key_walk *walk, DIR *directory, const char *name)
+{
+    uint8_t magic[4];
+    int file = is_in_housekeeping(walk) ? confined_open(dirfd(directory), name) : -1;
+    if (file < 0)
+        return false;
+    bool is_read = confined_pread(file, magic, sizeof magic, 0);
+    (void)close(file); /* it was only read */
+    return is_read && memcmp(magic, "\x00\x05\x16\x07", sizeof magic) == 0;
+}
+
 static enum err leave_out(struct key_walk *walk, enum err err, const char *cause,
                           const char *remedy)
 {
+    if (err == ERR_UNSUPPORTED && is_in_housekeeping(walk))
+        return OK;
     (void)snprintf(walk->key, sizeof walk->key, "%s", walk->path);
     (void)snprintf(walk->cause, sizeof walk->cause, "cannot read it on %.300s: %s; %s",
                    walk->drive->path, cause, remedy);
@@ -76,7 +103,9 @@ static enum err descend(struct key_walk *walk, int parent, const char *name)
                          "move it elsewhere");
     DIR *directory = confined_opendir(parent, name);
     if (directory == NULL)
-        return leave_out_unreadable(walk);
+        return errno == EACCES && is_housekeeping_name(slice_of_text(name))
+                   ? OK
+                   : leave_out_unreadable(walk);
     assert(walk->depth < DEPTH_MAX);
     walk->levels[walk->depth++] =
         (struct level){.directory = directory, .path_bytes = strlen(walk->path)};
@@ -172,7 +201,8 @@ static enum err step(struct key_walk *walk)
         return end_directory(walk);
     level->has_entries = true;
     if (entry->d_type == DT_REG && !walk->deployment->is_fs) {
-        bool is_key = is_metadata_file(entry->d_name) && !level->has_key && level->path_bytes > 0;
+        bool is_key = is_metadata_file(entry->d_name) && !level->has_key && level->path_bytes > 0 &&
+                      !is_sidecar(walk, level->directory, entry->d_name);
         level->has_key |= is_key;
         return is_key ? visit_key(walk) : OK;
     }
@@ -182,6 +212,9 @@ static enum err step(struct key_walk *walk)
         return descend(walk, dirfd(level->directory), entry->d_name);
     if (entry->d_type != DT_REG)
         return leave_out_link(walk);
+    if (strcmp(walk->bucket, MINIO_SYSTEM_BUCKET) == 0 &&
+        is_sidecar(walk, level->directory, entry->d_name))
+        return OK; /* in a bucket, MinIO served it as an object */
     (void)snprintf(walk->key, sizeof walk->key, "%s", walk->path);
     return OK;
 }

@@ -197,11 +197,10 @@ static enum err use_root(struct server_options *options, const struct command *c
         return OK;
     }
     if (given.user == NULL || given.password == NULL ||
-        !credentials_are_valid(given.user, given.password))
-        return command_refuse(command,
-                              "cannot use the root credentials: MINIO_ROOT_USER needs 3 to 128 "
-                              "printable characters without spaces, '/', ',' and '=', and "
-                              "MINIO_ROOT_PASSWORD " SECRET_KEY_RULE);
+        !credentials_are_valid_for_root(given.user, given.password))
+        return command_refuse(
+            command, "cannot use the root credentials: MINIO_ROOT_USER needs " ROOT_USER_RULE
+                     ", and MINIO_ROOT_PASSWORD " SECRET_KEY_RULE);
     options->root_user = given.user;
     options->root_password = given.password;
     options->root_is_minios = true;
@@ -231,6 +230,17 @@ static enum err use_defaults(struct server_options *options, struct command_line
     return use_root(options, line->command);
 }
 
+/* MinIO ignores white space around a value, such as the newline in many a Kubernetes secret. */
+static const char *trim_credential(const char *text)
+{
+    struct slice value = secret_trim(slice_of_text(text));
+    if (text == NULL || value.bytes == 0)
+        return text;
+    char *trimmed = (char *)(uintptr_t)value.data; /* in the environment, or a secure copy */
+    trimmed[value.bytes] = '\0';
+    return trimmed;
+}
+
 enum err minio_options_apply(struct server_options *options, struct command_line *line)
 {
     if (options->quiet)
@@ -238,6 +248,8 @@ enum err minio_options_apply(struct server_options *options, struct command_line
     TRY(use_certificates(options, line));
     TRY(use_authorities(options, line->command));
     TRY(minio_variables_apply(options, line));
+    options->initial_root.user = trim_credential(options->initial_root.user);
+    options->initial_root.password = trim_credential(options->initial_root.password);
     return options->acts_as_minio ? use_defaults(options, line) : OK;
 }
 

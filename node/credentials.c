@@ -31,14 +31,30 @@ static bool is_key(const char *text)
 }
 
 /* Spaces at either end would be lost in a secret file. */
-static bool is_secret(const char *text)
+static bool is_printable(const char *text, size_t bytes_min)
 {
     size_t bytes = strlen(text);
     for (size_t i = 0; i < bytes; i++)
         if (iscntrl((unsigned char)text[i]))
             return false;
-    return bytes >= SECRET_KEY_CHARACTERS_MIN && bytes <= CREDENTIAL_CHARACTERS_MAX &&
-           text[0] != ' ' && text[bytes - 1] != ' ' && s3_utf8_valid(slice_of(text, bytes));
+    return bytes >= bytes_min && bytes <= CREDENTIAL_CHARACTERS_MAX && text[0] != ' ' &&
+           text[bytes - 1] != ' ' && s3_utf8_valid(slice_of(text, bytes));
+}
+
+static bool is_secret(const char *text)
+{
+    return is_printable(text, SECRET_KEY_CHARACTERS_MIN);
+}
+
+/* As lenient as MinIO. A comma would end the credential in an Authorization header. */
+static bool is_root_key(const char *text)
+{
+    return is_printable(text, ACCESS_KEY_CHARACTERS_MIN) && strchr(text, ',') == NULL;
+}
+
+bool credentials_are_valid_for_root(const char *user, const char *password)
+{
+    return is_root_key(user) && is_secret(password);
 }
 
 bool credentials_are_valid(const char *user, const char *password)
@@ -56,10 +72,8 @@ static enum err check_variables(const char *prefix, const char *user, const char
     }
     if (user == NULL)
         return OK;
-    if (!is_key(user)) {
-        log_error("credentials: %s_ROOT_USER must be 3 to 128 printable characters without "
-                  "spaces, '/', ',' and '='",
-                  prefix);
+    if (!is_root_key(user)) {
+        log_error("credentials: %s_ROOT_USER must be " ROOT_USER_RULE, prefix);
         return ERR_INVALID;
     }
     if (!is_secret(password)) {

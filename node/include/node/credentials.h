@@ -43,5 +43,7 @@ void credentials_make(struct io *io, struct identity *identity);
 #define SECRET_KEY_RULE "8 to 128 bytes of printable text, with no space at either end"
 /* An access key has 3..128 printable ASCII characters other than space, '/', ',' and '='. */
 bool credentials_are_valid(const char *user, const char *password);
+#define ROOT_USER_RULE "3 to 128 bytes of printable text, with no comma and no space at either end"
+bool credentials_are_valid_for_root(const char *user, const char *password);
 /* The same of what the operator gave, or nothing. ERR_INVALID says what is wrong in the log. */
 enum err credentials_check(const char *user, const char *password);

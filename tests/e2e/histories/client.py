@@ -18,9 +18,8 @@ class Fault(Exception):
 
 def must(response):
     if response.status >= 300:
-        raise Fault(
-            f"{response.request}: {response.headers.get('server', 'MinIO')} responds {response.status} {response.body[:300]!r}"
-        )
+        server = response.headers.get("server", "MinIO")
+        raise Fault(f"{response.request}: {server} responds {response.status} {response.body[:300]!r}")
     return response
 
 

@@ -54,6 +54,8 @@ class History:
                 pending += population.job * (period == job_at) + population.changes * (period == changes_at)
                 pending = self.administer(root, pending)
                 writer.run(root, STEPS // periods)
+        # A command that has never worked is no part of the set-up.
+        population.job = [command for command in population.job if command not in pending]
 
     def faults(self):
         """Yields the kind and the text of each fault."""

@@ -73,7 +73,10 @@ class Identity:
     sources: list  # the names of all that its rights come from: itself, its parent, groups and policies
     keys: tuple = ()
     claims: dict | None = None
-    limit: list = ()  # the statements of its session policy
+    limit: list = ()  # the statements of its session policy, which is then the last of the sources
+
+    def without_limit(self):
+        return dataclasses.replace(self, limit=(), sources=self.sources[:-1])
 
     def sign_in(self, url, provider):
         """A client, or None if the server refuses the key or a session. More tries would be throttled."""

@@ -3,12 +3,17 @@
 from .matrix import decide
 from .report import explains
 
+REFUSED = "refuses to sign in"
+
 
 def compare_rights(minio, shale, provider, population, matrix, report, counts):
     """Yields the kind and the text of each fault."""
     for identity, rows in matrix:
-        old, new = (identity.sign_in(root.url, provider) for root in (minio, shale))
-        faults = {}
+        if (old := identity.sign_in(minio.url, provider)) is None and identity.limit:
+            # The newest MinIO rejects NotAction, and the oldest NotResource. The caller is free to omit the policy.
+            identity = identity.without_limit()
+            old = identity.sign_in(minio.url, provider)
+        new, faults = identity.sign_in(shale.url, provider), {}
         for row in rows:
             statuses = decide(minio, old, row), decide(shale, new, row)
             before, after = (status != 403 for status in statuses)
@@ -19,7 +24,7 @@ def compare_rights(minio, shale, provider, population, matrix, report, counts):
             if before and any(explains(line, population, identity, row) for line in report):
                 counts["reported losses"] += 1
             else:
-                text = f"{row} (MinIO {statuses[0]}, Shale {statuses[1] if new else 'refuses to sign in'})"
+                text = f"{row} (MinIO {statuses[0] if old else REFUSED}, Shale {statuses[1] if new else REFUSED})"
                 faults.setdefault("gained right" if after else "lost right", []).append(text)
         for kind, texts in faults.items():
             more = f" and {len(texts) - 2} more" if len(texts) > 2 else ""

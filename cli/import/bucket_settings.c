@@ -5,10 +5,10 @@
 #include "base/mem.h"
 #include "equivalence.h"
 #include "foreign_policy.h"
-#include "minio_policy.h"
 #include "properties.h"
+#include "s3/minio_policy.h"
 #include "s3/name.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 #include <inttypes.h>
 

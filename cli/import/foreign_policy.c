@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "s3/policy.h"
 #include "s3/policy_key.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 /* Whether the key has other values here than at the source, or none. */
 static bool is_bound(struct slice name)

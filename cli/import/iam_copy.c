@@ -4,10 +4,10 @@
 #include "base/mem.h"
 #include "equivalence.h"
 #include "ldap_copy.h"
-#include "minio_policy.h"
 #include "s3/date.h"
+#include "s3/minio_policy.h"
+#include "s3/statement.h"
 #include "s3/uri.h"
-#include "statement.h"
 
 #define ROOT_ACCOUNTS_USER "root-service-accounts" /* as for `mc admin accesskey create` */
 

@@ -5,7 +5,7 @@
 #include "drive_source.h"
 #include "gateway/external_identity.h"
 #include "ldap_groups.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 /* Stands for a policy that has a Deny and cannot be imported. */
 #define DENY_ALL "import-denied"

@@ -3,7 +3,7 @@
 #include "foreign_policy.h"
 #include "history.h"
 #include "iam_export.h"
-#include "minio_policy.h"
+#include "s3/minio_policy.h"
 
 #include <assert.h>
 

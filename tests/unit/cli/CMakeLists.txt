@@ -5,7 +5,7 @@ shale_unit_test(minio_drives USES base cli_minio_drives PkgConfig::ISAL)
 target_compile_definitions(test_minio_drives PRIVATE
     SAMPLE="${PROJECT_SOURCE_DIR}/tests/e2e/minio_sample.tar.gz")
 shale_unit_test(minio_policy USES base cli_import)
-shale_unit_test(minio_statement USES base cli_import s3)
+target_include_directories(test_minio_policy PRIVATE ${PROJECT_SOURCE_DIR}/gateway/s3)
 shale_unit_test(samples USES base cli_bench)
 shale_unit_test(offline USES offline erasure runtime base PRIVATE storaged)
 target_include_directories(test_offline PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/storaged)

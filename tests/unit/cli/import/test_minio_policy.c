@@ -1,6 +1,6 @@
 /* The form of translated policies, and the cases that test_import_minio.py does not compare with a
  * real MinIO. */
-#include "minio_policy.h"
+#include "s3/minio_policy.h"
 
 #include "base/mem.h"
 #include "equivalence.h"

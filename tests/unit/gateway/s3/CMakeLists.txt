@@ -7,3 +7,5 @@ endforeach()
 target_compile_definitions(test_policy_manual PRIVATE
     AUTHORIZATION_MANUAL="${PROJECT_SOURCE_DIR}/docs/reference/authorization.md")
 shale_unit_test(web_token_forms USES s3 base PkgConfig::CRYPTO)
+shale_unit_test(minio_statement USES base s3 PkgConfig::JANSSON)
+target_include_directories(test_minio_statement PRIVATE ${PROJECT_SOURCE_DIR}/gateway/s3)

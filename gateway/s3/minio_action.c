@@ -2,7 +2,7 @@
 #include "minio_action.h"
 
 #include "s3/policy.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 #include <assert.h>
 

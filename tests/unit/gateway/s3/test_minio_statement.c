@@ -3,7 +3,7 @@
 #include "minio_condition.h"
 #include "minio_resource.h"
 #include "s3/policy.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/slice.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 static bool has_wildcard(const char *pattern)
 {

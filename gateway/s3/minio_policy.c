@@ -1,14 +1,14 @@
-/* See minio_policy.h. For each action that a statement covers, the translation works out a *body*:
+/* See s3/minio_policy.h. For each action that a statement covers, the translation works out a *body*:
  * the statement without its actions, with the resources and conditions that this action needs.
  * Actions with equal bodies then share a statement, so that most statements remain one. */
-#include "minio_policy.h"
+#include "s3/minio_policy.h"
 
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "minio_condition.h"
 #include "minio_resource.h"
 #include "s3/policy.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 #define USER_VARIABLE "${aws:username}"
 

@@ -1,5 +1,5 @@
-/* See statement.h. */
-#include "statement.h"
+/* See s3/statement.h. */
+#include "s3/statement.h"
 
 #include "base/mem.h"
 

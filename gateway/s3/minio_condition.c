@@ -3,7 +3,7 @@
 
 #include "base/slice.h"
 #include "s3/policy_key.h"
-#include "statement.h"
+#include "s3/statement.h"
 
 static bool matches_empty(const char *comparison, const json_t *values)
 {

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "console_listener.h"
 #include "extra_listeners.h"
+#include "gateway/cluster_dialect.h"
 #include "gateway/http.h"
 #include "gateway/http_transport.h"
 #include "gateway/proxy_filter.h"
@@ -318,6 +319,21 @@ static enum err import(struct io *io, struct server *server, startup_import_fn *
     return err;
 }
 
+/* Before any policy arrives. A server that cannot write must still serve reads. */
+static enum err choose_dialect(struct io *io, const struct server *server, struct node *node)
+{
+    const struct startup_import *startup = &server->import;
+    if (!server->options->acts_as_minio && !startup->is_due &&
+        startup->record.state == IMPORT_NOT_BEGUN)
+        return OK;
+    enum err err = cluster_dialect_default_to_minio(io, node_meta_client(node));
+    if (err != OK)
+        log_error("server: cannot choose MinIO's dialect of policies: %s; restart, or run `shale "
+                  "admin policy dialect minio`",
+                  err_text(err));
+    return startup->is_due ? err : OK;
+}
+
 static enum err run_node(struct io *io, struct server *server, const struct http_server *admin)
 {
     const struct server_options *options = server->options;
@@ -382,6 +398,8 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     server->admin.releases_node = false;
     struct spare_memory *spare = NULL;
     enum err err = spare_memory_start(io, node_gateway(node), &spare);
+    if (err == OK)
+        err = choose_dialect(io, server, node);
     if (err == OK)
         err = import(io, server, startup_import_begin);
     if (err == OK)

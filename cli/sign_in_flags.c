@@ -182,7 +182,7 @@ static bool are_policy_names(const char *list)
 {
     for (struct slice rest = slice_of_text(list); rest.bytes > 0;) {
         struct slice name = slice_take_field(&rest, ',');
-        if (!permissions_name_is_valid(slice_trim(name)))
+        if (!permissions_policy_name_is_valid(slice_trim(name)))
             return false;
     }
     return true;

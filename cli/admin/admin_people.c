@@ -97,6 +97,12 @@ static int show_policies(const json_t *answer, FILE *out)
     return 0;
 }
 
+static int show_dialect(const json_t *answer, FILE *out)
+{
+    fputs(strcmp(text_of(answer, "dialect"), "minio") == 0 ? "minio\n" : "aws\n", out);
+    return 0;
+}
+
 static int show_policy(const json_t *answer, FILE *out)
 {
     (void)json_dumpf(answer, out, JSON_INDENT(2));
@@ -294,7 +300,12 @@ int admin_policy(struct admin_run *run)
     if (run->word_count == 1)
         return admin_get(run, "/access", show_policies);
     if (run->word_count == 2)
-        return ADMIN_USAGE;
+        return is_verb(run, "dialect") ? admin_get(run, "/access", show_dialect) : ADMIN_USAGE;
+    if (is_verb(run, "dialect")) {
+        bytes_append_text(&target, "/access/dialect");
+        add_words(&target, "dialect", run, 2);
+        return post(run, &target, show_nothing);
+    }
     if (is_verb(run, "remove"))
         return remove_one(run, "policy");
     bytes_append_text(&target, "/access/policy");

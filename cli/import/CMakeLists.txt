@@ -6,7 +6,7 @@ shale_module(cli_import
             drive_iam.c drive_object.c
             drive_session.c drive_settings.c drive_source.c equivalence.c foreign_policy.c
             history.c iam_copy.c iam_export.c import_command.c import_report.c import_run.c
-            key_sync.c listing.c
+            key_sync.c listing.c policy_copy.c
             origin.c properties.c version_copy.c witness.c
             drive_misread.c known_etags.c repair.c
             ldap_copy.c

@@ -5,9 +5,10 @@
 #include "base/mem.h"
 #include "equivalence.h"
 #include "foreign_policy.h"
+#include "policy_copy.h"
 #include "properties.h"
-#include "s3/minio_policy.h"
 #include "s3/name.h"
+#include "s3/policy_dialect.h"
 #include "s3/statement.h"
 
 #include <inttypes.h>
@@ -67,6 +68,7 @@ static const struct setting unsupported[] = {
 struct document {
     struct s3_reply xml;
     json_t *json;
+    bool is_of_minio; /* the dialect of a policy */
 };
 
 static void document_deinit(struct document *document)
@@ -102,11 +104,15 @@ static enum err read_setting(struct io *io, struct bucket_job *job, struct remot
         (err == ERR_NOT_FOUND && strcmp(remote->code, "NoSuchBucket") != 0))
         return OK;
     TRY(err);
+    document->is_of_minio =
+        remote->service->is_minio ||
+        slice_equal_text(remote_header(remote, S3_POLICY_DIALECT_HEADER), "minio");
     /* A service that does not know the subresource can respond with a listing. */
     if (setting->root == NULL)
         document->json = json_loadb((const char *)remote->body.data, remote->body.bytes, 0, NULL);
     else if (s3_reply_is(remote->reply.root, setting->root))
         document->xml = s3_reply_parse(bytes_slice(&remote->body));
+    (void)json_object_del(document->json, S3_POLICY_DIALECT); /* it is mostly absent */
     return OK;
 }
 
@@ -447,15 +453,16 @@ static void note_statements(struct bucket_job *job, enum finding kind, const jso
 static bool translate_policy(struct bucket_job *job, struct document *document)
 {
     const struct service *source = &job->import->source;
-    if (document->json == NULL || source->is_shale)
+    if (document->json == NULL || (source->is_shale && !document->is_of_minio))
         return true;
     json_auto_t *original = document->json;
     json_auto_t *notes = json_array();
     json_auto_t *open = json_array();
     enum minio_policy_kind kind =
         job->versioned ? MINIO_POLICY_OF_VERSIONED_BUCKET : MINIO_POLICY_OF_BUCKET;
-    document->json = source->is_minio ? minio_policy_translate(original, kind, notes)
-                                      : foreign_policy_translate(original, job->name, notes, open);
+    document->json = document->is_of_minio
+                         ? policy_copy_form(job->import->dialect, original, kind, notes)
+                         : foreign_policy_translate(original, job->name, notes, open);
     note_statements(job, FINDING_DIFFERS, notes);
     note_statements(job, FINDING_PUBLIC, job->lists_public_policy ? open : NULL);
     if (document->json == NULL) {
@@ -496,11 +503,16 @@ static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete
     AUTO_VALUE(document) found = {0};
     TRY(read_setting(io, job, &import->main.source, &policy, &wanted));
     TRY(read_setting(io, job, &import->main.destination, &policy, &found));
+    bool is_translated =
+        wanted.is_of_minio && !import->replace_settings &&
+        policy_copy_is_translation(wanted.json, MINIO_POLICY_OF_BUCKET, found.json);
     if (!translate_policy(job, &wanted))
         return OK;
-    if (!is_same(&wanted, &found)) {
+    if (!is_translated && !is_same(&wanted, &found)) {
         if (!should_write_policy(job, &wanted, is_set(&found), complete))
             return OK;
+        if (import->dialect == IMPORT_TO_MINIO && !wanted.is_of_minio)
+            (void)json_object_set_new(wanted.json, S3_POLICY_DIALECT, json_string("aws"));
         TRY(put_document(io, job, &policy, &wanted));
         import->report.settings++;
     }

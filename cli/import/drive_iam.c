@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "drive_source.h"
+#include "s3/minio_policy.h"
 
 #define IAM_DIRECTORY "config/iam"
 
@@ -115,28 +116,13 @@ static char *name_in(const char *path, const struct kind *kind)
 /* MinIO does not store its built-in policies unless they have been replaced. */
 static json_t *built_in_policies(void)
 {
-    static const char *const rows[][2] = {
-        {"readwrite", "[\"s3:*\"]"},
-        {"readonly", "[\"s3:GetBucketLocation\", \"s3:GetObject\"]"},
-        {"writeonly", "[\"s3:PutObject\"]"},
-        {"consoleAdmin", "[\"s3:*\"]"},
-        {"diagnostics", "[\"admin:Profiling\", \"admin:ServerTrace\", \"admin:ConsoleLog\", "
-                        "\"admin:ServerInfo\", \"admin:TopLocksInfo\", \"admin:OBDInfo\", "
-                        "\"admin:BandwidthMonitor\", \"admin:Prometheus\"]"},
-    };
+    static const char *const names[] = {"readwrite", "readonly", "writeonly", "consoleAdmin",
+                                        "diagnostics"};
     json_t *policies = json_object();
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        json_t *statements =
-            strcmp(rows[i][0], "consoleAdmin") != 0
-                ? json_array()
-                : json_pack("[{s:s, s:[s]}, {s:s, s:[s]}]", "Effect", "Allow", "Action", "admin:*",
-                            "Effect", "Allow", "Action", "kms:*");
-        (void)json_array_append_new(statements, json_pack("{s:s, s:o, s:[s]}", "Effect", "Allow",
-                                                          "Action", json_loads(rows[i][1], 0, NULL),
-                                                          "Resource", "arn:aws:s3:::*"));
-        (void)json_object_set_new(
-            policies, rows[i][0],
-            json_pack("{s:s, s:o}", "Version", "2012-10-17", "Statement", statements));
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        struct slice text = minio_policy_built_in(slice_of_text(names[i]));
+        (void)json_object_set_new(policies, names[i],
+                                  json_loadb((const char *)text.data, text.bytes, 0, NULL));
     }
     return policies;
 }

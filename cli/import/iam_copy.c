@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "equivalence.h"
 #include "ldap_copy.h"
+#include "policy_copy.h"
 #include "s3/date.h"
-#include "s3/minio_policy.h"
 #include "s3/statement.h"
 #include "s3/uri.h"
 
@@ -15,6 +15,7 @@ struct copy {
     struct io *io;
     struct import *import;
     const struct iam_export *export;
+    bool is_new;      /* this run gives the destination MinIO's dialect */
     json_t *existing; /* the destination's response to GET /access */
     /* What the destination now has: for each name in the export, its name there, or null. */
     json_t *policies, *groups, *users;
@@ -66,13 +67,12 @@ static void record(json_t *results, const char *name, const char *new_name)
 
 /* --- policies --- */
 
-static bool allows_everything(json_t *document)
+/* Whether it is MinIO's built-in policy of that name. */
+static bool is_stock(const char *name, json_t *document)
 {
-    json_t *stock = json_pack("{s:s, s:{s:s, s:s, s:s}}", "Version", "2012-10-17", "Statement",
-                              "Effect", "Allow", "Action", "s3:*", "Resource", "arn:aws:s3:::*");
-    bool same = equivalent_json(document, stock);
-    json_decref(stock);
-    return same;
+    struct slice text = minio_policy_built_in(slice_of_text(name));
+    json_auto_t *stock = json_loadb((const char *)text.data, text.bytes, 0, NULL);
+    return stock != NULL && document != NULL && equivalent_json(document, stock);
 }
 
 static bool is_reserved(const char *name)
@@ -81,12 +81,12 @@ static bool is_reserved(const char *name)
            strcmp(name, "writeonly") == 0;
 }
 
-/* The document rewritten for Shale, or NULL. Each difference is reported. */
-static json_t *translate(struct copy *copy, const char *kind, const char *name,
-                         const json_t *document)
+/* The document for the destination, or NULL. Each difference is reported. */
+static json_t *translate(struct copy *copy, const char *kind, const char *name, json_t *document)
 {
     json_auto_t *notes = json_array();
-    json_t *translated = minio_policy_translate(document, MINIO_POLICY_OF_IDENTITY, notes);
+    json_t *translated =
+        policy_copy_form(copy->import->dialect, document, MINIO_POLICY_OF_IDENTITY, notes);
     size_t count = json_array_size(notes);
     for (size_t i = translated != NULL ? 0 : count - 1; i < count; i++) {
         AUTO_STRING cause = mem_format("%s%s", translated != NULL ? "" : "not imported, because ",
@@ -96,39 +96,68 @@ static json_t *translate(struct copy *copy, const char *kind, const char *name,
     return translated;
 }
 
-static bool store_policy(struct copy *copy, const char *name, const json_t *original)
+/* A name without a policy is skipped in a claim, and a built-in one grants its own rights. A policy
+ * that cannot be imported therefore leaves one that allows nothing and denies no less (I301). */
+static json_t *placeholder_for(const json_t *original)
 {
-    json_auto_t *document = translate(copy, "policy", name, original);
-    if (document == NULL)
-        return false;
-    AUTO_STRING parameter = s3_call_parameter("name", name);
-    AUTO_STRING target = mem_format("/access/policy?%s", parameter);
-    if (!statement_contains(json_object_get(copy->existing, "policies"), name))
-        return post(copy, "policy", name, target, document);
-    json_t *found = NULL;
-    enum err err = admin_remote_call(copy->io, copy->import, "GET", target, NULL, &found);
-    bool same = err == OK && equivalent_json(document, found);
-    json_decref(found);
-    if (err != OK)
-        note(copy, err, "policy", name, copy->import->main.cause);
-    else if (!same && copy->import->replace_settings)
-        return post(copy, "policy", name, target, document);
-    else if (!same)
-        note(copy, ERR_EXISTS, "policy", name,
-             "the destination has a different policy of this name; --replace-settings replaces it");
-    return same;
+    json_t *actions = statement_any_denies(original) ? json_pack("[s, s]", "s3:*", "admin:*")
+                                                     : json_pack("[s]", "s3:GetObjectTorrent");
+    return json_pack("{s:s, s:[{s:s, s:s, s:o, s:s}]}", "Version", "2012-10-17", "Statement", "Sid",
+                     "NotImported", "Effect", "Deny", "Action", actions, "Resource", "*");
 }
 
-/* The policy's name at the destination, or NULL. Shale's built-in policies cannot be changed, so
- * one that differs gets a new name. In MinIO, readonly cannot list, and writeonly can upload
- * with tags. */
+static bool store_policy(struct copy *copy, const char *name, json_t *original)
+{
+    struct import *import = copy->import;
+    json_auto_t *document = translate(copy, "policy", name, original);
+    json_auto_t *placeholder = placeholder_for(original);
+    json_auto_t *found = NULL;
+    AUTO_STRING parameter = s3_call_parameter("name", name);
+    AUTO_STRING target = mem_format("/access/policy?%s", parameter);
+    if (statement_contains(json_object_get(copy->existing, "policies"), name) &&
+        !(copy->is_new && is_reserved(name)) &&
+        admin_remote_call(copy->io, import, "GET", target, NULL, &found) != OK) {
+        note(copy, ERR_IO, "policy", name, import->main.cause);
+        return false;
+    }
+    if (found != NULL && document != NULL && equivalent_json(document, found))
+        return true;
+    bool has_placeholder = found != NULL && equivalent_json(placeholder, found);
+    if (found != NULL && !import->replace_settings && !has_placeholder && !is_stock(name, found)) {
+        if (policy_copy_is_translation(original, MINIO_POLICY_OF_IDENTITY, found))
+            return true;
+        note(copy, ERR_EXISTS, "policy", name,
+             "the destination has a different policy of this name; --replace-settings replaces it");
+        return false;
+    }
+    if (document != NULL && post(copy, "policy", name, target, document))
+        return true;
+    bool denies = statement_any_denies(original);
+    bool is_held = has_placeholder || post(copy, "policy", name, target, placeholder);
+    if (is_held)
+        note(copy, ERR_INVALID, "policy", name,
+             denies ? "a placeholder denies everything until you replace it"
+                    : "a placeholder grants nothing until you replace it");
+    else if (denies || is_reserved(name))
+        note(copy, ERR_IO, "policy", name,
+             "a claim that names it could grant more than in MinIO; correct it there");
+    return is_held;
+}
+
+/* The policy's name at the destination, or NULL. Built-in policies can be changed only in MinIO's
+ * dialect. Elsewhere, one that differs from Shale's gets a new name, which it then keeps. */
 static const char *import_policy(struct copy *copy, const char *name)
 {
     json_t *document = json_object_get(copy->export->policies, name);
     if (json_object_get(copy->policies, name) == NULL) {
-        bool is_built_in = strcmp(name, "readwrite") == 0 && allows_everything(document);
-        AUTO_STRING new_name =
-            mem_format("%s%s", is_reserved(name) && !is_built_in ? "minio-" : "", name);
+        AUTO_STRING renamed = mem_format("minio-%s", name);
+        bool was_renamed =
+            statement_contains(json_object_get(copy->existing, "policies"), renamed) &&
+            json_object_get(copy->export->policies, renamed) == NULL;
+        bool keeps_name = copy->import->dialect == IMPORT_TO_MINIO && !was_renamed;
+        bool is_built_in = is_reserved(name) && is_stock(name, document) &&
+                           (keeps_name ? copy->is_new : strcmp(name, "readwrite") == 0);
+        const char *new_name = is_reserved(name) && !keeps_name && !is_built_in ? renamed : name;
         record(copy->policies, name,
                is_built_in || store_policy(copy, new_name, document) ? new_name : NULL);
     }
@@ -263,7 +292,8 @@ static bool same_options(const json_t *a, const json_t *b)
     json_t *left = json_object_get(a, "policy");
     json_t *right = json_object_get(b, "policy");
     bool same_policy = json_is_object(left) && json_is_object(right)
-                           ? equivalent_json(left, right)
+                           ? equivalent_json(left, right) ||
+                                 policy_copy_is_translation(left, MINIO_POLICY_OF_IDENTITY, right)
                            : json_is_object(left) == json_is_object(right);
     return same_policy && expiry_s(a) == expiry_s(b) &&
            json_is_true(json_object_get(a, "disabled")) ==
@@ -305,6 +335,19 @@ static void store_key(struct copy *copy, const char *user, const char *owner, js
     json_decref(key);
 }
 
+/* A changed consoleAdmin does not limit root, whose accounts then get a copy of the original. */
+static const char *policy_of_root(const struct copy *copy)
+{
+    json_t *policies = copy->export->policies;
+    if (is_stock("consoleAdmin", json_object_get(policies, "consoleAdmin")))
+        return "consoleAdmin";
+    struct slice text = minio_policy_built_in(SLICE_LITERAL("consoleAdmin"));
+    (void)json_object_update_missing_new(
+        policies, json_pack("{s:o}", ROOT_ACCOUNTS_USER,
+                            json_loadb((const char *)text.data, text.bytes, 0, NULL)));
+    return ROOT_ACCOUNTS_USER;
+}
+
 /* The destination's user for a service account, or NULL. The export does not name MinIO's root. */
 static const char *parent_of(struct copy *copy, const char *parent)
 {
@@ -313,7 +356,7 @@ static const char *parent_of(struct copy *copy, const char *parent)
     if (strcmp(parent, copy->import->source.access_key) != 0)
         return NULL;
     if (json_object_get(copy->users, ROOT_ACCOUNTS_USER) == NULL) {
-        json_t *mapping = json_pack("{s:s}", "policy", "consoleAdmin");
+        json_t *mapping = json_pack("{s:s}", "policy", policy_of_root(copy));
         import_user(copy, ROOT_ACCOUNTS_USER, mapping, false);
         json_decref(mapping);
     }
@@ -406,9 +449,8 @@ static void import_all(struct copy *copy)
     json_t *entry = NULL;
     json_object_foreach(export->policies, name, entry)
     {
-        /* MinIO's built-in policies are imported only if somebody has them. */
-        if (!is_reserved(name) && strcmp(name, "consoleAdmin") != 0 &&
-            strcmp(name, "diagnostics") != 0)
+        /* Unchanged built-in policies are imported only if somebody has them. */
+        if (!is_stock(name, entry))
             (void)import_policy(copy, name); /* a failure is noted */
     }
     json_object_foreach(export->groups, name, entry)
@@ -442,10 +484,35 @@ static void import_all(struct copy *copy)
     report_leftover_keys(copy);
 }
 
+/* A destination without users replaces MinIO. In any other, the dialect would change the rights of
+ * those users, which is the operator's decision. */
+static enum err choose_dialect(struct copy *copy)
+{
+    struct import *import = copy->import;
+    if (import->dialect == IMPORT_TO_MINIO || json_object_get(copy->existing, "dialect") != NULL)
+        return OK;
+    copy->is_new = import->dialect == IMPORT_TO_AWS &&
+                   json_array_size(json_object_get(copy->existing, "users")) == 0 &&
+                   json_array_size(json_object_get(copy->existing, "groups")) == 0;
+    if (!copy->is_new) {
+        note(copy, ERR_INVALID, "IAM", "dialect",
+             "the destination reads later policies and built-in names as AWS does, which can grant "
+             "more than MinIO; choose with `shale admin policy dialect` in release 0.12 or later");
+        return OK;
+    }
+    if (!import->dry_run)
+        TRY(admin_remote_call(copy->io, import, "POST", "/access/dialect?dialect=minio", NULL,
+                              NULL));
+    import->dialect = IMPORT_TO_MINIO;
+    return OK;
+}
+
 void iam_copy(struct io *io, struct import *import, const struct iam_export *export)
 {
     struct copy copy = {.io = io, .import = import, .export = export};
-    if (admin_remote_call(io, import, "GET", "/access", NULL, &copy.existing) != OK) {
+    if (admin_remote_call(io, import, "GET", "/access", NULL, &copy.existing) != OK ||
+        choose_dialect(&copy) != OK) {
+        json_decref(copy.existing);
         note(&copy, ERR_IO, "IAM", "export", import->main.cause);
         return;
     }

@@ -23,11 +23,15 @@ struct worker {
     const char *cause;         /* of the last failure: one of the remotes' */
 };
 
+/* How the destination reads a policy. */
+enum import_dialect { IMPORT_TO_V11, IMPORT_TO_AWS, IMPORT_TO_MINIO };
+
 struct import {
     bool dry_run, final, verify, delete, replace_settings, opaque_etags;
     bool repair;
     struct known_etags etags; /* of a repair */
     const char *kms_key;      /* replaces the key of every SSE-KMS object, or NULL */
+    enum import_dialect dialect;
     struct service source, destination;
     char *owner; /* the destination's canonical user id */
     struct admin_run admin;

@@ -11,6 +11,7 @@
 #include "repair.h"
 #include "runtime/runtime.h"
 #include "runtime/sync.h"
+#include "s3/policy_dialect.h"
 
 #include <unistd.h>
 
@@ -89,6 +90,9 @@ static enum err check_destination(struct io *io, struct import *import)
     if (repairs && remote_header(remote, IMPORT_ORIGIN "-repair").bytes == 0)
         return complain("repair", "the destination runs a release before 0.12.0",
                         "upgrade it first");
+    struct slice dialect = remote_header(remote, S3_POLICY_DIALECT_HEADER);
+    if (dialect.bytes > 0)
+        import->dialect = slice_equal_text(dialect, "minio") ? IMPORT_TO_MINIO : IMPORT_TO_AWS;
     import->owner =
         mem_format("%s", s3_reply_text(s3_reply_child(remote->reply.root, "Owner"), "ID"));
     return OK;

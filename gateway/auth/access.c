@@ -190,8 +190,7 @@ static enum s3_error apply_key_limits(struct io *io, struct context *context,
         return S3_OK;
     }
     /* Both apply. The session's policy is shared with the cache, so a copy gets the boundary. */
-    TRY(s3_policy_new(s3_policy_text(of_session), slice_of(NULL, 0), NULL,
-                      &context->session_policy));
+    context->session_policy = s3_policy_copy(of_session);
     s3_policy_set_boundary(context->session_policy, s3_policy_ref(limits->policy));
     return S3_OK;
 }

@@ -6,6 +6,7 @@
 #include "gateway/permissions.h"
 #include "grants.h"
 #include "meta/lost_found_bucket.h"
+#include "policy_claims.h"
 #include "public_access.h"
 #include "s3/policy_operation.h"
 
@@ -73,6 +74,8 @@ struct s3_policy_question decision_question(struct policy_values *values, const 
         .session_name = slice_of_text(context->session.name),
         .value = policy_value,
         .alias = policy_alias,
+        .is_unknown = policy_claims_are_external(context) ? policy_claim_is_unknown : NULL,
+        .caller = context,
         .context = values,
     };
 }

@@ -254,17 +254,17 @@ enum s3_error delegation_change_key(struct io *io, struct meta_client *meta,
                                     const struct key_change *change, json_t *options,
                                     json_t *changes, struct s3_failure *failure)
 {
-    uint32_t level = 0;
+    struct policy_rules rules = {0};
     TRY(delegation_check_key(io, delegation, change, failure));
-    TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (!level_has(level, FEATURE_DELEGATION) &&
+    TRY(s3_error_from(policy_rules_find(io, meta, &rules), "policy dialect"));
+    if (!level_has(rules.level, FEATURE_DELEGATION) &&
         json_is_true(json_object_get(changes, "service_account")))
         return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
                            "service_account needs format version 11; finish the upgrade first");
     if (json_object_get(changes, "maker") != NULL)
         TRY(delegation_check_lasting(delegation, "detach a key from its maker", failure));
-    TRY(check_public_key(level, change, options, changes, failure));
-    TRY(key_options_change(options, changes, level, failure));
+    TRY(check_public_key(rules.level, change, options, changes, failure));
+    TRY(key_options_change(options, changes, rules, failure));
     if (change->sets_secret)
         (void)json_object_del(options, "maker"); /* it can be absent */
     if (delegation == NULL)

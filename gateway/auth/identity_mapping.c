@@ -40,10 +40,11 @@ static struct mapping mapping_of(struct context *context, const struct external_
 }
 
 typedef void record_fn(struct mapping *mapping, struct slice name, const json_t *record);
+static record_fn consider_user;
 
 static void visit(struct mapping *mapping, struct slice name, struct slice value, record_fn *fn)
 {
-    if (is_external_user_name(name)) /* it admits nobody */
+    if (fn == consider_user && is_external_user_name(name)) /* it admits nobody */
         return;
     json_auto_t *record = json_loadb((const char *)value.data, value.bytes, 0, NULL);
     fn(mapping, name, record);

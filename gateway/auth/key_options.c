@@ -2,7 +2,6 @@
 #include "gateway/key_options.h"
 
 #include "base/mem.h"
-#include "gateway/policy_submit.h"
 #include "meta/key_options.h"
 #include "public_key.h"
 #include "s3/date.h"
@@ -14,13 +13,10 @@ void key_limits_deinit(struct key_limits *limits)
     s3_policy_unref(TAKE(limits->policy));
 }
 
-static enum s3_error parse_policy(const json_t *document, struct s3_failure *failure,
-                                  struct s3_policy **out_policy)
+static enum s3_error parse_policy(const json_t *document, struct s3_policy **out_policy)
 {
-    if (!json_is_object(document))
-        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "the policy must be a JSON object");
-    AUTO_STRING text = json_dumps(document, JSON_COMPACT);
-    return s3_policy_new(slice_of_text(text), slice_of(NULL, 0), failure, out_policy);
+    AUTO_STRING text = json_dumps(document, JSON_COMPACT | JSON_ENCODE_ANY);
+    return s3_policy_new(slice_of_text(text), slice_of(NULL, 0), NULL, out_policy);
 }
 
 static bool parse_expiry(const json_t *time, uint64_t *out_ms)
@@ -51,7 +47,7 @@ enum err key_limits_narrow(struct key_limits *limits, const json_t *options)
     uint64_t expires_ms = 0;
     struct s3_policy *policy = NULL;
     if ((expires != NULL && !parse_expiry(expires, &expires_ms)) ||
-        (document != NULL && parse_policy(document, NULL, &policy) != S3_OK))
+        (document != NULL && parse_policy(document, &policy) != S3_OK))
         return FAIL(ERR_CORRUPT, "cannot parse the expiry or the policy of a key");
     limits->disabled = limits->disabled || json_is_true(json_object_get(options, "disabled"));
     if (expires_ms != 0 && (limits->expires_ms == 0 || expires_ms < limits->expires_ms))
@@ -79,13 +75,17 @@ static enum s3_error check_text(const char *field, const json_t *value, size_t b
                        field, bytes_max);
 }
 
-static enum s3_error check_policy(const json_t *value, uint32_t level, struct s3_failure *failure)
+static enum s3_error set_policy(json_t *options, const json_t *value, struct policy_rules rules,
+                                struct s3_failure *failure)
 {
     AUTO(s3_policy) policy = NULL;
-    if (json_is_null(value))
-        return S3_OK;
-    TRY(parse_policy(value, failure, &policy));
-    return policy_check_level(policy, level, failure);
+    AUTO_STRING text = json_dumps(value, JSON_COMPACT);
+    TRY(policy_accept(rules, slice_of_text(text), slice_of(NULL, 0), failure, &policy));
+    struct slice stored = s3_policy_text(policy);
+    json_t *document = json_loadb((const char *)stored.data, stored.bytes, 0, NULL);
+    assert(document != NULL);
+    (void)json_object_set_new(options, "policy", document);
+    return S3_OK;
 }
 
 static enum s3_error check_public_key(const json_t *value, struct s3_failure *failure)
@@ -99,12 +99,14 @@ static enum s3_error check_public_key(const json_t *value, struct s3_failure *fa
                        PUBLIC_KEY_BITS_MIN, PUBLIC_KEY_BITS_MAX);
 }
 
-static enum s3_error check_option(const char *field, const json_t *value, uint32_t level,
+static enum s3_error check_option(const char *field, const json_t *value,
                                   struct s3_failure *failure)
 {
     uint64_t expires_ms = 0;
     if (strcmp(field, "policy") == 0)
-        return check_policy(value, level, failure);
+        return json_is_null(value) || json_is_object(value)
+                   ? S3_OK
+                   : S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "the policy must be a JSON object");
     if (strcmp(field, "public_key") == 0)
         return check_public_key(value, failure);
     if (strcmp(field, "name") == 0)
@@ -129,16 +131,18 @@ static enum s3_error check_option(const char *field, const json_t *value, uint32
                        "service_account, maker or public_key");
 }
 
-enum s3_error key_options_change(json_t *options, json_t *changes, uint32_t level,
+enum s3_error key_options_change(json_t *options, json_t *changes, struct policy_rules rules,
                                  struct s3_failure *failure)
 {
     const char *field = NULL;
     json_t *value = NULL;
     json_object_foreach(changes, field, value)
     {
-        TRY(check_option(field, value, level, failure));
+        TRY(check_option(field, value, failure));
         if (json_is_null(value) || json_is_false(value))
             (void)json_object_del(options, field); /* it can be absent */
+        else if (strcmp(field, "policy") == 0)
+            TRY(set_policy(options, value, rules, failure));
         else
             (void)json_object_set(options, field, value);
     }

@@ -3,9 +3,14 @@
 
 #include "base/mem.h"
 #include "external_user.h"
+#include "gateway/cluster_dialect.h"
 #include "gateway/directory_keys.h"
+#include "s3/minio_policy.h"
+#include "s3/policy_dialect.h"
+#include "s3/uri.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <jansson.h>
 
 struct permissions {
@@ -13,6 +18,7 @@ struct permissions {
     uint64_t user_id;
     json_t *claims;
     char account[sizeof(((struct identity *)NULL)->access_key)];
+    enum cluster_dialect dialect;
     uint32_t policy_count;
     struct s3_policy *policies[PERMISSIONS_POLICIES_MAX];
     char *names[PERMISSIONS_POLICIES_MAX];
@@ -139,22 +145,47 @@ static enum err read_record(struct io *io, struct meta_client *meta, enum access
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* The text of a stored or built-in policy. *out_is_bounded: Shale's built-in policy limits it,
+ * because users had that one when the name took on MinIO's meaning. */
+static enum err find_text(struct io *io, struct meta_client *meta, enum cluster_dialect dialect,
+                          struct slice name, struct bytes *out, bool *out_is_bounded)
+{
+    enum err err = meta_access_find(io, meta, ACCESS_POLICY, name, out);
+    if (err != ERR_NOT_FOUND || permissions_built_in(name).data == NULL)
+        return err;
+    if (dialect == DIALECT_MINIO_LATE) {
+        /* An earlier import has stored the operator's own version under this name. */
+        AUTO_STRING renamed = mem_format("minio-%.*s", SLICE_PRINT(name));
+        *out_is_bounded = true;
+        err = meta_access_find(io, meta, ACCESS_POLICY, slice_of_text(renamed), out);
+        if (err != ERR_NOT_FOUND)
+            return err;
+    }
+    if (dialect_is_minio(dialect))
+        bytes_append_format(out, "{" S3_POLICY_MARK "%.*s",
+                            SLICE_PRINT(slice_skip(minio_policy_built_in(name), 1)));
+    else
+        bytes_append(out, permissions_built_in(name));
+    return OK;
+}
+
 static enum err add_policy(struct io *io, struct meta_client *meta, struct slice name,
                            const char *group, struct permissions *permissions)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     if (permissions->policy_count == PERMISSIONS_POLICIES_MAX)
         return FAIL(ERR_LIMIT, "too many policies for one user");
-    struct slice document = permissions_built_in(name);
-    if (document.data == NULL) {
-        enum err err = meta_access_find(io, meta, ACCESS_POLICY, name, &value);
-        if (err != OK)
-            return err == ERR_NOT_FOUND ? OK : err;
-        document = bytes_slice(&value);
-    }
+    bool is_bounded = false;
+    enum err err = find_text(io, meta, permissions->dialect, name, &value, &is_bounded);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    AUTO(s3_policy) boundary = NULL;
     struct s3_policy **slot = &permissions->policies[permissions->policy_count];
-    if (s3_policy_new(document, slice_of(NULL, 0), NULL, slot) != S3_OK)
+    if ((is_bounded &&
+         s3_policy_new(permissions_built_in(name), slice_of(NULL, 0), NULL, &boundary) != S3_OK) ||
+        s3_policy_new(bytes_slice(&value), slice_of(NULL, 0), NULL, slot) != S3_OK)
         return FAIL(ERR_CORRUPT, "cannot parse the stored policy name=%.*s", SLICE_PRINT(name));
+    s3_policy_set_boundary(*slot, TAKE(boundary));
     permissions->names[permissions->policy_count] = slice_to_text(name);
     permissions->groups[permissions->policy_count] = group != NULL ? mem_format("%s", group) : NULL;
     permissions->policy_count++;
@@ -179,15 +210,16 @@ static enum err add_groups(struct io *io, struct meta_client *meta, const json_t
     const json_t *names = json_object_get(user, "groups");
     for (size_t i = 0; i < json_array_size(names); i++) {
         const json_t *name = json_array_get(names, i);
-        json_t *group = NULL;
+        json_auto_t *group = NULL;
         if (!json_is_string(name))
             continue;
         TRY(read_record(io, meta, ACCESS_GROUP, slice_of_text(json_string_value(name)), &group));
-        enum err err = json_is_true(json_object_get(group, "disabled")) || !is_member(user, group)
-                           ? OK
-                           : add_policies(io, meta, group, json_string_value(name), permissions);
-        json_decref(group);
-        TRY(err);
+        if (!is_member(user, group))
+            continue;
+        if (!json_is_true(json_object_get(group, "disabled")))
+            TRY(add_policies(io, meta, group, json_string_value(name), permissions));
+        else if (dialect_is_minio(permissions->dialect))
+            return FAIL(ERR_NOT_FOUND, "member of a disabled group=%s", json_string_value(name));
     }
     return OK;
 }
@@ -199,6 +231,7 @@ static enum err load(struct io *io, struct meta_client *meta, const json_t *user
     TRY(meta_identity_root(io, meta, &root));
     memcpy(permissions->account, root.access_key, sizeof permissions->account);
     explicit_bzero(&root, sizeof root);
+    TRY(cluster_dialect_find(io, meta, &permissions->dialect));
     TRY(add_policies(io, meta, user, NULL, permissions));
     return add_groups(io, meta, user, permissions);
 }
@@ -245,18 +278,33 @@ enum err permissions_load(struct io *io, struct meta_client *meta, struct slice 
     return OK;
 }
 
+enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct slice name,
+                                 struct bytes *out_text)
+{
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    TRY(cluster_dialect_find(io, meta, &dialect));
+    enum err err = find_text(io, meta, dialect, name, out_text, &(bool){false});
+    if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL)
+        return err;
+    /* These mean the same in both dialects, and need no mark. */
+    bytes_append(out_text, dialect_is_minio(dialect) ? minio_policy_built_in(name)
+                                                     : permissions_template(name));
+    return OK;
+}
+
 enum err permissions_provide_policy(struct io *io, struct meta_client *meta, struct slice name)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    if (!permissions_name_is_valid(name))
+    if (!permissions_policy_name_is_valid(name))
         return ERR_NOT_FOUND;
     if (permissions_built_in(name).data != NULL)
         return OK;
     enum err err = meta_access_find(io, meta, ACCESS_POLICY, name, &value);
-    struct slice document = permissions_template(name);
-    if (err != ERR_NOT_FOUND || document.data == NULL)
+    if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL)
         return err;
-    err = meta_access_replace(io, meta, ACCESS_POLICY, name, slice_of(NULL, 0), document);
+    TRY(permissions_find_policy(io, meta, name, &value));
+    err =
+        meta_access_replace(io, meta, ACCESS_POLICY, name, slice_of(NULL, 0), bytes_slice(&value));
     return err == ERR_PRECONDITION ? OK : err;
 }
 
@@ -274,10 +322,41 @@ enum s3_verdict permissions_judge(const struct permissions *permissions,
     return verdict;
 }
 
+/* MinIO supplies no other key. */
+static bool duration_value(void *text, struct slice name, uint32_t index, struct slice *out_value)
+{
+    *out_value = slice_of_text(text);
+    return index == 0 && slice_equal_text(name, "sts:durationseconds");
+}
+
+bool permissions_deny_web_identity(const struct permissions *permissions, uint64_t seconds)
+{
+    AUTO_STRING text = mem_format("%" PRIu64, seconds);
+    struct s3_policy_question question = {
+        .action = "sts:AssumeRoleWithWebIdentity", .value = duration_value, .context = text};
+    for (uint32_t i = 0; i < permissions->policy_count; i++)
+        if (s3_policy_is_of_minio(s3_policy_text(permissions->policies[i])) &&
+            s3_policy_judge(permissions->policies[i], &question) == S3_VERDICT_DENY)
+            return true;
+    return false;
+}
+
+/* --- names --- */
+
 bool permissions_name_is_valid(struct slice name)
 {
     for (size_t i = 0; i < name.bytes; i++)
         if (!isalnum(name.data[i]) && (name.data[i] == 0 || strchr("._@+=-", name.data[i]) == NULL))
             return false;
     return name.bytes > 0 && name.bytes <= PERMISSIONS_NAME_BYTES_MAX;
+}
+
+/* Lists of names are split at commas and trimmed. */
+bool permissions_policy_name_is_valid(struct slice name)
+{
+    for (size_t i = 0; i < name.bytes; i++)
+        if (name.data[i] < ' ' || name.data[i] == 0x7f || name.data[i] == ',')
+            return false;
+    return name.bytes > 0 && name.bytes <= META_ACCESS_NAME_BYTES_MAX && s3_utf8_valid(name) &&
+           slice_trim(name).bytes == name.bytes;
 }

@@ -6,6 +6,7 @@
 #include "caller.h"
 #include "grants.h"
 #include "meta/bucket_snapshots.h"
+#include "policy_claims.h"
 #include "s3/name.h"
 #include "s3/uri.h"
 #include "sse_envelope.h"
@@ -189,6 +190,13 @@ static void add_identities(const struct context *context, enum s3_key_source sou
     }
 }
 
+static void add_spellings(const struct context *context, struct slice name, struct bytes *out)
+{
+    struct slice alias;
+    for (uint32_t i = 0; (alias = policy_claim_alias(context, name, i)).data != NULL; i++)
+        add(out, alias);
+}
+
 static void collect(struct policy_values *values, const struct s3_policy_key *key,
                     struct slice name, struct bytes *out)
 {
@@ -201,6 +209,8 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
         add_grantees(values, key->name + strlen("s3:"), out);
     else if (source == S3_KEY_COPY_SOURCE)
         add_copy_sources(values, out);
+    else if (source == S3_KEY_CLAIM)
+        add_spellings(context, name, out);
     else if (source == S3_KEY_IF_MATCH)
         add_etags(values, name, out);
     else if (strcmp(key->name, "s3:" SSE_KEY_ID_HEADER) == 0)

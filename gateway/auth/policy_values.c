@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "bucket_region.h"
 #include "caller.h"
+#include "policy_claims.h"
 #include "s3/date.h"
 #include "s3/tagging.h"
 #include "sse_envelope.h"
@@ -435,6 +436,8 @@ static struct slice first_value(struct policy_values *values, const struct s3_po
         return optional(auth_type(context));
     case S3_KEY_BUCKET_TAG:
         return tag_value(values, bucket_tags(values), name);
+    case S3_KEY_CLAIM:
+        return policy_claim_value(context, name, 0);
     case S3_KEY_EXISTING_TAG:
         return tag_value(values, object_tags(values), name);
     case S3_KEY_FALSE_IF_SIGNED:
@@ -498,6 +501,8 @@ bool policy_value(void *context, struct slice name, uint32_t index, struct slice
         return false;
     if (index == 0)
         *out_value = first_value(values, key, name);
+    else if (key->source == S3_KEY_CLAIM)
+        *out_value = policy_claim_value(values->context, name, index);
     else
         *out_value =
             key->source == S3_KEY_REQUEST_TAG_KEYS ? request_tag_key(values, index) : ABSENT;

@@ -2,7 +2,10 @@
 #include "session_issue.h"
 
 #include "access.h"
+#include "gateway/cluster_dialect.h"
+#include "gateway/permissions.h"
 #include "gateway/random_word.h"
+#include "gateway/sign_in_options.h"
 #include "meta/features.h"
 
 /* Hosts of format version 4 read only tokens without claims. No ids exist until they are gone. */
@@ -19,10 +22,38 @@ static enum s3_error choose_token_version(struct io *io, struct context *context
     return S3_OK;
 }
 
+/* MinIO lets a policy refuse an OpenID sign-in. */
+static enum s3_error check_web_identity(struct io *io, struct context *context,
+                                        const struct session *session)
+{
+    struct meta_client *meta = context->gateway->options.meta;
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    AUTO(permissions) permissions = NULL;
+    if (session->kind != SESSION_WEB_IDENTITY ||
+        slice_starts_with(session->user, SLICE_LITERAL(PROVIDER_LDAP ":")))
+        return S3_OK;
+    uint64_t now_ms = io_wall_ms(io);
+    uint64_t seconds =
+        session->expires_ms > now_ms ? (session->expires_ms - now_ms + 999) / 1000 : 0;
+    TRY(s3_error_from(cluster_dialect_find(io, meta, &dialect), "policy dialect"));
+    if (dialect == DIALECT_UNSET)
+        return S3_OK;
+    enum err err = permissions_load(io, meta, session->user, session->user_id, &permissions);
+    if (err == ERR_NOT_FOUND)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "The user or one of its groups is disabled.");
+    TRY(s3_error_from(err, "permissions"));
+    if (permissions_deny_web_identity(permissions, seconds))
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "A policy denies sts:AssumeRoleWithWebIdentity for this session.");
+    return S3_OK;
+}
+
 enum s3_error session_issue(struct io *io, struct context *context, struct session *session,
                             struct issued_credentials *out_issued)
 {
     AUTO_VALUE(bytes) token = {.max = SESSION_TOKEN_BYTES_MAX};
+    TRY(check_web_identity(io, context, session));
     TRY(choose_token_version(io, context, session));
     if (session->parent.bytes > 0 && context->key_expires_ms != 0 &&
         context->key_expires_ms < session->expires_ms)

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "caller.h"
 #include "credentials.h"
+#include "s3/policy_dialect.h"
 
 #include <openssl/crypto.h>
 
@@ -16,8 +17,9 @@ enum {
     RAW_BYTES_MAX = TICKET_BYTES_MAX / 4 * 3,
     PLAIN_BYTES_MAX = RAW_BYTES_MAX - HEAD_BYTES - AEAD_TAG_BYTES,
 };
-static_assert(TICKET_PAYLOAD_BYTES_MAX + SESSION_POLICY_BYTES_MAX + 3 * SESSION_WORD_BYTES_MAX +
-                  SESSION_NAME_BYTES_MAX + SESSION_SUBJECT_BYTES_MAX + 128 <=
+static_assert(TICKET_PAYLOAD_BYTES_MAX + SESSION_POLICY_BYTES_MAX + S3_POLICY_MARK_BYTES +
+                  3 * SESSION_WORD_BYTES_MAX + SESSION_NAME_BYTES_MAX + SESSION_SUBJECT_BYTES_MAX +
+                  128 <=
               PLAIN_BYTES_MAX);
 
 /* Each ticket has a key of its own, because there can be too many for random nonces. */

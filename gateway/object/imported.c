@@ -3,6 +3,7 @@
 
 #include "attributes.h"
 #include "gateway/import_notices.h"
+#include "gateway/policy_submit.h"
 #include "meta/features.h"
 #include "s3/date.h"
 #include "s3/import_origin.h"
@@ -82,6 +83,12 @@ enum s3_error imported_probe(struct io *io, struct context *context)
     TRY(note_outcome(io, context));
     if (has_repair_header(context))
         exchange_header_text(context->exchange, ORIGIN "-repair", "1");
+    struct policy_rules rules = {0};
+    TRY(s3_error_from(policy_rules_find(io, context->gateway->options.meta, &rules),
+                      "policy dialect"));
+    if (rules.form != S3_POLICY_PLAIN || level_has(rules.level, FEATURE_MINIO_POLICIES))
+        exchange_header_text(context->exchange, S3_POLICY_DIALECT_HEADER,
+                             rules.form != S3_POLICY_PLAIN ? "minio" : "aws");
     exchange_header(context->exchange, ORIGIN, s3_request_header(context->request, ORIGIN));
     return S3_OK;
 }

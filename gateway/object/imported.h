@@ -15,7 +15,8 @@
 #pragma once
 #include "context.h"
 
-/* Repeat the header in the response, which tells the client that it can import. */
+/* Repeat the header in the response, which tells the client that it can import, and report the
+ * dialect of policies. */
 enum s3_error imported_probe(struct io *io, struct context *context);
 /* Add the origin to the attributes of a new version, upload or delete marker. */
 enum s3_error imported_add_origin(struct io *io, struct context *context, struct bytes *attributes);

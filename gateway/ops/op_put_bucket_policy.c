@@ -21,5 +21,6 @@ enum s3_error op_put_bucket_policy(struct io *io, struct context *context)
             &context->failure, S3_ACCESS_DENIED,
             "Public policies are blocked by the bucket's BlockPublicPolicy setting.");
     TRY(bucket_config_put(io, context, BUCKET_CONFIG_POLICY, s3_policy_text(policy)));
+    policy_log_differences(policy, true, slice_of_text(context->bucket.name));
     return context_respond_empty(io, context, 204);
 }

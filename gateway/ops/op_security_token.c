@@ -38,6 +38,7 @@ struct parameters {
     struct bytes arena;
     struct s3_pair pairs[PARAMETERS_MAX];
     uint32_t count;
+    struct s3_policy **policy; /* keeps the text of the session policy until the response */
 };
 
 static void parameters_deinit(struct parameters *parameters)
@@ -155,7 +156,6 @@ static enum s3_error read_duration(struct io *io, struct context *context,
 static enum s3_error read_policy(struct io *io, struct context *context,
                                  const struct parameters *parameters, struct slice *out_text)
 {
-    AUTO(s3_policy) policy = NULL;
     *out_text = parameter(context, parameters, "Policy");
     if (parameter(context, parameters, "PolicyArns.member.1.arn").bytes > 0)
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
@@ -165,11 +165,13 @@ static enum s3_error read_policy(struct io *io, struct context *context,
     if (out_text->bytes > SESSION_POLICY_BYTES_MAX)
         return fail_validation(context, "Policy", "at most 2048 characters long");
     enum s3_error error = policy_submit(io, context->gateway->options.meta, *out_text,
-                                        slice_of(NULL, 0), &context->failure, &policy);
+                                        slice_of(NULL, 0), &context->failure, parameters->policy);
     if (error == S3_MALFORMED_POLICY)
         return S3_FAIL(S3_MALFORMED_POLICY_DOCUMENT, "session policy");
     TRY(error);
-    *out_text = slice_skip(*out_text, out_text->bytes - s3_policy_text(policy).bytes);
+    *out_text = s3_policy_text(*parameters->policy);
+    if (out_text->bytes > SESSION_POLICY_BYTES_MAX + S3_POLICY_MARK_BYTES)
+        return fail_validation(context, "Policy", "shorter until the upgrade is finished");
     return S3_OK;
 }
 
@@ -392,7 +394,8 @@ enum s3_error op_security_token(struct io *io, struct context *context)
         {"GetCallerIdentity", get_caller_identity},
         {"GetSessionToken", get_session_token},
     };
-    AUTO_VALUE(parameters) parameters = {.count = 0};
+    AUTO(s3_policy) policy = NULL;
+    AUTO_VALUE(parameters) parameters = {.policy = &policy};
     TRY(read_parameters(io, context, &parameters));
     struct slice action = parameter(context, &parameters, "Action");
     for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)

@@ -74,6 +74,7 @@ static const struct minio_action actions[] = {
     BUCKET("GetReplicationConfiguration"),
     BUCKET("PutReplicationConfiguration"),
     BUCKET("ResetBucketReplicationState"),
+    ROW("ReadSnapshot", "ReadSnapshot", MINIO_BUCKET, MINIO_SNAPSHOT),
 
     /* MinIO only pretends to have ACLs and the next four settings. */
     ROW("GetBucketAcl", "GetBucketPolicy", MINIO_BUCKET, 0),
@@ -117,9 +118,36 @@ bool minio_action_is_named(const json_t *statement, const char *name)
                                          : matches(json_object_get(statement, "Action"), name);
 }
 
+bool minio_action_is_shales(const char *text)
+{
+    struct slice pattern = slice_of_text(text);
+    bool is_checked = false;
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+        const struct minio_action *row = &actions[i];
+        const char *name = (row->flags & MINIO_OWN_DENY) != 0 ? row->name : row->checked;
+        if (policy_matches(pattern, slice_of_text(name), true))
+            return false;
+        is_checked = is_checked || policy_matches(pattern, slice_of_text(row->name), false);
+    }
+    return is_checked;
+}
+
+static bool is_named_for_shale(const json_t *patterns, const struct minio_action *action)
+{
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        struct slice pattern = slice_of_text(statement_text(patterns, i));
+        if (policy_matches(pattern, slice_of_text(action->name), false) &&
+            minio_action_is_shales(statement_text(patterns, i)))
+            return true;
+    }
+    return false;
+}
+
 bool minio_action_is_covered(const json_t *statement, const struct minio_action *action)
 {
     bool denies = statement_denies(statement);
+    if (!denies && is_named_for_shale(json_object_get(statement, "NotAction"), action))
+        return false;
     bool is_checked = minio_action_is_named(statement, action->checked);
     /* For this request alone, MinIO also checks s3:GetObjectVersion. */
     if (strcmp(action->name, "s3:GetObjectVersionAttributes") == 0 && !denies)
@@ -160,5 +188,32 @@ void minio_action_note_losses(const json_t *statement, size_t index, json_t *not
             statement_note(
                 notes, index, "%s %s but not %s, so Shale can refuse %s where MinIO did not",
                 loss->denies ? "denies" : "allows", loss->with, loss->without, loss->request);
+    }
+}
+
+void minio_action_extend_denial(json_t *statement, size_t index, json_t *notes)
+{
+    static const struct {
+        const char *of_minio, *of_shale;
+    } merged[] = {
+        {"admin:UpdateServiceAccount", "admin:CreateServiceAccount"},
+        {"admin:UpdatePolicyAssociation", "admin:AttachUserOrGroupPolicy"},
+        {"admin:EnableGroup", "admin:AttachUserOrGroupPolicy"},
+        {"admin:DisableGroup", "admin:AttachUserOrGroupPolicy"},
+        {"admin:GetUser", "admin:ListUsers"},
+        {"admin:GetGroup", "admin:ListUsers"},
+        {"admin:ListGroups", "admin:ListUsers"},
+        {"admin:ListUserPolicies", "admin:GetPolicy"},
+        {"admin:GetBucketTarget", "admin:ConfigUpdate"},
+        {"admin:SetBucketTarget", "admin:ConfigUpdate"},
+        {"kms:CreateKey", "admin:KMSCreateKey"},
+    };
+    json_t *patterns = json_object_get(statement, "Action");
+    for (size_t i = 0; i < sizeof merged / sizeof merged[0]; i++) {
+        if (!matches(patterns, merged[i].of_minio) || matches(patterns, merged[i].of_shale))
+            continue;
+        statement_add(patterns, merged[i].of_shale);
+        statement_note(notes, index, "also denies %s, which in Shale includes %s",
+                       merged[i].of_shale, merged[i].of_minio);
     }
 }

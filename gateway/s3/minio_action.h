@@ -18,6 +18,7 @@ enum {
     MINIO_STORED_TAGS = 1 << 3, /* MinIO gives all tag conditions the object's tags */
     MINIO_UPLOAD = 1 << 4,      /* only as part of an upload */
     MINIO_SYNONYM = 1 << 5,     /* Shale does not need it beside the action that MinIO checks */
+    MINIO_SNAPSHOT = 1 << 6,    /* see S3_READ_SNAPSHOT */
 };
 
 struct minio_action {
@@ -33,7 +34,11 @@ const struct minio_action *minio_action_at(size_t index);
 
 /* Whether MinIO finds `name` among the statement's actions, which are arrays. */
 bool minio_action_is_named(const json_t *statement, const char *name);
+/* Whether the pattern means something only in Shale, as s3:PutObjectAcl does. */
+bool minio_action_is_shales(const char *text);
 /* Whether the translated statement must cover the row. */
 bool minio_action_is_covered(const json_t *statement, const struct minio_action *action);
 /* Note the requests that Shale refuses under statement `index`, although MinIO did not. */
 void minio_action_note_losses(const json_t *statement, size_t index, json_t *notes);
+/* Shale has one admin: action for several of MinIO's. Add those that a Deny needs, with notes. */
+void minio_action_extend_denial(json_t *statement, size_t index, json_t *notes);

@@ -1,6 +1,7 @@
 /* See minio_condition.h. A key that Shale does not know stays, so that the policy is refused. */
 #include "minio_condition.h"
 
+#include "base/mem.h"
 #include "base/slice.h"
 #include "s3/policy_key.h"
 #include "s3/statement.h"
@@ -16,12 +17,26 @@ static bool matches_empty(const char *comparison, const json_t *values)
     return false;
 }
 
-/* MinIO negates the result of the whole comparison, fails a comparison of numbers if the key is
- * absent, and decodes binary values. */
-static bool operator_differs(const char *comparison)
+static bool is_ascii(const json_t *values)
 {
-    return (strchr(comparison, ':') != NULL && strstr(comparison, "Not") != NULL) ||
-           strcmp(comparison, "NumericNotEquals") == 0 || strstr(comparison, "Binary") != NULL;
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        for (const char *at = statement_text(values, i); *at != '\0'; at++) {
+            if ((uint8_t)*at > 0x7f)
+                return false;
+        }
+    }
+    return true;
+}
+
+/* MinIO negates the result of the whole comparison, fails a comparison of numbers if the key is
+ * absent, decodes binary values, and ignores the case of all letters. */
+static bool operator_differs(const char *comparison, enum s3_key_source source,
+                             const json_t *values)
+{
+    bool is_of_set = strchr(comparison, ':') != NULL || source == S3_KEY_REQUEST_TAG_KEYS;
+    return (is_of_set && source != S3_KEY_CLAIM && strstr(comparison, "Not") != NULL) ||
+           strcmp(comparison, "NumericNotEquals") == 0 || strstr(comparison, "Binary") != NULL ||
+           (strstr(comparison, "IgnoreCase") != NULL && !is_ascii(values));
 }
 
 /* MinIO has one set of tags for both kinds of key: the object's, or else the request's. */
@@ -35,7 +50,7 @@ static bool tags_differ(enum s3_key_source source, const struct minio_action *ac
 static bool differs(const char *comparison, enum s3_key_source source, const json_t *values,
                     const struct minio_action *action)
 {
-    if (operator_differs(comparison))
+    if (operator_differs(comparison, source, values))
         return true;
     if (source == S3_KEY_EXISTING_TAG || source == S3_KEY_REQUEST_TAG ||
         source == S3_KEY_REQUEST_TAG_KEYS)
@@ -63,7 +78,8 @@ static bool apply_operator(const char *comparison, json_t *keys, bool denies,
     {
         const struct s3_policy_key *key = s3_policy_key_find(slice_of_text(name));
         json_auto_t *values = json_is_array(value) ? json_incref(value) : json_pack("[O]", value);
-        if (key != NULL && differs(comparison, key->source, values, action)) {
+        if (key != NULL ? differs(comparison, key->source, values, action)
+                        : strcmp(name, "svc:DurationSeconds") == 0) {
             statement_note(notes, index, "%s wherever Shale evaluates %s of %s unlike MinIO",
                            denies ? "denies without that condition" : "grants nothing", comparison,
                            name);
@@ -80,6 +96,17 @@ static bool apply_operator(const char *comparison, json_t *keys, bool denies,
     return is_same;
 }
 
+/* "Not any value matches" is "all values do not match", and the reverse. */
+static char *operator_of_shale(const char *comparison)
+{
+    const char *colon = strchr(comparison, ':');
+    bool is_any = strstr(comparison, "ForAnyValue:") == comparison;
+    if (strstr(comparison, "Not") == NULL ||
+        (!is_any && strstr(comparison, "ForAllValues:") != comparison))
+        return mem_format("%s", comparison);
+    return mem_format("%s%s", is_any ? "ForAllValues" : "ForAnyValue", colon);
+}
+
 bool minio_conditions_apply(json_t *statement, const struct minio_action *action, size_t index,
                             json_t *notes)
 {
@@ -87,15 +114,20 @@ bool minio_conditions_apply(json_t *statement, const struct minio_action *action
     bool denies = statement_denies(statement);
     const char *comparison = NULL;
     json_t *keys = NULL;
-    void *next = NULL;
     bool is_same = true;
-    json_object_foreach_safe(conditions, next, comparison, keys)
+    if (!json_is_object(conditions))
+        return true;
+    json_auto_t *kept = json_object();
+    json_object_foreach(conditions, comparison, keys)
     {
         is_same = apply_operator(comparison, keys, denies, action, index, notes) && is_same;
-        if (json_is_object(keys) && json_object_size(keys) == 0)
-            (void)json_object_del(conditions, comparison);
+        AUTO_STRING name = operator_of_shale(comparison);
+        if (!json_is_object(keys) || json_object_size(keys) > 0)
+            (void)json_object_set(kept, name, keys);
     }
-    if (json_is_object(conditions) && json_object_size(conditions) == 0)
+    if (json_object_size(kept) == 0)
         (void)json_object_del(statement, "Condition");
+    else
+        (void)json_object_set(statement, "Condition", kept);
     return is_same || denies;
 }

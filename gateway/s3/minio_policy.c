@@ -1,16 +1,16 @@
-/* See s3/minio_policy.h. For each action that a statement covers, the translation works out a *body*:
- * the statement without its actions, with the resources and conditions that this action needs.
- * Actions with equal bodies then share a statement, so that most statements remain one. */
+/* See s3/minio_policy.h. For each action that a statement covers, the translation works out a
+ * *body*: the statement without its actions, with the resources and conditions that this action
+ * needs. Actions with equal bodies then share a statement, so that most statements remain one. */
 #include "s3/minio_policy.h"
 
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "minio_condition.h"
 #include "minio_resource.h"
-#include "s3/policy.h"
+#include "policy_private.h"
 #include "s3/statement.h"
 
-#define USER_VARIABLE "${aws:username}"
+#define CREATION_KEY "s3:ObjectCreationOperation"
 
 /* Of one statement. */
 struct translation {
@@ -19,7 +19,10 @@ struct translation {
     size_t index;
     json_t *notes, *out;
     struct minio_resources resources;
-    json_t *bodies[MINIO_ACTIONS_MAX]; /* for each row of the actions; NULL: it is not covered */
+    /* For each row of the actions; NULL: it is not covered. Equal bodies are one object. */
+    json_t *bodies[MINIO_ACTIONS_MAX];
+    /* By scope and MINIO_STORED_TAGS, on which alone a body depends. JSON null: there is none. */
+    json_t *computed[MINIO_SCOPE_COUNT][2];
 };
 
 static void translation_deinit(struct translation *translation)
@@ -27,6 +30,10 @@ static void translation_deinit(struct translation *translation)
     minio_resources_deinit(&translation->resources);
     for (size_t i = 0; i < MINIO_ACTIONS_MAX; i++)
         json_decref(translation->bodies[i]);
+    for (size_t i = 0; i < MINIO_SCOPE_COUNT; i++) {
+        json_decref(translation->computed[i][0]);
+        json_decref(translation->computed[i][1]);
+    }
 }
 
 /* --- bodies --- */
@@ -43,12 +50,29 @@ static json_t *without_actions(const json_t *statement)
  * public intend. */
 static bool is_withheld(const struct translation *translation, const struct minio_action *action)
 {
-    return translation->kind != MINIO_POLICY_OF_IDENTITY && (action->flags & MINIO_VERSION) != 0 &&
-           !statement_denies(translation->statement) &&
-           !minio_action_is_named(translation->statement, action->name);
+    const json_t *statement = translation->statement;
+    if (translation->kind == MINIO_POLICY_OF_IDENTITY || statement_denies(statement))
+        return false;
+    if ((action->flags & MINIO_SNAPSHOT) != 0)
+        return !statement_contains(json_object_get(statement, "Action"), action->name);
+    return (action->flags & MINIO_VERSION) != 0 && !minio_action_is_named(statement, action->name);
 }
 
-static json_t *body_for(const struct translation *translation, const struct minio_action *action)
+static json_t *compute_body(const struct translation *translation,
+                            const struct minio_action *action)
+{
+    json_auto_t *body = without_actions(translation->statement);
+    if (!minio_resources_apply(&translation->resources, action->scope, body) ||
+        !minio_conditions_apply(body, action, translation->index, translation->notes))
+        return json_null();
+    for (size_t i = 0; i < MINIO_ACTIONS_MAX; i++) {
+        if (json_equal(translation->bodies[i], body))
+            return json_incref(translation->bodies[i]);
+    }
+    return TAKE(body);
+}
+
+static json_t *body_for(struct translation *translation, const struct minio_action *action)
 {
     if (!minio_action_is_covered(translation->statement, action) ||
         (action->scope == MINIO_SERVICE && translation->kind != MINIO_POLICY_OF_IDENTITY))
@@ -57,18 +81,32 @@ static json_t *body_for(const struct translation *translation, const struct mini
         statement_note(translation->notes, translation->index,
                        "has a wildcard inside a bucket name, so Shale can refuse requests for the "
                        "ACLs of objects where MinIO did not");
-    json_auto_t *body = without_actions(translation->statement);
-    if (!minio_resources_apply(&translation->resources, action->scope, body) ||
-        !minio_conditions_apply(body, action, translation->index, translation->notes))
+    json_t **body = &translation->computed[action->scope][(action->flags & MINIO_STORED_TAGS) != 0];
+    if (*body == NULL)
+        *body = compute_body(translation, action);
+    if (json_is_null(*body))
         return NULL;
     if (!is_withheld(translation, action))
-        return TAKE(body);
-    if (translation->kind == MINIO_POLICY_OF_VERSIONED_BUCKET)
+        return json_incref(*body);
+    if (translation->kind == MINIO_POLICY_OF_VERSIONED_BUCKET &&
+        (action->flags & MINIO_VERSION) != 0)
         statement_note(translation->notes, translation->index,
                        "does not extend to old versions, as it did in MinIO; add %s if those are "
                        "to be public",
                        action->name);
     return NULL;
+}
+
+/* Takes `shared`. The author's own condition on the key stays, as in a translation that is
+ * submitted again. */
+static json_t *limit_to_uploads(json_t *shared, bool is_upload)
+{
+    json_t *body = json_deep_copy(shared);
+    json_decref(shared);
+    const json_t *absent = json_object_get(json_object_get(body, "Condition"), "Null");
+    if (json_object_get(absent, CREATION_KEY) == NULL)
+        statement_require(body, "Null", CREATION_KEY, is_upload ? "false" : "true");
+    return body;
 }
 
 /* One action has two rows, because MinIO checks tags in an upload with s3:PutObject. Only uploads
@@ -79,14 +117,14 @@ static void separate_uploads(struct translation *translation)
     while ((minio_action_at(row)->flags & MINIO_UPLOAD) == 0)
         row++;
     assert(strcmp(minio_action_at(row)->name, minio_action_at(row + 1)->name) == 0);
-    json_t *upload = translation->bodies[row];
-    json_t *other = translation->bodies[row + 1];
-    if (json_equal(upload, other))
+    json_t **upload = &translation->bodies[row];
+    json_t **other = &translation->bodies[row + 1];
+    if (*upload == *other)
         return;
-    statement_require(upload, "Null", "s3:ObjectCreationOperation", "false");
-    statement_require(other, "Null", "s3:ObjectCreationOperation", "true");
-    if (statement_denies(upload)) /* the upload itself is denied */
-        json_decref(TAKE(translation->bodies[row]));
+    *upload = limit_to_uploads(*upload, true);
+    *other = limit_to_uploads(*other, false);
+    if (statement_denies(*upload)) /* the upload itself is denied */
+        json_decref(TAKE(*upload));
 }
 
 /* --- statements --- */
@@ -100,8 +138,10 @@ static bool pattern_covers(const char *pattern, const struct minio_action *actio
 static bool is_wanted(const struct translation *translation, const json_t *body, size_t row)
 {
     const char *name = minio_action_at(row)->name;
+    if (translation->bodies[row] == body)
+        return true;
     for (size_t i = 0; minio_action_at(i) != NULL; i++) {
-        if (json_equal(translation->bodies[i], body) && strcmp(minio_action_at(i)->name, name) == 0)
+        if (translation->bodies[i] == body && strcmp(minio_action_at(i)->name, name) == 0)
             return true;
     }
     return false;
@@ -114,10 +154,8 @@ static bool pattern_fits(const struct translation *translation, const json_t *bo
     bool is_useful = false;
     const struct minio_action *action = NULL;
     for (size_t i = 0; (action = minio_action_at(i)) != NULL; i++) {
-        bool is_moot =
-            !minio_resources_reach(body, action->scope) ||
-            (action->scope == MINIO_SERVICE && translation->kind != MINIO_POLICY_OF_IDENTITY);
-        if (is_moot || !pattern_covers(pattern, action))
+        if (!pattern_covers(pattern, action) || !minio_resources_reach(body, action->scope) ||
+            (action->scope == MINIO_SERVICE && translation->kind != MINIO_POLICY_OF_IDENTITY))
             continue;
         if (!is_wanted(translation, body, i))
             return false;
@@ -150,7 +188,7 @@ static json_t *actions_for(const struct translation *translation, const json_t *
     for (size_t i = 0; (action = minio_action_at(i)) != NULL; i++) {
         bool is_implied = (action->flags & MINIO_SYNONYM) != 0 &&
                           minio_action_is_named(translation->statement, action->checked);
-        if (json_equal(translation->bodies[i], body) && !is_implied && !is_listed(patterns, action))
+        if (translation->bodies[i] == body && !is_implied && !is_listed(patterns, action))
             statement_add(patterns, action->name);
     }
     return patterns;
@@ -161,7 +199,7 @@ static void add_statements(const struct translation *translation)
     for (size_t i = 0; i < MINIO_ACTIONS_MAX; i++) {
         const json_t *body = translation->bodies[i];
         size_t first = 0;
-        while (first < i && !json_equal(translation->bodies[first], body))
+        while (first < i && translation->bodies[first] != body)
             first++;
         if (body == NULL || first < i)
             continue;
@@ -173,23 +211,36 @@ static void add_statements(const struct translation *translation)
 
 /* --- actions of other services, such as admin: --- */
 
-/* Whether each action names another service. MinIO refuses a mixture. */
-static bool is_for_other_service(const json_t *statement)
+/* With those that MinIO lacks, which also keep Shale's meaning. */
+static json_t *actions_of_other_services(const json_t *statement)
 {
     const json_t *patterns = json_object_get(statement, "Action");
+    json_t *others = json_array();
     for (size_t i = 0; i < json_array_size(patterns); i++) {
         const char *pattern = statement_text(patterns, i);
-        if (pattern[strcspn(pattern, ":*?")] != ':' || strncmp(pattern, "s3:", strlen("s3:")) == 0)
-            return false;
+        if (minio_action_is_shales(pattern) || (pattern[strcspn(pattern, ":*?")] == ':' &&
+                                                strncmp(pattern, "s3:", strlen("s3:")) != 0))
+            (void)json_array_append(others, json_array_get(patterns, i));
     }
-    return json_array_size(patterns) > 0;
+    return others;
 }
 
-static void translate_other_service(const struct translation *translation)
+static void translate_other_service(const struct translation *translation, json_t *actions)
 {
     json_auto_t *statement = json_deep_copy(translation->statement);
     const json_t *arns = statement_list(statement, "Resource");
-    const char *action = statement_text(json_object_get(statement, "Action"), 0);
+    const char *action = statement_text(actions, 0);
+    (void)json_object_set_new(statement, "Action", json_copy(actions));
+    if (statement_denies(statement))
+        minio_action_extend_denial(statement, translation->index, translation->notes);
+    bool is_of_sts = true;
+    for (size_t i = 0; i < json_array_size(actions); i++)
+        is_of_sts = is_of_sts && strncmp(statement_text(actions, i), "sts:", strlen("sts:")) == 0;
+    if (is_of_sts) { /* MinIO ignores their resources */
+        (void)json_object_del(statement, "NotResource");
+        (void)json_object_set_new(statement, "Resource", json_string("*"));
+        arns = NULL;
+    }
     if (!statement_denies(statement) && strncmp(action, "admin:", strlen("admin:")) == 0 &&
         json_array_size(arns) > 0 && !statement_contains(arns, STATEMENT_ARN_PREFIX "*") &&
         !statement_contains(arns, "*"))
@@ -245,9 +296,56 @@ static bool has_other_variable(const json_t *statement)
 {
     AUTO_STRING text = json_dumps(statement, JSON_COMPACT | JSON_ENCODE_ANY);
     for (const char *at = strstr(text, "${"); at != NULL; at = strstr(at + 1, "${")) {
-        if (strncmp(at, USER_VARIABLE, strlen(USER_VARIABLE)) != 0)
+        struct slice name = slice_of(at + 2, strcspn(at + 2, "}"));
+        const struct s3_policy_key *key = s3_policy_key_find(name);
+        if (key == NULL || !slice_equal_text(name, key->name) ||
+            (key->source != S3_KEY_USER_NAME && key->source != S3_KEY_CLAIM))
             return true;
     }
+    return false;
+}
+
+/* Remove what MinIO ignores, or writes for an absent element. */
+static void normalize(json_t *statement, enum minio_policy_kind kind)
+{
+    static const char *const names[] = {"Action", "NotAction", "Resource", "NotResource",
+                                        "Condition"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const json_t *value = json_object_get(statement, names[i]);
+        if (json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0))
+            (void)json_object_del(statement, names[i]);
+    }
+    if (kind == MINIO_POLICY_OF_IDENTITY)
+        (void)json_object_del(statement, "Principal");
+}
+
+static bool has_both(const json_t *statement, const char *negated)
+{
+    return json_object_get(statement, negated) != NULL &&
+           json_object_get(statement, negated + strlen("Not")) != NULL;
+}
+
+/* Finds the mistakes that the parser would no longer see in the translation, and notes one. */
+static bool is_well_formed(json_t *statement, enum minio_policy_kind kind, size_t index,
+                           json_t *notes)
+{
+    const json_t *patterns = statement_list(statement, "Action");
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        const char *pattern = statement_text(patterns, i);
+        if (strpbrk(pattern, ":*") == NULL || policy_action_is_unknown(slice_of_text(pattern))) {
+            statement_note(notes, index, "has the unknown action \"%s\"", pattern);
+            return false;
+        }
+    }
+    struct slice effect = slice_of_text(json_string_value(json_object_get(statement, "Effect")));
+    if (!statement_denies(statement) && !slice_equal_text(effect, "Allow"))
+        statement_note(notes, index, "lacks the effect Allow or Deny");
+    else if (has_both(statement, "NotAction") || has_both(statement, "NotResource"))
+        statement_note(notes, index, "has an element and its negation");
+    else if (kind != MINIO_POLICY_OF_IDENTITY && json_object_get(statement, "Principal") == NULL)
+        statement_note(notes, index, "lacks a principal");
+    else
+        return true;
     return false;
 }
 
@@ -259,12 +357,14 @@ static bool translate_statement(struct translation *translation)
                           json_array_size(statement_list(statement, "NotAction"));
     if (has_other_variable(statement)) {
         statement_note(translation->notes, translation->index,
-                       "has a variable other than aws:username and aws:userid");
+                       "has a variable other than aws:username, aws:userid, jwt: and ldap: keys");
         return false;
     }
-    if (is_for_other_service(statement)) {
-        translate_other_service(translation);
-        return true;
+    json_auto_t *others = actions_of_other_services(statement);
+    if (json_array_size(others) > 0) {
+        translate_other_service(translation, others);
+        if (json_array_size(others) == action_count)
+            return true;
     }
     if (action_count == 0 || !minio_resources_init(&translation->resources, statement,
                                                    translation->kind != MINIO_POLICY_OF_IDENTITY,
@@ -286,8 +386,9 @@ static bool translate_statement(struct translation *translation)
 /* Whether a condition or a variable tells signed requests from anonymous ones. */
 static bool depends_on_signer(const json_t *statement)
 {
-    static const char *const keys[] = {"aws:username", "aws:principal", "s3:authtype",
-                                       "s3:signature", "s3:x-amz-content-sha256"};
+    static const char *const keys[] = {
+        "aws:username", "aws:principal", "s3:authtype", "s3:signature", "s3:x-amz-content-sha256",
+        "minio:user",   "minio:groups",  "ldap:user",   "jwt:"};
     AUTO_STRING text = json_dumps(statement, JSON_COMPACT | JSON_ENCODE_ANY);
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (strcasestr(text, keys[i]) != NULL)
@@ -310,37 +411,69 @@ static bool has_escapable_deny(const json_t *statements)
 
 /* --- the policy --- */
 
-/* In MinIO, aws:userid is the user's name, also for a service account. NULL: a condition has both
- * keys, or the policy is no JSON object. */
-static json_t *copy_with_user_names(const json_t *policy)
+/* MinIO looks a key up without its prefix. */
+static const struct rename {
+    const char *key, *replacement, *replacement_v11;
+} renames[] = {
+    {"aws:username", S3_MINIO_USER_NAME, "aws:username"},
+    {"ldap:username", S3_MINIO_USER_NAME, S3_MINIO_USER_NAME},
+    {"aws:userid", S3_MINIO_USER_ID, "aws:username"},
+    {"aws:groups", S3_MINIO_GROUPS, S3_MINIO_GROUPS},
+    {"jwt:groups", S3_MINIO_GROUPS, S3_MINIO_GROUPS},
+    {"ldap:groups", S3_MINIO_GROUPS, S3_MINIO_GROUPS},
+};
+
+/* Of the variable or the member's name that starts at text[at], or NULL. */
+static const struct rename *find_rename(const char *text, size_t at)
 {
-    static const char *const renames[][2] = {{"${aws:userid}", USER_VARIABLE},
-                                             {"\"aws:userid\":", "\"aws:username\":"}};
+    bool is_variable = at >= 2 && text[at - 2] == '$' && text[at - 1] == '{';
+    if (!is_variable && (at == 0 || text[at - 1] != '"'))
+        return NULL;
+    const char *end = is_variable ? "}" : "\":";
+    for (size_t i = 0; i < sizeof renames / sizeof renames[0]; i++) {
+        size_t length = strlen(renames[i].key);
+        if (strncmp(text + at, renames[i].key, length) == 0 &&
+            strncmp(text + at + length, end, strlen(end)) == 0)
+            return &renames[i];
+    }
+    return NULL;
+}
+
+/* NULL: a condition has two names of one key, or the policy is no JSON object. */
+static json_t *copy_with_renames(const json_t *policy, bool is_for_v11)
+{
     AUTO_STRING text = json_is_object(policy) ? json_dumps(policy, JSON_COMPACT) : NULL;
     if (text == NULL)
         return NULL;
     AUTO_VALUE(bytes) renamed = {.max = 2 * strlen(text)};
-    for (const char *at = text; *at != '\0';) {
-        const char *const *rename = renames[*at == '"'];
-        bool is_found = strncmp(at, rename[0], strlen(rename[0])) == 0;
-        bytes_append(&renamed, is_found ? slice_of_text(rename[1]) : slice_of(at, 1));
-        at += is_found ? strlen(rename[0]) : 1;
+    for (size_t at = 0; text[at] != '\0';) {
+        const struct rename *found = find_rename(text, at);
+        if (found != NULL)
+            bytes_append_text(&renamed, is_for_v11 ? found->replacement_v11 : found->replacement);
+        else
+            bytes_append_byte(&renamed, (uint8_t)text[at]);
+        at += found != NULL ? strlen(found->key) : 1;
     }
     return json_loadb((const char *)renamed.data, renamed.bytes, JSON_REJECT_DUPLICATES, NULL);
 }
 
-json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind, json_t *notes)
+/* Takes `renamed`. */
+static json_t *translate(json_t *renamed, enum minio_policy_kind kind, json_t *notes,
+                         json_t *origins)
 {
-    json_auto_t *copy = copy_with_user_names(policy);
+    json_auto_t *copy = renamed;
     json_auto_t *out = json_array();
     const json_t *statements = statement_list(copy, "Statement");
     if (statements == NULL) {
-        statement_add(notes, "it has no statements, or compares both aws:userid and aws:username");
+        statement_add(notes, "it has no statements, or compares one key under two names");
         return NULL;
     }
     bool is_escapable = has_escapable_deny(statements);
     for (size_t i = 0; i < json_array_size(statements); i++) {
         json_t *statement = json_array_get(statements, i);
+        normalize(statement, kind);
+        if (!is_well_formed(statement, kind, i, notes))
+            return NULL;
         AUTO_VALUE(translation)
         translation = {
             .kind = kind, .statement = statement, .index = i, .notes = notes, .out = out};
@@ -351,6 +484,8 @@ json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind
                            "not; grant those in a user's policy");
         else if (!translate_statement(&translation))
             return NULL;
+        while (origins != NULL && json_array_size(origins) < json_array_size(out))
+            (void)json_array_append_new(origins, json_integer((json_int_t)i));
     }
     /* Shale refuses an empty policy, and no request needs this action. */
     if (kind == MINIO_POLICY_OF_IDENTITY && json_array_size(out) == 0)
@@ -361,4 +496,41 @@ json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind
     (void)json_object_set_new(copy, "Version", json_string("2012-10-17"));
     (void)json_object_set(copy, "Statement", out);
     return TAKE(copy);
+}
+
+json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind, json_t *notes,
+                               json_t *origins)
+{
+    return translate(copy_with_renames(policy, false), kind, notes, origins);
+}
+
+json_t *minio_policy_translate_v11(const json_t *policy, enum minio_policy_kind kind, json_t *notes)
+{
+    return translate(copy_with_renames(policy, true), kind, notes, NULL);
+}
+
+/* --- built-in policies --- */
+
+#define ALLOW(action) "{\"Effect\":\"Allow\",\"Action\":[\"" action "\"]},"
+#define BUILT_IN(before, actions)                                                                  \
+    "{\"Version\":\"2012-10-17\",\"Statement\":[" before                                           \
+    "{\"Effect\":\"Allow\",\"Action\":[" actions "],\"Resource\":[\"arn:aws:s3:::*\"]}]}"
+
+struct slice minio_policy_built_in(struct slice name)
+{
+    static const char *const rows[][2] = {
+        {"readwrite", BUILT_IN("", "\"s3:*\"")},
+        {"readonly", BUILT_IN("", "\"s3:GetBucketLocation\",\"s3:GetObject\"")},
+        {"writeonly", BUILT_IN("", "\"s3:PutObject\"")},
+        {"consoleAdmin", BUILT_IN(ALLOW("admin:*") ALLOW("kms:*"), "\"s3:*\"")},
+        {"diagnostics",
+         BUILT_IN("", "\"admin:Profiling\",\"admin:ServerTrace\",\"admin:ConsoleLog\","
+                      "\"admin:ServerInfo\",\"admin:TopLocksInfo\",\"admin:OBDInfo\","
+                      "\"admin:BandwidthMonitor\",\"admin:Prometheus\"")},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        if (slice_equal_text(name, rows[i][0]))
+            return slice_of_text(rows[i][1]);
+    }
+    return slice_of(NULL, 0);
 }

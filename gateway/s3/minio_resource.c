@@ -5,6 +5,9 @@
 #include "base/slice.h"
 #include "s3/statement.h"
 
+/* The search for shared patterns is quadratic, and only makes a translation shorter. */
+enum { SHARED_ARNS_MAX = 16 };
+
 static bool has_wildcard(const char *pattern)
 {
     return strpbrk(pattern, "*?") != NULL;
@@ -90,7 +93,7 @@ bool minio_resources_init(struct minio_resources *resources, json_t *statement,
     resources->is_inverted = json_array_size(statement_list(statement, "NotResource")) > 0;
     const json_t *arns =
         statement_list(statement, resources->is_inverted ? "NotResource" : "Resource");
-    resources->shared = json_array();
+    resources->shared = json_array_size(arns) <= SHARED_ARNS_MAX ? json_array() : NULL;
     for (unsigned scope = 0; scope < MINIO_SCOPE_COUNT; scope++)
         resources->scoped[scope] = json_array();
     json_t *buckets = resources->scoped[MINIO_BUCKET];
@@ -160,13 +163,13 @@ bool minio_resources_apply(const struct minio_resources *resources, enum minio_s
                            json_t *statement)
 {
     const json_t *patterns = resources->scoped[scope];
-    if (includes_all(resources->shared, patterns, scope) &&
+    if (resources->shared != NULL && includes_all(resources->shared, patterns, scope) &&
         includes_all(patterns, resources->shared, scope))
         patterns = resources->shared;
     json_t *arns = json_array();
     for (size_t i = 0; i < json_array_size(patterns); i++) {
         AUTO_STRING arn = mem_format(STATEMENT_ARN_PREFIX "%s", statement_text(patterns, i));
-        statement_add(arns, arn);
+        (void)json_array_append_new(arns, json_string_nocheck(arn));
     }
     bool excludes = resources->is_inverted && json_array_size(arns) > 0;
     if (resources->is_inverted && !excludes)

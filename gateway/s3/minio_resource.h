@@ -10,7 +10,7 @@ struct minio_resources {
     bool is_inverted;                  /* they are those of NotResource */
     bool is_acl_inexact;               /* the patterns for object ACLs are stricter than MinIO */
     json_t *scoped[MINIO_SCOPE_COUNT]; /* patterns without the ARN prefix, valid for one scope */
-    json_t *shared;                    /* used for each scope in which they mean the same */
+    json_t *shared; /* used for each scope in which they mean the same, or NULL */
 };
 
 /* Fill zeroed resources. False: the statement has one that is not of S3.

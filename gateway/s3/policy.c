@@ -13,12 +13,32 @@ void s3_policy_unref(struct s3_policy *policy)
     while (policy != NULL && --policy->reference_count == 0) {
         struct s3_policy *boundary = policy->boundary;
         json_decref(policy->document);
+        json_decref(policy->translation);
         mem_free(policy->statements);
         mem_free(policy->needs_upgrade);
         mem_free(policy->ineffective);
         mem_free(policy);
         policy = boundary;
     }
+}
+
+struct s3_policy *s3_policy_copy(const struct s3_policy *policy)
+{
+    assert(policy->statement_count > 0);
+    struct s3_policy *copy = mem_copy(policy, sizeof *policy + policy->text.bytes);
+    *copy = (struct s3_policy){
+        .reference_count = 1,
+        .document = json_incref(policy->document),
+        .translation = json_incref(policy->translation),
+        .of_bucket = policy->of_bucket,
+        .has_variables = policy->has_variables,
+        .predates_claims = policy->predates_claims,
+        .statement_count = policy->statement_count,
+        .statements =
+            mem_copy(policy->statements, policy->statement_count * sizeof *policy->statements),
+        .text = slice_of(copy + 1, policy->text.bytes),
+    };
+    return copy;
 }
 
 void s3_policy_set_boundary(struct s3_policy *policy, struct s3_policy *boundary)
@@ -72,6 +92,10 @@ static bool applies(const struct s3_policy *policy, const struct policy_statemen
     if (question->kms_key.bytes > 0)
         return policy_kms_applies(statement, policy->has_variables, question, path) &&
                policy_conditions_hold(statement, policy->has_variables, question);
+    /* In MinIO, a bucket policy grants nothing to a signed request. */
+    if (policy->of_bucket && policy->translation != NULL && !statement->denies &&
+        (question->is_root || question->user.bytes > 0))
+        return false;
     if (policy->of_bucket && strcmp(question->action, S3_READ_SNAPSHOT) == 0 &&
         allows_everybody(statement) &&
         !policy_actions_name(statement->actions, S3_READ_SNAPSHOT, S3_READ_SNAPSHOT))
@@ -92,6 +116,7 @@ static void record(struct s3_policy_trace *trace, const struct s3_policy *policy
     bool denies = policy->statements[index].denies;
     if (trace == NULL || trace->denies || (trace->statement_number > 0 && !denies))
         return;
+    index = policy->statements[index].index;
     json_t *statement = policy_list_at(json_object_get(policy->document, "Statement"), index);
     s3_policy_trace_deinit(trace);
     *trace = (struct s3_policy_trace){
@@ -103,9 +128,23 @@ static void record(struct s3_policy_trace *trace, const struct s3_policy *policy
     };
 }
 
+static bool is_always_unknown(const void *caller, struct slice name)
+{
+    (void)caller;
+    (void)name;
+    return true;
+}
+
 static enum s3_verdict judge_statements(const struct s3_policy *policy,
                                         const struct s3_policy_question *question)
 {
+    /* An upgrade must neither give effect to such an Allow, nor narrow a Deny of keys (I300). */
+    struct s3_policy_question without_claims;
+    if (policy->predates_claims && (question->is_unknown != NULL || question->kms_key.bytes > 0)) {
+        without_claims = *question;
+        without_claims.is_unknown = is_always_unknown;
+        question = &without_claims;
+    }
     enum s3_verdict verdict = S3_VERDICT_NONE;
     AUTO_VALUE(bytes) resource = {.max = POLICY_PATTERN_BYTES_MAX};
     bytes_append(&resource, question->bucket);

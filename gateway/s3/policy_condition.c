@@ -334,6 +334,7 @@ static enum s3_error check_key(struct policy_parser *parser,
     /* Such a policy may have been stored before admin actions were evaluated. */
     if (key == NULL && policy_names_admin_action(statement))
         policy_note_ineffective(parser, "Policy has an invalid condition key", name);
+    parser->policy->needs_claims |= key != NULL && key->source == S3_KEY_CLAIM;
     if (key == NULL || key->format_version > 4 || name.bytes > KEY_BYTES_MAX_V4)
         policy_note_needs_upgrade(parser, name);
     if (key == NULL || parser->bucket.data == NULL || statement->not_actions)
@@ -427,6 +428,25 @@ static bool fits_one(const struct condition *condition, json_t *values, bool var
     return false;
 }
 
+static bool is_claim(struct slice name)
+{
+    const struct s3_policy_key *key = s3_policy_key_find(name);
+    return key != NULL && key->source == S3_KEY_CLAIM;
+}
+
+static bool is_uncertain(struct slice key, json_t *values, bool variables,
+                         const struct s3_policy_question *question)
+{
+    if (question->is_unknown == NULL)
+        return false;
+    for (size_t i = 0; variables && i < policy_list_count(values); i++) {
+        json_t *value = policy_list_at(values, i);
+        if (json_is_string(value) && policy_is_uncertain(json_text_string(value), question))
+            return true;
+    }
+    return is_claim(key) && question->is_unknown(question->caller, key);
+}
+
 static bool holds_as_sent(const struct condition *condition, struct slice key, json_t *values,
                           bool variables, const struct s3_policy_question *question)
 {
@@ -451,6 +471,10 @@ static bool holds_as_sent(const struct condition *condition, struct slice key, j
         one = one || fit;
         all = all && fit;
     }
+    /* StringNotEquals of a group must not hold for a member who has a second group. */
+    if (one != all && condition->quantifier == SINGLE && condition->comparison->negated &&
+        is_claim(key))
+        return false;
     return condition->quantifier == ALL_VALUES ? all : one;
 }
 
@@ -474,6 +498,8 @@ static bool holds(const struct condition *condition, const char *name, json_t *v
     const struct s3_policy_key *known = question->any_request ? s3_policy_key_find(key) : NULL;
     if (known != NULL && known->group != S3_KEYS_GLOBAL)
         return !denies; /* the caller chooses the value */
+    if (is_uncertain(key, values, variables, question))
+        return denies;
     /* A statement about keys can have any condition key. One that has no meaning here must not make
      * its Deny lapse. */
     struct slice value;

@@ -23,9 +23,11 @@ static bool covers_key(const struct policy_statement *statement, bool variables,
     struct policy_reading reading = {.variables = variables, .wildcards = true};
     AUTO_VALUE(bytes) arn = {.max = POLICY_PATTERN_BYTES_MAX};
     for (size_t i = 0; i < policy_list_count(statement->resources); i++) {
+        struct slice pattern = json_text_string(policy_list_at(statement->resources, i));
+        if (variables && policy_is_uncertain(pattern, question))
+            return true;
         bytes_clear(&arn);
-        if (policy_expand(json_text_string(policy_list_at(statement->resources, i)), reading,
-                          question, &arn) &&
+        if (policy_expand(pattern, reading, question, &arn) &&
             names_key(bytes_slice(&arn), question))
             return !statement->not_resources;
     }

@@ -105,22 +105,57 @@ static bool fill_in(struct slice variable, const struct s3_policy_question *ques
     return true;
 }
 
+/* Remove everything up to the end of the next ${VARIABLE} from *rest. False: there is none. */
+static bool take_variable(struct slice *rest, struct slice *out_variable)
+{
+    while (rest->bytes > 0 && !slice_starts_with(*rest, SLICE_LITERAL("${")))
+        *rest = slice_skip(*rest, 1);
+    size_t end = slice_find(*rest, '}');
+    if (end == rest->bytes)
+        return false;
+    *out_variable = slice_of(rest->data + 2, end - 2);
+    *rest = slice_skip(*rest, end + 1);
+    return true;
+}
+
 void policy_variables_check(struct policy_parser *parser, struct slice pattern)
 {
-    for (size_t i = 0; parser->policy->has_variables && i < pattern.bytes; i++) {
-        struct slice rest = slice_skip(pattern, i);
-        struct slice fallback;
-        if (!slice_starts_with(rest, SLICE_LITERAL("${")))
-            continue;
-        size_t end = slice_find(rest, '}');
-        if (end == rest.bytes)
-            return;
-        struct slice variable = slice_of(rest.data + 2, end - 2);
-        if (!is_escape(variable) && s3_policy_key_find(split_variable(variable, &fallback)) == NULL)
+    struct slice variable;
+    struct slice fallback;
+    while (parser->policy->has_variables && take_variable(&pattern, &variable)) {
+        const struct s3_policy_key *key = s3_policy_key_find(split_variable(variable, &fallback));
+        parser->policy->needs_claims |= key != NULL && key->source == S3_KEY_CLAIM;
+        if (key == NULL && !is_escape(variable))
             policy_note_ineffective(parser, "Policy has an unknown variable",
-                                    slice_first(rest, end + 1));
-        i += end;
+                                    slice_of(variable.data - 2, variable.bytes + 3));
     }
+}
+
+/* People can edit some of their claims. An empty one would widen a prefix, and MinIO takes a star
+ * for a wildcard. Of several values, none is the first for certain. */
+static bool is_uncertain(struct slice name, const struct s3_policy_question *question)
+{
+    const struct s3_policy_key *key = s3_policy_key_find(name);
+    struct slice value;
+    if (key == NULL || key->source != S3_KEY_CLAIM)
+        return false;
+    name = slice_of_text(key->name);
+    if (question->is_unknown(question->caller, name) ||
+        question->value(question->context, name, 1, &value))
+        return true;
+    return question->value(question->context, name, 0, &value) &&
+           (value.bytes == 0 || slice_find(value, '*') < value.bytes ||
+            slice_find(value, '?') < value.bytes);
+}
+
+bool policy_is_uncertain(struct slice pattern, const struct s3_policy_question *question)
+{
+    struct slice variable;
+    struct slice fallback;
+    while (question->is_unknown != NULL && take_variable(&pattern, &variable))
+        if (is_uncertain(split_variable(variable, &fallback), question))
+            return true;
+    return false;
 }
 
 bool policy_expand(struct slice pattern, struct policy_reading reading,

@@ -1,7 +1,10 @@
 /* Validation of policy documents; see s3/policy.h. Messages begin with Amazon's wording. */
 #include "base/mem.h"
 #include "policy_private.h"
+#include "s3/minio_policy.h"
+#include "s3/policy_dialect.h"
 #include "s3/policy_service.h"
+#include "s3/statement.h"
 
 enum { ITEM_BYTES_MAX = 100, SID_BYTES_MAX = 48 }; /* shown in a message */
 #define NO_ITEM slice_of(NULL, 0)
@@ -18,6 +21,13 @@ static void append_quoted(struct bytes *out, struct slice text, size_t bytes_max
     for (size_t i = 0; i < end; i++)
         bytes_append_byte(out, text.data[i] < ' ' || text.data[i] == 0x7f ? '?' : text.data[i]);
     bytes_append_text(out, end < text.bytes ? "...\"" : "\"");
+}
+
+static void make_printable(char *text)
+{
+    for (char *c = text; *c != '\0'; c++)
+        if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
+            *c = '?';
 }
 
 /* PROBLEM "ITEM" in statement N (Sid "SID"). The caller frees it. */
@@ -64,6 +74,15 @@ enum s3_error policy_reject_word(struct policy_parser *parser, const char *probl
         bytes_append(&summary, slice_first(word, 64));
     s3_failure_summarize(parser->failure, bytes_slice(&summary));
     return error;
+}
+
+enum s3_error policy_reject_translation(const json_t *notes, struct s3_failure *failure)
+{
+    static const char problem[] = "Policy is not valid in MinIO's dialect";
+    AUTO_STRING message =
+        mem_format("%s: %.200s", problem, statement_text(notes, json_array_size(notes) - 1));
+    make_printable(message);
+    return refuse(failure, problem, message);
 }
 
 void policy_note_needs_upgrade(struct policy_parser *parser, struct slice item)
@@ -231,7 +250,8 @@ static enum s3_error read_statement(struct policy_parser *parser, json_t *object
     if (!json_is_object(object))
         return policy_reject(parser, "This policy contains invalid Json: expected an object",
                              NO_ITEM);
-    *out = (struct policy_statement){.conditions = json_object_get(object, "Condition")};
+    *out = (struct policy_statement){.index = parser->statement_number - 1,
+                                     .conditions = json_object_get(object, "Condition")};
     TRY(check_names(parser, object, names));
     TRY(read_effect(parser, json_object_get(object, "Effect"), &out->denies));
     TRY(take_one(parser, object, "NotPrincipal", &out->principals, &out->not_principals));
@@ -253,10 +273,10 @@ static enum s3_error read_statement(struct policy_parser *parser, json_t *object
 
 /* --- documents --- */
 
-static enum s3_error read_version(struct policy_parser *parser)
+static enum s3_error read_version(struct policy_parser *parser, json_t *document)
 {
     struct s3_policy *policy = parser->policy;
-    json_t *version = json_object_get(policy->document, "Version");
+    json_t *version = json_object_get(document, "Version");
     if (version == NULL)
         return S3_OK;
     struct slice text = json_is_string(version) ? json_text_string(version) : slice_of("", 0);
@@ -268,28 +288,55 @@ static enum s3_error read_version(struct policy_parser *parser)
     return S3_OK;
 }
 
-static enum s3_error read_document(struct policy_parser *parser)
+/* `origins`: of the statements of a translation, else NULL. */
+static enum s3_error read_document(struct policy_parser *parser, json_t *document,
+                                   const json_t *origins)
 {
-    static const char *const names[] = {"Version", "Id", "ID", "Statement", NULL};
+    static const char *const names[] = {"Version",         "Id", "ID", "Statement",
+                                        S3_POLICY_DIALECT, NULL};
     struct s3_policy *policy = parser->policy;
-    TRY(check_names(parser, policy->document, names));
-    if (json_object_get(policy->document, "ID") != NULL) /* as MinIO exports it */
+    TRY(check_names(parser, document, names));
+    if (json_object_get(document, "ID") != NULL) /* as MinIO exports it */
         policy_note_needs_upgrade(parser, SLICE_LITERAL("ID"));
-    TRY(read_version(parser));
-    json_t *statements = json_object_get(policy->document, "Statement");
+    TRY(read_version(parser, document));
+    json_t *statements = json_object_get(document, "Statement");
     size_t count = policy_list_count(statements);
     if (statements == NULL)
         return policy_reject(parser, "Missing required field Statement", NO_ITEM);
+    if (count == 0 && origins != NULL)
+        return S3_OK;
     if (count == 0)
         return S3_FAIL_SAY(parser->failure, S3_MALFORMED_POLICY,
                            "Could not parse the policy: Statement is empty!");
     policy->statements = mem_alloc_array(count, sizeof *policy->statements);
     for (uint32_t i = 0; i < count; i++) {
-        parser->statement_number = i + 1;
+        parser->statement_number =
+            1 + (origins != NULL ? (uint32_t)json_integer_value(json_array_get(origins, i)) : i);
         TRY(read_statement(parser, policy_list_at(statements, i), &policy->statements[i]));
     }
     policy->statement_count = (uint32_t)count;
     return S3_OK;
+}
+
+static enum s3_error read_in_dialect(struct policy_parser *parser)
+{
+    struct s3_policy *policy = parser->policy;
+    const json_t *dialect = json_object_get(policy->document, S3_POLICY_DIALECT);
+    if (!s3_policy_is_of_minio(policy->text)) {
+        if (dialect != NULL && !policy_is_marked(policy->text) &&
+            !slice_equal_text(slice_of_text(json_string_value(dialect)), "aws"))
+            return policy_reject(parser, "Invalid dialect: expected", SLICE_LITERAL("aws"));
+        TRY(read_document(parser, policy->document, NULL));
+        policy->predates_claims = policy->needs_claims && dialect == NULL;
+        return S3_OK;
+    }
+    json_auto_t *notes = json_array();
+    json_auto_t *origins = json_array();
+    policy->translation = minio_policy_translate(
+        policy->document, policy->of_bucket ? MINIO_POLICY_OF_BUCKET : MINIO_POLICY_OF_IDENTITY,
+        notes, origins);
+    return policy->translation != NULL ? read_document(parser, policy->translation, origins)
+                                       : policy_reject_translation(notes, parser->failure);
 }
 
 static enum s3_error parse_json(struct slice text, struct s3_failure *failure, json_t **out_json)
@@ -299,9 +346,7 @@ static enum s3_error parse_json(struct slice text, struct s3_failure *failure, j
     if (*out_json != NULL)
         return S3_OK;
     /* jansson quotes the input, and can cut it inside a character. */
-    for (char *c = error.text; *c != '\0'; c++)
-        if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
-            *c = '?';
+    make_printable(error.text);
     static const char problem[] = "This policy contains invalid Json";
     AUTO_STRING message = error.line <= 0 ? mem_format("%s: %s", problem, error.text)
                                           : mem_format("%s: line %d, column %d: %s", problem,
@@ -319,10 +364,10 @@ static bool is_utf16(struct slice text)
     return text.bytes >= 2 && (text.data[0] >= 0xfe || text.data[0] == 0 || text.data[1] == 0);
 }
 
-enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_failure *failure,
-                            struct s3_policy **out_policy)
+enum s3_error policy_read_json(struct slice *given, struct s3_failure *failure, json_t **out_json)
 {
-    if (text.bytes > S3_POLICY_BYTES_MAX)
+    struct slice text = *given;
+    if (text.bytes > S3_POLICY_BYTES_MAX + (policy_is_marked(text) ? S3_POLICY_MARK_BYTES : 0))
         return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
                            "Policy exceeds the maximum allowed document size.");
     if (is_utf16(text))
@@ -339,14 +384,22 @@ enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_fa
         AUTO_STRING message = mem_format("%s (line %u)", problem, line);
         return refuse(failure, problem, message);
     }
-    size_t bytes = text.bytes - start;
-    AUTO(s3_policy) policy = mem_alloc(sizeof *policy + bytes);
-    *policy = (struct s3_policy){.reference_count = 1, .of_bucket = bucket.data != NULL};
-    memcpy(policy + 1, text.data + start, bytes);
-    policy->text = slice_of(policy + 1, bytes);
-    TRY(parse_json(text, failure, &policy->document)); /* from the first line, for positions */
+    *given = slice_skip(text, start);
+    return parse_json(text, failure, out_json); /* from the first line, for positions */
+}
+
+enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_failure *failure,
+                            struct s3_policy **out_policy)
+{
+    json_t *document = NULL;
+    TRY(policy_read_json(&text, failure, &document));
+    AUTO(s3_policy) policy = mem_alloc(sizeof *policy + text.bytes);
+    *policy = (struct s3_policy){
+        .reference_count = 1, .document = document, .of_bucket = bucket.data != NULL};
+    memcpy(policy + 1, text.data, text.bytes);
+    policy->text = slice_of(policy + 1, text.bytes);
     struct policy_parser parser = {.policy = policy, .bucket = bucket, .failure = failure};
-    TRY(read_document(&parser));
+    TRY(read_in_dialect(&parser));
     *out_policy = TAKE(policy);
     return S3_OK;
 }
@@ -370,4 +423,9 @@ enum s3_error s3_policy_check_storable(const struct s3_policy *policy, bool all_
 bool s3_policy_needs_snapshots(const struct s3_policy *policy)
 {
     return policy->needs_snapshots;
+}
+
+bool s3_policy_needs_claims(const struct s3_policy *policy)
+{
+    return policy->needs_claims;
 }

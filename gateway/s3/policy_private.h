@@ -6,6 +6,7 @@
 #include "s3/policy_key.h"
 
 struct policy_statement {
+    uint32_t index; /* in the document as it was written */
     bool denies;
     bool not_principals, not_actions, not_resources; /* all but the ones named */
     json_t *principals, *actions, *resources, *conditions;
@@ -14,13 +15,15 @@ struct policy_statement {
 struct s3_policy {
     uint32_t reference_count;
     json_t *document;
+    json_t *translation; /* which `statements` refer to, if the document is MinIO's; else NULL */
     bool of_bucket;
     bool has_variables; /* version 2012-10-17 */
     uint32_t statement_count;
     struct policy_statement *statements;
     /* For s3_policy_check_storable: the first item of each kind, or NULL. */
     char *needs_upgrade, *ineffective;
-    bool needs_snapshots;
+    bool needs_snapshots, needs_claims;
+    bool predates_claims;       /* it names one, and was stored when they had no values */
     struct s3_policy *boundary; /* or NULL */
     struct slice text;          /* behind the struct */
 };
@@ -34,6 +37,13 @@ struct policy_parser {
     uint32_t statement_number; /* from 1; 0: outside the statements */
     struct slice sid;
 };
+
+/* Whether a stored text has either mark of s3/policy_dialect.h. */
+bool policy_is_marked(struct slice stored);
+/* Parse a document, and remove what precedes its brace from *given. S3_MALFORMED_POLICY. */
+enum s3_error policy_read_json(struct slice *given, struct s3_failure *failure, json_t **out_json);
+/* S3_MALFORMED_POLICY with the last of the notes of a translation that has failed. */
+enum s3_error policy_reject_translation(const json_t *notes, struct s3_failure *failure);
 
 /* S3_MALFORMED_POLICY, with `problem`, the item (data NULL: none) and the current statement. */
 enum s3_error policy_reject(struct policy_parser *parser, const char *problem, struct slice item);
@@ -71,6 +81,9 @@ struct policy_reading {
  * request has no such value, and nothing matches. */
 bool policy_expand(struct slice pattern, struct policy_reading reading,
                    const struct s3_policy_question *question, struct bytes *out);
+
+/* Whether a variable of `pattern` is a claim that cannot be filled in with certainty. */
+bool policy_is_uncertain(struct slice pattern, const struct s3_policy_question *question);
 
 /* Records the variables of `pattern` that are no condition keys. */
 void policy_variables_check(struct policy_parser *parser, struct slice pattern);

@@ -151,7 +151,15 @@ bool policy_resources_apply(const struct policy_statement *statement, bool varia
         struct slice pattern = json_text_string(policy_list_at(statement->resources, i));
         if (question->arn.bytes == 0 && classify(pattern, &pattern) != RESOURCE_BUCKETS)
             continue;
-        if (variables && slice_find(pattern, '$') < pattern.bytes) {
+        if (variables && policy_is_uncertain(pattern, question)) {
+            if (statement->denies == statement->not_resources)
+                continue;
+            /* A match restricts, so the pattern stands for all that it could become. */
+            bytes_clear(&filled);
+            bytes_append(&filled, slice_first(pattern, slice_find(pattern, '$')));
+            bytes_append_byte(&filled, '*');
+            pattern = filled.overflow ? SLICE_LITERAL("*") : bytes_slice(&filled);
+        } else if (variables && slice_find(pattern, '$') < pattern.bytes) {
             bytes_clear(&filled);
             if (!policy_expand(pattern, reading, question, &filled))
                 continue;

@@ -6,6 +6,7 @@
 #include "admin_keys.h"
 #include "admin_request.h"
 #include "base/mem.h"
+#include "gateway/cluster_dialect.h"
 #include "gateway/directory_keys.h"
 #include "gateway/external_identity.h"
 #include "gateway/key_options.h"
@@ -88,21 +89,30 @@ static struct slice parameter(const struct wish *wish, const char *name)
     return admin_query_text(&wish->query, name);
 }
 
-/* The parameter, which must be a name that people may have. */
-static struct slice name_parameter(struct wish *wish, const char *parameter_name)
+/* The parameter "name" of a policy or a group. */
+static struct slice name_parameter(struct wish *wish)
 {
-    struct slice name = parameter(wish, parameter_name);
-    if (!permissions_name_is_valid(name))
-        refuse(wish, 400, "invalid ?%s=: expected 1 to 64 letters, digits or . _ @ + = -",
-               parameter_name);
+    struct slice name = parameter(wish, "name");
+    uint32_t level = 0;
+    if (!permissions_policy_name_is_valid(name))
+        refuse(wish, 400, "invalid ?name=: expected " PERMISSIONS_POLICY_NAME_RULE);
+    /* Older hosts would skip such a name in a claim, and the policy's Deny with it. */
+    else if (!permissions_name_is_valid(name) &&
+             worked(wish, meta_feature_level(wish->io, wish->meta, &level)) &&
+             !level_has(level, FEATURE_MINIO_POLICIES))
+        refuse(wish, 409,
+               "cannot use this name: it needs format version 12; finish the upgrade first");
     return name;
 }
 
-/* The same for a user, who can also be an external one. */
+/* The name of a user, who can also be an external one. */
 static struct slice user_parameter(struct wish *wish, const char *parameter_name)
 {
     struct slice name = parameter(wish, parameter_name);
-    return is_external_user_name(name) ? name : name_parameter(wish, parameter_name);
+    if (!is_external_user_name(name) && !permissions_name_is_valid(name))
+        refuse(wish, 400, "invalid ?%s=: expected 1 to 64 letters, digits or . _ @ + = -",
+               parameter_name);
+    return name;
 }
 
 /* --- records --- */
@@ -135,8 +145,7 @@ typedef json_t *edit_fn(struct wish *wish, struct slice name);
  */
 static void update_record(struct wish *wish, enum access_kind kind, edit_fn *edit)
 {
-    struct slice name =
-        kind == ACCESS_USER ? user_parameter(wish, "name") : name_parameter(wish, "name");
+    struct slice name = kind == ACCESS_USER ? user_parameter(wish, "name") : name_parameter(wish);
     for (unsigned attempt = 0; attempt < UPDATE_ATTEMPTS_MAX && wish->status == 0; attempt++) {
         json_t *record = edit(wish, name);
         AUTO_STRING text = json_dumps(record, JSON_COMPACT);
@@ -179,7 +188,7 @@ static void refuse_unknown(struct wish *wish, enum access_kind kind, struct slic
            kind == ACCESS_POLICY  ? "policy"
            : kind == ACCESS_GROUP ? "group"
                                   : "user",
-           SLICE_PRINT(slice_first(name, PERMISSIONS_NAME_BYTES_MAX)));
+           SLICE_PRINT(slice_first(name, META_ACCESS_NAME_BYTES_MAX)));
 }
 
 /* A list of names in a record, and the parameters that change it. */
@@ -201,7 +210,7 @@ static void add_names(struct wish *wish, const struct name_list *list, struct sl
         if (json_array_size(names) == PERMISSIONS_NAMES_MAX)
             refuse(wish, 400, "too many entries: at most %d %s are allowed", PERMISSIONS_NAMES_MAX,
                    list->field);
-        else if (!permissions_name_is_valid(name) || !provide(wish, list->kind, name))
+        else if (!permissions_policy_name_is_valid(name) || !provide(wish, list->kind, name))
             refuse_unknown(wish, list->kind, name);
         else
             (void)json_array_append_new(names, json_stringn((const char *)name.data, name.bytes));
@@ -217,7 +226,8 @@ static void remove_names(struct wish *wish, const struct name_list *list, struct
         bool is_known = list->kind == ACCESS_POLICY && permissions_template(name).data != NULL;
         while (json_array_remove(names, admin_json_index(names, name)) == 0)
             is_known = true;
-        if (!is_known && (!permissions_name_is_valid(name) || !exists(wish, list->kind, name)))
+        if (!is_known &&
+            (!permissions_policy_name_is_valid(name) || !exists(wish, list->kind, name)))
             refuse_unknown(wish, list->kind, name);
     }
 }
@@ -461,19 +471,22 @@ void admin_set_policy(struct io *io, const struct admin *admin, struct exchange 
     AUTO_VALUE(s3_failure) failure = {0};
     AUTO(s3_policy) policy = NULL;
     wish_begin(&wish, io, admin, exchange);
-    struct slice name = name_parameter(&wish, "name");
+    struct slice name = name_parameter(&wish);
     read_body(&wish, exchange, &text);
-    if (permissions_built_in(name).data != NULL)
-        refuse(&wish, 409, "built-in policies cannot be changed");
+    struct policy_rules rules = {0};
+    if (wish.status == 0 && worked(&wish, policy_rules_find(io, wish.meta, &rules)) &&
+        permissions_built_in(name).data != NULL && rules.form != S3_POLICY_MARKED)
+        refuse(&wish, 409, "built-in policies cannot be changed%s",
+               rules.form == S3_POLICY_TRANSLATED ? " until the upgrade is finished" : "");
     enum s3_error error = wish.status != 0 ? S3_OK
-                                           : policy_submit(io, wish.meta, bytes_slice(&text),
+                                           : policy_accept(rules, bytes_slice(&text),
                                                            slice_of(NULL, 0), &failure, &policy);
     if (error != S3_OK)
         refuse(&wish, error == S3_MALFORMED_POLICY ? 400 : 503, "%.*s",
                SLICE_PRINT(s3_failure_message(&failure, error)));
-    if (wish.status == 0)
-        (void)worked(&wish,
-                     meta_access_put(io, wish.meta, ACCESS_POLICY, name, s3_policy_text(policy)));
+    if (wish.status == 0 &&
+        worked(&wish, meta_access_put(io, wish.meta, ACCESS_POLICY, name, s3_policy_text(policy))))
+        policy_log_differences(policy, false, name);
     wish_end(&wish, admin, exchange, NULL);
 }
 
@@ -482,19 +495,27 @@ void admin_show_policy(struct io *io, const struct admin *admin, struct exchange
     struct wish wish;
     AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
     wish_begin(&wish, io, admin, exchange);
-    struct slice name = name_parameter(&wish, "name");
-    struct slice document = permissions_built_in(name);
-    if (wish.status == 0 && document.data == NULL) {
-        enum err err = meta_access_find(io, wish.meta, ACCESS_POLICY, name, &text);
-        document = err == ERR_NOT_FOUND ? permissions_template(name) : bytes_slice(&text);
-        if (err != ERR_NOT_FOUND)
-            (void)worked(&wish, err);
-        else if (document.data == NULL)
-            refuse(&wish, 404, "policy '%.*s' does not exist", SLICE_PRINT(name));
-    }
+    struct slice name = name_parameter(&wish);
+    enum err err = wish.status == 0 ? permissions_find_policy(io, wish.meta, name, &text) : OK;
+    if (err == ERR_NOT_FOUND)
+        refuse_unknown(&wish, ACCESS_POLICY, name);
+    (void)worked(&wish, err);
+    s3_policy_unmark(&text);
     wish_end(&wish, admin, exchange,
-             wish.status == 0 ? json_loadb((const char *)document.data, document.bytes, 0, NULL)
-                              : NULL);
+             wish.status == 0 ? json_loadb((const char *)text.data, text.bytes, 0, NULL) : NULL);
+}
+
+void admin_set_dialect(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    struct wish wish;
+    wish_begin(&wish, io, admin, exchange);
+    enum err err =
+        cluster_dialect_set(io, wish.meta, slice_equal_text(parameter(&wish, "dialect"), "minio"));
+    if (err == ERR_UNSUPPORTED)
+        refuse(&wish, 409,
+               "cannot set the dialect: this needs format version 11; finish the upgrade first");
+    (void)worked(&wish, err);
+    wish_end(&wish, admin, exchange, NULL);
 }
 
 /* --- keys --- */
@@ -802,6 +823,12 @@ static void add_name(void *list, struct slice name, struct slice value)
     (void)json_array_append_new(list, json_stringn((const char *)name.data, name.bytes));
 }
 
+static void add_own_policy(void *list, struct slice name, struct slice value)
+{
+    if (permissions_built_in(name).data == NULL)
+        add_name(list, name, value);
+}
+
 static void add_key(void *list, struct slice name, struct slice user)
 {
     (void)json_array_append_new(list,
@@ -819,25 +846,30 @@ void admin_list_access(struct io *io, const struct admin *admin, struct exchange
     wish_begin(&wish, io, admin, exchange);
     for_each(&wish, ACCESS_USER, describe, users);
     for_each(&wish, ACCESS_GROUP, describe, groups);
-    for_each(&wish, ACCESS_POLICY, add_name, policies);
+    for_each(&wish, ACCESS_POLICY, add_own_policy, policies);
     for_each(&wish, ACCESS_KEY, add_key, keys);
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    if (wish.status == 0)
+        (void)worked(&wish, cluster_dialect_find(io, wish.meta, &dialect));
     wish_end(&wish, admin, exchange,
-             json_pack("{s:o, s:o, s:o, s:o}", "users", users, "groups", groups, "policies",
-                       policies, "keys", keys));
+             json_pack("{s:o, s:o, s:o, s:o, s:s*}", "users", users, "groups", groups, "policies",
+                       policies, "keys", keys, "dialect",
+                       dialect != DIALECT_UNSET ? dialect_name(dialect) : NULL));
 }
 
 /* --- removing --- */
 
 struct use {
+    enum access_kind kind;
     const char *field; /* of records that name others */
     struct slice name;
-    char user[PERMISSIONS_NAME_BYTES_MAX + 1]; /* who still has it */
+    char user[META_ACCESS_NAME_BYTES_MAX + 1]; /* who still has it */
 };
 
 static void find_use(void *context, struct slice name, struct slice value)
 {
     struct use *use = context;
-    if (is_external_user_name(name)) /* nobody could take it away from that user */
+    if (use->kind == ACCESS_USER && is_external_user_name(name)) /* nobody could take it away */
         return;
     json_t *record = json_loadb((const char *)value.data, value.bytes, 0, NULL);
     const json_t *names = json_object_get(record, use->field);
@@ -851,8 +883,9 @@ static void find_use(void *context, struct slice name, struct slice value)
 
 static void refuse_used(struct wish *wish, const char *field, struct slice name)
 {
-    struct use use = {.field = field, .name = name};
+    struct use use = {.kind = ACCESS_USER, .field = field, .name = name};
     for_each(wish, ACCESS_USER, find_use, &use);
+    use.kind = ACCESS_GROUP;
     if (use.user[0] == '\0')
         for_each(wish, ACCESS_GROUP, find_use, &use);
     if (use.user[0] != '\0')

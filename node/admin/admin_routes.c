@@ -284,6 +284,8 @@ const struct admin_route ADMIN_ROUTES[] = {
     {GET("/access/policy", admin_show_policy), .needs = NEEDS(GET_POLICY), TAKES(NAME)},
     {PRIMARY_POST("/access/policy", admin_set_policy), .needs = NEEDS(CREATE_POLICY), TAKES(NAME),
      .takes_document = true},
+    {PRIMARY_POST("/access/dialect", admin_set_dialect), .needs = NEEDS_ALL,
+     TAKES({WORD("dialect", "aws", "minio"), REQUIRED})},
     /* These are for the keys of other users; admin_rights.c decides about the caller's own. */
     {PRIMARY_POST("/access/key", admin_make_key), .needs = NEEDS(CREATE_KEY) | NEEDS(CREATE_USER),
      .run_as = admin_make_key_as,

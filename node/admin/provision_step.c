@@ -12,6 +12,7 @@
 #include "gateway/bucket_setting.h"
 #include "gateway/exchange_memory.h"
 #include "gateway/permissions.h"
+#include "gateway/policy_submit.h"
 #include "gateway/replication_store.h"
 #include "gateway/target_definition.h"
 #include "kms/kms.h"
@@ -136,13 +137,50 @@ static enum err examine_target(struct step_run *run, enum step_state *out_state)
 
 /* --- policies, groups, users and keys --- */
 
+/* The step's policy as the cluster stores it. The plan has judged what is merely ineffective. */
+static enum err prepare_policy(struct step_run *run, struct slice bucket,
+                               struct s3_policy **out_policy)
+{
+    AUTO_VALUE(s3_failure) failure = {0};
+    AUTO(s3_policy) policy = NULL;
+    struct policy_rules rules = {0};
+    TRY(policy_rules_find(run->io, run->meta, &rules));
+    enum s3_error error =
+        s3_policy_new_as(rules.form, bytes_slice(&run->step->value), bucket, &failure, &policy);
+    if (error != S3_OK)
+        return conflict(run, slice_to_text(s3_failure_message(&failure, error)));
+    if (s3_policy_needs_claims(policy) && !level_has(rules.level, FEATURE_IDENTITY_CLAIMS))
+        return conflict(run,
+                        mem_format("its keys need format version 12; finish the upgrade first"));
+    *out_policy = TAKE(policy);
+    return OK;
+}
+
+/* An unchanged text keeps the dialect in which it was stored, so that a restart grants nothing. */
+static enum err compare_policy(struct step_run *run, struct slice bucket, struct bytes *stored,
+                               bool *out_equal)
+{
+    AUTO(s3_policy) policy = NULL;
+    s3_policy_unmark(stored);
+    *out_equal = slice_equal(bytes_slice(stored), bytes_slice(&run->step->value));
+    if (*out_equal)
+        return OK;
+    TRY(prepare_policy(run, bucket, &policy));
+    AUTO_VALUE(bytes) wanted = {.max = stored->max};
+    bytes_append(&wanted, s3_policy_text(policy));
+    s3_policy_unmark(&wanted);
+    *out_equal = slice_equal(bytes_slice(stored), bytes_slice(&wanted));
+    return OK;
+}
+
 static enum err examine_policy(struct step_run *run, enum step_state *out_state)
 {
     AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
     TRY(unless_not_found(
         meta_access_find(run->io, run->meta, ACCESS_POLICY, name_of(run), &stored)));
-    *out_state = state_of(stored.bytes > 0,
-                          slice_equal(bytes_slice(&stored), bytes_slice(&run->step->value)));
+    bool equal = false;
+    TRY(compare_policy(run, slice_of(NULL, 0), &stored, &equal));
+    *out_state = state_of(stored.bytes > 0, equal);
     return OK;
 }
 
@@ -392,6 +430,8 @@ static enum err examine_config(struct step_run *run, const struct bucket *bucket
     TRY(find_config(run, bucket, step->config, &stored));
     bool equal = slice_equal(bytes_slice(&stored), bytes_slice(&step->value)) ||
                  (step->only_if_set && stored.bytes == 0);
+    if (step->config == BUCKET_CONFIG_POLICY && step->value.bytes > 0)
+        TRY(compare_policy(run, name_of(run), &stored, &equal));
     *out_state = state_of(stored.bytes > 0, equal);
     return equal ? OK : check_config(run, bucket);
 }
@@ -507,8 +547,14 @@ static enum err apply_setting(struct step_run *run)
         TRY(meta_class_find(run->io, run->meta, bytes_slice(&step->value), &id));
         return meta_bucket_class_put(run->io, run->meta, bucket.id, id);
     }
+    AUTO(s3_policy) policy = NULL;
+    if (step->config == BUCKET_CONFIG_POLICY && step->value.bytes > 0) {
+        TRY(prepare_policy(run, name_of(run), &policy));
+        policy_log_differences(policy, true, name_of(run));
+    }
     return meta_bucket_config_put(run->io, run->meta, bucket.id, step->config,
-                                  bytes_slice(&step->value));
+                                  policy != NULL ? s3_policy_text(policy)
+                                                 : bytes_slice(&step->value));
 }
 
 /* --- any step --- */

@@ -69,9 +69,10 @@ static char *policy_of(const json_t *grant)
         prefix[0] == '\0' ? NULL : json_pack("{s:{s:s+}}", "StringLike", "s3:prefix", prefix, "*");
     /* clang-format off */
     json_auto_t *policy = json_pack(
-        "{s:s, s:[{s:s, s:o, s:s++++}, {s:s, s:[s, s, s], s:s+, s:o*}, {s:s, s:[s, s, s], s:s+},"
+        "{s:s, s:s,"
+        "s:[{s:s, s:o, s:s++++}, {s:s, s:[s, s, s], s:s+, s:o*}, {s:s, s:[s, s, s], s:s+},"
         "{s:s, s:[s, s, s], s:[s+, s++]}, {s:s, s:s, s:s}]}",
-        "Version", "2012-10-17", "Statement",
+        "Version", "2012-10-17", "Dialect", "aws", "Statement",
         "Effect", "Allow", "Action", actions, "Resource", "arn:aws:s3:::", bucket, "/", prefix, "*",
         "Effect", "Allow",
         "Action", "s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads",

@@ -8,13 +8,22 @@
 #include "node/credentials.h"
 #include "s3/web_token.h"
 
-static enum err check_name(struct plan_reader *reader, const struct tree_node *node)
+static enum err check_user_name(struct plan_reader *reader, const struct tree_node *node)
 {
     if (permissions_name_is_valid(slice_of_text(node->text)))
         return OK;
     AUTO_STRING excerpt = tree_excerpt(node->text);
     return reader_fail(reader, node,
                        "invalid name '%s'; expected 1 to 64 letters, digits or . _ @ + = -",
+                       excerpt);
+}
+
+static enum err check_name(struct plan_reader *reader, const struct tree_node *node)
+{
+    if (permissions_policy_name_is_valid(slice_of_text(node->text)))
+        return OK;
+    AUTO_STRING excerpt = tree_excerpt(node->text);
+    return reader_fail(reader, node, "invalid name '%s'; expected " PERMISSIONS_POLICY_NAME_RULE,
                        excerpt);
 }
 
@@ -109,7 +118,7 @@ static enum err read_record(struct plan_reader *reader, enum step_kind kind,
                             const struct tree_node *key, const struct tree_node *settings)
 {
     struct provision_step *step = NULL;
-    TRY(check_name(reader, key));
+    TRY(kind == STEP_USER ? check_user_name(reader, key) : check_name(reader, key));
     TRY(reader_add_step(reader, kind, key, &step));
     json_t *record = step->fields = json_object();
     TRY(read_list(reader, settings, "policies", check_policy, record));

@@ -195,6 +195,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/access/user": "user set ann readonly",
         "/access/group": "group set people",
         "/access/policy": "policy show readonly",
+        "/access/dialect": "policy dialect aws",
         "/access/key": "key add ann",
         "/access/keys": "key list ann",
         "/access/remove": "user remove ann",

@@ -133,6 +133,7 @@ ROUTES = {
     "GET access/keys?user=x": "ListUsers",
     "POST access/key?user=x": "CreateServiceAccount CreateUser",
     "POST access/remove?key=none": "RemoveServiceAccount CreateUser",
+    "POST access/dialect?dialect=aws": "*",
     "POST access/revoke?session=none": "DisableUser",
     "POST access/remove?user=x": "DeleteUser",
     "POST access/remove?group=x": "RemoveUserFromGroup",

@@ -153,10 +153,10 @@ def test_users_keep_their_keys_and_exactly_their_rights(minio, hosts):
         mc("admin", "user", "add", "old", user, f"{user}-password")
     mc("admin", "user", "disable", "old", "gone")
     mc("admin", "policy", "create", "old", "no-secret", minio.policy_file(statement("Deny", "s3:*", "rights/secret")))
-    unknown = statement("Deny", "s3:GetObject", "rights/*", Condition={"StringEquals": {"ldap:user": ["x"]}})
-    mc("admin", "policy", "create", "old", "by-ldap", minio.policy_file(unknown))
+    unknown = statement("Deny", "s3:GetObject", "rights/${aws:SourceIp}")
+    mc("admin", "policy", "create", "old", "by-address", minio.policy_file(unknown))
     mc("admin", "policy", "attach", "old", "readonly", "--user", "reader")
-    mc("admin", "policy", "attach", "old", "readwrite", "by-ldap", "--user", "special")
+    mc("admin", "policy", "attach", "old", "readwrite", "by-address", "--user", "special")
     mc("admin", "group", "add", "old", "staff", "member", "gone")
     mc("admin", "policy", "attach", "old", "readwrite", "no-secret", "--group", "staff")
     mc("admin", "group", "add", "old", "alumni", "former")
@@ -181,11 +181,7 @@ def test_users_keep_their_keys_and_exactly_their_rights(minio, hosts):
     assert json.loads(hosts[0].admin("/access")[1])["users"] == []
     for _ in range(2):
         output = run(minio, hosts[0], "--iam", archive, status=3)
-        assert sorted(text.split(":")[0] for _, text in findings(output)) == [
-            "policy by-ldap",
-            "user former",
-            "user special",
-        ]
+        assert {text.split(":")[0] for _, text in findings(output)} == {"policy by-address", "user former"}
     assert total(output, "users, groups, policies, keys") == 0
 
     def rights(url, name):

@@ -170,7 +170,7 @@ FAULTS = {
     "resource": ({"Resource": "arn:aws:s3::BUCKET/*"}, '"arn:aws:s3::files-'),
     "service": ({"Resource": "arn:aws:s4:::BUCKET/*"}, '"arn:aws:s4:::files-'),
     "key": ({"Condition": {"StringEquals": {"aws:SourceIpp": "a"}}}, '"aws:SourceIpp"'),
-    "unsupported key": ({"Condition": {"StringEquals": {"jwt:groups": "staff"}}}, '"jwt:groups"'),
+    "unsupported key": ({"Condition": {"StringEquals": {"jwt:roles": "staff"}}}, '"jwt:roles"'),
     "operator": ({"Condition": {"StringEqual": {"aws:Referer": "a"}}}, '"StringEqual"'),
     "value": ({"Condition": {"IpAddress": {"aws:SourceIp": "10.0.0.0/33"}}}, '"10.0.0.0/33"'),
     "variable": ({"Resource": "arn:aws:s3:::BUCKET/${aws:usrname}/*"}, '"${aws:usrname}"'),

@@ -39,9 +39,9 @@ static void check_listing(const xmlNode *root)
 static void check_policy(const json_t *policy)
 {
     json_auto_t *notes = json_array();
-    json_auto_t *of_user = minio_policy_translate(policy, MINIO_POLICY_OF_IDENTITY, notes);
+    json_auto_t *of_user = minio_policy_translate(policy, MINIO_POLICY_OF_IDENTITY, notes, NULL);
     assert(of_user != NULL || json_array_size(notes) > 0);
-    json_decref(minio_policy_translate(policy, MINIO_POLICY_OF_VERSIONED_BUCKET, notes));
+    json_decref(minio_policy_translate_v11(policy, MINIO_POLICY_OF_VERSIONED_BUCKET, notes));
     json_decref(foreign_policy_translate(policy, "b", notes, notes));
 }
 

@@ -26,9 +26,10 @@ static void check_options(struct slice input)
     json_auto_t *options = json_object();
     json_auto_t *again = json_object();
     AUTO_VALUE(s3_failure) failure = {0};
-    if (key_options_change(options, changes, FEATURE_SNAPSHOTS, &failure) != S3_OK)
+    struct policy_rules rules = {.level = FEATURE_LEVEL_LATEST};
+    if (key_options_change(options, changes, rules, &failure) != S3_OK)
         return;
-    assert(key_options_change(again, options, FEATURE_SNAPSHOTS, NULL) == S3_OK);
+    assert(key_options_change(again, options, rules, NULL) == S3_OK);
     assert(json_equal(again, options));
 }
 

@@ -1,6 +1,7 @@
-/* Policies: the first byte says whose (bit 0: a bucket's), the rest is the document. What is
- * accepted is accepted again from its text, and judges any question the same way each time. */
-#include "s3/policy.h"
+/* Policies: the first byte says whose (bit 0: a bucket's) and in which form, the rest is the
+ * document. What is accepted is accepted again from its text, and judges any question the same way
+ * each time. */
+#include "s3/policy_dialect.h"
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -41,7 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct slice document = slice_of(data + 1, bytes - 1);
     AUTO_VALUE(s3_failure) failure = {0};
     AUTO(s3_policy) policy = NULL;
-    enum s3_error error = s3_policy_new(document, bucket, &failure, &policy);
+    enum s3_error error = s3_policy_new_as((enum s3_policy_form)((data[0] >> 1) % 3), document,
+                                           bucket, &failure, &policy);
     assert((error == S3_OK) == (policy != NULL));
     if (error != S3_OK)
         return 0;

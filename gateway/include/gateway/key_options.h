@@ -8,8 +8,7 @@
  * The last three exist from feature level 11 on; see gateway/delegation.h, key_lineage.h and
  * public_key.h. */
 #pragma once
-#include "meta/client.h"
-#include "s3/policy.h"
+#include "gateway/policy_submit.h"
 
 #include <jansson.h>
 
@@ -40,7 +39,7 @@ enum err key_limits_load(struct io *io, struct meta_client *meta, const struct i
 enum err key_describe(struct io *io, struct meta_client *meta, const struct identity *key,
                       json_t **out_description);
 
-/* Apply the fields of `changes` to `options`; null removes an option. `level`: the feature level.
+/* Apply the fields of `changes` to `options`; null removes an option.
  * S3_INVALID_ARGUMENT and S3_MALFORMED_POLICY explain in `failure` what is wrong. */
-enum s3_error key_options_change(json_t *options, json_t *changes, uint32_t level,
+enum s3_error key_options_change(json_t *options, json_t *changes, struct policy_rules rules,
                                  struct s3_failure *failure);

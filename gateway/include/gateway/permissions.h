@@ -15,14 +15,17 @@ enum { PERMISSIONS_POLICIES_MAX = 64 }; /* of a user and its groups together */
 enum { PERMISSIONS_NAMES_MAX = 32 }; /* in each list of a record */
 enum { PERMISSIONS_NAME_BYTES_MAX = 64 };
 
-/* Whether a user, group or policy can have this name: letters, digits and . _ @ + = - */
+/* Whether a user can have this name: letters, digits and . _ @ + = - */
 bool permissions_name_is_valid(struct slice name);
+/* Whether a policy or a group can. Other names than those of users need feature level 12. */
+bool permissions_policy_name_is_valid(struct slice name);
+#define PERMISSIONS_POLICY_NAME_RULE "1 to 128 bytes of text without commas or outer spaces"
 
 struct permissions;
 
 /* Of `user`; a name that no record has counts as no policy. ERR_NOT_FOUND: no such user, or one
- * that is disabled. `user_id` selects among the grants of an external user; any other, such as 0,
- * selects the latest. */
+ * that is disabled or, in MinIO's dialect, in a disabled group. `user_id` selects among the grants
+ * of an external user; any other, such as 0, selects the latest. */
 enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
                           uint64_t user_id, struct permissions **out_permissions);
 /* Whether the user with that id is enabled. ERR_NOT_FOUND: it was removed. */
@@ -32,6 +35,9 @@ struct permissions *permissions_ref(struct permissions *permissions);
 void permissions_unref(struct permissions *permissions); /* by the thread that took it */
 DEFINE_AUTO(permissions, permissions_unref)
 
+/* Append the stored form of the policy, be it built in or a template. ERR_NOT_FOUND. */
+enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct slice name,
+                                 struct bytes *out_text);
 /* Whether the policy exists; a template is stored so that it does. ERR_NOT_FOUND: it does not. */
 enum err permissions_provide_policy(struct io *io, struct meta_client *meta, struct slice name);
 
@@ -46,6 +52,9 @@ const struct json_t *permissions_claims(const struct permissions *permissions);
 const char *permissions_account(const struct permissions *permissions);
 enum s3_verdict permissions_judge(const struct permissions *permissions,
                                   const struct s3_policy_question *question);
+
+/* Whether a policy of MinIO's dialect denies an OpenID session of that length. */
+bool permissions_deny_web_identity(const struct permissions *permissions, uint64_t seconds);
 
 /* One of the policies; valid as long as the permissions. */
 struct attached_policy {

@@ -1,15 +1,26 @@
 /* The entry point for policies that a client or an administrator submits. */
 #pragma once
 #include "meta/client.h"
-#include "s3/policy.h"
+#include "s3/policy_dialect.h"
 
-/* S3_MALFORMED_POLICY unless every host of a cluster at this feature level can parse it. */
-enum s3_error policy_check_level(const struct s3_policy *policy, uint32_t level,
-                                 struct s3_failure *failure);
+/* What a cluster does with a policy, however it arrives (I300). */
+struct policy_rules {
+    uint32_t level; /* the feature level */
+    enum s3_policy_form form;
+};
+/* A linearizable read. */
+enum err policy_rules_find(struct io *io, struct meta_client *meta, struct policy_rules *out_rules);
 
-/* Parses a policy (see s3_policy_new) and checks that it can be stored at the cluster's feature
- * level. Store s3_policy_text of the result. S3_MALFORMED_POLICY; any other error means that the
- * level could not be read. */
+/* Parses a policy (see s3_policy_new) and checks that every host can evaluate it. Store
+ * s3_policy_text of the result. S3_MALFORMED_POLICY. */
+enum s3_error policy_accept(struct policy_rules rules, struct slice text, struct slice bucket,
+                            struct s3_failure *failure, struct s3_policy **out_policy);
+
+/* Both. Any other error means that the rules could not be read. */
 enum s3_error policy_submit(struct io *io, struct meta_client *meta, struct slice text,
                             struct slice bucket, struct s3_failure *failure,
                             struct s3_policy **out_policy);
+
+/* Warn of each statement of a policy that grants less than it seems to. `name` is the policy's or
+ * the bucket's. */
+void policy_log_differences(const struct s3_policy *policy, bool of_bucket, struct slice name);

@@ -12,7 +12,7 @@ import { NamedList } from "../../ui/named-list";
 import { Badge } from "../../ui/notice";
 import { Empty, Loaded } from "../../ui/states";
 import { Detailed } from "../../ui/table";
-import { checkUnused, findExisting, ifChanged, NAME_HINT, Names } from "./shared";
+import { checkUnused, findExisting, ifChanged, NAME_HINT_TEXT, Names } from "./shared";
 
 const localUsers = (directory: Directory) => directory.users.filter((user) => !isExternal(user));
 
@@ -55,7 +55,7 @@ function GroupDialog({ group, directory, onChange }: { group?: Group; directory:
       submit={exists ? "Save" : "Create group"}
       onSubmit={submit}
     >
-      {!exists && <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT} />}
+      {!exists && <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT_TEXT} />}
       {may.attachPolicy && (
         <CheckboxGroup label="Policies" options={directory.policies} value={policies} onChange={setPolicies} />
       )}

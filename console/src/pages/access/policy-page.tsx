@@ -19,7 +19,7 @@ import { toast } from "../../ui/toast";
 import { useUnsaved } from "../../ui/use-unsaved";
 import { usePolicyDraft } from "../policy-draft";
 import { POLICY_TEMPLATES } from "./policy-templates";
-import { checkUnused, NAME_HINT, policyLink } from "./shared";
+import { checkUnused, NAME_HINT_TEXT, policyLink } from "./shared";
 
 const POLICIES = { text: "Policies", href: link(["policies"]) };
 const TEMPLATE_OPTIONS = Object.keys(POLICY_TEMPLATES).map((name) => [name, name] as const);
@@ -47,7 +47,7 @@ export function NewPolicyPage() {
       <Card>
         <Form submit="Create policy" onSubmit={submit}>
           <div class="columns">
-            <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT} />
+            <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT_TEXT} />
             <SelectField
               label="Template"
               options={TEMPLATE_OPTIONS}

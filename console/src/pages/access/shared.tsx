@@ -4,6 +4,7 @@ import { link } from "../../lib/router";
 import { Badge } from "../../ui/notice";
 
 export const NAME_HINT = "1 to 64 letters, digits and . _ @ + = -";
+export const NAME_HINT_TEXT = "Up to 128 bytes, without commas";
 
 export const userLink = (name: string): string => link(["users"], { name });
 export const policyLink = (name: string): string => link(["policies"], { name });

@@ -2,6 +2,8 @@
  * as MinIO did. Where that is impossible, the result grants less, and a note says so. Pure
  * functions. */
 #pragma once
+#include "base/slice.h"
+
 #include <jansson.h>
 #include <stdbool.h>
 
@@ -13,5 +15,13 @@ enum minio_policy_kind {
 
 /* The translated policy, which the caller releases. That of a bucket can have no statements. NULL:
  * it cannot be translated, and the last note says why.
- * notes  an array, to which a text is added for each difference that remains. */
-json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind, json_t *notes);
+ * notes    an array, to which a text is added for each difference that remains.
+ * origins  an array that gets, for each new statement, the index of its source; or NULL. */
+json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind, json_t *notes,
+                               json_t *origins);
+/* The same for hosts of format version 11, which know a caller's name only as aws:username. */
+json_t *minio_policy_translate_v11(const json_t *policy, enum minio_policy_kind kind,
+                                   json_t *notes);
+
+/* The document of one of MinIO's five built-in policies; else data NULL. */
+struct slice minio_policy_built_in(struct slice name);

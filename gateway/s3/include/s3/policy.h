@@ -22,13 +22,16 @@ struct s3_policy;
 /* `bucket`: it is that bucket's, whose statements name principals and nothing outside the bucket;
  * data NULL: it belongs to users, and its statements have no principals. The text is copied.
  * S3_MALFORMED_POLICY with the reason, which names the statement and the item, or the line.
- * Accepts every document that an earlier release stored. */
+ * Accepts every document that an earlier release stored. One that is marked as MinIO's
+ * (s3/policy_dialect.h) gets MinIO's meaning here, and nowhere else (I300). */
 enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_failure *failure,
                             struct s3_policy **out_policy);
 struct s3_policy *s3_policy_ref(struct s3_policy *policy);
 void s3_policy_unref(struct s3_policy *policy); /* by the thread that took it */
 DEFINE_AUTO(s3_policy, s3_policy_unref)
 
+/* An unshared copy without a boundary. */
+struct s3_policy *s3_policy_copy(const struct s3_policy *policy);
 /* Make `policy`, which is not shared yet, allow only what `boundary` allows too, and deny what it
  * denies. Takes `boundary`, which can be NULL. */
 void s3_policy_set_boundary(struct s3_policy *policy, struct s3_policy *boundary);
@@ -40,6 +43,8 @@ enum s3_error s3_policy_check_storable(const struct s3_policy *policy, bool all_
                                        struct s3_failure *failure);
 /* Whether only the hosts that know S3_READ_SNAPSHOT can parse it. */
 bool s3_policy_needs_snapshots(const struct s3_policy *policy);
+/* Whether only the hosts that know S3_KEY_CLAIM can evaluate it. */
+bool s3_policy_needs_claims(const struct s3_policy *policy);
 
 /* As it was given, without a byte order mark or leading whitespace. This is the text to store. */
 struct slice s3_policy_text(const struct s3_policy *policy);
@@ -83,6 +88,10 @@ struct s3_policy_question {
     /* Other spellings of what the request does, such as the canned ACL that its grants amount to;
      * or NULL. An alias can make a Deny apply or keep an Allow from applying, never the reverse. */
     s3_policy_value_fn *alias;
+    /* Whether the values of a claim are unknown; NULL: the caller is a local one. Whatever depends
+     * on an unknown claim makes a Deny apply, and an Allow not (I301). */
+    bool (*is_unknown)(const void *caller, struct slice name);
+    const void *caller;
     void *context;
     struct s3_policy_trace *trace; /* updated by each evaluation; may be NULL */
 };

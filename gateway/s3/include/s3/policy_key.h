@@ -8,6 +8,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* What MinIO means by aws:username, aws:userid and its three keys for groups. */
+#define S3_MINIO_USER_NAME "minio:username"
+#define S3_MINIO_USER_ID "minio:userid"
+#define S3_MINIO_GROUPS "minio:groups"
+
 /* Keys that occur together. s3/policy_operation.h lists the groups of each operation. */
 enum s3_key_group {
     S3_KEYS_GLOBAL = 0, /* every operation */
@@ -39,6 +44,7 @@ enum s3_key_source {
     S3_KEY_ACL,
     S3_KEY_AUTH_TYPE,
     S3_KEY_BUCKET_TAG,
+    S3_KEY_CLAIM, /* of the identity provider or the directory; it can be unknown */
     S3_KEY_CONTENT_SHA256,
     S3_KEY_COPY_SOURCE,
     S3_KEY_CURRENT_TIME,

@@ -60,7 +60,7 @@ static void check_minio(const struct example *example, enum minio_policy_kind ki
 {
     json_auto_t *policy = policy_of(example->given);
     json_auto_t *notes = json_array();
-    json_auto_t *result = minio_policy_translate(policy, kind, notes);
+    json_auto_t *result = minio_policy_translate_v11(policy, kind, notes);
     check_result(example, result, notes,
                  kind == MINIO_POLICY_OF_IDENTITY ? slice_of(NULL, 0) : SLICE_LITERAL("b"));
 }
@@ -137,7 +137,7 @@ static void not_action_excludes_what_it_did_in_minio(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         json_auto_t *policy = policy_of(cases[i].given);
         json_auto_t *notes = json_array();
-        json_auto_t *result = minio_policy_translate(policy, MINIO_POLICY_OF_IDENTITY, notes);
+        json_auto_t *result = minio_policy_translate(policy, MINIO_POLICY_OF_IDENTITY, notes, NULL);
         AUTO_STRING text = json_dumps(result, JSON_COMPACT);
         AUTO(s3_policy) parsed = NULL;
         assert_int_equal(s3_policy_new(slice_of_text(text), slice_of(NULL, 0), NULL, &parsed),

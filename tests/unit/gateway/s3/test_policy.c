@@ -692,7 +692,7 @@ static void new_syntax_waits_for_all_hosts(void **state)
         {OF_USER("kms:Encrypt", AT("*")), false, ALWAYS},
         {FOR("{\"AWS\":\"arn:aws:iam::1:group/people\"}"), true, NEVER},
         {"{\"Version\":\"2012-10-17\",\"Statement\":" STATEMENT("Deny", "s3:*",
-                                                                ALL "${jwt:sub}") "}",
+                                                                ALL "${jwt:oid}") "}",
          false, NEVER},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {

@@ -1,4 +1,5 @@
 /* Session tokens: what is sealed comes back for its access key and key alone. */
+#include "s3/policy_dialect.h"
 #include "s3/session.h"
 
 #include <setjmp.h>
@@ -107,13 +108,13 @@ static void version_1_is_read_and_written_unchanged(void **state)
 static void the_largest_session_fits_in_a_token(void **state)
 {
     (void)state;
-    static const uint8_t filler[SESSION_POLICY_BYTES_MAX];
+    static const uint8_t filler[SESSION_POLICY_BYTES_MAX + S3_POLICY_MARK_BYTES];
     uint8_t key[SESSION_SEAL_BYTES] = {1};
     AUTO_VALUE(bytes) token = {.max = SESSION_TOKEN_BYTES_MAX};
     AUTO_VALUE(bytes) arena = {.max = SESSION_TOKEN_BYTES_MAX};
     struct session session = example;
     session.secret_key = session.parent = session.user = slice_of(filler, SESSION_WORD_BYTES_MAX);
-    session.policy = slice_of(filler, SESSION_POLICY_BYTES_MAX);
+    session.policy = slice_of(filler, sizeof filler);
     session.name = slice_of(filler, SESSION_NAME_BYTES_MAX);
     session.subject = slice_of(filler, SESSION_SUBJECT_BYTES_MAX);
     session_token_seal(key, nonce, &session, &token);

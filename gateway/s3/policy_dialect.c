@@ -1,0 +1,80 @@
+/* See s3/policy_dialect.h. */
+#include "s3/policy_dialect.h"
+
+#include "base/mem.h"
+#include "policy_private.h"
+#include "s3/minio_policy.h"
+
+bool s3_policy_is_of_minio(struct slice stored)
+{
+    return slice_starts_with(stored, SLICE_LITERAL("{" S3_POLICY_MARK));
+}
+
+bool policy_is_marked(struct slice stored)
+{
+    static_assert(sizeof S3_POLICY_CLAIMS_MARK == sizeof S3_POLICY_MARK);
+    return s3_policy_is_of_minio(stored) ||
+           slice_starts_with(stored, SLICE_LITERAL("{" S3_POLICY_CLAIMS_MARK));
+}
+
+void s3_policy_unmark(struct bytes *stored)
+{
+    if (!policy_is_marked(bytes_slice(stored)))
+        return;
+    stored->bytes -= S3_POLICY_MARK_BYTES;
+    memmove(stored->data + 1, stored->data + 1 + S3_POLICY_MARK_BYTES, stored->bytes - 1);
+}
+
+static enum s3_error new_marked(const char *mark, struct slice text, struct slice bucket,
+                                struct s3_failure *failure, struct s3_policy **out_policy)
+{
+    AUTO_STRING marked = mem_format("{%s%.*s", mark, SLICE_PRINT(slice_skip(text, 1)));
+    return s3_policy_new(slice_of_text(marked), bucket, failure, out_policy);
+}
+
+static enum s3_error new_plain(struct slice text, struct slice bucket, struct s3_failure *failure,
+                               struct s3_policy **out_policy)
+{
+    AUTO(s3_policy) policy = NULL;
+    TRY(s3_policy_new(text, bucket, failure, &policy));
+    if (policy->predates_claims)
+        return new_marked(S3_POLICY_CLAIMS_MARK, text, bucket, failure, out_policy);
+    *out_policy = TAKE(policy);
+    return S3_OK;
+}
+
+static enum s3_error new_of_json(const json_t *document, struct slice bucket,
+                                 struct s3_failure *failure, struct s3_policy **out_policy)
+{
+    AUTO_STRING text = json_dumps(document, JSON_COMPACT | JSON_ENSURE_ASCII);
+    return new_plain(slice_of_text(text), bucket, failure, out_policy);
+}
+
+static enum s3_error new_translated(const json_t *document, struct slice bucket,
+                                    struct s3_failure *failure, struct s3_policy **out_policy)
+{
+    json_auto_t *notes = json_array();
+    json_auto_t *translation = minio_policy_translate_v11(
+        document, bucket.data != NULL ? MINIO_POLICY_OF_BUCKET : MINIO_POLICY_OF_IDENTITY, notes);
+    return translation != NULL ? new_of_json(translation, bucket, failure, out_policy)
+                               : policy_reject_translation(notes, failure);
+}
+
+enum s3_error s3_policy_new_as(enum s3_policy_form form, struct slice text, struct slice bucket,
+                               struct s3_failure *failure, struct s3_policy **out_policy)
+{
+    json_auto_t *document = NULL;
+    TRY(policy_read_json(&text, failure, &document));
+    const json_t *dialect = json_object_get(document, S3_POLICY_DIALECT);
+    if (dialect != NULL && !slice_equal_text(slice_of_text(json_string_value(dialect)), "aws"))
+        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "Invalid dialect: expected \"aws\"");
+    if (dialect != NULL && form != S3_POLICY_MARKED) { /* earlier releases refuse the member */
+        (void)json_object_del(document, S3_POLICY_DIALECT);
+        return new_of_json(document, bucket, failure, out_policy);
+    }
+    if (dialect != NULL || form == S3_POLICY_PLAIN || json_object_size(document) == 0)
+        return new_plain(text, bucket, failure, out_policy);
+    if (form == S3_POLICY_TRANSLATED)
+        return new_translated(document, bucket, failure, out_policy);
+    return new_marked(S3_POLICY_MARK, text, bucket, failure, out_policy);
+}

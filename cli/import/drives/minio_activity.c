@@ -173,7 +173,8 @@ static void restore_temporary_directory(int root)
 bool minio_canary_place(int root)
 {
     struct drive_format format;
-    if (!read_format(root, &format) || format.is_fs || minio_fingerprint_of(root).has_canary)
+    if (!read_format(root, &format) || format.is_fs || minio_fingerprint_of(root).has_canary ||
+        minio_is_running_on(root))
         return true;
     uint64_t ran_ns = minio_last_ran_ns(root);
     restore_temporary_directory(root);

@@ -1,6 +1,6 @@
-/* See origin.h. An origin is "SERVICE-TIME-VERSION" in hexadecimal, and a suffix. The time is that of the
- * version, so a copy made by CopyObject, which inherits the origin, is not mistaken for an import.
- */
+/* See origin.h. An origin is "SERVICE-TIME-VERSION" in hexadecimal, and a suffix. The time is that
+ * of the version, so a copy made by CopyObject, which inherits the origin, is not mistaken for an
+ * import. */
 #include "origin.h"
 
 #include "base/hash.h"

@@ -1,6 +1,6 @@
 /* The pages of gateway/replication_verify.h. A cursor is one of
  *
- *     s STAMP . OFFSET . COVERED . KEY [. ETAGS]  the next version of the source; the last two in hex
+ *     s STAMP . OFFSET . COVERED . KEY [. ETAGS]  the source's next version; the last two in hex
  *     t QUERY                                     the next page of the target's listing */
 #include "verification.h"
 

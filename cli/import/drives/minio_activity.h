@@ -27,5 +27,6 @@ struct minio_fingerprint {
 };
 struct minio_fingerprint minio_fingerprint_of(int root);
 
-/* Place the canary, durably, if the layout permits and MinIO is not running. False: that failed, and errno says why. */
+/* Place the canary, durably, if the layout permits and MinIO is not running.
+ * False: that failed, and errno says why. */
 bool minio_canary_place(int root);

@@ -73,13 +73,15 @@ class History:
                 deployment.uncover(bucket, PARENT)
                 expected[bucket] |= inventory(minio, bucket, known=expected[bucket])
             shale, log = stack.enter_context(deployment.shale(drives))
-            for bucket in writer.buckets:
-                yield from compare_bucket(minio, shale, bucket, expected[bucket], self.compared)
-
             report = re.findall("import: differs +(.*)", log)
+            for bucket in writer.buckets:
+                yield from compare_bucket(minio, shale, bucket, expected[bucket], report, self.compared)
+
             for moment, commands in (("after the swap", []), ("after the repeated set-up", population.job)):
                 self.administer(minio, commands)
                 self.administer(shale, commands)
-                rows = [(one, matrix.draw_requests(sampler, one)) for one in population.identities]
+                rows = [
+                    (one, matrix.draw_requests(sampler, one, deployment.is_oldest)) for one in population.identities
+                ]
                 for kind, text in compare_rights(minio, shale, provider, population, rows, report, self.compared):
                     yield f"{kind} {moment}", text

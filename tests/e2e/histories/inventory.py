@@ -73,12 +73,13 @@ def may_differ(name, old):
     return False
 
 
-def compare_bucket(minio, shale, bucket, before, counts):
+def compare_bucket(minio, shale, bucket, before, report, counts):
     """Yields the kind and the text of each fault."""
     for name, paths in SETTINGS.items():
         old, new = (list(map(root.s3("GET", bucket, None, name).text, paths)) for root in (minio, shale))
         if old != new:
             yield "wrong setting", f"{bucket}?{name}: MinIO {old}, Shale {new}"
+    has_locks = minio.s3("GET", bucket, None, "object-lock").status == 200
     after = inventory(shale, bucket)
     for key in sorted(before | after):
         where, olds, news = f"{bucket}/{key[:40]}", before.get(key, []), after.get(key, [])
@@ -92,6 +93,9 @@ def compare_bucket(minio, shale, bucket, before, counts):
             counts["encrypted versions"] += SSE in old
             counts["attributes"] += len(old)
             names = [name for name in old | new if old.get(name) != new.get(name) and not may_differ(name, old)]
+            # A copy can inherit a lock into a bucket without object lock, where Shale cannot store it.
+            if not has_locks and any(line.startswith(f"{bucket}/{key}:") and "lock" in line for line in report):
+                names = [name for name in names if "object-lock" not in name]
             for name in ["bytes"] if "bytes" in names else names:
                 text = f"{where}, version {number} of {len(olds)}: MinIO {old.get(name)!r}, Shale {new.get(name)!r}"
                 yield f"wrong {name}", text

@@ -65,9 +65,10 @@ def all_requests():
     yield Request(None, "GET", "info-canned-policy", "name=writeonly")
 
 
-def draw_requests(random, identity):
+def draw_requests(random, identity, is_oldest):
     """The requests that matter most, and a sample of the others."""
-    rows = list(all_requests())
+    # The oldest MinIO has no GetObjectAttributes, and takes it for GetObject.
+    rows = [row for row in all_requests() if not (is_oldest and row.query == "attributes")]
     if identity.kind == "anonymous":
         rows.remove(Request(PUBLIC, "PUT", None))  # a bucket that has a policy cannot be created on either server
         return [row for row in rows if row.bucket == PUBLIC or random.random() < 0.05]

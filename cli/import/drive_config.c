@@ -93,6 +93,21 @@ static uint32_t configured_parity(const json_t *config, uint32_t set_size)
     return set_size < 8 ? set_size / 2 : 4;
 }
 
+static const char *ldap_setting(const json_t *config, const char *variable, const char *key)
+{
+    const char *text = getenv(variable);
+    return text != NULL && text[0] != '\0'
+               ? text
+               : value_of(json_object_get(json_object_get(config, "identity_ldap"), "_"), key);
+}
+
+static bool uses_ldap(const json_t *config)
+{
+    const char *enable = ldap_setting(config, "MINIO_IDENTITY_LDAP_ENABLE", "enable");
+    return ldap_setting(config, "MINIO_IDENTITY_LDAP_SERVER_ADDR", "server_addr")[0] != '\0' &&
+           (enable[0] == '\0' || !command_means_off(enable));
+}
+
 void drive_config_check(struct io *io, struct import *import, bool has_archive)
 {
     struct drive_source *source = drives_of(&import->source);
@@ -102,6 +117,7 @@ void drive_config_check(struct io *io, struct import *import, bool has_archive)
         import_report_note(&import->report, has_archive ? FINDING_DIFFERS : FINDING_FAILED,
                            MINIO_SYSTEM_BUCKET, CONFIG_PATH, "cannot check MinIO's settings: %s",
                            err != OK ? import->main.source.cause : "the file is malformed");
+    import->uses_ldap = uses_ldap(config);
     source->parities |= UINT32_C(1) << configured_parity(config, drive_config_set_size(source));
     for (void *at = json_object_iter(config); at != NULL; at = json_object_iter_next(config, at)) {
         for (size_t i = 0; i < sizeof RULES / sizeof RULES[0]; i++) {

@@ -12,7 +12,6 @@
 struct drive_source {
     struct remote_stand_in stand_in;
     struct deployment deployment;
-    bool uses_ldap;         /* by its variables or its stored settings */
     uint64_t rebuilt_count; /* blocks that were reconstructed from parity */
     uint64_t remnant_count; /* see xl_quorum.h */
     /* Seen so far, on any lane: */

@@ -462,8 +462,8 @@ static void import_all(struct copy *copy)
     {
         if (used_ldap && !is_disabled(entry))
             note(copy, ERR_INVALID, "user", name,
-                 "imported as disabled, because MinIO with LDAP refuses local users; `shale admin "
-                 "user enable` enables it");
+                 "imported as disabled, because recent releases of MinIO refuse local users beside "
+                 "LDAP; `shale admin user enable` enables it");
         import_user(copy, name, json_object_get(export->user_policies, name),
                     used_ldap || is_disabled(entry));
         if (json_is_string(json_object_get(copy->users, name)))

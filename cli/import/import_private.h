@@ -35,7 +35,9 @@ struct import {
     struct service source, destination;
     char *owner; /* the destination's canonical user id */
     struct admin_run admin;
-    struct worker main; /* lists, and copies settings */
+    bool has_minio_variables; /* it runs in the server that replaces MinIO */
+    bool uses_ldap;           /* MinIO did, by those variables or by its stored settings */
+    struct worker main;       /* lists, and copies settings */
     struct worker *workers;
     uint32_t worker_count;
     struct import_report report;

@@ -2,13 +2,9 @@
 #include "ldap_copy.h"
 
 #include "base/mem.h"
-#include "drive_source.h"
 #include "gateway/external_identity.h"
 #include "ldap_groups.h"
 #include "s3/statement.h"
-
-/* Stands for a policy that has a Deny and cannot be imported. */
-#define DENY_ALL "import-denied"
 
 static const char *text_of(const json_t *object, const char *name)
 {
@@ -36,11 +32,9 @@ static bool has_dn(json_t *mappings, const json_t *local)
 /* Only a server that replaces MinIO has its variables. `shale import` judges by the mappings. */
 bool ldap_copy_was_enabled(const struct import *import, const struct iam_export *export)
 {
-    const struct drive_source *drives = drives_of(&import->source);
-    return (drives != NULL && drives->uses_ldap) ||
-           (import->report.channel == REPORT_TERMINAL &&
-            (has_dn(export->sts_policies, export->users) ||
-             has_dn(export->group_policies, export->groups)));
+    return import->uses_ldap ||
+           (!import->has_minio_variables && (has_dn(export->sts_policies, export->users) ||
+                                             has_dn(export->group_policies, export->groups)));
 }
 
 const char *ldap_copy_user_of(const json_t *users, const char *dn)
@@ -93,24 +87,18 @@ static void plan_mapping(const struct ldap_copy *copy, const json_t *mappings, c
             continue; /* MinIO also ignores a policy that has been deleted */
         bool denies = statement_any_denies(document);
         const char *policy = copy->import_policy(copy->context, name);
-        const char *cause = pattern == NULL  ? "the DN is not valid, or too long"
-                            : policy == NULL ? "the policy was not imported"
-                            : mappings == export->user_policies
-                                ? "recent releases of MinIO ignore this old form of a mapping"
-                                : NULL;
-        plan->lacks_deny |= denies && pattern == NULL;
+        const char *cause =
+            pattern == NULL  ? "the DN is not valid, or too long"
+            : policy == NULL ? "the policy was not imported"
+            : mappings == export->user_policies
+                ? "recent releases of MinIO ignore its old form; attach it there again"
+                : NULL;
+        plan->lacks_deny |= denies && cause != NULL;
         if (cause == NULL)
             add_pattern(denies ? plan->denying : plan->allowing, policy, pattern);
-        else if (denies && pattern != NULL)
-            add_pattern(plan->denying, DENY_ALL, pattern);
-        if (cause != NULL)
-            import_report_note(
-                &copy->import->report, FINDING_DIFFERS, subject, NULL,
-                "the policy %s is not attached, because %s%s", name, cause,
-                denies && pattern != NULL
-                    ? "; it has a Deny, so " DENY_ALL
-                      " denies everything until you detach it with `mc idp ldap policy detach`"
-                    : "");
+        else
+            import_report_note(&copy->import->report, FINDING_DIFFERS, subject, NULL,
+                               "the policy %s is not attached, because %s", name, cause);
     }
 }
 
@@ -139,15 +127,6 @@ static bool post(struct io *io, struct import *import, const char *subject, cons
                            import->main.cause);
     import->report.accounts += err == OK;
     return err == OK;
-}
-
-static bool store_deny_all(struct io *io, struct import *import)
-{
-    json_auto_t *document =
-        json_pack("{s:s, s:[{s:s, s:s, s:s}, {s:s, s:s}]}", "Version", "2012-10-17", "Statement",
-                  "Effect", "Deny", "Action", "s3:*", "Resource", "arn:aws:s3:::*", "Effect",
-                  "Deny", "Action", "admin:*");
-    return post(io, import, "policy " DENY_ALL, "/access/policy?name=" DENY_ALL, document);
 }
 
 static bool attach(struct io *io, const struct ldap_copy *copy, const char *policy,
@@ -189,10 +168,7 @@ static bool attach_denying(struct io *io, const struct ldap_copy *copy, json_t *
     json_auto_t *groups = json_deep_copy(copy->groups);
     struct ldap_copy trial = *copy;
     trial.groups = groups;
-    return attach_all(io, &trial, part, true) &&
-           (json_array_size(json_object_get(part, DENY_ALL)) == 0 ||
-            store_deny_all(io, copy->import)) &&
-           attach_all(io, copy, part, false);
+    return attach_all(io, &trial, part, true) && attach_all(io, copy, part, false);
 }
 
 /* A policy that was detached at the source after an earlier run would still apply here. */
@@ -216,7 +192,7 @@ static void report_leftovers(const struct ldap_copy *copy, const struct plan *pl
 bool ldap_copy_mappings(struct io *io, const struct ldap_copy *copy)
 {
     const struct iam_export *export = copy->export;
-    AUTO_VALUE(plan) plan = {.denying = json_pack("{s:[]}", DENY_ALL), .allowing = json_object()};
+    AUTO_VALUE(plan) plan = {.denying = json_object(), .allowing = json_object()};
     plan_mappings(copy, export->sts_policies, export->users, &plan);
     plan_mappings(copy, export->user_policies, export->users, &plan);
     plan_mappings(copy, export->group_policies, export->groups, &plan);

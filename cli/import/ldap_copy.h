@@ -15,7 +15,7 @@ struct ldap_copy {
 /* Failures become findings. False: a Deny is missing, so no key of an account may be imported. */
 bool ldap_copy_mappings(struct io *io, const struct ldap_copy *copy);
 
-/* Whether MinIO has signed people in through LDAP, in which case its local users had no rights. */
+/* Whether MinIO has used LDAP, beside which its recent releases give local users no rights. */
 bool ldap_copy_was_enabled(const struct import *import, const struct iam_export *export);
 /* The destination's user of the account `dn`, from its `users`; "" if it has none. */
 const char *ldap_copy_user_of(const json_t *users, const char *dn);

@@ -25,7 +25,7 @@ from test_cluster_clocks import LIBRARY as FAKETIME
 from test_cluster_clocks import set_clock
 from test_issuers import new_group, prepare, rights, session_of, sts
 from test_mc import Mc
-from test_minio_sign_in import ALL, set_policy, write_archive
+from test_minio_sign_in import ALL, write_archive
 from test_rolling_upgrade import release, switch
 from test_sessions import client_of
 from webhdfs import WebHdfs
@@ -496,14 +496,14 @@ def test_a_lasting_key_outlives_only_a_short_outage(start, changing):
 
 def test_a_deny_that_cannot_be_imported_denies_everything(start, new_server, tmp_path):
     server = prepare(start())
-    set_policy(server, "taken", allow("s3:GetObject"))
-    policies = {"all": [allow("s3:*", ALL)], "taken": [deny("s3:PutObject", ALL)]}
-    groups = {f"cn=readers,{GROUPS}": "all", f"cn=Writers,{GROUPS}": "taken"}
+    unknown = deny("s3:PutObject", ALL, Condition={"Resembles": {"ldap:user": ["x"]}})
+    policies = {"all": [allow("s3:*", ALL)], "odd": [unknown]}
+    groups = {f"cn=readers,{GROUPS}": "all", f"cn=Writers,{GROUPS}": "odd"}
     archive = write_archive(tmp_path / "iam.zip", policies, {f"cn=local,{PEOPLE}": "all"}, groups)
     run_import(new_server().start().url, server, "--iam", archive, status=3)
     sessions = [session_of(server, sign_in(server, name)) for name in ("ann smith", "bob", "local")]
     assert [rights(one) for one in sessions] == [set(), {"read", "write"}, {"read", "write"}]
     mc = Mc(types.SimpleNamespace(hosts=[server]), tmp_path)
-    mc.text(f"idp ldap policy detach s import-denied --group cn=writers,{GROUPS}")
+    mc.text(f"idp ldap policy detach s odd --group cn=writers,{GROUPS}")
     mc.text("idp ldap policy detach s all --user LOCAL")
     assert [rights(one) for one in sessions] == [{"read", "write"}, {"read", "write"}, set()]

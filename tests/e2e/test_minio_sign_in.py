@@ -194,17 +194,19 @@ def test_mappings_are_imported_only_with_their_denies(new_server, tmp_path):
     groups = {"CN=Guests,DC=org": "limit", "cn=former,dc=org": f"{long},taken"}
     keys = {"of-openid": {"parent": "hash", "secretKey": "secret-123", "status": "on", "claims": {"sub": "ann"}}}
     archive = write_archive(tmp_path / "iam.zip", policies, users | {"hash": long}, groups, keys)
-    set_policy(server, "taken", allow("s3:GetObject", ALL))
-    admin(server, "group", "set", "ldap.limit", "readonly")
-    assert "a policy with a Deny is not attached" in run_import(source.url, server, "--iam", archive, status=1)
-    assert mappings(server) == {}
-    admin(server, "group", "remove", "ldap.limit")
+    for conflict, remedy in (
+        (lambda: set_policy(server, "taken", allow("s3:GetObject", ALL)), "policy remove taken"),
+        (lambda: admin(server, "group", "set", "ldap.taken", "readonly"), "group remove ldap.taken"),
+    ):
+        conflict()
+        assert "a policy with a Deny is not attached" in run_import(source.url, server, "--iam", archive, status=1)
+        assert mappings(server) == {}
+        admin(server, *remedy.split())
     for _ in range(2):
-        output = run_import(source.url, server, "--iam", archive, status=3)
-        assert "the policy taken is not attached" in output and "outlast the OpenID account ann" in output
+        assert "outlast the OpenID account ann" in run_import(source.url, server, "--iam", archive, status=3)
         assert mappings(server) == {f"ldap:user:{dn}": [long] for dn in users} | {
             "ldap:group:cn=guests,dc=org": ["limit"],
-            "ldap:group:cn=former,dc=org": ["import-denied", long],
+            "ldap:group:cn=former,dc=org": [long, "taken"],
         }
     users.popitem()
     output = run_import(source.url, server, "--iam", write_archive(archive, policies, users, groups), status=3)

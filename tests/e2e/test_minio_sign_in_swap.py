@@ -135,11 +135,13 @@ def test_ldap(tmp_path, new_server, prefix):
             minio.mc("admin", "user", "svcacct", "disable", "old", "off")
             expected = decisions(minio)
             assert expected["narrow"] == {"home/ann"} and "team/d" not in expected["emile"] | expected["cy"]
+            assert bool(expected["local"]) == (prefix == OLDEST_MINIO)
+            expected["local"] = set()  # the import cannot tell the releases apart, and reports the loss
             minio.mc("admin", "cluster", "iam", "export", "old")
             remote = shale_for(new_server, minio, variables, in_place=False)
             for _ in range(2):
                 output = run_import(minio.url, remote, "--iam", minio.folder / "old-iam-info.zip", keys=KEYS, status=3)
-                assert "MinIO with LDAP refuses local users" in output and "key-" not in output
+                assert "refuse local users beside LDAP" in output and "key-" not in output
         for server in (shale_for(new_server, minio, variables), remote):
             assert decisions(server) == expected
             before = mappings(server)
@@ -179,20 +181,13 @@ def test_openid(tmp_path, new_server, prefix):
         with running_minio(tmp_path / "minio", prefix=prefix, MINIO_KMS_SECRET_KEY=None, **variables) as minio:
             minio.s3.create_bucket(Bucket="files")
             minio.mc("admin", "policy", "create", "old", "home", minio.policy_file(*rules))
-            words = [
-                "admin",
-                "user",
-                "svcacct",
-                "add",
-                "--access-key",
-                "of-ann",
-                "--secret-key",
-                PASSWORD,
-                "--",
-                "s",
-                user,
-            ]
-            mc(minio, minio, sign_in(minio, *people[0]), *words)
+            ann = sign_in(minio, *people[0])
+            mc(
+                minio,
+                minio,
+                ann,
+                *f"admin user svcacct add s {ann[0]} --access-key of-ann --secret-key {PASSWORD}".split(),
+            )
             expected = decisions(minio)
             assert expected[1] == {"home/bob", f"aws/{user}", "team/b"}
         server = shale_for(new_server, minio, variables)

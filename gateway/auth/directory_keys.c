@@ -61,7 +61,7 @@ static bool suspend(json_t *user)
 {
     bool changes = json_object_del(json_object_get(user, "account"), "until") == 0;
     if (changes)
-        log_warn("gateway: suspended the keys of an LDAP account that has an ambiguous name or too "
+        log_warn("gateway: suspended the keys of an LDAP account that cannot sign in or has too "
                  "many groups dn=\"%s\"",
                  json_string_value(json_object_get(user, "subject")));
     return changes;

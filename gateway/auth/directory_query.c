@@ -298,8 +298,10 @@ static bool find_account(struct directory_query *query, LDAP *ldap, const char *
         return refuse(query, "--ldap-user-filter matches several entries for one name");
     if (!succeeded(query, "searching --ldap-user-base", code))
         return false;
+    bool has_entry = name != NULL && query->name == NULL; /* its DN has led to this name */
     if (json_object_size(found) == 0)
-        return refuse(query, NULL);
+        return refuse(query, has_entry ? "--ldap-user-base or --ldap-user-filter excludes an entry"
+                                       : NULL);
     void *only = json_object_iter(found);
     out_account->dn = mem_format("%s", json_object_iter_key(only));
     out_account->name = choose_name(&comparison, json_object_iter_value(only));

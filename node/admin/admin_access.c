@@ -687,7 +687,7 @@ static void set_ldap_owner(struct wish *wish, struct directory *directory, struc
     if (err != OK) {
         refuse(wish, err == ERR_IO ? 503 : 409, "cannot store the key: %s",
                err == ERR_IO ? "the LDAP directory is unavailable; the server's log has the cause"
-                             : "its account has left the LDAP directory, or has no unique name");
+                             : "its account has left the LDAP directory, or cannot sign in");
         return;
     }
     AUTO_STRING name = external_user_name(&identity);

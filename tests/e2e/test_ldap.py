@@ -471,6 +471,8 @@ def test_a_lasting_key_follows_its_account(start, changing):
     assert [rights(one) for one in (ann, lasting_key(server, BOB)[1], bob)] == [{"read", "write"}, {"read"}, set()]
     admin(server, "user", "disable", "ldap:ann=20smith")
     assert rights(ann) == set()
+    server.restart()  # a filter that was only mistyped must not destroy keys
+    assert eventually(lambda: rights(local) == {"read"}, 60)
 
 
 @pytest.mark.skipif(FAKETIME is None, reason="needs libfaketime")

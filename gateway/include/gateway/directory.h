@@ -19,8 +19,8 @@ struct gateway;
 /* NULL if the gateway has none. */
 struct directory *directory_of(const struct gateway *gateway);
 /* The account with this name, or with this DN if the text has "=", as a sign-in would find it.
- * ERR_NOT_FOUND: the user filter finds no such account. ERR_MISMATCH: its name is ambiguous or
- * unreadable. ERR_IO: the directory is unavailable. The causes of the last two are logged. */
+ * ERR_NOT_FOUND: there is no such entry. ERR_MISMATCH: its name does not find it, or not it alone.
+ * ERR_IO: the directory is unavailable. The causes of the last two are logged. */
 enum err directory_look_up(struct io *io, struct directory *directory, struct slice text,
                            struct external_identity *out_identity);
 /* No sign-in may be running. Accepts NULL. */

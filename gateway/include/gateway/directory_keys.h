@@ -6,8 +6,9 @@
  *
  * A key carries one of those user ids, which selects its ldap:username. Its groups are those that
  * admit the entry (gateway/external_identity.h) now. A task keeps the entry current, so no request
- * waits for the directory. It removes "account" if the person has left, which ends the keys.
- * They are suspended while "until" has passed. */
+ * waits for the directory. It removes "account" if the entry is gone, which ends the keys.
+ * They are suspended while "until" has passed or is absent. An entry that only fails the user
+ * filter suspends them, because a mistake in the settings must not destroy keys. */
 #pragma once
 #include "gateway/directory.h"
 #include "meta/client.h"

@@ -496,6 +496,20 @@ static bool should_write_policy(struct bucket_job *job, const struct document *w
     return false;
 }
 
+static enum err note_legal_holds(struct io *io, struct bucket_job *job, const json_t *of_bucket)
+{
+    struct import *import = job->import;
+    AUTO_VALUE(document) locking = {0};
+    if (import->source.is_minio &&
+        (import->limits_legal_holds || minio_policy_limits_legal_holds(of_bucket)))
+        TRY(read_setting(io, job, &import->main.source, &lock, &locking));
+    if (is_set(&locking))
+        JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                 "an upload with a legal hold needs s3:PutObjectLegalHold, which some policies "
+                 "lack; most releases of MinIO did not check that");
+    return OK;
+}
+
 static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete)
 {
     struct import *import = job->import;
@@ -503,6 +517,7 @@ static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete
     AUTO_VALUE(document) found = {0};
     TRY(read_setting(io, job, &import->main.source, &policy, &wanted));
     TRY(read_setting(io, job, &import->main.destination, &policy, &found));
+    note_error(job, lock.title, note_legal_holds(io, job, wanted.json));
     bool is_translated =
         wanted.is_of_minio && !import->replace_settings &&
         policy_copy_is_translation(wanted.json, MINIO_POLICY_OF_BUCKET, found.json);

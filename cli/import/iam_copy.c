@@ -150,6 +150,7 @@ static const char *import_policy(struct copy *copy, const char *name)
 {
     json_t *document = json_object_get(copy->export->policies, name);
     if (json_object_get(copy->policies, name) == NULL) {
+        copy->import->limits_legal_holds |= minio_policy_limits_legal_holds(document);
         AUTO_STRING renamed = mem_format("minio-%s", name);
         bool was_renamed =
             statement_contains(json_object_get(copy->existing, "policies"), renamed) &&
@@ -404,6 +405,7 @@ static void import_service_account(struct copy *copy, const char *name, const js
         (json_is_object(policy) && json_array_size(json_object_get(policy, "Statement")) == 0 &&
          text_of(policy, "Version")[0] == '\0'))
         policy = NULL; /* MinIO's empty policy: the parent's rights apply */
+    copy->import->limits_legal_holds |= minio_policy_limits_legal_holds(policy);
     json_auto_t *translated = policy != NULL ? translate(copy, "key", name, policy) : NULL;
     if (policy != NULL && translated == NULL)
         return;

@@ -178,8 +178,14 @@ static const struct loss {
      "GetObjectAttributes of a version"},
 };
 
-void minio_action_note_losses(const json_t *statement, size_t index, json_t *notes)
+void minio_action_note_losses(const json_t *statement, bool of_bucket, size_t index, json_t *notes)
 {
+    if (of_bucket && statement_denies(statement) &&
+        minio_action_is_named(statement, "s3:DeleteObjectVersion") &&
+        !minio_action_is_named(statement, "s3:DeleteObject"))
+        statement_note(
+            notes, index,
+            "denies s3:DeleteObjectVersion, which MinIO did not check for anonymous requests");
     for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
         const struct loss *loss = &losses[i];
         if (loss->denies == statement_denies(statement) &&

@@ -39,6 +39,6 @@ bool minio_action_is_shales(const char *text);
 /* Whether the translated statement must cover the row. */
 bool minio_action_is_covered(const json_t *statement, const struct minio_action *action);
 /* Note the requests that Shale refuses under statement `index`, although MinIO did not. */
-void minio_action_note_losses(const json_t *statement, size_t index, json_t *notes);
+void minio_action_note_losses(const json_t *statement, bool of_bucket, size_t index, json_t *notes);
 /* Shale has one admin: action for several of MinIO's. Add those that a Deny needs, with notes. */
 void minio_action_extend_denial(json_t *statement, size_t index, json_t *notes);

@@ -377,7 +377,8 @@ static bool translate_statement(struct translation *translation)
     separate_uploads(translation);
     add_statements(translation);
     translate_beyond_s3(translation);
-    minio_action_note_losses(statement, translation->index, translation->notes);
+    minio_action_note_losses(statement, translation->kind != MINIO_POLICY_OF_IDENTITY,
+                             translation->index, translation->notes);
     return true;
 }
 
@@ -507,6 +508,22 @@ json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind
 json_t *minio_policy_translate_v11(const json_t *policy, enum minio_policy_kind kind, json_t *notes)
 {
     return translate(copy_with_renames(policy, true), kind, notes, NULL);
+}
+
+bool minio_policy_limits_legal_holds(const json_t *policy)
+{
+    json_auto_t *copy = json_deep_copy(policy);
+    const json_t *statements = statement_list(copy, "Statement");
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        json_t *statement = json_array_get(statements, i);
+        (void)statement_list(statement, "Action"); /* both become arrays */
+        (void)statement_list(statement, "NotAction");
+        bool denies = statement_denies(statement);
+        if (minio_action_is_named(statement, "s3:PutObject") != denies &&
+            minio_action_is_named(statement, "s3:PutObjectLegalHold") == denies)
+            return true;
+    }
+    return false;
 }
 
 /* --- built-in policies --- */

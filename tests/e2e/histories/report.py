@@ -68,6 +68,8 @@ def explains(line, population, identity, row):
     subject, _, text = line.strip().partition(": ")
     name = re.sub("^(policy|group|user|key) ", "", subject)
     statements = population.statements.get(name, [])
+    if "upload with a legal hold" in text:
+        return name == row.bucket and "x-amz-object-lock-legal-hold" in row.headers
     if name == row.bucket and identity.kind != "anonymous":
         return "applies to signed" in text and any(one["Effect"] == "Deny" and covers(one, row) for one in statements)
     if name != row.bucket and name not in identity.sources:

@@ -23,5 +23,9 @@ json_t *minio_policy_translate(const json_t *policy, enum minio_policy_kind kind
 json_t *minio_policy_translate_v11(const json_t *policy, enum minio_policy_kind kind,
                                    json_t *notes);
 
+/* Whether the policy can allow an upload but not its legal hold. Only the last releases of MinIO
+ * refuse that, and it matters only with object lock, so the translation has no note for it. */
+bool minio_policy_limits_legal_holds(const json_t *policy);
+
 /* The document of one of MinIO's five built-in policies; else data NULL. */
 struct slice minio_policy_built_in(struct slice name);

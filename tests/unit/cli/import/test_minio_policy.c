@@ -97,6 +97,8 @@ static void policies_of_users_keep_their_form_where_possible(void **state)
 static void bucket_policies_open_neither_versions_nor_more_to_signed_users(void **state)
 {
     (void)state;
+#define ERASE DENY("'Principal':'*','Action':'s3:DeleteObjectVersion'" ON("b/*"))
+    check_minio(&(struct example){ERASE, ERASE, 1}, MINIO_POLICY_OF_BUCKET);
 #define ONLY_ANN "'Principal':'*'," GET ON("b/*") WHEN("StringNotEquals", "aws:username", "'ann'")
     check_minio(&(struct example){ALLOW(PUBLIC), ALLOW(PUBLIC), 0}, MINIO_POLICY_OF_BUCKET);
     check_minio(&(struct example){ALLOW(PUBLIC), ALLOW(PUBLIC), 1},
@@ -105,6 +107,18 @@ static void bucket_policies_open_neither_versions_nor_more_to_signed_users(void 
                 MINIO_POLICY_OF_BUCKET);
     check_minio(&(struct example){DENY(ONLY_ANN) "," ALLOW(PUBLIC), DENY(ONLY_ANN), 1},
                 MINIO_POLICY_OF_BUCKET);
+}
+
+static void a_lost_legal_hold_is_found(void **state)
+{
+    (void)state;
+    static const char *const statements[] = {ALLOW("'Action':'s3:PutObject'"),
+                                             DENY("'Action':'s3:*Hold'"),
+                                             ALLOW("'Action':'s3:Put*'"), DENY("'Action':'s3:*'")};
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+        json_auto_t *policy = policy_of(statements[i]);
+        assert_int_equal(minio_policy_limits_legal_holds(policy), i < 2);
+    }
 }
 
 static bool no_value(void *context, struct slice name, uint32_t index, struct slice *out_value)
@@ -203,6 +217,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(policies_of_users_keep_their_form_where_possible),
         cmocka_unit_test(bucket_policies_open_neither_versions_nor_more_to_signed_users),
+        cmocka_unit_test(a_lost_legal_hold_is_found),
         cmocka_unit_test(not_action_excludes_what_it_did_in_minio),
         cmocka_unit_test(every_action_that_is_checked_has_a_row),
         cmocka_unit_test(other_services_lose_what_is_bound_to_their_accounts),

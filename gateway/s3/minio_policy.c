@@ -66,7 +66,8 @@ static json_t *compute_body(const struct translation *translation,
         !minio_conditions_apply(body, action, translation->index, translation->notes))
         return json_null();
     for (size_t i = 0; i < MINIO_ACTIONS_MAX; i++) {
-        if (json_equal(translation->bodies[i], body))
+        bool is_repeated = i > 0 && translation->bodies[i] == translation->bodies[i - 1];
+        if (!is_repeated && json_equal(translation->bodies[i], body))
             return json_incref(translation->bodies[i]);
     }
     return TAKE(body);
@@ -152,9 +153,12 @@ static bool pattern_fits(const struct translation *translation, const json_t *bo
                          const char *pattern)
 {
     bool is_useful = false;
+    bool reaches[MINIO_SCOPE_COUNT];
+    for (enum minio_scope scope = 0; scope < MINIO_SCOPE_COUNT; scope++)
+        reaches[scope] = minio_resources_reach(body, scope);
     const struct minio_action *action = NULL;
     for (size_t i = 0; (action = minio_action_at(i)) != NULL; i++) {
-        if (!pattern_covers(pattern, action) || !minio_resources_reach(body, action->scope) ||
+        if (!reaches[action->scope] || !pattern_covers(pattern, action) ||
             (action->scope == MINIO_SERVICE && translation->kind != MINIO_POLICY_OF_IDENTITY))
             continue;
         if (!is_wanted(translation, body, i))

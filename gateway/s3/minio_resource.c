@@ -140,7 +140,7 @@ static bool is_included(const json_t *list, const char *pattern, enum minio_scop
     /* A prefix of bucket names matches the same objects with and without the part for the key. */
     bool is_of_buckets = (scope == MINIO_OBJECT || scope == MINIO_OBJECT_ACL) &&
                          strchr(pattern, '/') == NULL && is_prefix(pattern);
-    AUTO_STRING objects = mem_format("%s/*", pattern);
+    AUTO_STRING objects = is_of_buckets ? mem_format("%s/*", pattern) : NULL;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *wide = statement_text(list, i);
         if (includes(wide, pattern) || (is_of_buckets && includes(wide, objects)))

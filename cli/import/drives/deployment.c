@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "confined.h"
 #include "minio_activity.h"
+#include "msgpack.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -12,6 +13,28 @@
 #include <unistd.h>
 
 #define REFUSE(out_cause, ...) (*(out_cause) = mem_format(__VA_ARGS__), ERR_INVALID)
+
+enum { HEALING_RECORD_BYTES_MAX = 16 << 20 };
+
+/* Since 2024, MinIO keeps the record of a rebuild after it has finished. */
+static bool is_healing(int root)
+{
+    AUTO_VALUE(bytes) record = {.max = HEALING_RECORD_BYTES_MAX};
+    if (!confined_read(root, MINIO_SYSTEM_BUCKET "/buckets/.healing.bin", &record))
+        return !confined_is_absent();
+    struct decoder in = decoder_of(bytes_slice(&record));
+    bool is_finished = false, has_failures = false;
+    for (uint32_t pairs = msgpack_map(&in); pairs > 0 && !in.failed; pairs--) {
+        struct slice name = msgpack_bytes(&in);
+        if (slice_equal_text(name, "ItemsFailed"))
+            has_failures = msgpack_number(&in) > 0;
+        else if (slice_equal_text(name, "Finished"))
+            is_finished = slice_equal_text(msgpack_skip(&in), "\xc3"); /* true */
+        else
+            (void)msgpack_skip(&in); /* another field */
+    }
+    return in.failed || !is_finished || has_failures;
+}
 
 static uint32_t drive_count_of(const struct minio_pool *pool)
 {
@@ -57,7 +80,6 @@ static enum err add_drive(struct deployment *deployment, const char *path, int r
 {
     AUTO_VALUE(bytes) text = {.max = DRIVE_FORMAT_BYTES_MAX};
     struct drive_format format;
-    struct stat status;
     if (!confined_read(root, MINIO_SYSTEM_BUCKET "/format.json", &text))
         return ERR_NOT_FOUND;
     enum err err = drive_format_parse(bytes_slice(&text), &format);
@@ -81,9 +103,7 @@ static enum err add_drive(struct deployment *deployment, const char *path, int r
         return REFUSE(out_cause, "%s and %s are the same drive of MinIO; name each drive once",
                       drive->path, path);
     *drive = (struct minio_drive){
-        .path = mem_format("%s", path),
-        .root = root,
-        .is_healing = confined_stat(root, MINIO_SYSTEM_BUCKET "/buckets/.healing.bin", &status)};
+        .path = mem_format("%s", path), .root = root, .is_healing = is_healing(root)};
     return OK;
 }
 

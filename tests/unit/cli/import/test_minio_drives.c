@@ -179,6 +179,17 @@ static void the_walk_finds_each_key_once_and_follows_no_link(void **state)
     assert_int_equal(confined_open(deployment.pools[0].drives[3].root, "plain/pipe/xl.meta"), -1);
 }
 
+static void a_drive_is_healing_until_that_has_finished_without_failures(void **state)
+{
+    shell(*state, "put() { printf '\\202\\253ItemsFailed'$2'\\250Finished'$3 "
+                  ">$1/.minio.sys/buckets/.healing.bin; }; "
+                  "put d1 '\\000' '\\303' && put d2 '\\000' '\\302' && put d3 '\\001' '\\303'");
+    AUTO_VALUE(deployment) deployment = {0};
+    assert_int_equal(open_sample(*state, ALL_DRIVES, &deployment), OK);
+    for (unsigned i = 0; i < 4; i++)
+        assert_int_equal(deployment.pools[0].drives[i].is_healing, i == 1 || i == 2);
+}
+
 static void a_locked_drive_is_refused(void **state)
 {
     AUTO_STRING path = mem_format("%s/d2/.minio.sys/format.json", (char *)*state);
@@ -307,6 +318,7 @@ int main(void)
         WITH_SAMPLE(no_changed_byte_of_xl_meta_gives_wrong_data),
         WITH_SAMPLE(encrypted_data_needs_the_master_key),
         WITH_SAMPLE(the_walk_finds_each_key_once_and_follows_no_link),
+        WITH_SAMPLE(a_drive_is_healing_until_that_has_finished_without_failures),
         WITH_SAMPLE(a_locked_drive_is_refused),
         cmocka_unit_test(a_quorum_decides_which_version_exists),
         cmocka_unit_test(wide_sets_are_reconstructed),

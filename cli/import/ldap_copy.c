@@ -162,13 +162,66 @@ static bool attach_all(struct io *io, const struct ldap_copy *copy, json_t *part
     return true;
 }
 
-/* Policies with a Deny have Allows too, so conflicts are found before the first is attached. */
+/* Policies with a Deny have Allows too, and are attached one at a time. Meanwhile, and after an
+ * interruption, this group and its policy deny every account everything (I301). */
+#define GUARD "ldap-import-unfinished"
+
+static bool ask(struct io *io, struct import *import, const char *method, const char *target,
+                const json_t *body, json_t **out_response)
+{
+    if (admin_remote_call(io, import, method, target, body, out_response) == OK)
+        return true;
+    import_report_note(&import->report, FINDING_FAILED, "group " GUARD, NULL, "%s",
+                       import->main.cause);
+    return false;
+}
+
+static bool raise_guard(struct io *io, struct import *import)
+{
+    json_auto_t *policy =
+        json_pack("{s:s, s:[{s:s, s:[s, s], s:s}]}", "Version", "2012-10-17", "Statement", "Effect",
+                  "Deny", "Action", "s3:*", "admin:*", "Resource", "*");
+    return ask(io, import, "POST", "/access/policy?name=" GUARD, policy, NULL) &&
+           ask(io, import, "POST",
+               "/access/group?name=" GUARD "&attach=" GUARD "&admit=ldap%3Auser%3A%2A", NULL, NULL);
+}
+
+/* A session keeps the groups of its sign-in, so those that began under the guard must end. */
+static bool lower_guard(struct io *io, struct import *import)
+{
+    json_auto_t *access = NULL;
+    if (!ask(io, import, "GET", "/access", NULL, &access))
+        return false;
+    if (!statement_contains(json_object_get(access, "policies"), GUARD))
+        return true;
+    const json_t *users = json_object_get(access, "users");
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        const json_t *user = json_array_get(users, i);
+        AUTO_STRING name = s3_call_parameter("user", text_of(user, "name"));
+        AUTO_STRING target = mem_format("/access/remove?%s", name);
+        if (is_external_user_name(slice_of_text(text_of(user, "name"))) &&
+            statement_contains(json_object_get(user, "groups"), GUARD) &&
+            !ask(io, import, "POST", target, NULL, NULL))
+            return false;
+    }
+    /* The group can be gone already. While it is not, the policy cannot be removed. */
+    (void)admin_remote_call(io, import, "POST", "/access/remove?group=" GUARD, NULL, NULL);
+    return ask(io, import, "POST", "/access/remove?policy=" GUARD, NULL, NULL);
+}
+
+/* A trial finds conflicts before the first change. */
 static bool attach_denying(struct io *io, const struct ldap_copy *copy, json_t *part)
 {
     json_auto_t *groups = json_deep_copy(copy->groups);
     struct ldap_copy trial = *copy;
     trial.groups = groups;
-    return attach_all(io, &trial, part, true) && attach_all(io, copy, part, false);
+    if (!attach_all(io, &trial, part, true))
+        return false;
+    if (copy->import->dry_run || json_object_size(part) == 0)
+        return attach_all(io, copy, part, false);
+    bool needs_guard = json_object_size(part) > 1 && !json_equal(groups, copy->groups);
+    return (!needs_guard || raise_guard(io, copy->import)) && attach_all(io, copy, part, false) &&
+           lower_guard(io, copy->import);
 }
 
 /* A policy that was detached at the source after an earlier run would still apply here. */

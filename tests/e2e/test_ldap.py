@@ -17,7 +17,7 @@ from certificates import Authority
 from console_client import Console, allow, deny, send
 from console_page import ConsolePage
 from gcs import Client as GoogleClient
-from importing import run_import
+from importing import proxy, run_import
 from server import BINARY, NotStarted, Server
 from slapd import GROUPS, LOOKUP_DN, LOOKUP_PASSWORD, PEOPLE, Slapd, group, person, unit
 from test_admin_command import admin
@@ -509,3 +509,21 @@ def test_a_deny_that_cannot_be_imported_denies_everything(start, new_server, tmp
     mc.text(f"idp ldap policy detach s odd --group cn=writers,{GROUPS}")
     mc.text("idp ldap policy detach s all --user LOCAL")
     assert [rights(one) for one in sessions] == [{"read", "write"}, {"read", "write"}, set()]
+
+
+def test_an_interrupted_import_grants_no_allow_without_its_deny(start, new_server, tmp_path):
+    source, server = new_server().start(), prepare(start())
+    policies = {"wide": [allow("s3:*", ALL), deny("s3:DeleteObject", ALL)], "limit": [deny("s3:PutObject", ALL)]}
+    archive = write_archive(tmp_path / "iam.zip", policies, {BOB: "wide,limit"})
+
+    def cut(method, path, forward):
+        return (500, [], b"{}") if "attach=limit" in path else forward()
+
+    with proxy(server.admin_port, cut) as url:
+        behind = types.SimpleNamespace(url=server.url, address=server.address, admin_port=url.rpartition(":")[2])
+        run_import(source.url, behind, "--iam", archive, status=1)
+    early = session_of(server, sign_in(server, "bob"))
+    assert rights(early) == set()
+    run_import(source.url, server, "--iam", archive)
+    assert rights(early) == set() and "unfinished" not in server.admin("/access")[1]
+    assert rights(session_of(server, sign_in(server, "bob"))) == {"read"}

@@ -174,7 +174,9 @@ static enum err send_outcome(struct io *io, struct import *import, const char *s
 static void record(struct io *io, struct import *import, const char *suffix, const char *bucket,
                    const char *outcome)
 {
-    AUTO_STRING subject = mem_format("%s%s%s", import->source.address, suffix, bucket);
+    bool has_key = drives_of(&import->source) == NULL; /* another one may see fewer buckets */
+    AUTO_STRING subject = mem_format("%s%s%s%s%s", has_key ? import->source.access_key : "",
+                                     has_key ? "@" : "", import->source.address, suffix, bucket);
     if (!service_is_down(&import->destination) && send_outcome(io, import, subject, outcome) != OK)
         import_report_note(&import->report, FINDING_FAILED, subject, NULL,
                            "cannot record the import as %s: %s", outcome,
@@ -297,6 +299,8 @@ static void repair_all(struct io *io, struct run *run)
         repair_survey_bucket(io, import, json_string_value(json_array_get(run->buckets, i)));
     for (size_t i = 0; i < json_array_size(buckets); i++)
         repair_bucket(io, import, json_string_value(json_array_get(buckets, i)));
+    for (size_t i = 0; i < json_array_size(buckets); i++)
+        repair_sweep_bucket(io, import, json_string_value(json_array_get(buckets, i)));
     if (import->etags.lacks_misread)
         import_report_note(&import->report, FINDING_UNSURE, "MinIO", NULL,
                            "too many versions were misread to find all later copies of them");

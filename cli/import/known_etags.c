@@ -4,6 +4,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+#include <inttypes.h>
+
 enum {
     MISREAD_MAX = 1000 * 1000,
     RIGHT_MAX = 5 * 1000 * 1000,
@@ -50,6 +52,19 @@ enum err known_etags_read_log(struct known_etags *etags, const char *path)
 const char *known_etags_find_misread(const struct known_etags *etags, const char *etag)
 {
     return json_string_value(json_object_get(etags->misread, etag));
+}
+
+/* Sizes share the map and its bound. */
+void known_etags_add_size(struct known_etags *etags, uint64_t bytes)
+{
+    AUTO_STRING name = mem_format("%" PRIu64 " bytes", bytes);
+    known_etags_add_misread(etags, name, "");
+}
+
+bool known_etags_has_size(const struct known_etags *etags, uint64_t bytes)
+{
+    AUTO_STRING name = mem_format("%" PRIu64 " bytes", bytes);
+    return known_etags_find_misread(etags, name) != NULL;
 }
 
 static uint32_t bit_of(const char *etag, unsigned number)

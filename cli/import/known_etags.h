@@ -22,6 +22,10 @@ enum err known_etags_read_log(struct known_etags *etags, const char *path);
 /* The `original`, or NULL. */
 const char *known_etags_find_misread(const struct known_etags *etags, const char *etag);
 
+/* Misread data has this size. */
+void known_etags_add_size(struct known_etags *etags, uint64_t bytes);
+bool known_etags_has_size(const struct known_etags *etags, uint64_t bytes);
+
 /* MinIO has data with this ETag. Beyond five million, ETags are not remembered. */
 void known_etags_add_right(struct known_etags *etags, const char *etag);
 /* Wrongly true less than once in 10^9. */

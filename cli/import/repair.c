@@ -60,9 +60,11 @@ static enum err survey_version(struct io *io, struct worker *worker, struct list
     if (misreading.was_refused)
         TRY(report_if_missing(io, worker, version));
     AUTO_STRING source = mem_format("%s/%s/%s", version->id, worker->job->name, version->key);
-    if (misreading.of_whole.text[0] != '\0')
-        known_etags_add_misread(etags, misreading.of_whole.text, source);
-    if (misreading.of_parts.text[0] != '\0' && strchr(version->etag, '-') != NULL)
+    if (misreading.of_whole.text[0] == '\0')
+        return OK;
+    known_etags_add_size(etags, version->bytes);
+    known_etags_add_misread(etags, misreading.of_whole.text, source);
+    if (strchr(version->etag, '-') != NULL)
         known_etags_add_misread(etags, misreading.of_parts.text, source);
     return OK;
 }
@@ -215,30 +217,94 @@ static enum err judge_content(struct io *io, struct worker *worker, const struct
         note_damaged(worker, copy,
                      "it looks like a misread file; check it, and restore it from a backup");
     else
-        JOB_NOTE(worker->job, FINDING_UNSURE, copy->key,
-                 "version %s cannot be judged without MinIO's files", copy->id);
+        JOB_NOTE(worker->job, FINDING_UNSURE, copy->key, "version %s cannot be judged: %s",
+                 copy->id,
+                 drives_of(worker->source.service) != NULL
+                     ? "these drives have no readable original of it"
+                     : "that needs MinIO's files");
     return OK;
 }
 
 /* --- the second pass --- */
 
-static enum err judge(struct io *io, struct worker *worker, const struct history *copies,
-                      const struct listed *copy)
+static enum err digest_prefix(struct io *io, struct worker *worker, const struct listed *copy,
+                              uint64_t bytes, struct etag *out_etag)
+{
+    struct md5 md5;
+    for (md5_init(&md5); md5.bytes < bytes; md5_update(&md5, bytes_slice(&worker->copy_piece))) {
+        uint64_t rest = bytes - md5.bytes;
+        TRY(version_read_range(io, worker, &worker->destination, copy, md5.bytes,
+                               rest < REMOTE_PIECE_BYTES ? rest : REMOTE_PIECE_BYTES,
+                               &worker->copy_piece));
+    }
+    *out_etag = etag_of_stream(&md5, 0);
+    return OK;
+}
+
+/* The ETag by which the data may be known. A part copy or SSE-KMS has changed the listed one. */
+static enum err find_etag(struct io *io, struct worker *worker, const struct listed *copy,
+                          struct etag *out_etag)
+{
+    const struct known_etags *etags = &worker->job->import->etags;
+    (void)snprintf(out_etag->text, sizeof out_etag->text, "%s", copy->etag); /* ours fit */
+    bool is_candidate =
+        known_etags_has_size(etags, copy->bytes) ||
+        (import_origin_is_unjudged(slice_of_text(copy->origin)) && !origin_is_own(copy));
+    if (!is_candidate || copy->match != NULL || copy->bytes == 0 ||
+        known_etags_find_misread(etags, copy->etag) != NULL ||
+        known_etags_is_right(etags, copy->etag))
+        return OK;
+    AUTO_VALUE(properties) properties = {0};
+    enum err err = properties_read_head(io, worker, &worker->destination, copy, &properties);
+    if (err != OK || (!properties.etag_is_opaque && strchr(copy->etag, '-') == NULL))
+        return err == ERR_LOCKED ? OK : err; /* SSE-C */
+    return digest_prefix(io, worker, copy, copy->bytes, out_etag);
+}
+
+/* Whether a client has appended to the misread version of its key, which needs no versioning. */
+static enum err is_extension(struct io *io, struct worker *worker, const struct history *source,
+                             const struct listed *copy, bool *out_is)
+{
+    const struct known_etags *etags = &worker->job->import->etags;
+    uint64_t bytes = source->count == 1 ? source->versions[0].bytes : 0;
+    struct etag etag;
+    *out_is = false;
+    if (!listed_is_null(copy) || bytes < DISTINCTIVE_BYTES_MIN || copy->bytes <= bytes ||
+        !known_etags_has_size(etags, bytes))
+        return OK;
+    enum err err = digest_prefix(io, worker, copy, bytes, &etag);
+    if (err != OK)
+        return worker->destination.status == 400 ? OK : err; /* SSE-C, so it was written anew */
+    *out_is = known_etags_find_misread(etags, etag.text) != NULL;
+    return OK;
+}
+
+static enum err judge(struct io *io, struct worker *worker, const struct history *originals,
+                      const struct history *copies, const struct listed *copy)
 {
     struct import *import = worker->job->import;
-    const char *source = known_etags_find_misread(&import->etags, copy->etag);
+    bool is_extended = false;
+    TRY(is_extension(io, worker, originals, copy, &is_extended));
+    if (is_extended) {
+        note_damaged(worker, copy,
+                     "it begins with misread data, and has been appended to; import the drives "
+                     "into an empty server, and join the two");
+        return OK;
+    }
+    struct etag etag;
+    TRY(find_etag(io, worker, copy, &etag));
+    const char *source = known_etags_find_misread(&import->etags, etag.text);
+    /* Without parity, one object can be the misreading of another. */
+    bool is_right = known_etags_is_right(&import->etags, etag.text);
     bool is_unjudged = import_origin_is_unjudged(slice_of_text(copy->origin));
-    bool is_distinctive = copy->bytes >= DISTINCTIVE_BYTES_MIN;
-    bool is_misread =
-        source != NULL && (is_unjudged || (is_distinctive && copy->origin[0] == '\0'));
+    bool is_distinctive = copy->bytes >= DISTINCTIVE_BYTES_MIN && !is_right;
+    bool is_misread = source != NULL && (is_unjudged || is_distinctive);
     if (copy->bytes == 0 || (!is_unjudged && !is_misread))
         return OK;
-    /* Without parity, one object can be the misreading of another. */
-    bool is_right = known_etags_is_right(&import->etags, copy->etag);
     enum err err = ERR_LOCKED;
     if (copy->match != NULL)
         err = replace_if_different(io, worker, copy->match, copy);
-    else if (is_misread && !is_right && is_distinctive && source[0] != '\0')
+    else if (is_misread && is_distinctive && source[0] != '\0')
         err = replace_descendant(io, worker, copy, slice_of_text(source));
     if (err != ERR_LOCKED)
         return err;
@@ -251,14 +317,42 @@ static enum err judge(struct io *io, struct worker *worker, const struct history
     return OK;
 }
 
+/* The first version that has the ETag of data that the drives have shown to be misread, or NULL. */
+static const struct listed *find_misread(const struct import *import, const struct history *copies)
+{
+    for (size_t i = 0; i < copies->count; i++) {
+        const struct listed *copy = &copies->versions[i];
+        const char *source = known_etags_find_misread(&import->etags, copy->etag);
+        if (source != NULL && source[0] != '\0' && copy->bytes >= DISTINCTIVE_BYTES_MIN &&
+            !known_etags_is_right(&import->etags, copy->etag))
+            return copy;
+    }
+    return NULL;
+}
+
+static enum err report_moving(struct io *io, struct worker *worker, const char *key,
+                              struct history *copies)
+{
+    (void)io;
+    const struct listed *copy = find_misread(worker->job->import, copies);
+    if (copy != NULL)
+        JOB_NOTE(worker->job, FINDING_FAILED, key,
+                 "version %s has misread data, and its key changed during the repair; run it again",
+                 copy->id);
+    return OK;
+}
+
 static enum err repair_key(struct io *io, struct worker *worker, const char *key,
                            struct history *copies)
 {
     AUTO_VALUE(history) source = {0};
     TRY(list_source(io, worker, key, &source));
-    TRY(match(io, worker, &source, copies));
+    enum err err = match(io, worker, &source, copies);
+    if (err == ERR_NOT_FOUND)
+        TRY(report_moving(io, worker, key, copies));
+    TRY(err);
     for (size_t i = 0; i < copies->count; i++) {
-        if (judge(io, worker, copies, &copies->versions[i]) != OK)
+        if (judge(io, worker, &source, copies, &copies->versions[i]) != OK)
             JOB_NOTE(worker->job, FINDING_FAILED, key, "cannot check version %s: %s",
                      copies->versions[i].id, worker->cause);
     }
@@ -269,4 +363,11 @@ void repair_bucket(struct io *io, struct import *import, const char *name)
 {
     bucket_visit_keys(io, import, name, &import->destination, repair_key);
     import->report.buckets_done++;
+}
+
+void repair_sweep_bucket(struct io *io, struct import *import, const char *name)
+{
+    /* With damage left, another run is needed anyway. */
+    if (import->etags.misread != NULL && import->report.findings[FINDING_DAMAGED] == 0)
+        bucket_visit_keys(io, import, name, &import->destination, report_moving);
 }

@@ -11,3 +11,5 @@
 void repair_survey_bucket(struct io *io, struct import *import, const char *name);
 /* The second pass, for a bucket of the destination. */
 void repair_bucket(struct io *io, struct import *import, const char *name);
+/* Afterwards, look for misread data that a rename or a copy has moved out of its way. */
+void repair_sweep_bucket(struct io *io, struct import *import, const char *name);

@@ -9,7 +9,7 @@ import sys
 
 import misread_sample
 import pytest
-from importing import inventory, run_drive_import, run_import, total, versions
+from importing import inventory, proxy, run_drive_import, run_import, total, versions
 from misread_sample import BODIES, BUCKETS
 from replicating import actions, admin, error_of
 from server import ACCESS_KEY, BINARY, SECRET_KEY, run
@@ -29,8 +29,15 @@ def upgrade(server):
     return server
 
 
-def repair(server, *words, status=0):
-    return run_import("--repair", server, *words, keys=("", ""), status=status)
+def repair(server, *words, **options):
+    """With the variables of a container that has replaced MinIO."""
+    root = {
+        "SHALE_ROOT_USER": "",
+        "SHALE_ROOT_PASSWORD": "",
+        "MINIO_ROOT_USER": ACCESS_KEY,
+        "MINIO_ROOT_PASSWORD": SECRET_KEY,
+    }
+    return run_import("--repair", server, *words, keys=("", ""), **root, **options)
 
 
 def wrong(server):
@@ -120,6 +127,38 @@ def test_it_finds_the_damage_when_minios_files_are_gone(drives, new_server):
     assert wrong(server) == damaged and ASKS in actions(server)
     admin(server, "imports", "acknowledge", "0")
     assert not actions(server.restart())
+
+
+def test_it_follows_damaged_data_that_has_another_etag(drives, new_server):
+    server = upgrade(new_server(drives))
+    s3 = server.client()
+    encrypted, appended, source, *_ = ({"Bucket": "plain", "Key": k} for k in keys_of(wrong(server), "plain", "s"))
+    s3.copy_object(**encrypted, CopySource=encrypted, MetadataDirective="REPLACE", ServerSideEncryption="aws:kms")
+    s3.copy_object(**appended, CopySource=appended, MetadataDirective="REPLACE")
+    s3.put_object(**appended, Body=b"more", WriteOffsetBytes=len(BODIES[appended["Key"]]))
+    upload = {"Bucket": "plain", "Key": "part-copy"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    etag = s3.upload_part_copy(**upload, PartNumber=1, CopySource=source)["CopyPartResult"]["ETag"]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    assert keys_of(lines(repair(server, *drives, status=1), "damaged"), "plain") == ["part-copy", appended["Key"]]
+    assert not wrong(server) and s3.head_object(**encrypted)["ServerSideEncryption"] == "aws:kms"
+
+
+def test_damage_that_moves_during_the_repair_is_not_passed_over(drives, new_server):
+    server = upgrade(new_server(drives))
+    s3, key = server.client(), keys_of(wrong(server), "plain", "s")[0]
+    pending = [key]
+
+    def copy_behind_it(method, path, forward):
+        if method == "HEAD" and path.startswith(f"/plain/{key}") and pending:
+            s3.copy_object(Bucket="plain", Key="a-copy", CopySource=f"plain/{pending.pop()}")
+        return forward()
+
+    with proxy(server.port, copy_behind_it) as url:
+        assert keys_of(lines(repair(server, *drives, to=url, status=1), "failed"), "plain") == ["a-copy"]
+    assert ASKS in actions(server)
+    repair(server, *drives)
+    assert s3.get_object(Bucket="plain", Key="a-copy")["Body"].read() == BODIES[key]
 
 
 def test_a_locked_version_is_never_changed(drives, new_server):

@@ -93,6 +93,9 @@ def test_an_interrupted_import_stays_in_the_status(server, s3, bucket, new_serve
         is_down = False
         run_import(url, new, f"{bucket}-2")
         run_import(url, new, bucket, "--dry-run")
+        admin(server, "user", "set", bucket, "readwrite")
+        other = json.loads(admin(server, "key", "add", bucket, "--json"))
+        run_import(url, new, bucket, keys=(other["access_key"], other["secret_key"]))
         assert notices(new) == {bucket: "unfinished"}
         run_import(url, new, bucket)
     assert not actions(new)

@@ -371,6 +371,10 @@ enum err bucket_prepare(struct io *io, struct bucket_job *job)
     /* Imported versions are exempt from the default retention. If a lock is missing, the writes
      * of locked versions fail. */
     (void)try_setting(io, job, &lock, true);
+    AUTO_VALUE(document) locking = {0};
+    job->is_unlocked = job->import->source.is_minio &&
+                       read_setting(io, job, &job->import->main.source, &lock, &locking) == OK &&
+                       !is_set(&locking);
     (void)try_setting(io, job, &ownership, true);
     job->lacks_block = !try_setting(io, job, &block, true);
     return check_public(io, job);

@@ -367,6 +367,16 @@ enum err properties_read(struct io *io, struct worker *worker, struct remote *re
                          struct properties *properties)
 {
     TRY(read_headers(io, worker, remote, version, data, properties));
+    /* Some releases of MinIO let a copy inherit a lock, even into a bucket that cannot have one. */
+    if (remote == &worker->source && worker->job->is_unlocked &&
+        (properties->hold || properties->retain_until_ms != 0)) {
+        JOB_NOTE(worker->job, FINDING_DIFFERS, version->key,
+                 "version %s loses its retention or legal hold, because its bucket has no object "
+                 "lock; to protect it, copy it into one that has",
+                 version->id);
+        properties->hold = false;
+        properties->retain_until_ms = 0;
+    }
     if (remote_header(remote, "x-amz-missing-meta").bytes > 0)
         JOB_NOTE(worker->job, FINDING_DIFFERS, version->key,
                  "the source cannot send all user metadata");

@@ -139,6 +139,11 @@ static enum s3_error check_actions(struct policy_parser *parser,
     for (size_t i = 0; i < policy_list_count(statement->actions); i++) {
         struct slice action = json_text_string(policy_list_at(statement->actions, i));
         bool has_prefix = slice_starts_with(action, SLICE_LITERAL("s3:"));
+        /* A translation has long lists of actions, which it has checked itself. */
+        if (has_prefix && parser->policy->translation != NULL) {
+            kinds = (struct action_kinds){true, !statement->not_actions};
+            continue;
+        }
         bool is_of_s3 = has_prefix || slice_equal_text(action, "*");
         unsigned scope = policy_action_scope(action);
         /* Identity-based policies can have actions of other services. */
@@ -167,6 +172,8 @@ static enum s3_error check_action_scopes(struct policy_parser *parser,
         return S3_OK;
     for (size_t i = 0; i < policy_list_count(statement->actions); i++) {
         struct slice action = json_text_string(policy_list_at(statement->actions, i));
+        if (parser->policy->translation != NULL && i > 0)
+            break; /* it has grouped the actions by their resources */
         if ((policy_action_scope(action) & resource_scope) == 0)
             return policy_reject(
                 parser, "Action does not apply to any resource(s) in statement: action", action);

@@ -75,6 +75,7 @@ def populate(site, folder, url):
         "keep": "1",
         "lock_until": "1d",
         "access": "read",
+        "dialect": "minio",
     }
     site.queries = {
         "/access/user": {"name": NAME, "disabled": "true"},

@@ -322,7 +322,7 @@ def test_a_provider_that_hangs_delays_no_other(new_server, pods):
         ({"KEYS_A": "/missing", "ISSUER_A": "a"}, "cannot load SHALE_WEB_IDENTITY_KEYS_A /missing"),
         ({"DISCOVERY_A": "https://127.0.0.1:1/realm"}, "provider a: its discovery URL"),
         ({"KEYS_LDAP": "/k"}, "neither OIDC nor LDAP"),
-        ({"KEYS_A": "/k", "ISSUER_A": "a", "POLICIES_A": "one two"}, "its policies must be names"),
+        ({"KEYS_A": "/k", "ISSUER_A": "a", "POLICIES_A": "one,,two"}, "its policies must be names"),
         ({"KEYS_A": "/k", "ISSUER_A": "a", "KEYS_B": "/k", "ISSUER_B": "a"}, "same issuer and audience"),
     ],
 )

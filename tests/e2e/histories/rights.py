@@ -1,5 +1,6 @@
 """Compares access decisions: no right may be gained, and the report must name the cause of each one that is lost."""
 
+from .identities import PUBLIC
 from .matrix import decide
 from .report import explains
 
@@ -25,7 +26,9 @@ def compare_rights(minio, shale, provider, population, matrix, report, counts):
                 counts["reported losses"] += 1
             else:
                 text = f"{row} (MinIO {statuses[0] if old else REFUSED}, Shale {statuses[1] if new else REFUSED})"
-                faults.setdefault("gained right" if after else "lost right", []).append(text)
+                # The bucket with a policy has a kind of its own, so that it cannot satisfy --expect for the others.
+                kind = ("gained right" if after else "lost right") + " in the public bucket" * (row.bucket == PUBLIC)
+                faults.setdefault(kind, []).append(text)
         for kind, texts in faults.items():
             more = f" and {len(texts) - 2} more" if len(texts) > 2 else ""
             yield kind, f"{identity.kind} {identity.name} {identity.sources}: {'; '.join(texts[:2])}{more}"

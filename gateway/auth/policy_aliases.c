@@ -4,6 +4,8 @@
 
 #include "bucket_region.h"
 #include "caller.h"
+#include "gateway/cluster_dialect.h"
+#include "gateway/forwarded.h"
 #include "grants.h"
 #include "meta/bucket_snapshots.h"
 #include "policy_claims.h"
@@ -197,6 +199,22 @@ static void add_spellings(const struct context *context, struct slice name, stru
         add(out, alias);
 }
 
+/* MinIO believes the forwarding headers of any peer, so its users never had to name their proxy.
+ * A policy that sees only that proxy's address would admit clients that MinIO refused (I301). */
+static void add_claimed_address(struct policy_values *values, struct bytes *out)
+{
+    const struct context *context = values->context;
+    struct slice claimed = forwarded_claimed_address(&context->exchange->head);
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    if (claimed.bytes == 0 || slice_equal(claimed, context_client_address(context)))
+        return;
+    enum err err = cluster_dialect_find(values->io, context->gateway->options.meta, &dialect);
+    if (err != OK)
+        values->error = s3_error_from(err, "policy dialect");
+    else if (dialect_is_minio(dialect))
+        add(out, claimed);
+}
+
 static void collect(struct policy_values *values, const struct s3_policy_key *key,
                     struct slice name, struct bytes *out)
 {
@@ -211,6 +229,8 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
         add_copy_sources(values, out);
     else if (source == S3_KEY_CLAIM)
         add_spellings(context, name, out);
+    else if (source == S3_KEY_SOURCE_IP)
+        add_claimed_address(values, out);
     else if (source == S3_KEY_IF_MATCH)
         add_etags(values, name, out);
     else if (strcmp(key->name, "s3:" SSE_KEY_ID_HEADER) == 0)

@@ -59,6 +59,9 @@ struct principal *principal_new(struct gateway *gateway, const struct exchange *
     add_header(principal, "host", SLICE_LITERAL(PRINCIPAL_HOST));
     copy_header(principal, origin, "user-agent");
     copy_header(principal, origin, "referer");
+    struct slice claimed = forwarded_claimed_address(&origin->head);
+    if (claimed.bytes > 0)
+        add_header(principal, FORWARDED_REAL_IP, claimed);
     return principal;
 }
 

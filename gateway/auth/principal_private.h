@@ -5,7 +5,7 @@
 #include "gateway/principal.h"
 #include "s3/date.h"
 
-enum { PRINCIPAL_HEADERS_MAX = 7 };
+enum { PRINCIPAL_HEADERS_MAX = 8 };
 
 /* The context of a ListBuckets request that is authenticated and never run. */
 struct principal {

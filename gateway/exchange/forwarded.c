@@ -381,3 +381,38 @@ enum err forwarded_find_client(const struct trusted_proxies *proxies, struct sli
     out_client->tls = report.tls;
     return OK;
 }
+
+/* --- the address that a request claims --- */
+
+static struct slice first_element(const struct s3_head *head, const char *name)
+{
+    struct elements elements = elements_of(head, name);
+    struct slice first = SLICE_LITERAL("");
+    for (struct slice element; elements_previous(&elements, &element);)
+        first = element;
+    return first;
+}
+
+static struct slice without_port(struct slice hop)
+{
+    size_t colon = slice_find(hop, ':');
+    struct slice rest = slice_skip(hop, colon + 1);
+    if (slice_starts_with(hop, SLICE_LITERAL("[")))
+        return slice_skip(slice_first(hop, slice_find(hop, ']')), 1);
+    return slice_find(rest, ':') < rest.bytes ? hop : slice_first(hop, colon);
+}
+
+struct slice forwarded_claimed_address(const struct s3_head *head)
+{
+    struct slice hop = first_element(head, "X-Forwarded-For");
+    if (hop.bytes == 0)
+        hop = first_element(head, FORWARDED_REAL_IP);
+    struct slice prefix = SLICE_LITERAL("for=");
+    struct slice element = first_element(head, "Forwarded");
+    while (hop.bytes == 0 && element.bytes > 0) {
+        struct slice pair = take_last(&element, ';');
+        if (slice_equal_nocase(slice_first(pair, prefix.bytes), prefix))
+            hop = unquote(slice_skip(pair, prefix.bytes));
+    }
+    return without_port(hop);
+}

@@ -507,6 +507,11 @@ static bool holds(const struct condition *condition, const char *name, json_t *v
         !question->value(question->context, key, 0, &value))
         return denies;
     bool as_sent = holds_as_sent(condition, key, values, variables, question);
+    /* A second address is not another spelling: an Allow needs both, and a Deny either. */
+    if (as_sent != denies && condition->comparison->kind != ABSENCE && question->alias != NULL &&
+        slice_equal_text(key, "aws:sourceip") && question->alias(question->context, key, 0, &value))
+        return fits_one(condition, values, variables, value, question) !=
+               condition->comparison->negated;
     /* Aliases only restrict: they extend a Deny of certain values, and an Allow's exceptions. */
     if (denies)
         return as_sent || (!condition->comparison->negated &&

@@ -3,6 +3,7 @@
 
 #include "base/list.h"
 #include "base/mem.h"
+#include "gateway/forwarded.h"
 #include "s3/name.h"
 #include "s3/uri.h"
 #include "safe_content.h"
@@ -162,6 +163,9 @@ void relay_init_get(struct relay *relay, struct exchange *outer, struct slice ta
     relay_add_header(relay, SLICE_LITERAL("host"), SLICE_LITERAL(PRINCIPAL_HOST));
     relay_copy_header(relay, "user-agent", "user-agent");
     relay_copy_header(relay, "referer", "referer");
+    struct slice claimed = forwarded_claimed_address(&outer->head);
+    if (claimed.bytes > 0)
+        relay_add_header(relay, SLICE_LITERAL(FORWARDED_REAL_IP), claimed);
 }
 
 void relay_init(struct relay *relay, struct exchange *outer, struct slice target)

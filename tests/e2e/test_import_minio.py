@@ -2,6 +2,7 @@
 
 import datetime
 import io
+import itertools
 import json
 import os
 import random
@@ -13,6 +14,7 @@ import zipfile
 
 import pytest
 import rights_matrix
+from console_client import send
 from importing import (
     client_of,
     findings,
@@ -272,6 +274,41 @@ def test_a_bucket_policy_gives_signed_users_no_new_rights(minio, new_server):
         for bucket, key in private:
             assert error_of(user.get_object, Bucket=bucket, Key=key) == "AccessDenied", (url, key)
         assert urllib.request.urlopen(f"{url}/mixed/public", timeout=60).read() == b"x"
+
+
+@pytest.mark.parametrize("is_trusted", [False, True])
+def test_a_client_behind_a_proxy_gains_nothing(minio, new_server, is_trusted):
+    new = new_server(flags=["--trusted-proxy", "127.0.0.1"] * is_trusted).start()
+    networks = ["127.0.0.0/8", "192.0.2.0/24", "2001:db8::/32", "0.0.0.0/0"]
+    cases = list(itertools.product(["Allow", "Deny"], ["IpAddress", "NotIpAddress"], networks))
+    keys, statements = [], [statement("Allow", "s3:GetObject", "site/Deny*", Principal="*")]
+    minio.s3.create_bucket(Bucket="site")
+    for number, (effect, operator, network) in enumerate(cases):
+        keys.append(f"{effect}{number}")
+        minio.s3.put_object(Bucket="site", Key=keys[-1], Body=b"x")
+        condition = {operator: {"aws:SourceIp": network}}
+        statements.append(statement(effect, "s3:GetObject", f"site/{keys[-1]}", Principal="*", Condition=condition))
+    put_policy(minio, "site", *statements)
+    assert run(minio, new, "--iam", export_users(minio), "--final", status=3).count("SHALE_TRUSTED_PROXY") == 1
+
+    def readable(url, headers):
+        port = int(url.rsplit(":", 1)[1])
+        return {key for key in keys if send(port, "GET", f"/site/{key}", headers=headers).status == 200}
+
+    # Each with the address that Shale can rely on if it trusts the proxy.
+    for headers, verified in [
+        ({}, "127.0.0.1"),
+        ({"X-Forwarded-For": "192.0.2.7"}, "192.0.2.7"),
+        ({"X-Forwarded-For": "192.0.2.7:4711"}, "192.0.2.7"),
+        ({"X-Forwarded-For": "2001:db8::7"}, "2001:db8::7"),
+        ({"X-Forwarded-For": "192.0.2.7, 198.51.100.7"}, "198.51.100.7"),
+        ({"X-Forwarded-For": "198.51.100.7", "X-Real-IP": "192.0.2.7"}, "198.51.100.7"),
+        ({"X-Real-IP": "192.0.2.7"}, "127.0.0.1"),
+        ({"Forwarded": "proto=http;For=192.0.2.7"}, "192.0.2.7"),
+        ({"Forwarded": 'for="[2001:db8::7]:4711"'}, "2001:db8::7"),
+    ]:
+        honest = readable(minio.url, {"X-Forwarded-For": verified} if is_trusted else {})
+        assert readable(new.url, headers) == readable(minio.url, headers) & honest != set(), headers
 
 
 def test_a_deny_waits_for_the_final_run_and_a_403_names_its_remedy(minio, new_server):

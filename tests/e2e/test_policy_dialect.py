@@ -7,7 +7,7 @@ import minio_sample
 import pytest
 import test_site
 from access_site import Caller, Site, allow, deny, document, running_site
-from console_client import send
+from console_client import Console, send
 from importing import findings, run_import
 from minio_process import KMS_KEY
 from names import unique
@@ -282,3 +282,15 @@ def test_an_upgrade_of_a_swapped_server_widens_nothing(new_site, provider, tmp_p
     assert [rights(caller) for caller in callers] == before
     assert [rights(signed_in(site, provider, name)) for name in ("readonly", "readwrite")] == [{"get"}] * 2
     assert rights(site.user(text=deletes)) == {"put", "tag", "erase"}
+
+
+@pytest.mark.parametrize("dialect, status", [("minio", 403), ("aws", 200)])
+def test_the_address_that_a_request_claims_restricts_the_console_and_the_admin_api(new_site, dialect, status):
+    site, host = new_site()
+    admin(host.start(), "policy", "dialect", dialect)
+    bucket, local = site.bucket(), {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
+    root = Console(host.admin_port).login()
+    user = root.add_user(allow("*", Condition=local), {"Effect": "Allow", "Action": "admin:*", "Condition": local})
+    for headers, expected in ({}, 200), ({"X-Forwarded-For": "192.0.2.7"}, status):
+        assert user.s3("GET", bucket, headers=headers).status == expected
+        assert user.call("GET", "api/admin/access", headers=headers).status == expected

@@ -60,3 +60,10 @@ struct forwarded_client {
  * ERR_MISMATCH: the two header families disagree. */
 enum err forwarded_find_client(const struct trusted_proxies *proxies, struct slice peer,
                                const struct s3_head *head, struct forwarded_client *out_client);
+
+#define FORWARDED_REAL_IP "x-real-ip"
+
+/* The client's address as MinIO reads it from any peer: the first hop of X-Forwarded-For, else of
+ * X-Real-IP, else of Forwarded, without a port. Empty if there is none. It points into `head`.
+ * Anyone can forge it, so it may only restrict access. */
+struct slice forwarded_claimed_address(const struct s3_head *head);

@@ -201,8 +201,8 @@ enum err io_rename(struct io *io, const char *from, const char *to);
 enum err io_unlink(struct io *io, const char *path);
 /* Remove a directory with all it holds (bounded depth 8). OK when it does not exist. */
 enum err io_remove_tree(struct io *io, const char *path);
-/* Names in a directory without "." and "..", sorted, each followed by a NUL, appended to `out`;
- * ERR_LIMIT when they do not fit its max. */
+/* Names in a directory without ".", ".." and those of base/housekeeping.h, sorted, each followed by
+ * a NUL, appended to `out`; ERR_LIMIT when they do not fit its max. */
 enum err io_list_directory(struct io *io, const char *path, struct bytes *out_names);
 /* Of the file system that `path` is on. */
 enum err io_space(struct io *io, const char *path, struct space_info *out_space);

@@ -2,6 +2,7 @@
 #include "visibility.h"
 
 #include "decision.h"
+#include "gateway/cluster_dialect.h"
 #include "s3/policy_operation.h"
 
 enum { FOLDER_DEPTH_MAX = 16 }; /* of the prefixes that are tried for a missing key */
@@ -81,6 +82,27 @@ static enum s3_error has_access(struct policy_values *values, unsigned index, bo
     return S3_OK;
 }
 
+/* MinIO shows a bucket to those who can list its top level or get its location. */
+static enum s3_error is_shown_by_minio(struct io *io, struct context *context,
+                                       const struct bucket *bucket, bool *out_shown)
+{
+    static const enum s3_operation operations[] = {S3_OP_LIST_OBJECTS_V2,
+                                                   S3_OP_GET_BUCKET_LOCATION};
+    struct listing_probe probe = {.prefix = SLICE_LITERAL(""), .delimiter = SLICE_LITERAL("/")};
+    struct request_details details = {0};
+    struct decision decision = {0};
+    for (size_t i = 0; i < sizeof operations / sizeof operations[0] && !decision.allowed; i++) {
+        const struct s3_operation_policy *row = s3_operation_policy(operations[i]);
+        AUTO_VALUE(policy_values)
+        values = decision_values(io, context, bucket, row->keys, &details);
+        values.probe = &probe;
+        struct s3_policy_question question = decision_question(&values, row->action);
+        TRY(decision_make(&question, &decision));
+    }
+    *out_shown = decision.allowed;
+    return S3_OK;
+}
+
 enum s3_error bucket_filter_init(struct io *io, struct context *context,
                                  struct bucket_filter *out_filter)
 {
@@ -95,10 +117,17 @@ enum s3_error bucket_filter_init(struct io *io, struct context *context,
     if (decision.denied_by != NULL)
         return decision_refuse(&question, &decision);
     *out_filter = (struct bucket_filter){.shows_all = decision.allowed};
+    if (decision.allowed)
+        return S3_OK;
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    TRY(s3_error_from(cluster_dialect_find(io, context->gateway->options.meta, &dialect),
+                      "policy dialect"));
+    /* Not with a late dialect: users from before it would see more names. */
+    out_filter->follows_minio = dialect == DIALECT_MINIO;
     /* An Allow on all buckets, as in `writeonly`, names none, so it must not reveal their names
      * unless it is for listing. Only such an Allow matches a name that no bucket can have. */
     bucket.name[0] = '!';
-    for (unsigned i = 1; i < ACCESS_COUNT && !decision.allowed; i++) {
+    for (unsigned i = 1; i < ACCESS_COUNT && !out_filter->follows_minio; i++) {
         bool on_all_buckets = false;
         TRY(has_access(&values, i, &on_all_buckets));
         out_filter->ignored_actions |= (unsigned)on_all_buckets << i;
@@ -121,6 +150,8 @@ enum s3_error bucket_filter_shows(struct io *io, struct context *context,
     if (err == ERR_NOT_FOUND)
         return S3_OK;
     TRY(s3_error_from(err, "bucket lookup"));
+    if (filter->follows_minio)
+        return is_shown_by_minio(io, context, &bucket, out_shown);
     AUTO_VALUE(policy_values)
     values = decision_values(io, context, &bucket, S3_KEYS_GLOBAL, &details);
     for (unsigned i = 0; i < ACCESS_COUNT && !*out_shown; i++)

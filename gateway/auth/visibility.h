@@ -10,6 +10,7 @@ enum s3_error visibility_of_missing_key(struct io *io, struct context *context,
 /* Which buckets ListBuckets returns to the caller. */
 struct bucket_filter {
     bool shows_all;           /* s3:ListAllMyBuckets is allowed */
+    bool follows_minio;       /* private to visibility.c */
     unsigned ignored_actions; /* bit set, private to visibility.c */
 };
 /* S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied. */

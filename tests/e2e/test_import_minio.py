@@ -14,6 +14,7 @@ import zipfile
 
 import pytest
 import rights_matrix
+from botocore.exceptions import ClientError
 from console_client import send
 from importing import (
     client_of,
@@ -411,6 +412,14 @@ def compare_rights(minio, new, signer, rows, is_reported):
     return wrong, before
 
 
+def visible_buckets(url, name):
+    try:
+        return {bucket["Name"] for bucket in client_of(url, name, f"{name}-password").list_buckets()["Buckets"]}
+    except ClientError as error:
+        assert error.response["Error"]["Code"] == "AccessDenied"
+        return set()
+
+
 SEEDS = range(int(os.environ.get("SHALE_SEED_BASE", 1)), 1 << 32)[: int(os.environ.get("SHALE_SEEDS", 1))]
 
 
@@ -422,6 +431,7 @@ def test_generated_policies_gain_nothing_and_lose_only_what_is_reported(minio, n
         "nightly": [statement("Allow", "s3:*", "app/*")],
         "tagger": [statement("Allow", "s3:PutObject", "app/*")],
         "untagger": [everything, statement("Deny", "s3:PutObjectTagging", "app/*")],
+        "locator": [statement("Allow", "s3:GetBucketLocation", "*")],
         "suffix": [statement("Allow", "s3:*", "*-logs")],
         "keeper": [everything, statement("Deny", "s3:PutBucketPolicy", "app")],
         "tenant": [statement("Allow", "s3:*", "app/${aws:userid}/*")],
@@ -448,6 +458,9 @@ def test_generated_policies_gain_nothing_and_lose_only_what_is_reported(minio, n
         signer = Signer(name, f"{name}-password")
         wrong[name], before = compare_rights(minio, new, signer, rows, bool({name, owner} & reported))
         outcomes += before
+        then, now = (visible_buckets(url, name) for url in (minio.url, new.url))
+        if now - then or (then - now and not {name, owner} & reported):
+            wrong[name].append(("ListBuckets", then, now))
     assert not any(wrong.values()), "\n".join(
         f"{name} {policies[owners[name]]}: {rows[:4]}" for name, rows in wrong.items() if rows
     )

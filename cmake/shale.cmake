@@ -69,14 +69,6 @@ elseif(SHALE_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread)
     add_link_options(-fsanitize=thread)
 endif()
-# Linking the 150 test programs is a quarter of their build with the usual linker.
-if(SHALE_SANITIZE STREQUAL "address" AND NOT SHALE_FUZZ)
-    include(CheckLinkerFlag)
-    check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
-    if(HAVE_MOLD)
-        add_link_options(-fuse-ld=mold)
-    endif()
-endif()
 if(SHALE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
@@ -133,6 +125,15 @@ function(shale_see_private target)
         target_include_directories(${target} PRIVATE $<TARGET_PROPERTY:${library},SOURCE_DIR>
             $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
     endforeach()
+endfunction()
+
+# A source file that several tests name in USES, and the libraries whose headers it includes. It is
+# linked as an object, so that its functions take the place of a library's.
+function(shale_test_support name source)
+    add_library(${name} OBJECT ${source})
+    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit)
+    shale_see_private(${name} ${ARGN})
+    target_compile_options(${name} PRIVATE -Wno-missing-prototypes)
 endfunction()
 
 # A cmocka program test_<name>.c in this folder or one below it, run by ctest. PRIVATE names

@@ -1,88 +1,37 @@
 # The whole node in the simulator. Longer runs: ./dev sim --seeds N --base SEED.
-add_executable(sim_node sim_node.c sim_drives.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_node PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_slow sim_slow.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_slow PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_cluster sim_cluster.c sim_lifecycle.c sim_transitions.c sim_versions.c
-               sim_request.c sim_encryption.c promise.c sim_scenarios.c sim_trial.c
+add_library(sim_support STATIC linearizability.c sim_admin_call.c sim_encryption.c sim_request.c
+            sim_seeds.c sim_segment.c sim_story.c sim_story_ranges.c)
+target_include_directories(sim_support PUBLIC .)
+target_link_libraries(sim_support PUBLIC node cluster gateway s3 meta storaged kv runtime_sim base
+                      PRIVATE node_admin storaged_format)
+shale_see_private(sim_support runtime_sim)
+
+foreach(name availability backup backup_check catalog check cluster fencing first_start gateways
+        holds load node protocol range_recovery range_repair register rescue scale shutdown slow
+        snapshot_recovery sources space)
+    add_executable(sim_${name} sim_${name}.c)
+    target_link_libraries(sim_${name} PRIVATE sim_support)
+endforeach()
+target_sources(sim_node PRIVATE sim_drives.c)
+target_sources(sim_cluster PRIVATE sim_lifecycle.c sim_transitions.c sim_versions.c
+               promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c
-               sim_buckets.c sim_renames.c linearizability.c
-               sim_admin_call.c sim_segment.c sim_leaks.c
+               sim_buckets.c sim_renames.c sim_leaks.c
                sim_snapshots.c sim_snapshot_chains.c sim_slow_installs.c)
-target_link_libraries(sim_cluster PRIVATE node_admin node cluster gateway s3 meta meta_format
-                      storaged storaged_format kv runtime_sim base PkgConfig::CRYPTO)
+target_link_libraries(sim_cluster PRIVATE node_admin meta_format storaged_format PkgConfig::CRYPTO)
 shale_see_private(sim_cluster kv runtime_sim meta)
 target_link_options(sim_cluster PRIVATE LINKER:--wrap=client_propose_to)
-add_executable(sim_fencing sim_fencing.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_fencing PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_register sim_register.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_register PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-shale_see_private(sim_register node)
-add_executable(sim_backup sim_backup.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_backup PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_backup_check sim_backup_check.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_backup_check PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-add_executable(sim_catalog sim_catalog.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_catalog PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_range_recovery sim_range_recovery.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_range_recovery PRIVATE node cluster gateway s3 meta storaged kv
-                      runtime_sim base)
 foreach(program sim_cluster sim_range_recovery)
     target_sources(${program} PRIVATE sim_directory_operation.c)
     target_link_options(${program} PRIVATE LINKER:--wrap=op_rename_object)
     shale_see_private(${program} gateway)
 endforeach()
-shale_see_private(sim_range_recovery meta)
-add_executable(sim_snapshot_recovery sim_snapshot_recovery.c sim_story.c sim_story_ranges.c
-               sim_request.c sim_encryption.c)
-target_link_libraries(sim_snapshot_recovery PRIVATE node cluster gateway s3 meta storaged kv
-                      runtime_sim base)
-add_executable(sim_sources sim_sources.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_sources PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_availability sim_availability.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_availability PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-add_executable(sim_space sim_space.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_space PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_holds sim_holds.c sim_story.c sim_story_ranges.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_holds PRIVATE node cluster gateway s3 kms meta storaged kv runtime_sim
-                      base)
-add_executable(sim_range_repair sim_range_repair.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_range_repair PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-add_executable(sim_check sim_check.c sim_story.c sim_story_ranges.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_check PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_rescue sim_rescue.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_rescue PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-shale_see_private(sim_rescue node)
-add_executable(sim_first_start sim_first_start.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_first_start PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-add_executable(sim_shutdown sim_shutdown.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_shutdown PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-add_executable(sim_load sim_load.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_load PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
-add_executable(sim_gateways sim_gateways.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_gateways PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
-add_executable(sim_protocol sim_protocol.c sim_story.c sim_request.c sim_encryption.c)
-target_link_libraries(sim_protocol PRIVATE node cluster gateway s3 meta storaged kv runtime_sim
-                      base)
+target_link_libraries(sim_holds PRIVATE kms)
 shale_see_private(sim_protocol gateway)
-add_executable(sim_scale sim_scale.c sim_story.c sim_story_ranges.c sim_request.c
-               sim_encryption.c)
-target_link_libraries(sim_scale PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+shale_see_private(sim_range_recovery meta)
+shale_see_private(sim_register node)
+shale_see_private(sim_rescue node)
 
 # `./dev test` runs the tests labelled `quick` in the release build, and also under the sanitizers
 # unless they are labelled `full`. `./dev full` runs the others in the release build, and

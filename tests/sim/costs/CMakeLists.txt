@@ -8,11 +8,9 @@ add_executable(sim_costs
                lifecycle.c
                requests.c
                status.c
-               transfers.c
-               ../sim_encryption.c ../sim_request.c ../sim_story.c ../sim_story_ranges.c)
+               transfers.c)
 set_target_properties(sim_costs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
-target_include_directories(sim_costs PRIVATE ..)
-target_link_libraries(sim_costs PRIVATE node cluster gateway s3 meta storaged kv runtime_sim base)
+target_link_libraries(sim_costs PRIVATE sim_support)
 
 shale_sim_test(costs_requests_objects "quick;full" sim_costs 1 1 requests_cost_the_same_with_more)
 shale_sim_test(costs_requests_16 "quick;full" sim_costs 1 1 requests_cost_the_same_with_16)

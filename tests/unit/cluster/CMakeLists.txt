@@ -4,17 +4,16 @@ shale_unit_test(connections SEEDED USES cluster base)
 shale_unit_test(founding SEEDED USES cluster base)
 shale_unit_test(hello USES cluster base PRIVATE cluster)
 shale_unit_test(host_list USES cluster base)
+shale_unit_test(key_wrap USES base PRIVATE cluster)
 shale_unit_test(members USES cluster base)
 shale_unit_test(metadata_peers USES cluster_metadata base)
 shale_unit_test(metadata_hosts SEEDED TIMEOUT 300
                 USES cluster_metadata meta raft kv runtime base PRIVATE meta)
 target_include_directories(test_metadata_hosts PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/meta)
-shale_unit_test(replica_cap SEEDED SOURCES host_world.c
-                USES meta raft kv runtime base PRIVATE meta)
-shale_unit_test(range_groups SEEDED SOURCES host_world.c
-                USES meta raft kv runtime base PRIVATE meta)
-shale_unit_test(range_buckets SEEDED SOURCES host_world.c
-                USES meta raft kv runtime base PRIVATE meta)
+shale_test_support(host_world host_world.c meta runtime_sim)
+shale_unit_test(replica_cap SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
+shale_unit_test(range_groups SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
+shale_unit_test(range_buckets SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
 
 # Founding with one deliberate bug each (founding.c), which the same test must notice; that takes
 # many seeds.
@@ -34,4 +33,3 @@ foreach(mutant RANGE 1 4)
     set_tests_properties(unit.founding_mutant_${mutant} PROPERTIES TIMEOUT 600 LABELS "unit;seeds"
         WILL_FAIL TRUE)
 endforeach()
-shale_unit_test(key_wrap USES base PRIVATE cluster)

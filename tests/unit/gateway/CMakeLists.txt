@@ -21,13 +21,13 @@ shale_unit_test(http_version USES http base PkgConfig::MICROHTTPD PRIVATE http)
 
 # Operations over metadata and blocks in plain memory (cluster.c), which stand in for the clients of
 # both services.
+shale_test_support(fake_cluster cluster.c gateway runtime_sim)
 foreach(name body_reader attributes object_operations)
-    shale_unit_test(${name} USES gateway exchange s3 runtime base PRIVATE gateway
-        SOURCES cluster.c)
+    shale_unit_test(${name} USES fake_cluster gateway exchange s3 runtime base PRIVATE gateway)
 endforeach()
 
-shale_unit_test(post_operations USES gateway exchange s3 runtime base PRIVATE gateway s3
-    SOURCES cluster.c)
+shale_unit_test(post_operations USES fake_cluster gateway exchange s3 runtime base
+    PRIVATE gateway s3)
 
 shale_unit_test(replication_rules USES gateway base)
 shale_unit_test(login_limiter USES gateway base)
@@ -43,10 +43,11 @@ foreach(name upload_text listing_token)
 endforeach()
 
 # Operations over the real state machine (service.c).
+shale_test_support(fake_service service.c gateway meta runtime_sim)
 foreach(name access_caches bucket_operations listing_operations multipart_operations
         tagging_operations revocations key_lineage authorize_kms directory_rename read_only)
-    shale_unit_test(${name} USES gateway exchange meta kv s3 runtime base PRIVATE gateway meta
-        SOURCES service.c)
+    shale_unit_test(${name} USES fake_service gateway exchange meta kv s3 runtime base
+        PRIVATE gateway meta)
 endforeach()
 target_link_options(test_directory_rename PRIVATE LINKER:--wrap=op_rename_object
     LINKER:--wrap=meta_prefix_rename)

@@ -2,7 +2,8 @@ cmake_minimum_required(VERSION 3.25)
 # 0.FORMAT.PATCH. After a change, run packaging/version.py to update the chart and the manifests.
 project(shale VERSION 0.12.0 LANGUAGES C CXX)
 
-set(CMAKE_C_STANDARD 23)                 # gnu2x
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C23_EXTENSION_COMPILE_OPTION -std=gnu2x) # the pinned clang-tidy knows no other name
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_CXX_STANDARD 20)               # the headers of RocksDB 10.7 and later, in kv/*.cc
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)

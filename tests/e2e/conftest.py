@@ -10,12 +10,16 @@ import shutil
 import pytest
 import skips
 from names import unique
-from server import LoopDisk, Server, loop_disks_missing
+from server import ROOT, LoopDisk, Server, loop_disks_missing
 from wire import eventually
 
 from cluster import Cluster, RoleCluster
 
 DOMAIN = "s3.shale.test"
+
+# ./dev unpacks the servers that the tests start, and an ordinary user's PATH lacks sbin.
+os.environ["PATH"] += "".join(f":{ROOT}/build/unpacked/{name}" for name in ("usr/sbin", "usr/bin", "sbin", "bin"))
+os.environ["PATH"] += ":/usr/sbin"
 
 # The longest files start first, those that mostly wait beside those that compute; the short ones fill the end.
 LONG_FILES = [

@@ -2,7 +2,6 @@
 
 import contextlib
 import dataclasses
-import os
 import re
 import shutil
 import socket
@@ -41,7 +40,7 @@ def accepts(port):
 
 @contextlib.contextmanager
 def running(program, arguments, log, port):
-    path = shutil.which(program, path=os.environ["PATH"] + ":/usr/sbin")
+    path = shutil.which(program)
     assert path, f"{program} is not installed"
     with open(log, "wb") as out, subprocess.Popen([path, *arguments], stdout=out, stderr=out) as process:
         try:

@@ -2,6 +2,7 @@
 
 import http.server
 import json
+import os
 import queue
 import re
 import socket
@@ -121,7 +122,7 @@ class NatsServer:
         path.write_text(f'host: "{self.address}"\nport: {self.port}\n{self.configuration}\n')
         with open(log, "wb") as out:
             self.process = subprocess.Popen(
-                ["nats-server", "-c", path], stderr=out, cwd=self.folder, env={"PATH": "/usr/sbin:/usr/bin"}
+                ["nats-server", "-c", path], stderr=out, cwd=self.folder, env={"PATH": os.environ["PATH"]}
             )
         if not eventually(lambda: "Server is ready" in log.read_text(), SECONDS, 0.02):
             self.kill9()

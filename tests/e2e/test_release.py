@@ -149,7 +149,7 @@ def test_the_tarball_runs_anywhere_with_only_its_own_libraries(dist, new_server,
 
 
 def older_root():
-    """The unpacked base system, made once. tests/tools/release.sh makes complete ones."""
+    """The unpacked base system, made once. tests/tools/fresh_system.sh makes complete ones."""
     root = ROOT / f"build/root-{OLDER_SUITE}"
     if not (root / "debootstrap/suite").exists():
         shutil.rmtree(root, ignore_errors=True)

@@ -33,8 +33,8 @@ shale_see_private(sim_range_recovery meta)
 shale_see_private(sim_register node)
 shale_see_private(sim_rescue node)
 
-# `./dev test` runs the tests labelled `quick` in the release build, and also under the sanitizers
-# unless they are labelled `full`. `./dev full` runs the others in the release build, and
+# `./dev test` runs the tests labelled `quick` in the release build, and with --all also under the
+# sanitizers unless they are labelled `full`. `./dev full` runs the others in the release build, and
 # `./dev soak` under the sanitizers. They run at the lowest priority on a virtual clock, so their
 # limit is processor time.
 add_custom_target(quick)

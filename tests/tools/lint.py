@@ -16,12 +16,13 @@ import concurrent.futures
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
 from clang_tidy_cache import CachedClangTidy
 
-# What another release of clang-tidy and clang-format finds is nobody's fault.
+# Other releases format and warn differently. packages.sh provides this one.
 CLANG_RELEASE = "14"
 FINDING = re.compile(r"^(?P<path>[^:\n]+):(?P<line>\d+):\d+: (?P<text>.*)$", re.M)
 CHECK_OF_TIDY = re.compile(r"\[([\w.,-]+?)(,-warnings-as-errors)?\]$")
@@ -58,13 +59,9 @@ def findings_of(output: str, check_of_text: re.Pattern[str]) -> dict[Key, str]:
     return found
 
 
-def has_clang(tool: str) -> bool:
-    version = run([tool, "--version"]).stdout
-    found = re.search(r"version (\d+)", version)
-    if found is not None and found[1] == CLANG_RELEASE:
-        return True
-    print(f"lint: {tool} {CLANG_RELEASE} is not here, its checks are left out", file=sys.stderr)
-    return False
+def require_clang(tool: str) -> None:
+    if shutil.which(tool) is None or f"version {CLANG_RELEASE}." not in run([tool, "--version"]).stdout:
+        sys.exit(f"lint: cannot check the C sources: {tool} {CLANG_RELEASE} is not first on the PATH; install it")
 
 
 def clang_tidy() -> dict[Key, str]:
@@ -109,17 +106,13 @@ def main(arguments: list[str]) -> int:
     os.chdir(roots[0])
     known_path = pathlib.Path("tests/data/known_findings.txt")
 
-    clean = True
-    if has_clang("clang-format"):
-        clean = passes(
-            "clang-format (./dev fmt)", ["clang-format", "--dry-run", "-Werror", *tracked("*.c", "*.cc", "*.h")]
-        )
+    require_clang("clang-format")
+    require_clang("clang-tidy")
+    clean = passes("clang-format (./dev fmt)", ["clang-format", "--dry-run", "-Werror", *tracked("*.c", "*.cc", "*.h")])
     clean &= passes("ruff format", [sys.executable, "-m", "ruff", "format", "--check", "."])
     clean &= passes("mypy", [sys.executable, "-m", "mypy"])
     clean &= passes("mutants", [sys.executable, "-B", "tests/tools/cluster_mutants.py", "--check"])
-    found = ruff()
-    if has_clang("clang-tidy"):
-        found.update(clang_tidy())
+    found = ruff() | clang_tidy()
     if accept:
         head = "# Findings in lines older than the check: file | check | line. See lint.py.\n"
         known_path.write_text(head + "".join(f"{' | '.join(key)}\n" for key in sorted(found)), encoding="utf-8")

@@ -5,7 +5,7 @@
 # stage, and NAME.result is "passed" or "FAILED", the duration in seconds and the revision.
 
 begin_suite() { # SUITE
-    suite=$1 suite_began=$SECONDS logs=build/logs/$1
+    suite=$1 suite_began=$SECONDS logs=build/logs/$1 left_out=""
     revision=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
     mkdir -p "$logs"
 }
@@ -23,15 +23,16 @@ run_stage() { # NAME
     (
         set -e
         "stage_${1//-/_}"
-    ) 2>&1 | tee "$logs/$1.log" | without_progress
+    ) 2>&1 | tee "$logs/$1.log" | condense
     [ "${PIPESTATUS[0]}" -eq 0 ] || result=FAILED
     set -e
     echo "$result $((SECONDS - began)) $revision" >"$logs/$1.result"
 }
 
-# Leave out the lines of the compiler and of ctest that report a step without a fault.
-without_progress() {
-    grep --line-buffered -aEv '^\[[0-9]+/[0-9]+\] |^ +Start +[0-9]+: |Test +#[0-9]+: .* Passed '
+# Of the steps that report no fault, show every 100th of the build and every 50th of ctest.
+condense() {
+    grep --line-buffered -aPv \
+        '^\[\d+(?<!00)/\d+\] |^ +Start +\d+: |^ *\d+(?<![05]0)/\d+ Test +#.* Passed |^SKIPPED \['
 }
 
 # Run stages at the lowest priority, with their output only in their logs. They use the processor
@@ -54,7 +55,7 @@ finish_background() { # PID STAGE...
     for stage in "${@:2}"; do
         has_passed "$stage" && continue
         echo "== $stage"
-        without_progress <"$logs/$stage.log" | tail -200 || true
+        condense <"$logs/$stage.log" | tail -200 || true
     done
 }
 
@@ -71,6 +72,13 @@ failures_of() { # LOG
         cut -c1-160 | head -8 | sed 's/^\s*/    /' || true
 }
 
+# How many end-to-end tests were skipped for each reason.
+skips_of() { # LOG
+    sed -nE 's/^SKIPPED \[([0-9]+)\] [^ ]+ /\1\t/p' "$1" |
+        awk -F'\t' '{ n[$2] += $1 } END { for (why in n) print "    skipped " n[why] ": " why }' |
+        sort -k2nr
+}
+
 # Print the results of these stages, and fail unless all have passed.
 end_suite() { # STAGE...
     local stage result seconds tested verdict=passed
@@ -84,7 +92,9 @@ end_suite() { # STAGE...
         printf '%-16s %s %5d s  %s%s\n' "$stage" "$result" "$seconds" "$tested" \
             "$(totals_of "$logs/$stage.log")"
         has_passed "$stage" || failures_of "$logs/$stage.log"
+        skips_of "$logs/$stage.log"
     done
+    [ -z "$left_out" ] || echo "not checked: $left_out"
     echo "./dev $suite: $verdict in $((SECONDS - suite_began)) s"
     [ $verdict = passed ]
 }
@@ -118,8 +128,9 @@ run_suite() { # SUITE [--list | --resume | STAGE...]
             { echo "dev: unknown stage '$stage'; see ./dev $suite --list" >&2 && exit 2; }
     done
     choose_seed_base
-    need "${build_packages[@]}" "${test_packages[@]}"
-    venv
+    prepare_tests
+    need "${clang_packages[@]}"
+    need_browser
     for stage in "${due[@]}"; do rm -f "$logs/$stage.result"; done
     for stage in "${due[@]}"; do
         case $stage in

@@ -16,7 +16,7 @@ simulation_stages=(
 
 # In the order in which they run: cheap stages first.
 full_stages=(
-    "test             everything in ./dev test"
+    "test             everything in ./dev test --all"
     "foreign          the third-party S3 conformance suite (needs Go)"
     "google           Google Cloud Storage clients for Python and Go, gcsfs and rclone (needs Go)"
     "seeds            the randomized unit tests with all their seeds; the simulated scenarios"
@@ -36,6 +36,8 @@ full_stages=(
     "databases        Delta Lake, DuckDB, Medusa, CockroachDB's requests (Maven, Go, micromamba)"
     "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
     "fuzz             libFuzzer, 5 s per target"
+    "debian-12        ./dev run and ./dev test as a new user of a fresh Debian 12 (needs root)"
+    "debian-13        the same on Debian 13"
     "${simulation_stages[@]}"
 )
 
@@ -63,12 +65,16 @@ run_ctest() { # FOLDER_IN_BUILD [ARGS of ctest]
         -j $(($(nproc) + 1)) "${@:2}"
 }
 
+# The tests mostly wait for processes and timers, so more files run at a time than there are cores.
+# tests/e2e/server.py has ports for 12.
+e2e_workers=$(($(nproc) < 8 ? $(nproc) + 4 : 12))
+
 # The drives are kept in memory if there is enough of it, because the test servers write gigabytes.
 e2e_folder() {
     local memory_kib shm_kib
     memory_kib=$(awk '/^MemAvailable/ {print $2}' /proc/meminfo)
     shm_kib=$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)
-    if [ "$memory_kib" -gt $((18 << 20)) ] && [ "${shm_kib:-0}" -gt $((14 << 20)) ]; then
+    if ((memory_kib >> 20 >= 3 * e2e_workers && ${shm_kib:-0} >> 20 >= 2 * e2e_workers + 2)); then
         mktemp -d /dev/shm/shale-e2e.XXXXXX
     else
         mktemp -d
@@ -83,7 +89,6 @@ e2e_mount() { # FOLDER
         mount -o loop,discard,noinit_itable "$1/image" "$1"
 }
 
-# The tests mostly wait for processes and timers, so more files run at a time than there are cores.
 e2e_parallel() ( # MARKERS [AREA...]
     files=("${@:2}")
     files=("${files[@]/#/tests/e2e/test_}")
@@ -91,7 +96,7 @@ e2e_parallel() ( # MARKERS [AREA...]
     folder=$(e2e_folder)
     trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
     e2e_mount "$folder" 2>/dev/null || true
-    "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -n 6 --dist loadfile \
+    "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -n $e2e_workers --dist loadfile \
         --no-loadscope-reorder --basetemp "$folder/tests" -m "$1 and not alone" \
         "${files[@]:-tests/e2e}"
 )
@@ -107,53 +112,93 @@ e2e_wrapper=()
 
 # --- ./dev test ---
 
+# With --all, the unit tests run under the sanitizers instead of in the release build.
 stage_build() {
-    need "${build_packages[@]}" "${test_packages[@]}"
-    venv
-    cmake --preset release -DSHALE_WERROR=ON >/dev/null
-    build shale quick
+    prepare_tests
+    if ! $all_checks; then
+        configure release -DSHALE_WERROR=OFF
+        build all
+        return
+    fi
+    need "${clang_packages[@]}"
+    need_browser
+    (use_pinned_clang_tools) # lint runs in the background, where sudo cannot ask for a password
+    configure release -DSHALE_WERROR=ON
+    build shale quick || { allow_warnings && return 1; }
 }
 
 stage_build_asan() { configure_and_build asan; }
 stage_lint() { lint; }
 stage_e2e() { e2e_parallel "not full"; }
-stage_unit() { run_ctest asan -LE sim; }
+stage_unit() { run_ctest release -L 'unit|fuzz'; }
+stage_unit_asan() { run_ctest asan -LE sim; }
+stage_sim() { run_ctest release/tests/sim -L quick; }
 stage_limits() { e2e_alone "not full"; }
 stage_chart() { tests/kubernetes/run.sh; }
 
-stage_sim() {
-    local status=0
-    run_ctest release/tests/sim -L quick || status=1
+stage_sim_asan() {
     until has_ended build-asan; do sleep 1; done
-    has_passed build-asan && run_ctest asan/tests/sim -LE "full|soak" || status=1
-    return $status
+    has_passed build-asan
+    run_ctest asan/tests/sim -LE "full|soak"
 }
 
-run_tests() {
-    local stages=(build lint e2e build-asan unit sim limits) building checking
-    begin_suite test
-    rm -f "$logs"/*
-    run_stage build
-    has_passed build || end_suite build
+run_basic_stages() {
+    local simulating
+    export SHALE_E2E_BROWSER=optional # Chromium is large, and its dependencies enable services
+    in_background sim
+    simulating=$!
+    run_stage unit
+    run_stage e2e
+    run_stage limits
+    finish_background $simulating sim
+    left_out="lint, the sanitizers and the Helm chart; ./dev test --all runs them"
+    end_suite build unit sim e2e limits
+}
+
+run_all_stages() {
+    local stages=(build lint e2e build-asan unit-asan sim sim-asan limits) building checking
     in_background build-asan
     building=$!
-    in_background lint sim
+    in_background lint sim sim-asan
     checking=$!
     run_stage e2e
     finish_background $building build-asan
-    if has_passed build-asan; then run_stage unit; fi
+    if has_passed build-asan; then run_stage unit-asan; fi
     run_stage limits
-    finish_background $checking lint sim
+    finish_background $checking lint sim sim-asan
     if has "${HELM:-helm}"; then
         stages+=(chart)
         run_stage chart
+    else
+        left_out="the Helm chart, because helm is not installed"
     fi
     end_suite "${stages[@]}"
 }
 
+run_tests() { # [--all]
+    case $* in
+    "") all_checks=false ;;
+    --all) all_checks=true ;;
+    *) echo "usage: ./dev test [--all]" >&2 && exit 2 ;;
+    esac
+    begin_suite test
+    rm -f "$logs"/*
+    run_stage build
+    has_passed build || end_suite build
+    if $all_checks; then run_all_stages; else run_basic_stages; fi
+}
+
 # --- ./dev full and ./dev soak ---
 
-stage_test() { run_tests; }
+stage_test() { run_tests --all; }
+
+fresh_system() { # SUITE
+    need debootstrap
+    tests/tools/fresh_system.sh "$1"
+}
+
+stage_debian_12() { fresh_system bookworm; }
+stage_debian_13() { fresh_system trixie; }
 
 stage_foreign() {
     build
@@ -225,6 +270,7 @@ stage_analyzer() {
     sources=$(git ls-files 'base/*.c' 'erasure/*.c' 'meta/raft/*.c' 'gateway/s3/*.c')
     read -ra flags <<<"${flags[*]} $(pkg-config --cflags libxml-2.0)"
     cmake --preset clang >/dev/null
+    use_pinned_clang_tools
     if [ "$(uname -m)" = x86_64 ]; then
         flags+=(-mavx2) # base/hash_avx2.c requires it
     else
@@ -307,15 +353,6 @@ unpack_promtool() (
     echo "dev: this stage needs promtool" >&2 && return 1
 )
 
-# Likewise for slapd. The tests start it themselves, on loopback.
-unpack_slapd() (
-    need libltdl7 libwrap0
-    if [ -x build/slapd/usr/sbin/slapd ]; then return; fi
-    mkdir -p build/slapd && cd build/slapd
-    apt-get download -qq slapd 2>/dev/null && dpkg-deb -x ./*.deb . && rm ./*.deb && return
-    echo "dev: this stage needs slapd" >&2 && return 1
-)
-
 stage_apps() {
     local status=0
     build
@@ -323,7 +360,7 @@ stage_apps() {
     install_programs
     install_programs minio-oldest
     unpack_promtool
-    unpack_slapd
+    unpack build/slapd slapd
     e2e_parallel apps || status=1
     # Without promtool, these files check the alerts' conditions but do not evaluate the rules.
     PATH=$PATH:$PWD/build/promtool/usr/bin build/venv/bin/python -m pytest -q -n 2 \

@@ -1,0 +1,101 @@
+# Gets Debian packages for ./dev, which sources this file. Without apt nothing is installed, and
+# CMake lists the libraries that are missing. Once everything is there, no network is needed.
+
+has_apt() { has apt-get && has dpkg-query; }
+
+# The C library tells the age of any derivative of Debian, even before apt has its package lists.
+refuse_old_system() {
+    local version
+    version=$(dpkg-query -W -f '${Version}' "libc6:$(dpkg --print-architecture)")
+    dpkg --compare-versions "$version" lt 2.36 || return 0
+    cat >&2 <<TEXT
+dev: cannot build on this system: its packages are older than those of Debian 12 and Ubuntu 24.04.
+Nothing was installed. Run the tarball or the container image of a release instead, or build in a
+container of Debian 12 or 13. See docs/start/installation.md.
+TEXT
+    exit 1
+}
+
+apt_as_root() { # ARGS of apt-get
+    local sudo=()
+    if [ "$(id -u)" -ne 0 ]; then
+        sudo=(sudo)
+        has sudo || die "cannot get packages: sudo is not installed; run as root: apt-get $*"
+    fi
+    "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq "$@" >/dev/null
+}
+
+# Install the packages that are missing. For one that has a service or a timer, use `unpack`.
+need() { # PACKAGE...
+    local missing=() package
+    has_apt || return 0
+    refuse_old_system
+    for package in "$@"; do
+        [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) == *"ok installed"* ]] ||
+            missing+=("$package")
+    done
+    [ ${#missing[@]} -gt 0 ] || return 0
+    echo "installing: ${missing[*]}"
+    if [ "$(id -u)" -eq 0 ] || has sudo; then apt_as_root update; fi
+    apt_as_root install -y --no-install-recommends "${missing[@]}"
+}
+
+# Extract packages into a folder, unless it has them, and install the libraries that they need.
+# Their scripts do not run, so no service is enabled.
+unpack() ( # FOLDER PACKAGE...
+    folder=$PWD/$1
+    shift
+    has_apt && [ "$(cat "$folder/.packages" 2>/dev/null)" != "$*" ] || return 0
+    echo "unpacking in $folder: $*"
+    downloads=$(mktemp -d)
+    trap 'rm -rf "$downloads"' EXIT
+    cd "$downloads"
+    download=(apt-get -qq -o APT::Sandbox::User="$(id -un)" "${apt_source[@]}" download "$@")
+    if ! "${download[@]}" 2>/dev/null; then
+        apt_as_root update # the lists are missing or outdated
+        "${download[@]}"
+    fi
+    mkdir -p "$folder"
+    for file in *.deb; do
+        dpkg-deb -x "$file" "$folder"
+        dpkg-deb -W --showformat '${Pre-Depends},${Depends}\n' "$file" >>dependencies
+    done
+    mapfile -t libraries < <(tr , '\n' <dependencies | awk '$1 ~ /^lib/ { print $1 }' | sort -u |
+        grep -vxF "${@/#/-e}")
+    need "${libraries[@]}"
+    echo "$*" >"$folder/.packages"
+)
+
+# Options of apt-get that make `unpack` download from another release than the system's.
+apt_source=()
+
+unpack_from_debian_12() { # FOLDER PACKAGE...
+    local state=$PWD/$1/apt keys=/usr/share/keyrings/debian-archive-keyring.gpg
+    local apt_source=(-o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=-
+        -o Dir::State::Lists="$state/lists" -o Dir::Cache="$state")
+    if [ ! -e "$1/.packages" ]; then
+        need debian-archive-keyring
+        mkdir -p "$state/lists/partial"
+        echo "deb [signed-by=$keys] http://deb.debian.org/debian bookworm main" \
+            >"$state/sources.list"
+        apt-get -qq -o APT::Sandbox::User="$(id -un)" "${apt_source[@]}" update
+    fi
+    unpack "$@"
+}
+
+# Put clang-format and clang-tidy 14 on the PATH. Each release of them formats and warns
+# differently, and Debian 13 no longer has this one.
+use_pinned_clang_tools() {
+    local programs=/usr/lib/llvm-14/bin
+    has_apt || return 0
+    if grep -qE '^(VERSION|UBUNTU)_CODENAME=(bookworm|noble)$' /etc/os-release; then
+        need clang-format-14 clang-tidy-14
+    else
+        unpack_from_debian_12 build/llvm-14 clang-format-14 clang-tidy-14 libclang-cpp14 \
+            libclang-common-14-dev libllvm14
+        programs=$PWD/build/llvm-14$programs
+        local libraries=("$PWD"/build/llvm-14/usr/lib/*-linux-gnu*)
+        export LD_LIBRARY_PATH=${libraries[0]}${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
+    fi
+    PATH=$programs:$PATH
+}

@@ -12,13 +12,13 @@ struct size_sample {
 };
 
 struct size_cache {
-    _Atomic uint64_t changes;
-    pthread_mutex_t mutex;
     struct kept_sample {
         const struct key_range *range; /* of state_bounds, whose versions stay allocated */
         uint64_t changes;
         struct size_sample sample;
-    } kept[SIZED_TABLES];
+    } kept[SIZED_TABLES]; /* first, or GCC 14 takes a write to it for one beyond `changes` */
+    _Atomic uint64_t changes;
+    pthread_mutex_t mutex;
 };
 
 /* After the change has been written. */

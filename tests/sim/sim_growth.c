@@ -233,9 +233,8 @@ static char *find_unfinished_work(struct growth *growth)
     char *work = layout_oracle_find_off_target(growth->oracle, growth->room.members);
     if (work == NULL)
         work = layout_oracle_find_imbalance(growth->oracle, growth->room.members, ROOM_SEAL_BYTES);
-    /* Otherwise a client, a fault or the sweep of a snapshot may have caused the work since. */
-    if (work != NULL && growth->room.workload.rests && growth->room.faults_end_ns == 0 &&
-        growth->world->snapshots == NULL)
+    /* Otherwise a client or a fault may have caused the work since. */
+    if (work != NULL && growth->room.workload.rests && growth->room.faults_end_ns == 0)
         die(growth->world, "the rebalance is reported as finished too early:", work);
     for (unsigned i = 0; work == NULL && i < growth->world->host_count; i++) {
         const struct host *host = &growth->world->hosts[i];
@@ -254,6 +253,8 @@ static void converge(struct growth *growth)
     bool rests = room->workload.rests;
     if (room->faults_end_ns == 0 && chance(growth, 2))
         workload_rest(&room->workload);
+    if (room->workload.rests)
+        snapshots_pause(growth->world);
     for (uint64_t since_ns = now_ns(growth); !growth->is_settled;) {
         await_faults_end(growth);
         AUTO_STRING work = find_unfinished_work(growth);
@@ -265,6 +266,7 @@ static void converge(struct growth *growth)
     }
     room_say(room, "converged");
     room->workload.rests = rests;
+    snapshots_resume(growth->world);
     room->faults_armed = 0;
     room->workload.hosts = room->members;
     layout_oracle_settle(growth->oracle);

@@ -305,7 +305,7 @@ void chains_client_fiber(struct io *io, void *argument)
     struct round *round = mem_new(struct round);
     (void)io_sleep_ms(io, 1000); /* the world has no hosts yet */
     create_bucket(io, driver->world);
-    for (unsigned number = 0; !driver->is_stopping; number++) {
+    for (unsigned number = 0; snapshots_next_round(io, driver); number++) {
         *round =
             (struct round){.world = driver->world, .number = number, .taking_ns = round->taking_ns};
         run_round(io, round);

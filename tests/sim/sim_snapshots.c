@@ -284,6 +284,20 @@ static enum err find_swept(struct io *io, struct meta_client *meta, void *name)
     return is_swept ? OK : ERR_BUSY;
 }
 
+/* ERR_BUSY: a deleted snapshot is still being swept. */
+static enum err find_sweep_ended(struct io *io, struct meta_client *meta, void *name)
+{
+    AUTO(snapshot_list) list = NULL;
+    AUTO(snapshot_usage) usage = NULL;
+    struct bucket bucket;
+    enum err err = meta_bucket_find(io, meta, slice_of_text(*(const char **)name), &bucket);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    TRY(meta_snapshot_list(io, meta, bucket.id, &list));
+    TRY(meta_snapshot_usage(io, meta, bucket.id, list, &usage));
+    return usage->has_skipped || usage->is_sweeping ? ERR_BUSY : OK;
+}
+
 /* ERR_BUSY: it was not empty yet. */
 static enum err empty_bucket(struct io *io, struct meta_client *meta, void *out_id)
 {
@@ -313,11 +327,20 @@ static void take_and_read(struct io *io, struct world *world)
     snapshot->is_in_use = false;
 }
 
+bool snapshots_next_round(struct io *io, struct snapshot_driver *driver)
+{
+    driver->paused_fibers++;
+    while (driver->is_paused)
+        (void)io_sleep_ms(io, RETRY_MS); /* never canceled here */
+    driver->paused_fibers--;
+    return !driver->is_stopping;
+}
+
 static void driver_fiber(struct io *io, void *argument)
 {
     struct snapshot_driver *driver = argument;
     struct world *world = driver->world;
-    while (!driver->is_stopping) {
+    while (snapshots_next_round(io, driver)) {
         (void)io_sleep_ms(io, 1 + draw(world, 4000)); /* never canceled here */
         /* The first one stays long, through repacking, re-encoding and splits. */
         for (unsigned i = 0; i < KEPT_MAX && driver->count > KEPT_MAX; i++) {
@@ -370,6 +393,36 @@ static void end_fiber(struct io *io, void *argument)
 static bool has_ended(void *ending)
 {
     return ((const struct ending *)ending)->is_done;
+}
+
+static void pause_fiber(struct io *io, void *argument)
+{
+    struct ending *ending = argument;
+    struct snapshot_driver *driver = ending->driver;
+    driver->is_paused = true;
+    while (driver->paused_fibers < driver->fibers)
+        (void)io_sleep_ms(io, RETRY_MS); /* never canceled here */
+    for (unsigned i = 0; i < BUCKET_COUNT; i++)
+        insist(io, driver->world, find_sweep_ended, (void *)&(const char *){buckets[i]}, SWEEP_S,
+               "P9: the sweep does not end in", buckets[i]);
+    ending->is_done = true;
+}
+
+void snapshots_pause(struct world *world)
+{
+    struct ending ending = {.driver = world->snapshots};
+    if (ending.driver == NULL)
+        return;
+    if (sim_spawn(world->outside, 0, pause_fiber, &ending) != OK ||
+        !sim_run(world->sim, has_ended, &ending,
+                 sim_now_ns(world->sim) + 2 * IO_NS_PER_S * PATIENCE_S))
+        die(world, "the snapshots do not pause", "");
+}
+
+void snapshots_resume(struct world *world)
+{
+    if (world->snapshots != NULL)
+        world->snapshots->is_paused = false;
 }
 
 uint64_t snapshots_finish(struct world *world)

@@ -35,10 +35,15 @@ struct snapshot_driver {
     struct taken_snapshot *taken[32];
     unsigned count, pending_count, next_name;
     unsigned fibers;
-    bool is_stopping;
+    unsigned paused_fibers;
+    bool is_stopping, is_paused;
 };
 
 void snapshots_start(struct world *world, struct snapshot_counts *counts);
+/* Pause the driver and its client, and wait until the deleted snapshots have been swept. Both do
+ * nothing if no driver runs. */
+void snapshots_pause(struct world *world);
+void snapshots_resume(struct world *world);
 /* Once the faults, the other clients' snapshots and the splits have ended: read every snapshot
  * again, delete it, wait until nothing is preserved, and end the driver. Returns the id of a bucket
  * that is empty now, for leaks_await_bucket_freed; 0 if no driver runs. */
@@ -46,6 +51,8 @@ uint64_t snapshots_finish(struct world *world);
 
 /* --- for clients, in a fiber of the outside machine --- */
 
+/* Waits while the driver is paused. False: the fiber must end. */
+bool snapshots_next_round(struct io *io, struct snapshot_driver *driver);
 /* One attempt. NULL: it has failed. `bucket` is borrowed for good. */
 struct taken_snapshot *snapshots_take(struct io *io, struct world *world, const char *bucket);
 /* Repeat the GET until it is answered, and end the process if the answer has changed. */

@@ -46,7 +46,7 @@ DEFAULT = re.compile(r"^\s*default\s*:")
 UNNUMBERED = re.compile(r"\b(TODO|FIXME)\b(?!\(#\d+\))")
 PAGE = re.compile(r"(?<![\w.*{}/-])[\w/-]+\.md\b")
 # Alone in a comment: "I13", "(I2, I4)".
-INVARIANT = re.compile(r"(?<=[ (])[IL]\d{1,2}(?=[,.:;)]| (?:and|to|on) )")
+INVARIANT = re.compile(r"(?<=[ (])[IL]\d+(?=[,.:;)]| (?:and|to|on) )")
 FUNCTION_HEAD = re.compile(r"^[A-Za-z_].*[A-Za-z_0-9]\(")
 
 

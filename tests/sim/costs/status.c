@@ -1,5 +1,6 @@
 /* What it costs to know the state of the cluster, and what an idle cluster does. */
 #include "cost.h"
+#include "meta/volumes.h"
 #include "storaged/audit.h"
 #include "stories.h"
 
@@ -9,6 +10,8 @@ enum { AUDITS = 200, BLOCK_BYTES = 20000, IDLE_S = 20 };
 /* The estimates of the sizes of ranges and volumes read all rows up to a limit, which is below so
  * many objects of each kind in two ranges. */
 enum { OBJECTS = 600 };
+/* Of a volume, so that the shares of both ranges exceed that limit. */
+enum { VOLUME_BLOCKS_MIN = 160 };
 /* Every five seconds each host lists the drives and settings of all members (placement.c). */
 enum { READS_PER_MEMBER_MINUTE = 12 * 4 };
 
@@ -72,18 +75,42 @@ static struct cost settled_idle_minute(struct world *world, unsigned settle_s)
     return idle;
 }
 
+static enum err find_small_volume(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    AUTO(volume_page) page = NULL;
+    TRY(meta_volume_list(io, node_meta_client(host->node), &page));
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct volume_range range = volume_range(&page->volumes[i]);
+        struct volume_size size;
+        TRY(meta_volume_sizes(io, node_meta_client(host->node), &range, 1, &size));
+        if (size.blocks > 0 && size.blocks < VOLUME_BLOCKS_MIN)
+            return OK;
+    }
+    return ERR_NOT_FOUND;
+}
+
+/* A volume that has just been opened is below that limit again, so it is filled first. */
+static struct cost idle_minute_after(struct world *world, uint32_t first, uint32_t count)
+{
+    enum { STEP_OBJECTS = 50, STEPS_MAX = 40 };
+    write_objects(world, first, count);
+    for (uint32_t i = 0; on(&world->hosts[0], find_small_volume, NULL) != ERR_NOT_FOUND; i++) {
+        CHECK(world, i < STEPS_MAX);
+        write_objects(world, first + 2 * (count + i * STEP_OBJECTS), STEP_OBJECTS);
+    }
+    return settled_idle_minute(world, 30);
+}
+
 void an_idle_minute_costs_the_same_with_more_objects(struct world *world)
 {
     split_evenly(&world->hosts[0], 2);
     write_objects(world, 0, OBJECTS);
     struct cost small = settled_idle_minute(world, 30);
-    write_objects(world, 2 * OBJECTS, 9 * OBJECTS);
-    struct cost large = settled_idle_minute(world, 30);
-    /* A volume that has just been opened is below that limit again, until more objects arrive. */
-    write_objects(world, 20 * OBJECTS, OBJECTS / 2);
-    struct cost larger = settled_idle_minute(world, 30);
-    expect_cost_within(world, "idle minute", small, larger.reads < large.reads ? larger : large,
-                       1.1);
+    struct cost large = idle_minute_after(world, 2 * OBJECTS, 9 * OBJECTS);
+    struct cost larger = idle_minute_after(world, 30 * OBJECTS, OBJECTS / 2);
+    expect_cost_within(world, "idle minute", small, large, 1.1);
+    expect_cost_within(world, "idle minute", small, larger, 1.1);
 }
 
 static struct cost idle_minute_per_host(struct world *world)

@@ -175,6 +175,67 @@ enum s3_error authorize_operation(struct io *io, struct context *context,
     return S3_OK;
 }
 
+enum s3_error authorize_bucket_lookup(struct context *context, enum s3_error lookup)
+{
+    if (lookup != S3_NO_SUCH_BUCKET || caller_is_known(context))
+        return lookup;
+    s3_failure_deinit(&context->failure); /* its details tell that the bucket is missing */
+    return S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
+}
+
+/* Refuses a request that no body could make allowed. Whatever its handler responded, even about a
+ * malformed body, would reveal that the bucket exists. */
+static enum s3_error authorize_any_body(struct io *io, struct context *context,
+                                        const struct request_details *details)
+{
+    const struct s3_operation_policy *row = row_of(context);
+    const char *actions[] = {row->action, s3_action_of_version(row->action)};
+    struct request_details any = {0};
+    AUTO_VALUE(policy_values)
+    values = decision_values(io, context, &context->bucket, row->keys, &any);
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+        struct decision decision;
+        struct s3_policy_question question = decision_question(&values, actions[i]);
+        question.any_request = true;
+        question.any_key = details->key.bytes > 0 ||
+                           s3_request_operation(context->request) == S3_OP_DELETE_OBJECTS;
+        TRY(decision_make(&question, &decision));
+        if (question.any_key && !decision.allowed && decision.denied_by == NULL) {
+            question.key = details->key; /* that decision has left out the ACLs */
+            TRY(grants_judge(io, context, &context->bucket, &question, details->version,
+                             &decision.allowed));
+        }
+        if (decision.allowed)
+            return S3_OK;
+    }
+    return S3_FAIL(S3_ACCESS_DENIED, "action=%s user=", row->action);
+}
+
+static enum s3_error read_version(struct context *context, struct version_ref *out_version)
+{
+    *out_version = (struct version_ref){.choice = VERSION_LATEST};
+    /* The other operations refuse a versionId. */
+    return (row_of(context)->keys & S3_KEYS_VERSION) != 0 ? version_id_asked(context, out_version)
+                                                          : S3_OK;
+}
+
+static enum s3_error authorize_anonymous(struct io *io, struct context *context)
+{
+    struct version_ref version;
+    struct request_details details = {.key = s3_request_key(context->request), .version = &version};
+    TRY(read_version(context, &version)); /* first, so that its error is the same for any bucket */
+    TRY(authorize_bucket_lookup(context, context_bucket(io, context)));
+    TRY(authorize_snapshot(io, context, &context->bucket));
+    if (row_of(context)->reads_body)
+        return authorize_any_body(io, context, &details);
+    TRY(authorize_operation(io, context, &details));
+    /* S3 API Reference, PutBucketPolicy: 405 for a permitted caller outside the owner's account. */
+    if (action_manages_bucket_policy(row_of(context)->action))
+        return S3_FAIL_SAY(&context->failure, S3_METHOD_NOT_ALLOWED,
+                           "cannot access the bucket policy anonymously; sign the request");
+    return S3_OK;
+}
+
 enum s3_error authorize_request(struct io *io, struct context *context)
 {
     enum s3_operation operation = s3_request_operation(context->request);
@@ -190,19 +251,14 @@ enum s3_error authorize_request(struct io *io, struct context *context)
         return caller_is_known(context)
                    ? authorize_operation(io, context, &(struct request_details){0})
                    : S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
-    enum s3_error error = context_bucket(io, context);
-    if (error == S3_NO_SUCH_BUCKET && !caller_is_known(context)) {
-        s3_failure_deinit(&context->failure); /* its details tell that the bucket is missing */
-        return S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
-    }
-    TRY(error);
+    if (!caller_is_known(context))
+        return authorize_anonymous(io, context);
+    TRY(context_bucket(io, context));
     TRY(authorize_snapshot(io, context, &context->bucket));
     if (row->reads_body || decision_is_foregone(context, &context->bucket))
         return S3_OK;
-    /* The other operations refuse a versionId. */
-    struct version_ref version = {.choice = VERSION_LATEST};
-    if ((row->keys & S3_KEYS_VERSION) != 0)
-        TRY(version_id_asked(context, &version));
+    struct version_ref version;
+    TRY(read_version(context, &version));
     struct request_details details = {.key = s3_request_key(context->request), .version = &version};
     return authorize_operation(io, context, &details);
 }

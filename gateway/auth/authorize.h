@@ -10,6 +10,10 @@
  * operation except those marked `reads_body` and ListBuckets (visibility.h). */
 enum s3_error authorize_request(struct io *io, struct context *context);
 
+/* Returns `lookup`, the result of finding a bucket, except that an anonymous client gets the same
+ * refusal for a missing bucket as for a private one. */
+enum s3_error authorize_bucket_lookup(struct context *context, enum s3_error lookup);
+
 /* All actions of the request's operation. The handlers marked `reads_body` call it before they
  * change anything or reveal what exists. */
 enum s3_error authorize_operation(struct io *io, struct context *context,

@@ -80,8 +80,7 @@ struct s3_policy_question decision_question(struct policy_values *values, const 
     };
 }
 
-/* Root never loses these, so that no policy can lock everybody out. */
-static bool manages_bucket_policy(const char *action)
+bool action_manages_bucket_policy(const char *action)
 {
     return strcmp(action, "s3:GetBucketPolicy") == 0 || strcmp(action, "s3:PutBucketPolicy") == 0 ||
            strcmp(action, "s3:DeleteBucketPolicy") == 0;
@@ -95,7 +94,7 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     AUTO(s3_policy) policy = NULL;
     *out_verdict = S3_VERDICT_NONE;
     if (!values->bucket->has_policy ||
-        (context->is_root && manages_bucket_policy(question->action)))
+        (context->is_root && action_manages_bucket_policy(question->action)))
         return S3_OK;
     TRY(access_bucket_policy(values->io, context, values->bucket, &policy));
     if (policy == NULL)

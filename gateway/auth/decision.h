@@ -16,6 +16,10 @@ bool decision_is_foregone(const struct context *context, const struct bucket *bu
 /* Whether the caller has no access to the bucket, whatever the policies say. */
 bool decision_hides_bucket(const struct context *context, const struct bucket *bucket);
 
+/* Root never loses these actions, so that no policy can lock everybody out. Anonymous clients never
+ * get them, or they could remove a Deny. */
+bool action_manages_bucket_policy(const char *action);
+
 /* The values of a request to `bucket` that supplies `keys`, a set of enum s3_key_group. */
 struct policy_values decision_values(struct io *io, struct context *context,
                                      const struct bucket *bucket, unsigned keys,

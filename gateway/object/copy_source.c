@@ -18,7 +18,8 @@ enum s3_error copy_source_open(struct io *io, struct context *context, struct co
     source->arena.max = header.bytes + 1;
     TRY(s3_copy_source_parse(header, &source->arena, &context->failure, &source->name));
     TRY(version_id_parse(context, source->name.version_id, &source->version));
-    TRY(context_find_source(io, context, source->name.bucket, &source->bucket));
+    TRY(authorize_bucket_lookup(
+        context, context_find_source(io, context, source->name.bucket, &source->bucket)));
     struct slice owner = s3_request_header(context->request, "x-amz-source-expected-bucket-owner");
     if (owner.data != NULL && !slice_equal_text(owner, source->bucket.owner))
         return S3_FAIL(S3_ACCESS_DENIED, "source bucket owner does not match the expected owner");

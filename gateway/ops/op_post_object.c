@@ -46,8 +46,8 @@ static enum s3_error read_tags(struct context *context, struct bytes *out)
 /* Leaves the form's tags in `tags`. */
 static enum s3_error authorize_form(struct io *io, struct context *context, struct bytes *tags)
 {
-    TRY(context_bucket(io, context));
-    TRY(read_tags(context, tags));
+    TRY(read_tags(context, tags)); /* first, so that its error is the same for any bucket */
+    TRY(authorize_bucket_lookup(context, context_bucket(io, context)));
     struct request_details details = {
         .key = s3_request_key(context->request), .has_tags = true, .tags = bytes_slice(tags)};
     TRY(authorize_operation(io, context, &details));

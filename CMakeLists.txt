@@ -23,6 +23,7 @@ set(SHALE_PACKAGE_RELEASE 1 CACHE STRING "Debian revision of the package")
 
 set(SHALE_SANITIZE "" CACHE STRING "address (with undefined), thread, or empty")
 option(SHALE_FUZZ "build the libFuzzer targets (clang only)" OFF)
+option(SHALE_COVERAGE "count what is executed, for ./dev coverage (clang only)" OFF)
 
 include(cmake/shale.cmake)
 

@@ -72,6 +72,12 @@ endif()
 if(SHALE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
+# With %c the counters are a mapped file, so that the servers that tests kill count too.
+if(SHALE_COVERAGE)
+    add_compile_options(-fprofile-instr-generate=${CMAKE_BINARY_DIR}/profiles/%m%c.profraw
+        -fcoverage-mapping "SHELL:-mllvm -runtime-counter-relocation")
+    add_link_options(-fprofile-instr-generate)
+endif()
 
 # Include paths do not stop every upward call, because a header can declare what a higher layer
 # defines. So each library is also linked whole into an empty program, with nothing but its own

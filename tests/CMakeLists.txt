@@ -1,6 +1,7 @@
 # Linking the test programs is a quarter of their build with the usual linker.
 find_program(MOLD_PROGRAM mold)
-if(MOLD_PROGRAM AND NOT (SHALE_FUZZ OR SHALE_SANITIZE STREQUAL "thread" OR CMAKE_CROSSCOMPILING))
+if(MOLD_PROGRAM AND NOT (SHALE_FUZZ OR SHALE_COVERAGE OR SHALE_SANITIZE STREQUAL "thread"
+                         OR CMAKE_CROSSCOMPILING))
     add_link_options(-fuse-ld=mold)
 endif()
 

@@ -1,4 +1,4 @@
-"""tests/foreign/compare.py excuses a test only for the cause on record."""
+"""tests/foreign/compare.py excuses a step only for the cause on record."""
 
 import subprocess
 import sys
@@ -10,9 +10,14 @@ FOREIGN = ROOT / "tests/foreign"
 EXCUSED = "feature: No websites.\n    Website: expected 200 for ..., instead got 501\n"
 CASES = {
     "as excused": ("PASS Other\nFAIL Website expected 200 for bucket-7, instead got 501", None),
-    "another cause": ("FAIL Website expected 200 for bucket-7, instead got 500", "fails for another cause: Website"),
-    "a longer cause": ("FAIL Website panic: expected 200 for b, instead got 501", "fails for another cause: Website"),
-    "passes": ("PASS Website", "passes, so remove its excuse: Website"),
+    "another cause": ("FAIL Website expected 200 for bucket-7, instead got 500", "fails: Website"),
+    "a longer cause": ("FAIL Website panic: expected 200 for b, instead got 501", "fails: Website"),
+    "passes": ("PASS Website", "no longer fails, so remove its excuse: Website"),
+    "a later step": (
+        "FAIL Website expected 200 for b, instead got 501\nFAIL Website no body",
+        "fails: Website: no body",
+    ),
+    "one more step": ("FAIL Website expected 200 for b, instead got 501\n" * 2, "fails: Website: 2 times"),
     "missing": ("PASS Other", "did not run: Website"),
     "not excused": ("FAIL Other expected 200 for bucket-7, instead got 501", "fails: Other"),
 }

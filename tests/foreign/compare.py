@@ -2,8 +2,8 @@
 
 usage: compare.py EXCUSED RESULTS [--partial]
 
-Exits with 1 if a test fails without an excuse, or if an excused test passes, fails for another cause
-or did not run. --partial allows the last of these. README.md describes the format of EXCUSED.
+Exits with 1 if a step fails without an excuse, if an excused step does not fail, or if its test did
+not run. --partial allows the last of these. README.md describes the format of EXCUSED.
 """
 
 import collections
@@ -14,7 +14,10 @@ from typing import NamedTuple
 
 CLASSES = ("feature", "deliberate", "documentation", "error", "extension", "setup")
 # Parts of a cause that differ from run to run, or that only make it longer.
-NOISE = re.compile(r"RequestID: \w*, |HostID: [^,]*, |operation error S3: |https response error |api error ")
+NOISE = re.compile(
+    r"RequestID: \w*, |HostID: [^,]*, |operation error S3: |https response error |api error "
+    r"|test case \d+ failed: "
+)
 
 
 class Excuse(NamedTuple):
@@ -25,9 +28,9 @@ class Excuse(NamedTuple):
         return re.fullmatch(".*".join(map(re.escape, self.cause.split("..."))), cause) is not None
 
 
-def read_excuses(path: pathlib.Path) -> dict[str, Excuse]:
+def read_excuses(path: pathlib.Path) -> dict[str, list[Excuse]]:
     """Each paragraph is a line "CLASS: REASON", its continuation lines, and indented lines "TEST: CAUSE"."""
-    excuses: dict[str, Excuse] = {}
+    excuses: dict[str, list[Excuse]] = {}
     text = re.sub(r"^#.*\n", "", path.read_text(encoding="utf-8"), flags=re.M)
     for paragraph in re.split(r"\n{2,}", text.strip()):
         kind, _, reason = paragraph.splitlines()[0].partition(": ")
@@ -35,29 +38,35 @@ def read_excuses(path: pathlib.Path) -> dict[str, Excuse]:
             sys.exit(f"cannot read {path}: a paragraph must begin with a class and a reason:\n{paragraph}")
         for line in re.findall(r"^ +(.*)$", paragraph, re.M):
             name, _, cause = line.partition(": ")
-            if name in excuses or not cause.strip(". "):
-                sys.exit(f"cannot read {path}: {name} must be listed once, and with its cause")
-            excuses[name] = Excuse(kind, cause)
+            if not cause.strip(". "):
+                sys.exit(f"cannot read {path}: {name} must be listed with its cause")
+            excuses.setdefault(name, []).append(Excuse(kind, cause))
     return excuses
 
 
-def read_results(path: pathlib.Path) -> dict[str, str | None]:
-    """The cause of failure of each test; None if it passed."""
-    results: dict[str, str | None] = {}
+def read_results(path: pathlib.Path) -> dict[str, list[str]]:
+    """The causes of each test's failed steps. Equal ones are counted, so that one more is noticed."""
+    results: dict[str, collections.Counter[str]] = {}
     for line in path.read_text(encoding="utf-8", errors="replace").splitlines():
         verdict, name, cause = f"{line} ".split(" ", 2)
-        results[name] = None if verdict == "PASS" else NOISE.sub("", cause).removeprefix(f"{name}: ").strip()
-    return results
+        causes = results.setdefault(name, collections.Counter())
+        if verdict != "PASS":
+            causes[NOISE.sub("", cause).removeprefix(f"{name}: ").strip()] += 1
+    return {
+        name: [cause if count == 1 else f"{count} times: {cause}" for cause, count in causes.items()]
+        for name, causes in results.items()
+    }
 
 
-def difference(name: str, cause: str | None, excuse: Excuse | None) -> str | None:
-    if excuse is None:
-        return None if cause is None else f"fails: {name}: {cause}"
-    if cause is None:
-        return f"passes, so remove its excuse: {name}"
-    if not excuse.covers(cause):
-        return f"fails for another cause: {name}\n    excused: {excuse.cause}\n    now:     {cause}"
-    return None
+def differences_of(name: str, causes: list[str], excuses: list[Excuse]) -> list[str]:
+    """Each excuse covers one cause."""
+    unused, differences = list(excuses), []
+    for cause in causes:
+        if excuse := next((one for one in unused if one.covers(cause)), None):
+            unused.remove(excuse)
+        else:
+            differences.append(f"fails: {name}: {cause}")
+    return differences + [f"no longer fails, so remove its excuse: {name}: {one.cause}" for one in unused]
 
 
 def main(arguments: list[str]) -> int:
@@ -66,16 +75,16 @@ def main(arguments: list[str]) -> int:
     excuses, results = read_excuses(pathlib.Path(arguments[0])), read_results(pathlib.Path(arguments[1]))
     differences = []
     excused: collections.Counter[str] = collections.Counter()
-    for name, cause in results.items():
-        if text := difference(name, cause, excuses.get(name)):
-            differences.append(text)
-        elif cause is not None:
-            excused[excuses[name].kind] += 1
+    for name, causes in results.items():
+        if found := differences_of(name, causes, excuses.get(name, [])):
+            differences += found
+        elif causes:
+            excused[min((one.kind for one in excuses[name]), key=CLASSES.index)] += 1
     if "--partial" not in arguments:
         differences += [f"is excused, but did not run: {name}" for name in excuses if name not in results]
     for text in differences:
         print(text)
-    passed = sum(cause is None for cause in results.values())
+    passed = sum(not causes for causes in results.values())
     by_class = ", ".join(f"{excused[kind]} {kind}" for kind in CLASSES)
     print(f"{passed} of {len(results)} passed, {excused.total()} excused ({by_class}), {len(differences)} unexpected")
     return 1 if differences else 0

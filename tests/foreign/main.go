@@ -4,9 +4,9 @@
 //
 // WEBSITE_URL is the pattern that the server prints, such as http://BUCKET.sites.test:9002/.
 //
-// For each test whose name matches, writes a line "PASS NAME" or "FAIL NAME CAUSE" to RESULTS. The
-// suite's own output goes to stdout and stderr. The credentials are SHALE_ROOT_USER and
-// SHALE_ROOT_PASSWORD.
+// For each test whose name matches, writes to RESULTS a line "PASS NAME", or "FAIL NAME CAUSE" for
+// each failed step. The suite's own output goes to stdout and stderr. The credentials are
+// SHALE_ROOT_USER and SHALE_ROOT_PASSWORD.
 package main
 
 import (
@@ -53,13 +53,23 @@ func panicking() string {
 	}
 }
 
-func run(conf *integration.S3Conf, test integration.IntTest) (err error) {
+// Returns the failed steps of a test. instrument.py adds StepFailed to the suite.
+func run(conf integration.S3Conf, test integration.IntTest) (failures []error) {
+	var lock sync.Mutex
+	conf.StepFailed = func(err error) {
+		lock.Lock()
+		defer lock.Unlock()
+		failures = append(failures, err)
+	}
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic in %s: %v", panicking(), cause)
+			conf.StepFailed(fmt.Errorf("panic in %s: %v", panicking(), cause))
 		}
 	}()
-	return test(conf)
+	if err := test(&conf); err != nil {
+		conf.StepFailed(err)
+	}
+	return failures
 }
 
 func chosen(tests integration.IntTests, only *regexp.Regexp) []string {
@@ -112,10 +122,10 @@ func main() {
 	conf.Config().HTTPClient.(*http.Client).Transport.(*http.Transport).DialContext = dialLoopback
 	tests := integration.GetIntTests()
 	names := chosen(tests, only)
-	failures := make([]error, len(names))
+	failures := make([][]error, len(names))
 	for i, name := range names {
 		if alone.MatchString(name) {
-			failures[i] = run(conf, tests[name])
+			failures[i] = run(*conf, tests[name])
 		}
 	}
 	var running sync.WaitGroup
@@ -124,16 +134,17 @@ func main() {
 		if !alone.MatchString(name) {
 			slots <- struct{}{}
 			running.Go(func() {
-				failures[i] = run(conf, tests[name])
+				failures[i] = run(*conf, tests[name])
 				<-slots
 			})
 		}
 	}
 	running.Wait()
 	for i, name := range names {
-		if failures[i] != nil {
-			fmt.Fprintf(results, "FAIL %s %s\n", name, strings.Join(strings.Fields(failures[i].Error()), " "))
-		} else {
+		for _, failure := range failures[i] {
+			fmt.Fprintf(results, "FAIL %s %s\n", name, strings.Join(strings.Fields(failure.Error()), " "))
+		}
+		if failures[i] == nil {
 			fmt.Fprintf(results, "PASS %s\n", name)
 		}
 	}

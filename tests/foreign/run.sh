@@ -19,11 +19,22 @@ stop() {
     [ -z "${drive:-}" ] || rm -rf "$drive" "$drive.users"
 }
 
+build_suite() {
+    local module=github.com/versity/versitygw copy=$PWD/$work/module
+    rm -rf "$copy"
+    cp "$here"/go.{mod,sum} "$work"
+    echo "replace $module => \"$copy\"" >>"$work/go.mod"
+    go -C "$here" mod download $module &&
+        cp -r --no-preserve=mode "$(go -C "$here" list -m -f '{{.Dir}}' $module)" "$copy" &&
+        python3 "$here/instrument.py" "$copy/tests/integration" &&
+        go -C "$here" build -modfile "$PWD/$work/go.mod" -o "$PWD/$work/suite" .
+}
+
 [ -x "$shale" ] || fail "cannot run $shale; build it with ./dev build"
 command -v go >/dev/null || fail "cannot build the suite: Go is not installed"
 mkdir -p "$work"
 : >"$work/server.out" # the previous run left "ready" in it
-go build -C "$here" -o "$PWD/$work/suite" . || fail "cannot build the suite"
+build_suite || fail "cannot build the suite"
 
 trap stop EXIT
 drive=$(mktemp -d)

@@ -8,6 +8,7 @@
 #include "policy_copy.h"
 #include "properties.h"
 #include "s3/name.h"
+#include "s3/policy.h"
 #include "s3/policy_dialect.h"
 #include "s3/statement.h"
 
@@ -452,6 +453,39 @@ static void note_statements(struct bucket_job *job, enum finding kind, const jso
         JOB_NOTE(job, kind, NULL, "in the bucket policy, %s", statement_text(notes, i));
 }
 
+static bool any_matches(const json_t *patterns, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        if (policy_matches(slice_of_text(statement_text(patterns, i)), slice_of_text(text), true))
+            return true;
+    }
+    return false;
+}
+
+/* MinIO lets anonymous clients manage a bucket policy that allows it. Shale never does. */
+static void note_anonymous_management(struct bucket_job *job, const json_t *original)
+{
+    static const char *const actions[] = {"s3:GetBucketPolicy", "s3:PutBucketPolicy",
+                                          "s3:DeleteBucketPolicy"};
+    json_auto_t *copy = json_deep_copy(original);
+    const json_t *statements = statement_list(copy, "Statement");
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+        bool is_allowed = false;
+        for (size_t at = 0; at < json_array_size(statements) && !is_allowed; at++) {
+            json_t *statement = json_array_get(statements, at);
+            const json_t *excepted = statement_list(statement, "NotAction");
+            is_allowed = !statement_denies(statement) && statement_is_for_everyone(statement) &&
+                         (json_array_size(excepted) > 0
+                              ? !any_matches(excepted, actions[i])
+                              : any_matches(statement_list(statement, "Action"), actions[i]));
+        }
+        if (is_allowed)
+            JOB_NOTE(job, FINDING_DIFFERS, NULL,
+                     "anonymous clients can no longer use %s, whatever the bucket policy allows",
+                     actions[i]);
+    }
+}
+
 /* Reduce the policy to what it granted at the source, which can be nothing. False: it is unusable.
  */
 static bool translate_policy(struct bucket_job *job, struct document *document)
@@ -469,6 +503,8 @@ static bool translate_policy(struct bucket_job *job, struct document *document)
                          : foreign_policy_translate(original, job->name, notes, open);
     note_statements(job, FINDING_DIFFERS, notes);
     note_statements(job, FINDING_PUBLIC, job->lists_public_policy ? open : NULL);
+    if (source->is_minio)
+        note_anonymous_management(job, original);
     if (document->json == NULL) {
         JOB_NOTE(job, FINDING_DIFFERS, NULL, "the bucket policy is therefore not copied");
         return false;

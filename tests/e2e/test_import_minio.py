@@ -535,3 +535,14 @@ def test_a_copied_multipart_object_and_encrypted_folders_arrive(minio, new_serve
     for key, data in expected.items():
         response = new.client().get_object(Bucket="app", Key=key)
         assert response["Body"].read() == data and ("ServerSideEncryption" in response) == key.endswith("/")
+
+
+def test_the_loss_of_anonymous_access_to_a_bucket_policy_is_reported(minio, new_server):
+    for bucket, action in (("wide", "s3:*"), ("narrow", "s3:ListBucket")):
+        minio.s3.create_bucket(Bucket=bucket)
+        put_policy(minio, bucket, statement("Allow", action, f"{bucket}*", Principal="*"))
+    assert urllib.request.urlopen(f"{minio.url}/wide?policy", timeout=60).status == 200
+    output = run(minio, new_server().start(), "--final", status=3)
+    assert [(kind, text.split(":")[0]) for kind, text in findings(output) if "can no longer use" in text] == [
+        ("differs", "wide")
+    ] * 3

@@ -499,7 +499,7 @@ static bool translate_policy(struct bucket_job *job, struct document *document)
     enum minio_policy_kind kind =
         job->versioned ? MINIO_POLICY_OF_VERSIONED_BUCKET : MINIO_POLICY_OF_BUCKET;
     document->json = document->is_of_minio
-                         ? policy_copy_form(job->import, original, kind, notes)
+                         ? policy_copy_form(job->import->dialect, original, kind, notes)
                          : foreign_policy_translate(original, job->name, notes, open);
     note_statements(job, FINDING_DIFFERS, notes);
     note_statements(job, FINDING_PUBLIC, job->lists_public_policy ? open : NULL);

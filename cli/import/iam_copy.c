@@ -85,7 +85,8 @@ static bool is_reserved(const char *name)
 static json_t *translate(struct copy *copy, const char *kind, const char *name, json_t *document)
 {
     json_auto_t *notes = json_array();
-    json_t *translated = policy_copy_form(copy->import, document, MINIO_POLICY_OF_IDENTITY, notes);
+    json_t *translated =
+        policy_copy_form(copy->import->dialect, document, MINIO_POLICY_OF_IDENTITY, notes);
     size_t count = json_array_size(notes);
     for (size_t i = translated != NULL ? 0 : count - 1; i < count; i++) {
         AUTO_STRING cause = mem_format("%s%s", translated != NULL ? "" : "not imported, because ",

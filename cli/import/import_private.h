@@ -33,7 +33,6 @@ struct import {
     const char *kms_key;      /* replaces the key of every SSE-KMS object, or NULL */
     enum import_dialect dialect;
     bool limits_legal_holds; /* some imported policy of a user or key does */
-    bool warned_about_addresses;
     struct service source, destination;
     char *owner; /* the destination's canonical user id */
     struct admin_run admin;

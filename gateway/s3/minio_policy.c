@@ -364,6 +364,11 @@ static bool translate_statement(struct translation *translation)
                        "has a variable other than aws:username, aws:userid, jwt: and ldap: keys");
         return false;
     }
+    AUTO_STRING conditions = json_dumps(json_object_get(statement, "Condition"), JSON_COMPACT);
+    if (conditions != NULL && strcasestr(conditions, "\"aws:SourceIp\":") != NULL)
+        statement_note(translation->notes, translation->index,
+                       "compares aws:SourceIp, which MinIO took from the headers of any proxy; "
+                       "behind one, start Shale with --trusted-proxy");
     json_auto_t *others = actions_of_other_services(statement);
     if (json_array_size(others) > 0) {
         translate_other_service(translation, others);

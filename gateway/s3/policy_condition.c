@@ -490,6 +490,23 @@ static bool alias_fits(const struct condition *condition, struct slice key, json
     return false;
 }
 
+/* The alias of aws:SourceIp is a second address: an Allow needs both, and a Deny either. One that
+ * cannot be compared always restricts. */
+static bool second_address_restricts(const struct condition *condition, struct slice key,
+                                     json_t *values, bool denies, bool variables,
+                                     const struct s3_policy_question *question)
+{
+    struct slice alias;
+    struct address address;
+    if (question->alias == NULL || condition->comparison->kind == ABSENCE ||
+        !slice_equal_text(key, "aws:sourceip") ||
+        !question->alias(question->context, key, 0, &alias))
+        return false;
+    bool is_met =
+        fits_one(condition, values, variables, alias, question) != condition->comparison->negated;
+    return is_met == denies || !parse_address(alias, &address);
+}
+
 static bool holds(const struct condition *condition, const char *name, json_t *values, bool denies,
                   bool variables, const struct s3_policy_question *question)
 {
@@ -507,11 +524,8 @@ static bool holds(const struct condition *condition, const char *name, json_t *v
         !question->value(question->context, key, 0, &value))
         return denies;
     bool as_sent = holds_as_sent(condition, key, values, variables, question);
-    /* A second address is not another spelling: an Allow needs both, and a Deny either. */
-    if (as_sent != denies && condition->comparison->kind != ABSENCE && question->alias != NULL &&
-        slice_equal_text(key, "aws:sourceip") && question->alias(question->context, key, 0, &value))
-        return fits_one(condition, values, variables, value, question) !=
-               condition->comparison->negated;
+    if (second_address_restricts(condition, key, values, denies, variables, question))
+        return denies;
     /* Aliases only restrict: they extend a Deny of certain values, and an Allow's exceptions. */
     if (denies)
         return as_sent || (!condition->comparison->negated &&

@@ -135,6 +135,7 @@ def object_requests(bucket, folder):
         yield "PUT", tagged, "tagging" + version, {}, TAGS
         yield "DELETE", plain, "tagging" + version, {}, ""
         yield "DELETE", f"{folder}gone", version, {}, ""
+    yield "HEAD", plain, "", {"x-forwarded-for": "10.1.1.1"}, ""
     yield "HEAD", plain, "", {"referer": "http://site/a"}, ""
     yield "GET", plain, "attributes", {"x-amz-object-attributes": "ETag"}, ""
     yield "GET", plain, "acl", {}, ""

@@ -290,7 +290,7 @@ def test_a_client_behind_a_proxy_gains_nothing(minio, new_server, is_trusted):
         condition = {operator: {"aws:SourceIp": network}}
         statements.append(statement(effect, "s3:GetObject", f"site/{keys[-1]}", Principal="*", Condition=condition))
     put_policy(minio, "site", *statements)
-    assert run(minio, new, "--iam", export_users(minio), "--final", status=3).count("SHALE_TRUSTED_PROXY") == 1
+    assert run(minio, new, "--iam", export_users(minio), "--final", status=3).count("--trusted-proxy") == len(cases)
 
     def readable(url, headers):
         port = int(url.rsplit(":", 1)[1])
@@ -401,13 +401,14 @@ def add_users(minio, policies):
     minio.mc("admin", "cluster", "iam", "import", "old", "generated.zip")
 
 
-def compare_rights(minio, new, signer, rows, is_reported):
+def compare_rights(minio, new, signer, rows, reports):
     """The requests that only Shale allows, those that only MinIO allows without a report, and MinIO's outcomes."""
     before, after = (rights_matrix.allowed(url, signer, rows) for url in (minio.url, new.url))
     wrong = [
         ("gained" if now else "lost", *row[:5])
         for row, then, now in zip(rows, before, after, strict=True)
-        if now != then and (now or not is_reported)
+        if now != then
+        and (now or not any("--trusted-proxy" not in text or "x-forwarded-for" in row[4] for text in reports))
     ]
     return wrong, before
 
@@ -448,7 +449,7 @@ def test_generated_policies_gain_nothing_and_lose_only_what_is_reported(minio, n
     rights_matrix.fill(minio.s3, "app", policies)
     rights_matrix.fill(minio.s3, "web-logs")
     lines = findings(run(minio, new, "--iam", export_users(minio), "--final", status=3))
-    reported = {text.split(":")[0].split()[1] for _, text in lines}
+    reported = {text.split(":")[0].split()[1] for _, text in lines if "--trusted-proxy" not in text}
     assert not [line for line in lines if ": statement " not in line[1]]
     assert not reported & set(exact) and len(reported) < len(owners) * 0.6
 
@@ -456,7 +457,8 @@ def test_generated_policies_gain_nothing_and_lose_only_what_is_reported(minio, n
     for name, owner in owners.items():
         rows = rights_matrix.requests("app", rights_matrix.FOLDERS, owner) + rights_matrix.requests("web-logs", [""])
         signer = Signer(name, f"{name}-password")
-        wrong[name], before = compare_rights(minio, new, signer, rows, bool({name, owner} & reported))
+        reports = [text for _, text in lines if text.split(":")[0].split()[1] in (name, owner)]
+        wrong[name], before = compare_rights(minio, new, signer, rows, reports)
         outcomes += before
         then, now = (visible_buckets(url, name) for url in (minio.url, new.url))
         if now - then or (then - now and not {name, owner} & reported):
@@ -481,13 +483,15 @@ def test_generated_bucket_policies_gain_nothing_and_lose_only_what_is_reported(m
         put_policy(minio, bucket, *statements)
     add_user(minio, "nobody", statement("Allow", "s3:GetObject", "elsewhere/*"))
     lines = findings(run(minio, new, "--iam", export_users(minio), "--final", status=3))
-    reported = {text.split(":")[0] for _, text in lines}
+    reported = {text.split(":")[0] for _, text in lines if "--trusted-proxy" not in text}
     assert reported < set(policies)
     for number, bucket in enumerate(policies):
         # The bucket can be neither created nor deleted. Requests for versions are compared where there can be any.
         rows = [row for row in rights_matrix.requests(bucket, ["", "home/"]) if row[1] == "HEAD" or row[2] or row[3]]
         rows = [row for row in rows if number % 2 == 0 or not re.search("versions|versionId", row[3])]
-        wrong, public = compare_rights(minio, new, None, rows, bucket in reported)
+        wrong, public = compare_rights(
+            minio, new, None, rows, [text for _, text in lines if text.startswith(f"{bucket}:")]
+        )
         signed = rights_matrix.allowed(new.url, Signer("nobody", "nobody-password"), rows)
         wrong += [("signed", *row[:5]) for row, now, then in zip(rows, signed, public, strict=True) if now and not then]
         assert not wrong, (policies[bucket], wrong[:4])

@@ -159,6 +159,26 @@ def test_built_in_names_are_minios(site, provider):
         assert rights(holder(site, name)) == rights(signed_in(site, provider, name)) == expected
 
 
+@pytest.mark.parametrize(
+    "headers",
+    [
+        {"x-forwarded-for": "10.1.1.1, 127.0.0.1"},
+        {"x-forwarded-for": "unknown"},
+        {"x-real-ip": "10.1.1.1"},
+        {"forwarded": 'proto=http;For="10.1.1.1:80"'},
+    ],
+)
+def test_a_forwarded_address_only_restricts(site, headers):
+    near, far = ({"IpAddress": {"aws:SourceIp": f"{first}.0.0.0/8"}} for first in (127, 10))
+    bucket = site.bucket()
+    users = [site.user(allow("*"), deny("*", Condition=far)), site.user(allow("*", Condition=near))]
+    users.append(site.user(allow("*", Condition=far)))
+    for same in ({}, {name: value.replace("10.", "127.").replace("unknown", "") for name, value in headers.items()}):
+        assert [user.status("GET", bucket, headers=same) for user in users] == [200, 200, 403]
+    assert [user.status("GET", bucket, headers=headers) for user in users] == [403] * 3
+    assert f"--trusted-proxy policy={users[0].name}" in site.hosts[0].log()
+
+
 def test_a_disabled_group_locks_its_members_out(site):
     user = holder(site, "readwrite")
     for target in ("group?name=on%20leave&policies=&disabled=true", f"user?name={user.name}&join=on%20leave"):

@@ -2,6 +2,7 @@
 #include "minio_action.h"
 
 #include "s3/policy.h"
+#include "s3/policy_admin.h"
 #include "s3/statement.h"
 
 #include <assert.h>
@@ -222,4 +223,40 @@ void minio_action_extend_denial(json_t *statement, size_t index, json_t *notes)
         statement_note(notes, index, "also denies %s, which in Shale includes %s",
                        merged[i].of_shale, merged[i].of_minio);
     }
+}
+
+/* Replace the patterns that match `excluded` by the other admin: actions that they match. */
+static json_t *without_admin_action(const json_t *patterns, enum admin_action excluded)
+{
+    json_t *kept = json_array();
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        json_auto_t *one = json_pack("[O]", json_array_get(patterns, i));
+        if (!matches(one, s3_admin_action_name(excluded)))
+            statement_add(kept, statement_text(patterns, i));
+    }
+    for (enum admin_action action = 0; action < ADMIN_ACTION_COUNT; action++) {
+        const char *name = s3_admin_action_name(action);
+        if (action != excluded && matches(patterns, name) && !matches(kept, name))
+            statement_add(kept, name);
+    }
+    return kept;
+}
+
+/* The other merged actions need no limit: their routes also require admin:ListUsers, or their
+ * holder could obtain any right in MinIO. */
+bool minio_action_limit_grant(json_t *statement, size_t index, json_t *notes)
+{
+    const json_t *patterns = json_object_get(statement, "Action");
+    if (!matches(patterns, s3_admin_action_name(ADMIN_LIST_USERS)) ||
+        (matches(patterns, "admin:GetUser") && matches(patterns, "admin:GetGroup") &&
+         matches(patterns, "admin:ListGroups") && matches(patterns, "admin:ListUserPolicies") &&
+         matches(patterns, "admin:ListServiceAccounts")))
+        return true;
+    statement_note(notes, index,
+                   "does not grant admin:ListUsers, which in Shale also shows groups, policies and "
+                   "keys; add admin:GetUser, admin:GetGroup, admin:ListGroups, "
+                   "admin:ListUserPolicies and admin:ListServiceAccounts to it");
+    (void)json_object_set_new(statement, "Action",
+                              without_admin_action(patterns, ADMIN_LIST_USERS));
+    return json_array_size(json_object_get(statement, "Action")) > 0;
 }

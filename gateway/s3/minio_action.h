@@ -42,3 +42,6 @@ bool minio_action_is_covered(const json_t *statement, const struct minio_action 
 void minio_action_note_losses(const json_t *statement, bool of_bucket, size_t index, json_t *notes);
 /* Shale has one admin: action for several of MinIO's. Add those that a Deny needs, with notes. */
 void minio_action_extend_denial(json_t *statement, size_t index, json_t *notes);
+/* Remove admin:ListUsers from an Allow that lacks some of what it shows in Shale, with a note.
+ * False: no action is left. */
+bool minio_action_limit_grant(json_t *statement, size_t index, json_t *notes);

@@ -237,6 +237,8 @@ static void translate_other_service(const struct translation *translation, json_
     (void)json_object_set_new(statement, "Action", json_copy(actions));
     if (statement_denies(statement))
         minio_action_extend_denial(statement, translation->index, translation->notes);
+    else if (!minio_action_limit_grant(statement, translation->index, translation->notes))
+        return;
     bool is_of_sts = true;
     for (size_t i = 0; i < json_array_size(actions); i++)
         is_of_sts = is_of_sts && strncmp(statement_text(actions, i), "sts:", strlen("sts:")) == 0;

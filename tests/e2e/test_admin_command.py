@@ -206,7 +206,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
     of_controller = {"/tenants/bucket", "/tenants/grant"}
     assert set(commands) | of_controller == set(API["paths"])
     for path, command in commands.items():
-        is_refused = "drain" in path or "nobody" in command or path == "/ranges/recover"
+        is_refused = "drain" in path or "nobody" in command or path in ("/ranges/recover", "/imports/acknowledge")
         is_refused |= path in ("/site/switch", "/site/cancel", "/site/promote", "/site/resume")  # it has no peer
         assert admin(cluster.hosts[0], *command.split(), status=int(is_refused)) or path in quiet
 

@@ -314,3 +314,15 @@ def test_the_address_that_a_request_claims_restricts_the_console_and_the_admin_a
     for headers, expected in ({}, 200), ({"X-Forwarded-For": "192.0.2.7"}, status):
         assert user.s3("GET", bucket, headers=headers).status == expected
         assert user.call("GET", "api/admin/access", headers=headers).status == expected
+
+
+@pytest.mark.parametrize(
+    "actions, statuses",
+    [("ListUsers", [403, 403]), ("*Users Get*", [403, 200]), ("*s*", [403, 403]), ("List* Get*", [200, 200])],
+)
+def test_the_right_to_list_users_does_not_reveal_groups_and_keys(site, actions, statuses):
+    root = Console(site.hosts[0].admin_port).login()
+    user = root.add_user({"Effect": "Allow", "Action": [f"admin:{action}" for action in actions.split()]})
+    targets = ["access", "access/policy?name=readonly"]
+    assert [user.call("GET", f"api/admin/{target}").status for target in targets] == statuses
+    assert statuses[0] == 200 or "does not grant admin:ListUsers" in site.hosts[0].log()

@@ -256,9 +256,10 @@ static void import_user(struct copy *copy, const char *name, const json_t *mappi
         is_locked_out |= is_disabled(json_object_iter_value(at));
         (void)json_array_append_new(groups, json_string(group));
     }
-    if (complete && is_locked_out && !disabled)
+    if (complete && is_locked_out) /* also if it is disabled: an init job can enable it */
         note(copy, ERR_INVALID, "user", name,
-             "imported as disabled, because MinIO refuses the members of a disabled group");
+             "imported as disabled, because recent releases of MinIO refuse the members of a "
+             "disabled group");
     if (!complete)
         note(copy, ERR_INVALID, "user", name,
              "not imported, because one of its policies or groups was not");

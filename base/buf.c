@@ -91,6 +91,8 @@ static void destroy(struct buf *buf)
     if (region == NULL) {
         free(buf->data);
     } else {
+        /* A huge page would bring this piece back, although no budget counts it any longer. */
+        (void)madvise(region->data, REGION_BYTES, MADV_NOHUGEPAGE);
         /* The memory of this one goes back now, before its reference lets others free the region.
          */
         (void)madvise(buf->data, buf->capacity, MADV_DONTNEED);

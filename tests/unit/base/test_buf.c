@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -164,6 +166,20 @@ static void a_buffer_outlives_its_neighbour(void **state)
     buf_unref(first);
 }
 
+static void the_unused_part_of_a_huge_page_takes_no_memory(void **state)
+{
+    (void)state;
+    enum { HALF_BYTES = 1 << 20 };
+    unsigned char is_resident[HALF_BYTES / 4096];
+    AUTO(buf_pool) pool = buf_pool_new(2 << 20); /* too small to keep the second half */
+    AUTO(buf) buf = NULL;
+    assert_int_equal(buf_pool_get(pool, HALF_BYTES, &buf), OK);
+    memset(buf->data, 7, buf->capacity);
+    assert_int_equal(mincore(buf->data + HALF_BYTES, HALF_BYTES, is_resident), 0);
+    for (long page = 0; page < HALF_BYTES / sysconf(_SC_PAGESIZE); page++)
+        assert_int_equal(is_resident[page] & 1, 0);
+}
+
 enum { ROUNDS = 3000, THREADS = 4, THREAD_BYTES_MAX = 64 << 10 };
 
 static void *churn(void *context)
@@ -204,6 +220,7 @@ int main(void)
         cmocka_unit_test(a_freed_buffer_is_used_again),
         cmocka_unit_test(large_buffers_share_a_huge_page),
         cmocka_unit_test(a_buffer_outlives_its_neighbour),
+        cmocka_unit_test(the_unused_part_of_a_huge_page_takes_no_memory),
         cmocka_unit_test(threads_share_a_pool),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

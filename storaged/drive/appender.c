@@ -26,8 +26,22 @@ void appender_deinit(struct appender *appender)
         drive_segment_release(appender->drive, TAKE(appender->open[mode].segment));
 }
 
-/* Blocks for this append and some more, never more than 1 % of what is free. The file has its
- * length then, so writes to it go on beside each other.
+/* Every reactor has its own open segments, so many reactors share the allowance of two. A segment
+ * that keeps filling still reaches the usual step, which keeps its extents long. */
+static uint64_t bytes_ahead(struct io *io, const struct appender *appender, enum append_mode mode)
+{
+    uint64_t usual = mode == APPEND_SHORT ? 16 << 20 : 64 << 20;
+    unsigned pairs = (io_reactor_count(io) + 1) / 2;
+    uint64_t allocated = appender->open[mode].allocated_end;
+    uint64_t step = allocated > usual           ? usual
+                    : allocated > usual / pairs ? allocated
+                                                : usual / pairs;
+    uint64_t share = atomic_load(&appender->drive->health.space->free_bytes) / 100 / pairs;
+    return (step < share ? step : share) / RECORD_ALIGN_BYTES * RECORD_ALIGN_BYTES;
+}
+
+/* Blocks for this append and some more. The file has its length then, so writes to it go on beside
+ * each other.
  *
  * btrfs makes one extent of each allocation and frees it only as a whole, so there records must not
  * share one: a long record gets its own, which also keeps writeback from merging it with its
@@ -35,15 +49,12 @@ void appender_deinit(struct appender *appender)
 static enum err allocate_ahead(struct io *io, struct appender *appender, enum append_mode mode,
                                uint64_t end)
 {
-    uint64_t usual_bytes = mode == APPEND_SHORT ? 16 << 20 : 64 << 20;
     const struct drive *drive = appender->drive;
     uint64_t from = appender->open[mode].allocated_end;
     bool exact = atomic_load(&drive->health.space->frees_whole_extents);
     if (end <= from || (exact && mode == APPEND_SHORT))
         return OK;
-    uint64_t bytes = atomic_load(&drive->health.space->free_bytes) / 100 / RECORD_ALIGN_BYTES *
-                     RECORD_ALIGN_BYTES;
-    uint64_t to = from + (bytes < usual_bytes ? bytes : usual_bytes);
+    uint64_t to = from + bytes_ahead(io, appender, mode);
     to = to < drive->segment_bytes ? to : drive->segment_bytes;
     to = to > end && !exact ? to : end;
     enum err err = io_allocate(io, appender->open[mode].file, from, to - from);

@@ -284,3 +284,17 @@ def test_rather_full_disks_while_others_are_gone(loop_disk, new_server):
         assert request(server, "PUT", "bucket", f"narrow{number}", body=LARGE).status == 200
         assert request(server, "GET", "bucket", f"narrow{number}").body == LARGE
     server.kill9()
+
+
+def test_many_reactors_do_not_fill_a_small_drive(loop_disk, new_server):
+    disk = loop_disk(1500)
+    server = new_server([disk.mount_point], ["--reactors", "64"]).start()
+    assert request(server, "PUT", "bucket").status == 200
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(Connection(server, timeout=120)) for _ in range(64)]
+        for number, connection in enumerate(connections):
+            for size in (20_000, 300_000):
+                assert connection.request("PUT", f"/bucket/{number}-{size}", body=LARGE[:size]).status == 200
+    segments = list(disk.mount_point.rglob("*.seg"))
+    assert len(segments) > 32
+    assert sum(path.stat().st_blocks * 512 for path in segments) < 100 * MIB

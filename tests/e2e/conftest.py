@@ -47,8 +47,15 @@ def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: rank.get(item.path.name, len(rank)))
 
 
-def pytest_collection_finish():
-    gc.freeze()  # or every full collection would traverse all modules and test items again
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keep the garbage collector from traversing all modules and test items again and again."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def shared_gateway(folder):

@@ -301,6 +301,7 @@ static void repair_all(struct io *io, struct run *run)
         repair_bucket(io, import, json_string_value(json_array_get(buckets, i)));
     for (size_t i = 0; i < json_array_size(buckets); i++)
         repair_sweep_bucket(io, import, json_string_value(json_array_get(buckets, i)));
+    repair_check_snapshots(io, import);
     if (import->etags.lacks_misread)
         import_report_note(&import->report, FINDING_UNSURE, "MinIO", NULL,
                            "too many versions were misread to find all later copies of them");

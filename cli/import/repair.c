@@ -10,6 +10,7 @@
 
 enum {
     OLDER_VERSIONS_MAX = 4,
+    SNAPSHOT_PAGES_MAX = 10000,
     /* A client can well write fewer bytes that equal misread ones. */
     DISTINCTIVE_BYTES_MIN = 16,
 };
@@ -370,4 +371,58 @@ void repair_sweep_bucket(struct io *io, struct import *import, const char *name)
     /* With damage left, another run is needed anyway. */
     if (import->etags.misread != NULL && import->report.findings[FINDING_DAMAGED] == 0)
         bucket_visit_keys(io, import, name, &import->destination, report_moving);
+}
+
+/* --- snapshots --- */
+
+static enum err report_preserved(struct io *io, struct worker *worker, const char *key,
+                                 struct history *copies)
+{
+    (void)io;
+    if (find_misread(worker->job->import, copies) != NULL)
+        JOB_NOTE(
+            worker->job, FINDING_DAMAGED, key,
+            "this snapshot keeps the misread data; delete it, or keep MinIO's files and repeat "
+            "the repair after restoring it");
+    return OK;
+}
+
+static void check_snapshots_of(struct io *io, struct import *import, const json_t *bucket)
+{
+    const json_t *snapshots = json_object_get(bucket, "snapshots");
+    for (size_t i = 0; i < json_array_size(snapshots); i++) {
+        const char *alias =
+            json_string_value(json_object_get(json_array_get(snapshots, i), "alias"));
+        if (alias != NULL)
+            bucket_visit_keys(io, import, alias, &import->destination, report_preserved);
+    }
+}
+
+static enum err check_snapshots(struct io *io, struct import *import)
+{
+    AUTO_STRING target = mem_format("/snapshots");
+    for (unsigned count = 0; count < SNAPSHOT_PAGES_MAX; count++) {
+        json_auto_t *page = NULL;
+        enum err err = admin_remote_call(io, import, "GET", target, NULL, &page);
+        if (err != OK)
+            return err == ERR_INVALID ? OK : err; /* its feature level has no snapshots */
+        const json_t *buckets = json_object_get(page, "buckets");
+        for (size_t i = 0; i < json_array_size(buckets); i++)
+            check_snapshots_of(io, import, json_array_get(buckets, i));
+        const char *next = json_string_value(json_object_get(page, "next"));
+        if (next == NULL)
+            return OK;
+        AUTO_STRING parameter = s3_call_parameter("after", next);
+        mem_free(target);
+        target = mem_format("/snapshots?%s", parameter);
+    }
+    return remote_fail(&import->main.destination, ERR_IO, "their list does not end");
+}
+
+void repair_check_snapshots(struct io *io, struct import *import)
+{
+    if (import->etags.misread != NULL && drives_of(&import->source) != NULL &&
+        check_snapshots(io, import) != OK)
+        import_report_note(&import->report, FINDING_UNSURE, "Shale", NULL,
+                           "cannot check the snapshots: %s", import->main.destination.cause);
 }

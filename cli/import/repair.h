@@ -13,3 +13,6 @@ void repair_survey_bucket(struct io *io, struct import *import, const char *name
 void repair_bucket(struct io *io, struct import *import, const char *name);
 /* Afterwards, look for misread data that a rename or a copy has moved out of its way. */
 void repair_sweep_bucket(struct io *io, struct import *import, const char *name);
+/* Report the misread data that snapshots keep. It cannot be replaced, and a restore would bring it
+ * back after MinIO's files are gone. */
+void repair_check_snapshots(struct io *io, struct import *import);

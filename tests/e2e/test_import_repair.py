@@ -215,16 +215,19 @@ def test_with_packs_a_snapshot_and_a_standby(drives, new_server):
     damaged = wrong(primary)
     assert wrong(standby) == damaged
 
-    repair(primary, *drives)
+    kept = re.findall(r"damaged +plain-before-s3alias/(\S+): ", repair(primary, *drives, status=1))
+    assert sorted(kept) == keys_of(damaged, "plain")
     assert eventually(lambda: not keys_of(wrong(standby), "plain"), 90) and not wrong(primary)
-    assert eventually(lambda: actions(primary), 90)
+    assert eventually(lambda: "\n" in actions(primary), 90)
     repair(standby, *drives)
     assert not wrong(standby)
-    assert eventually(lambda: not actions(primary), 120), admin(primary, "site", status=1)
+    assert eventually(lambda: "\n" not in actions(primary), 120), actions(primary)
+    assert "--repair" in actions(primary)
 
     admin(primary, "snapshot", "restore", "plain", "before")
     assert keys_of(wrong(primary), "plain") == keys_of(damaged, "plain")
+    admin(primary, "snapshot", "delete", "plain", "before")
     repair(primary, *drives)
-    assert not wrong(primary)
+    assert not wrong(primary) and eventually(lambda: not actions(primary), 90)
     primary.stop()
     run(BINARY, "fsck", *drives)

@@ -115,6 +115,8 @@ static enum s3_error classes_of_upload(struct policy_values *values, const char 
 static enum s3_error authorize_upload(struct policy_values *values, const char *action)
 {
     struct s3_policy_question question = decision_question(values, action);
+    if (values->details->renamed == NULL)
+        question.value_in_minio = policy_value_without_upload;
     struct decision first;
     TRY(decision_make(&question, &first));
     if (first.allowed)

@@ -99,7 +99,10 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     TRY(access_bucket_policy(values->io, context, values->bucket, &policy));
     if (policy == NULL)
         return S3_OK; /* deleted meanwhile */
-    enum s3_verdict verdict = s3_policy_judge(policy, question);
+    struct s3_policy_question asked = *question;
+    if (caller_is_known(context)) /* MinIO did not apply the policy to them at all */
+        asked.value_in_minio = NULL;
+    enum s3_verdict verdict = s3_policy_judge(policy, &asked);
     if (verdict == S3_VERDICT_ALLOW && !caller_is_known(context) && s3_policy_is_public(policy)) {
         uint8_t blocks = 0;
         TRY(public_access_blocks(values->io, context, values->bucket->id, &blocks));

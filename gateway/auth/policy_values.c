@@ -508,3 +508,18 @@ bool policy_value(void *context, struct slice name, uint32_t index, struct slice
             key->source == S3_KEY_REQUEST_TAG_KEYS ? request_tag_key(values, index) : ABSENT;
     return out_value->data != NULL;
 }
+
+bool policy_value_without_upload(void *context, struct slice name, uint32_t index,
+                                 struct slice *out_value)
+{
+    /* MinIO has no keys for ACLs, so those keep their meaning. */
+    unsigned inherited =
+        S3_KEYS_STORAGE | S3_KEYS_REQUEST_TAGS | S3_KEYS_RETENTION | S3_KEYS_LEGAL_HOLD;
+    const struct s3_policy_key *key = policy_values_key(context, name);
+    if (key == NULL || (key->group & inherited) == 0)
+        return policy_value(context, name, index, out_value);
+    *out_value = index == 0 && key->source == S3_KEY_HEADER
+                     ? header(context, key->name + strlen("s3:"))
+                     : ABSENT;
+    return out_value->data != NULL;
+}

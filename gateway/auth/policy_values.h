@@ -62,6 +62,8 @@ void policy_values_deinit(struct policy_values *values);
 
 /* The `value` of struct s3_policy_question; `context` is a struct policy_values. */
 s3_policy_value_fn policy_value;
+/* The `value_in_minio` of a part or a completion, which there inherit nothing from their upload. */
+s3_policy_value_fn policy_value_without_upload;
 /* The `alias` of struct s3_policy_question (policy_aliases.c). */
 s3_policy_value_fn policy_alias;
 

@@ -138,13 +138,13 @@ static bool is_always_unknown(const void *caller, struct slice name)
 static enum s3_verdict judge_statements(const struct s3_policy *policy,
                                         const struct s3_policy_question *question)
 {
+    struct s3_policy_question adapted = *question;
+    question = &adapted;
     /* An upgrade must neither give effect to such an Allow, nor narrow a Deny of keys (I300). */
-    struct s3_policy_question without_claims;
-    if (policy->predates_claims && (question->is_unknown != NULL || question->kms_key.bytes > 0)) {
-        without_claims = *question;
-        without_claims.is_unknown = is_always_unknown;
-        question = &without_claims;
-    }
+    if (policy->predates_claims && (adapted.is_unknown != NULL || adapted.kms_key.bytes > 0))
+        adapted.is_unknown = is_always_unknown;
+    if (policy->translation != NULL && adapted.value_in_minio != NULL)
+        adapted.value = adapted.value_in_minio;
     enum s3_verdict verdict = S3_VERDICT_NONE;
     AUTO_VALUE(bytes) resource = {.max = POLICY_PATTERN_BYTES_MAX};
     bytes_append(&resource, question->bucket);

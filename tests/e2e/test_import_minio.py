@@ -312,6 +312,32 @@ def test_a_client_behind_a_proxy_gains_nothing(minio, new_server, is_trusted):
         assert readable(new.url, headers) == readable(minio.url, headers) & honest != set(), headers
 
 
+def test_parts_are_judged_by_their_own_headers(minio, new_server):
+    new, policies = new_server().start(), {}
+    required = {
+        "x-amz-storage-class": "STANDARD",
+        "x-amz-server-side-encryption": "AES256",
+        "RequestObjectTag/team": "a",
+    }
+    for number, (key, value) in enumerate(required.items()):
+        is_sent, is_missing = {"StringEquals": {f"s3:{key}": [value]}}, {"Null": {f"s3:{key}": [True]}}
+        policies[f"allow{number}"] = [statement("Allow", "s3:PutObject", "*", Condition=is_sent)]
+        for name, condition in ("sent", is_sent), ("missing", is_missing):
+            denial = statement("Deny", "s3:PutObject", "*", Condition=condition)
+            policies[f"{name}{number}"] = [statement("Allow", "s3:*", "*"), denial]
+    add_users(minio, policies)
+    minio.s3.create_bucket(Bucket="app")
+    run(minio, new, "--iam", export_users(minio), "--final")
+
+    def uploaders(url, root):
+        options = {"StorageClass": "STANDARD", "ServerSideEncryption": "AES256", "Tagging": "team=a"}
+        upload = root.create_multipart_upload(Bucket="app", Key="k", **options)["UploadId"]
+        part = ("app", "PUT", "k", f"partNumber=1&uploadId={upload}", {}, "x")
+        return {name for name in policies if rights_matrix.allowed(url, Signer(name, f"{name}-password"), [part])[0]}
+
+    assert uploaders(new.url, new.client()) == uploaders(minio.url, minio.s3) == {"sent0", "sent1", "sent2"}
+
+
 def test_a_deny_waits_for_the_final_run_and_a_403_names_its_remedy(minio, new_server):
     new = new_server().start()
     copied = new.client()

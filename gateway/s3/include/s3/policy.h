@@ -85,6 +85,7 @@ struct s3_policy_question {
      * whatever its object key too. */
     bool any_request, any_key;
     s3_policy_value_fn *value;
+    s3_policy_value_fn *value_in_minio; /* replaces it in policies of that dialect; or NULL */
     /* Other spellings of what the request does, such as the canned ACL that its grants amount to;
      * or NULL. An alias can make a Deny apply or keep an Allow from applying, never the reverse. */
     s3_policy_value_fn *alias;

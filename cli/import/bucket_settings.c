@@ -540,8 +540,9 @@ static enum err note_legal_holds(struct io *io, struct bucket_job *job, const js
 {
     struct import *import = job->import;
     AUTO_VALUE(document) locking = {0};
-    if (import->source.is_minio &&
-        (import->limits_legal_holds || minio_policy_limits_legal_holds(of_bucket)))
+    /* After a swap, an init job or a claim can give anybody the built-in `writeonly`. */
+    if (import->source.is_minio && (import->has_minio_variables || import->limits_legal_holds ||
+                                    minio_policy_limits_legal_holds(of_bucket)))
         TRY(read_setting(io, job, &import->main.source, &lock, &locking));
     if (is_set(&locking))
         JOB_NOTE(job, FINDING_DIFFERS, NULL,

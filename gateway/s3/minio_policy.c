@@ -421,6 +421,31 @@ static bool has_escapable_deny(const json_t *statements)
     return false;
 }
 
+/* s3:GetObjectVersion alone stands for s3:GetObject in recent releases of MinIO, and for nothing in
+ * the bucket policies of older ones. The stricter reading applies. False: no action is left. */
+static bool settle_version_reads(json_t *statement, size_t index, json_t *notes)
+{
+    const json_t *patterns = statement_list(statement, "Action");
+    json_auto_t *others = json_array();
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        const char *pattern = statement_text(patterns, i);
+        if (policy_matches(slice_of_text(pattern), SLICE_LITERAL("s3:GetObject"), true))
+            return true;
+        if (strcmp(pattern, "s3:GetObjectVersion") != 0)
+            statement_add(others, pattern);
+    }
+    if (!statement_contains(patterns, "s3:GetObjectVersion"))
+        return true;
+    bool denies = statement_denies(statement);
+    statement_note(notes, index,
+                   "has s3:GetObjectVersion without s3:GetObject, on which MinIO's releases "
+                   "disagree, so it %s",
+                   denies ? "denies both" : "grants neither");
+    if (!denies)
+        (void)json_object_set(statement, "Action", others);
+    return denies || json_array_size(others) > 0;
+}
+
 /* --- the policy --- */
 
 /* MinIO looks a key up without its prefix. */
@@ -494,7 +519,8 @@ static json_t *translate(json_t *renamed, enum minio_policy_kind kind, json_t *n
             statement_note(notes, i,
                            "is left out, because it could give signed users rights that MinIO did "
                            "not; grant those in a user's policy");
-        else if (!translate_statement(&translation))
+        else if ((kind == MINIO_POLICY_OF_IDENTITY || settle_version_reads(statement, i, notes)) &&
+                 !translate_statement(&translation))
             return NULL;
         while (origins != NULL && json_array_size(origins) < json_array_size(out))
             (void)json_array_append_new(origins, json_integer((json_int_t)i));

@@ -326,3 +326,12 @@ def test_the_right_to_list_users_does_not_reveal_groups_and_keys(site, actions, 
     targets = ["access", "access/policy?name=readonly"]
     assert [user.call("GET", f"api/admin/{target}").status for target in targets] == statuses
     assert statuses[0] == 200 or "does not grant admin:ListUsers" in site.hosts[0].log()
+
+
+@pytest.mark.parametrize("actions, status", [("GetObjectVersion", 403), ("GetObjectVersion GetObject", 200)])
+def test_the_action_for_versions_alone_makes_nothing_public(site, actions, status):
+    bucket = site.bucket()
+    site.root.must("PUT", bucket, "k", body="x")
+    site.set_policy(bucket, allow(actions, f"{bucket}/*", Principal="*"))
+    for query in "", "?versionId=null":
+        assert send(site.hosts[0].port, "GET", f"/{bucket}/k{query}").status == status

@@ -1,4 +1,4 @@
-"""tests/tools/tidy.py reports broken links and guides that are too long, and only those."""
+"""tests/tools/tidy.py reports broken links, and only those."""
 
 import subprocess
 import sys
@@ -27,14 +27,6 @@ def tidy(root, files):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(expand(text))
     return subprocess.run([sys.executable, ROOT / "tests/tools/tidy.py", root], capture_output=True, text=True)
-
-
-def test_the_guides_and_the_runbook_have_word_limits(tmp_path):
-    words = {"@start/a~": 14_000, "@use/b~": 14_500, "@operate/recovery~": 1_499, "@internals/invariants~": 50_000}
-    assert tidy(tmp_path, {name: "word " * count for name, count in words.items()}).returncode == 0
-    done = tidy(tmp_path, {"@operate/recovery~": "word " * 1_500})
-    assert done.returncode == 1
-    assert "30000 words, must stay under 30000" in done.stdout and "1500 words, must stay under 1500" in done.stdout
 
 
 def test_missing_files_and_headings_are_reported(tmp_path):

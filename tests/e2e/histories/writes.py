@@ -175,7 +175,11 @@ class Writer:
             parts.append(self.part(bucket, key, upload | {"partNumber": number}, body, algorithm))
         if all(parts) and self.chance(0.9):
             headers = {name: value for name, value in headers.items() if name == "x-amz-checksum-type"}
-            self.send("uploads completed", "POST", bucket, key, upload, headers, xml("CompleteMultipartUpload", *parts))
+            document = xml("CompleteMultipartUpload", *parts)
+            completed = self.send("uploads completed", "POST", bucket, key, upload, headers, document)
+            # MinIO can keep the inline data of the null version that this replaces, and then fails to read it.
+            if completed and "x-amz-version-id" not in completed.headers and self.read(bucket, key) is None:
+                self.send("uploads ruined by MinIO", "DELETE", bucket, key, {"versionId": "null"})
 
     def part(self, bucket, key, query, body, algorithm):
         fields, headers = {"PartNumber": query["partNumber"]}, {}

@@ -8,7 +8,7 @@ import re
 from . import matrix
 from .deployment import Deployment
 from .identities import Population
-from .inventory import compare_bucket, inventory
+from .inventory import compare_bucket, inventory, unlisted_folders
 from .provider import running_provider
 from .rights import compare_rights
 from .writes import PARENT, Writer
@@ -72,6 +72,7 @@ class History:
                 expected[bucket] = inventory(minio, bucket)
                 deployment.uncover(bucket, PARENT)
                 expected[bucket] |= inventory(minio, bucket, known=expected[bucket])
+                expected[bucket] |= unlisted_folders(minio, bucket, set(writer.keys) - set(expected[bucket]))
             shale, log = stack.enter_context(deployment.shale(drives))
             report = re.findall("import: differs +(.*)", log)
             for bucket in writer.buckets:

@@ -3,6 +3,7 @@
 import hashlib
 import math
 from datetime import datetime
+from email.utils import parsedate_to_datetime
 from xml.etree import ElementTree
 
 from .client import must
@@ -61,6 +62,17 @@ def inventory(root, bucket, known=()):
     for entry in versions(root, bucket):
         if entry["Key"] not in known:
             found.setdefault(entry["Key"], []).append(describe(root, bucket, entry))
+    return found
+
+
+def unlisted_folders(minio, bucket, keys):
+    """MinIO's healing can pass over a folder object, which it then serves but does not list."""
+    found = {}
+    for key in keys:
+        if key.endswith("/") and (head := minio.s3("HEAD", bucket, key)).status == 200:
+            entry = {"kind": "Version", "Key": key, "VersionId": "null", "IsLatest": "true"}
+            entry["LastModified"] = parsedate_to_datetime(head.headers["last-modified"]).isoformat()
+            found[key] = [describe(minio, bucket, entry | {"Size": head.headers["content-length"]})]
     return found
 
 

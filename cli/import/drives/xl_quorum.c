@@ -35,9 +35,12 @@ static uint64_t digest_of(const struct xl_version *version)
     uint64_t digest = hash64_of(slice_of(facts, sizeof facts));
     struct decoder in = decoder_of(version->user);
     for (uint32_t pairs = msgpack_map(&in); pairs > 0; pairs--) {
-        uint64_t pair[2];
-        pair[0] = hash64_of(msgpack_bytes(&in));
-        pair[1] = hash64_of(msgpack_bytes(&in));
+        struct slice name = msgpack_bytes(&in);
+        struct slice value = msgpack_bytes(&in);
+        /* Recent releases leave out the default class when they heal an older entry. */
+        if (slice_equal_text(name, "x-amz-storage-class") && slice_equal_text(value, "STANDARD"))
+            continue;
+        uint64_t pair[] = {hash64_of(name), hash64_of(value)};
         digest += hash64_of(slice_of(pair, sizeof pair));
     }
     return digest;

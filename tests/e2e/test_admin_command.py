@@ -202,7 +202,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/access/revoke": "session revoke nobody",
     }
     (tmp_path / "shale.yaml").write_text("buckets: [photos]")
-    quiet = {"/access/user", "/access/group", "/access/remove"}
+    quiet = {"/access/user", "/access/group", "/access/remove", "/access/dialect"}
     of_controller = {"/tenants/bucket", "/tenants/grant"}
     assert set(commands) | of_controller == set(API["paths"])
     for path, command in commands.items():

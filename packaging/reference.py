@@ -13,6 +13,7 @@ import commands
 from commands import Action, Command, Flag
 
 LINE_COLUMNS = 130
+SHARED_FLAGS_MIN = 3  # fewer are easier to read in place than behind a link
 
 INTRODUCTION = """\
 <!-- Generated from the option tables in cli/ and the routes in node/admin by `./dev docs`. Do not edit. -->
@@ -80,11 +81,27 @@ def table(titles: list[str], rows: list[list[str]]) -> str:
     return "\n".join(lines) + "\n"
 
 
-def flag_blocks(flags: list[Flag]) -> list[str]:
+def link(command: Command) -> str:
+    return f"[{command.name}](#{command.name.replace(' ', '-')})"
+
+
+def flag_table(flags: list[Flag], earlier: list[Command]) -> list[str]:
+    """Flags that an earlier command describes identically are only named."""
+    references = []
+    for command in earlier:
+        shared = [flag for flag in flags if flag in command.flags]
+        if len(shared) >= SHARED_FLAGS_MIN:
+            names = ", ".join(f"`--{flag.name}`" if flag.name else f"`{flag.variable}`" for flag in shared)
+            references.append(paragraph(f"As for {link(command)}: {names}."))
+            flags = [flag for flag in flags if flag not in shared]
+    rows = [[f"`{f.spelling()}`" if f.name else "", f.variables(), f.default(), f.meaning()] for f in flags]
+    return ([table(["Flag", "Variable", "Default", "Meaning"], rows)] if rows else []) + references
+
+
+def flag_blocks(flags: list[Flag], earlier: list[Command]) -> list[str]:
     blocks = []
     for heading, group in itertools.groupby(flags, key=lambda flag: flag.heading):
-        rows = [[f"`{f.spelling()}`" if f.name else "", f.variables(), f.default(), f.meaning()] for f in group]
-        blocks.append(f"### {heading}\n" if heading else table(["Flag", "Variable", "Default", "Meaning"], rows))
+        blocks += [f"### {heading}\n"] if heading else flag_table(list(group), earlier)
     return blocks
 
 
@@ -96,14 +113,14 @@ def action_blocks(actions: list[Action]) -> list[str]:
     return blocks
 
 
-def command_blocks(command: Command) -> list[str]:
+def command_blocks(command: Command, earlier: list[Command]) -> list[str]:
     blocks = [f"## {command.name}\n", f"    {command.synopsis}\n", *map(paragraph, command.description)]
     if command.children:
-        links = [[f"[{c.name}](#{c.name.replace(' ', '-')})", c.summary] for c in command.children]
+        links = [[link(c), c.summary] for c in command.children]
         blocks.append(table(["Command", "Purpose"], links))
     else:
         blocks += map(paragraph, command.notes)
-    blocks += flag_blocks(command.flags) + action_blocks(command.actions)
+    blocks += flag_blocks(command.flags, earlier) + action_blocks(command.actions)
     if command.statuses:
         blocks.append(table(["Exit status", "Meaning"], [[str(code), text] for code, text in command.statuses.items()]))
     return blocks
@@ -129,9 +146,9 @@ def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     program = pathlib.Path(sys.argv[1]).resolve()
-    root = commands.load(program)
+    listed = list(commands.load(program).walk())
     routes = json.loads(subprocess.run([program, "__routes"], check=True, capture_output=True).stdout)
-    blocks = [block for command in root.walk() for block in command_blocks(command)]
+    blocks = [block for index, command in enumerate(listed) for block in command_blocks(command, listed[:index])]
     variables = json.loads(subprocess.run([program, "__minio"], check=True, capture_output=True).stdout)
     rows = [[", ".join(f"`{name}`" for name in names.split()), effect] for names, effect in variables]
     blocks += [MINIO, table(["Variable", "Effect"], rows)]

@@ -71,6 +71,20 @@ def test_the_guides_to_versioning_lifecycle_and_object_lock(tmp_path):
 
 
 @pytest.mark.full
+def test_the_guide_to_snapshots_prints_what_it_shows(tmp_path):
+    def without_times(text):
+        return re.sub(r"\d{4}-\d\d-\d\dT[\d:.]+Z|\d{8}-\d{6}", "TIME", text)
+
+    page = "docs/use/snapshots.md"
+    output = without_times(run_isolated(tmp_path, examples("docs/start/installation.md") + examples(page)))
+    shown = re.findall(r"^```text\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+    assert shown
+    for block in map(without_times, shown):
+        assert block in output
+        output = output.partition(block)[2]
+
+
+@pytest.mark.full
 def test_every_example_of_backup(tmp_path):
     run_isolated(tmp_path, examples("docs/start/installation.md") + examples("docs/operate/backup.md"))
 

@@ -70,7 +70,7 @@ static bool is_worth_compacting(struct rocks_kv *rocks, uint64_t deletes)
     uint64_t row_bytes =
         (sst_bytes + blob_bytes) / (property(rocks, "rocksdb.estimate-num-keys") + 1);
     return sst_bytes <= CHEAP_TABLE_BYTES ||
-           (double)deletes * (double)row_bytes * REWRITE_PER_GAIN_MAX >= (double)sst_bytes;
+           (double)deletes * (double)row_bytes * (double)REWRITE_PER_GAIN_MAX >= (double)sst_bytes;
 }
 
 void rocks_reclaim_adjust_stalls(struct rocks_kv *rocks, bool lacks_space)

@@ -11,7 +11,7 @@
 #include <openssl/hmac.h>
 
 enum { KEY_AT = 12, CRC_AT = KEY_AT + META_SEAL_KEY_BYTES, FILE_BYTES = CRC_AT + 4, VERSION = 1 };
-static const char magic[8] = "SHALEKEY";
+static const char magic[8] = {'S', 'H', 'A', 'L', 'E', 'K', 'E', 'Y'};
 #define FORMER_FILE "seal-key.former"
 
 static bool decode(const uint8_t content[FILE_BYTES], uint8_t key[META_SEAL_KEY_BYTES])

@@ -40,7 +40,7 @@ static_assert(RECORD_CRC + 4 == LOG_RECORD_HEADER_BYTES);
 static_assert(LOG_PAYLOAD_BYTES == 4052);
 static_assert((uint64_t)LOG_BATCH_BLOCKS_MAX * LOG_PAYLOAD_BYTES > LOG_ENTRY_BYTES_MAX + (1 << 20));
 
-static const char header_magic[8] = "SHALELOG";
+static const char header_magic[8] = {'S', 'H', 'A', 'L', 'E', 'L', 'O', 'G'};
 
 /* --- blocks --- */
 

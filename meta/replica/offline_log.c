@@ -26,7 +26,7 @@ enum {
     IDENTITY_GROUP_AT = 56,
     IDENTITY_CRC_AT = 64,
 };
-static const char identity_magic[8] = "SHALEMTA";
+static const char identity_magic[8] = {'S', 'H', 'A', 'L', 'E', 'M', 'T', 'A'};
 #define SEGMENT_PREFIX "segment-"
 
 struct reader {

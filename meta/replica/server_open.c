@@ -30,7 +30,7 @@ enum {
     LANE_IDLE_MS = 2 * SERVER_TICK_ENTRY_MS,
     STATE_WRITE_BUFFER_BYTES = 32 << 20, /* fewer and larger files of the first level */
 };
-static const char identity_magic[8] = "SHALEMTA";
+static const char identity_magic[8] = {'S', 'H', 'A', 'L', 'E', 'M', 'T', 'A'};
 #define SCRATCH_PREFIX "reading-"
 
 static char *path_in(const struct meta_server *server, const char *name)

@@ -67,7 +67,7 @@ bool open_set_draw(struct open_set set, struct spread_rule rule, struct redundan
     struct spread_drive *drives = mem_alloc_array(count + (size_t)1, sizeof *drives);
     for (uint32_t i = 0; i < count; i++) {
         /* A random fraction of a slot breaks ties, and rounds shares without bias. */
-        double jitter = (double)random_below(random, JITTER_STEPS) / JITTER_STEPS;
+        double jitter = (double)random_below(random, JITTER_STEPS) / (double)JITTER_STEPS;
         standings[i] =
             (struct standing){(set.slots[i] + jitter) / weight_of(&set.pool.drives[i]), i};
         drives[i] = set.pool.drives[i];

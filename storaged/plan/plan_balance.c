@@ -34,7 +34,7 @@ static double excess_of(const struct planner *planner, uint32_t drive)
 
 static double noise_bytes(const struct planner *planner)
 {
-    return (double)planner->cluster->slot_bytes_min / NOISE_DIVISOR;
+    return (double)planner->cluster->slot_bytes_min / (double)NOISE_DIVISOR;
 }
 
 static bool is_off(const struct planner *planner, uint32_t drive, unsigned percent)
@@ -241,7 +241,8 @@ double balance_forecast(struct planner *planner)
     for (uint32_t i = 0; i < planner->cluster->drive_count; i++) {
         const struct drive_load *load = &planner->loads[i];
         if (planner->cluster->drives[i].standing == DRIVE_IN_SERVICE &&
-            load->kept - load->share > load->share * START_PERCENT / 100 + noise_bytes(planner))
+            load->kept - load->share >
+                load->share * (double)START_PERCENT / 100 + noise_bytes(planner))
             bytes += load->kept - load->share;
     }
     return bytes;

@@ -46,7 +46,7 @@ struct segment_survey {
     enum err err;
 };
 
-static const char trailer_magic[8] = "SHLETTRL";
+static const char trailer_magic[8] = {'S', 'H', 'L', 'E', 'T', 'T', 'R', 'L'};
 static const char what_payload[] = "record payload checksum mismatch";
 static const char what_hash[] = "record payload hash mismatch";
 static const char what_header[] = "record header is damaged";

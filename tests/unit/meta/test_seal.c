@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-static const uint8_t key[META_SEAL_KEY_BYTES] = "a key that is only for this test";
+static const uint8_t key[META_SEAL_KEY_BYTES] = "a key only for this test";
 static const uint8_t other_key[META_SEAL_KEY_BYTES] = "another one";
 static const uint8_t nonce[SEAL_NONCE_BYTES] = "once";
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Build the files of a release for this machine's architecture in build/dist, and print that path.
-# Run it as `./dev release`, on the oldest Debian that the package is to support.
+# Run it as `./dev release`, on Debian 12. Only the package depends on that release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 packaging/version.py --check

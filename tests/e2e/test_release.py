@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import pathlib
+import platform
 import re
 import shutil
 import socket
@@ -110,6 +111,19 @@ def test_every_file_has_the_version_and_a_checksum(dist):
     assert f"/shale-minio:{VERSION}" in run("tar", "-xOf", dist / variant, "manifest.json")
     description = yaml.safe_load(run("tar", "-xOf", dist / chart, "shale/Chart.yaml"))
     assert description["version"] == description["appVersion"] == VERSION
+
+
+@pytest.mark.full
+def test_the_package_upgrades_with_the_system_and_with_each_commit(dist):
+    (package,) = dist.glob("*.deb")
+    assert re.fullmatch(r"[\w.-]+", package.name)  # GitHub would rename it, and SHA256SUMS would not match
+    version, system = run("dpkg-deb", "-f", package, "Version"), platform.freedesktop_os_release()
+    assert package.name.startswith(f"shale_{version}_")
+    commits = int(re.fullmatch(rf"{VERSION}-(\d+)\.{system['ID']}{system['VERSION_ID']}", version)[1])
+    later_system = version.removesuffix(system["VERSION_ID"]) + "99"
+    run("dpkg", "--compare-versions", f"{VERSION}-{commits}", "lt", version)  # the form of 0.11.0
+    run("dpkg", "--compare-versions", version, "lt", later_system)
+    run("dpkg", "--compare-versions", later_system, "lt", version.replace(f"-{commits}.", f"-{commits + 1}."))
 
 
 def unpack_tarball(dist, target):

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Follow the README on a newly bootstrapped Debian or Ubuntu, as an ordinary user with sudo: clone
 # the current commit, then run `./dev run` and `./dev test`. Fails if either does, if the compiler
-# warns, or if a service has been enabled.
+# warns, or if a service has been enabled. Then build, install and run the Debian package.
 #
 #     tests/tools/fresh_system.sh trixie
 #     tests/tools/fresh_system.sh noble http://archive.ubuntu.com/ubuntu
@@ -47,9 +47,9 @@ as_newcomer() { # SCRIPT
 }
 
 # The network is that of this machine, where the default ports may be taken.
-run_until_ready() {
+run_until_ready() { # COMMAND...
     : >../run.log
-    SHALE_ADDRESS=127.0.0.1:0 SHALE_ADMIN_ADDRESS=127.0.0.1:0 timeout 2h ./dev run &>../run.log &
+    SHALE_ADDRESS=127.0.0.1:0 SHALE_ADMIN_ADDRESS=127.0.0.1:0 timeout 2h "$@" &>../run.log &
     until grep -qx ready ../run.log; do
         kill -0 $! 2>/dev/null || { tail -n 50 ../run.log && return 1; }
         sleep 1
@@ -57,7 +57,7 @@ run_until_ready() {
     build/release/shale admin ready --address "$(sed -n 's|^admin: http://||p' ../run.log)"
     kill $!
     wait $!
-    echo "./dev run: passed"
+    echo "$*: passed"
 }
 
 enabled_services() { find "$root/etc" -path '*.wants/*' -o -path '*/rc?.d/S*' | sort; }
@@ -75,9 +75,15 @@ services=$(enabled_services)
 as_newcomer "$(declare -f run_until_ready)
     git clone -q file:///srv/shale.git
     cd shale
-    run_until_ready
+    run_until_ready ./dev run
     ./dev test"
 diff <(echo "$services") <(enabled_services) || fail "services were enabled"
 ! grep -E ':[0-9]+: warning: ' "$root"/home/newcomer/{run.log,shale/build/logs/test/build.log} ||
     fail "the compiler warned"
+as_newcomer "$(declare -f run_until_ready)"'
+    cd shale
+    ./dev package
+    . /etc/os-release
+    sudo apt-get install -y -qq ./build/package/shale_*."$ID$VERSION_ID"_*.deb
+    run_until_ready /usr/bin/shale server build/data'
 rm -rf --one-file-system "$root"

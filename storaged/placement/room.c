@@ -251,7 +251,7 @@ static const char *explain_writes(const struct storage *storage, enum storage_wr
         return "cannot store new objects (503): they need drives on both hosts; bring the other "
                "host back or start an empty one at its address. If it is gone for good, restart "
                "this host without --cluster and once with --accept-loss "
-               "(docs/reference/recovery-reference.md)";
+               "(docs/operate/recovery.md)";
     return text_of(writes);
 }
 

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "front.h"
 
-enum { LOOK_ONE_IN = 64 };
+enum { LOOK_ONE_IN = 64, WRITE_BUFFER_BYTES_MIN = 512 << 10 };
 
 static enum err refuse_failed(struct kv *kv)
 {
@@ -22,6 +22,10 @@ enum err kv_open(struct kv_provider *provider, struct lane *lane, const char *pa
     assert(path[0] != '\0');
     TRY(provider->open(provider, lane, path, options, out_kv));
     (*out_kv)->gaps = gaps_new();
+    if (provider->write_buffer_bytes > 0) {
+        (*out_kv)->sharing = provider;
+        atomic_fetch_add(&provider->open_count, 1);
+    }
     return OK;
 }
 
@@ -30,6 +34,8 @@ void kv_close(struct kv *kv)
     if (kv == NULL)
         return;
     assert(atomic_load(&kv->users) == 0);
+    if (kv->sharing != NULL)
+        atomic_fetch_sub(&kv->sharing->open_count, 1);
     gaps_free(kv->gaps);
     kv->operations->close(kv);
 }
@@ -152,6 +158,17 @@ void kv_wait_for_space(struct kv *kv, bool waits)
 bool kv_is_starved(struct kv *kv)
 {
     return kv->operations->is_starved != NULL && kv->operations->is_starved(kv);
+}
+
+uint64_t kv_write_buffer_share(const struct kv *kv, uint64_t bytes_max)
+{
+    assert(bytes_max >= WRITE_BUFFER_BYTES_MIN);
+    if (kv->sharing == NULL)
+        return bytes_max;
+    uint64_t share = kv->sharing->write_buffer_bytes / atomic_load(&kv->sharing->open_count);
+    if (share < WRITE_BUFFER_BYTES_MIN)
+        return WRITE_BUFFER_BYTES_MIN;
+    return share < bytes_max ? share : bytes_max;
 }
 
 uint64_t kv_unflushed_bytes(const struct kv *kv)

@@ -151,7 +151,8 @@ static enum err apply_next(struct io *io, struct meta_server *server, struct app
     if (server_is_flush_due(server))
         signal_wake_all(io, &server->to_flush);
     server->has_pending_child |= splits;
-    return server_split_hand_over(io, server);
+    TRY(server_split_hand_over(io, server));
+    return server_throttle_apply(io, server);
 }
 
 void server_apply_fiber(struct io *io, void *argument)

@@ -102,7 +102,8 @@ struct meta_server {
     struct signal to_flush;
     uint64_t flushed;
     struct budget_holder holder; /* `budget` is set while the flush fiber runs */
-    bool lacks_space;            /* to flush */
+    bool is_flushing;
+    bool lacks_space;    /* to flush */
     bool flush_denied;   /* it lacks space although the file system reports enough: a quota */
     bool pressed;        /* a nearly full drive waits for the space that a flush frees */
     bool reclaiming;     /* the space of deleted objects is being freed */
@@ -161,6 +162,8 @@ void server_flush_fiber(struct io *io, void *argument);
 bool server_is_flush_due(const struct meta_server *server);
 /* Its log and its store accept a command of this size. */
 bool server_has_space(const struct meta_server *server, size_t bytes, bool frees_space);
+/* Wait, for a second at most, while writes outrun a flush and so outgrow the store's memory. */
+enum err server_throttle_apply(struct io *io, struct meta_server *server);
 /* There is no space to flush, and the store holds so much in memory. */
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max);
 /* A flush now would free a segment of the log. */

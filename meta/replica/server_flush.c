@@ -12,6 +12,9 @@
 enum {
     SEGMENTS_FEW = 3,
     STORE_DUE_BYTES = 32 << 20,
+    THROTTLE_SHARES = 3, /* of the write buffers, including what is being flushed */
+    THROTTLE_POLL_MS = 10,
+    THROTTLE_MS_MAX = 1000, /* reads wait as well */
     SPACE_RETRY_S = 1,
     SPACE_POLL_S = 5,
 };
@@ -135,7 +138,20 @@ bool server_flush_would_cut_log(const struct meta_server *server)
 bool server_is_flush_due(const struct meta_server *server)
 {
     return server->unflushed_bytes >= server->options.flush_log_bytes ||
-           kv_unflushed_bytes(server->kv) >= STORE_DUE_BYTES;
+           kv_unflushed_bytes(server->kv) >= kv_write_buffer_share(server->kv, STORE_DUE_BYTES);
+}
+
+enum err server_throttle_apply(struct io *io, struct meta_server *server)
+{
+    uint64_t bytes_max = THROTTLE_SHARES * kv_write_buffer_share(server->kv, STORE_DUE_BYTES);
+    for (unsigned waited_ms = 0; waited_ms < THROTTLE_MS_MAX; waited_ms += THROTTLE_POLL_MS) {
+        /* A flush that waits for space needs the deletions that are still to be applied. */
+        if (!server->is_flushing || kv_unflushed_bytes(server->kv) < bytes_max ||
+            kv_is_starved(server->kv))
+            break;
+        TRY(io_sleep_ms(io, THROTTLE_POLL_MS));
+    }
+    return OK;
 }
 
 static enum err cut_log(struct io *io, struct meta_server *server)
@@ -153,7 +169,10 @@ enum err server_flush(struct io *io, struct meta_server *server)
     uint64_t bytes = server->unflushed_bytes;
     if (index > server->flushed) {
         struct flush_job job = {.kv = server->kv};
-        TRY(lane_run(io, server->flush_lane, flush_on_lane, &job));
+        server->is_flushing = true;
+        enum err err = lane_run(io, server->flush_lane, flush_on_lane, &job);
+        server->is_flushing = false;
+        TRY(err);
         TRY(job.err);
         counter_add(server->flushes_total, 1);
         server->flushed = index;

@@ -303,7 +303,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
     drive_tidy_segments(io, drive);
     uint64_t unflushed = kv_unflushed_bytes(drive->kv);
     drive->tick_count++;
-    if (unflushed > INDEX_FLUSH_BYTES ||
+    if (unflushed > kv_write_buffer_share(drive->kv, INDEX_FLUSH_BYTES) ||
         (unflushed > 0 && drive->tick_count % INDEX_FLUSH_TICKS == 0))
         (void)drive_index_flush(io, drive); /* likewise */
 }

@@ -52,6 +52,8 @@ struct kv_provider {
                      const struct kv_options *options, struct kv **out_kv);
     /* Copy a closed store, replacing any at `to`. NULL: a store is the files of its directory. */
     enum err (*copy)(struct kv_provider *provider, const char *from, const char *to);
+    size_t write_buffer_bytes; /* that its stores share (kv_write_buffer_share); 0 = no limit */
+    _Atomic uint32_t open_count;
 };
 /* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.
  * ERR_CORRUPT names the damaged file in the log. */
@@ -100,6 +102,8 @@ void kv_wait_for_space(struct kv *kv, bool waits);
 bool kv_is_starved(struct kv *kv);
 /* Bytes written since the last flush began, roughly. */
 uint64_t kv_unflushed_bytes(const struct kv *kv);
+/* At how many unflushed bytes to flush: `bytes_max`, or less if the stores have less memory. */
+uint64_t kv_write_buffer_share(const struct kv *kv, uint64_t bytes_max);
 /* A complete copy of the store at this point in a new directory (hard links where possible). */
 enum err kv_checkpoint(struct lane *lane, struct kv *kv, const char *path);
 /* The store is about to be closed, and is next opened at `path`, to which the caller renames its

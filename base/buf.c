@@ -25,6 +25,7 @@
 
 struct buf_pool {
     size_t budget_bytes;
+    size_t cached_bytes_max;
     _Atomic size_t used_bytes;
     pthread_mutex_t mutex; /* guards what follows */
     size_t cached_bytes;   /* in the free lists: not charged to the budget */
@@ -35,8 +36,8 @@ struct buf_pool {
 
 enum {
     CLASS_BYTES_MAX = BUF_ALIGN_BYTES << (BUF_CLASS_COUNT - 1),
-    REGION_BYTES = 2 << 20,             /* a huge page of x86-64 and of arm64 with 4 KiB pages */
-    REGION_PIECE_BYTES_MIN = 128 << 10, /* smaller buffers would keep regions for long */
+    REGION_BYTES = 2 << 20,            /* a huge page of x86-64 and of arm64 with 4 KiB pages */
+    REGION_PIECE_BYTES_MIN = 64 << 10, /* smaller buffers would keep regions for long */
 };
 
 /* A huge page that is cut in large buffers of a pool. What is next to each other in it is so in
@@ -129,15 +130,7 @@ static bool charge(struct buf_pool *pool, size_t bytes)
     return true;
 }
 
-enum err buf_pool_charge(struct buf_pool *pool, size_t bytes)
-{
-    if (charge(pool, bytes))
-        return OK;
-    return FAIL(ERR_BUSY, "buffer budget exhausted wanted=%zu budget=%zu", bytes,
-                pool->budget_bytes);
-}
-
-void buf_pool_discharge(struct buf_pool *pool, size_t bytes)
+static void discharge(struct buf_pool *pool, size_t bytes)
 {
     size_t used = atomic_fetch_sub_explicit(&pool->used_bytes, bytes, memory_order_release);
     assert(used >= bytes);
@@ -186,7 +179,9 @@ enum err buf_pool_get(struct buf_pool *pool, size_t bytes, struct buf **out_buf)
     int index = class_of(bytes);
     bool pooled = index < BUF_CLASS_COUNT;
     size_t capacity = pooled ? class_bytes(index) : round_up(bytes);
-    TRY(buf_pool_charge(pool, capacity));
+    if (!charge(pool, capacity))
+        return FAIL(ERR_BUSY, "buffer budget exhausted wanted=%zu budget=%zu", capacity,
+                    pool->budget_bytes);
     struct buf *buf = pooled ? pop(pool, index) : NULL;
     if (buf == NULL)
         buf = pooled && capacity >= REGION_PIECE_BYTES_MIN ? create_in_region(pool, capacity)
@@ -208,7 +203,7 @@ static bool push(struct buf_pool *pool, struct buf *buf)
         return false;
     int index = class_of(buf->capacity);
     pthread_mutex_lock(&pool->mutex);
-    bool kept = pool->cached_bytes + buf->capacity <= pool->budget_bytes / 4;
+    bool kept = pool->cached_bytes + buf->capacity <= pool->cached_bytes_max;
     if (kept) {
         ASAN_POISON_MEMORY_REGION(buf->data, buf->capacity);
         buf->next_free = pool->free[index];
@@ -237,15 +232,23 @@ void buf_unref(struct buf *buf)
     if (!push(pool, buf))
         destroy(buf);
     /* Last: from here on the pool may be freed by its owner. */
-    buf_pool_discharge(pool, charged_bytes);
+    discharge(pool, charged_bytes);
 }
 
 struct buf_pool *buf_pool_new(size_t budget_bytes)
 {
     struct buf_pool *pool = mem_new(struct buf_pool);
     pool->budget_bytes = budget_bytes;
+    pool->cached_bytes_max = budget_bytes / 4;
     int result = pthread_mutex_init(&pool->mutex, NULL);
     assert(result == 0);
+    return pool;
+}
+
+struct buf_pool *buf_pool_new_unlimited(size_t cached_bytes_max)
+{
+    struct buf_pool *pool = buf_pool_new(SIZE_MAX);
+    pool->cached_bytes_max = cached_bytes_max;
     return pool;
 }
 

@@ -24,7 +24,7 @@ enum {
 #define NO_FOUNDER_NS (2 * IO_NS_PER_S) /* lets the other hosts notice it too */
 #define WITNESS_NS (5 * IO_NS_PER_S)    /* for another member to say who has a seat */
 #define COMPARE_NS IO_NS_PER_S
-#define POOL_BYTES (64 << 20) /* for shards that come */
+#define POOL_BYTES_DEFAULT (64 << 20)
 
 /* In memory that core dumps leave out. */
 struct secrets {
@@ -925,6 +925,7 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
 {
     assert(options->secret.bytes <= CLUSTER_SECRET_BYTES_MAX);
     assert(!options->gateway || options->list->own == HOST_OUTSIDE);
+    size_t pool_bytes = options->buffer_bytes != 0 ? options->buffer_bytes : POOL_BYTES_DEFAULT;
     struct cluster *cluster = mem_new(struct cluster);
     *cluster = (struct cluster){.home = io,
                                 .list = *options->list,
@@ -935,7 +936,7 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                                 .context = options->context,
                                 .admit = options->admit,
                                 .admit_context = options->admit_context,
-                                .pool = buf_pool_new(POOL_BYTES)};
+                                .pool = buf_pool_new(pool_bytes)};
     cluster->secrets = OPENSSL_secure_zalloc(sizeof *cluster->secrets);
     assert(cluster->secrets != NULL); /* its size is reckoned with */
     memcpy(cluster->secrets->secret, options->secret.data, options->secret.bytes);

@@ -28,9 +28,22 @@
 enum {
     REQUESTS_MAX_DEFAULT = 1000,
     QUEUE_SHARE = 4, /* for each that runs, so many may wait */
+    SMALL_MEMORY_SHARE = 4,
+    FREE_BUFFER_SHARE = 8,
 };
 #define QUEUE_NS_MAX (10 * IO_NS_PER_S)
 #define BODY_BUDGET_BYTES_DEFAULT ((size_t)256 << 20)
+
+static void divide_memory(struct io *io, struct gateway *gateway)
+{
+    size_t bytes = gateway->options.body_budget_bytes;
+    size_t small_bytes = bytes / SMALL_MEMORY_SHARE;
+    /* Waiting requests keep their slots, of which one flow must not take all. */
+    uint32_t waiters_max = gateway->options.requests_max * io_reactor_count(io) / 2;
+    gateway->pool = buf_pool_new_unlimited(bytes / FREE_BUFFER_SHARE);
+    gateway->small_memory = memory_queue_new(small_bytes, waiters_max);
+    gateway->transfer_memory = memory_queue_new(bytes - small_bytes, waiters_max);
+}
 
 struct gateway *gateway_new(struct io *io, const struct gateway_options *options)
 {
@@ -46,7 +59,7 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     assert(gateway->options.body_part_bytes > META_INLINE_BYTES_MAX); /* parts are never inline */
     if (gateway->options.day_ms == 0)
         gateway->options.day_ms = EXPIRY_DAY_MS;
-    gateway->pool = buf_pool_new(gateway->options.body_budget_bytes);
+    divide_memory(io, gateway);
     gateway->methods = digest_methods_new();
     gateway->requests = request_metrics_new(options->metrics);
     gateway->access = access_new(io);
@@ -84,6 +97,8 @@ void gateway_free(struct gateway *gateway)
     access_free(gateway->access);
     request_metrics_free(gateway->requests);
     digest_methods_free(gateway->methods);
+    memory_queue_free(gateway->transfer_memory);
+    memory_queue_free(gateway->small_memory);
     buf_pool_free(gateway->pool);
     mem_free(gateway);
 }
@@ -104,6 +119,16 @@ struct traffic gateway_traffic(const struct gateway *gateway)
 size_t gateway_body_bytes(const struct gateway *gateway)
 {
     return buf_pool_used_bytes(gateway->pool);
+}
+
+struct gateway_memory gateway_memory(const struct gateway *gateway)
+{
+    return (struct gateway_memory){
+        .reserved_bytes = memory_queue_reserved_bytes(gateway->transfer_memory) +
+                          memory_queue_reserved_bytes(gateway->small_memory),
+        .waiting_count = memory_queue_waiting_count(gateway->transfer_memory) +
+                         memory_queue_waiting_count(gateway->small_memory),
+    };
 }
 
 void gateway_trim(struct gateway *gateway)
@@ -156,6 +181,7 @@ static enum s3_error handle(struct io *io, struct context *context, const struct
 
 static void context_deinit(struct context *context)
 {
+    memory_reservation_deinit(&context->documents);
     permissions_unref(context->permissions);
     s3_policy_unref(context->session_policy);
     cors_grant_deinit(&context->cors);

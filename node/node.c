@@ -459,6 +459,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .unfit = options->unfit,
         .kv = options->kv,
         .metrics = options->metrics,
+        .buffer_bytes = options->peer_buffer_bytes,
         .segment_bytes = options->storage_segment_bytes,
         .drive_bytes_min = options->drive_bytes_min,
         .checks_mounts = options->checks_mounts,

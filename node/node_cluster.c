@@ -272,6 +272,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .kept = bytes_slice(&kept),
         .settled = cluster->had_metadata,
         .metrics = options->metrics,
+        .buffer_bytes = options->peer_buffer_bytes,
         .incarnation = bytes_slice(&incarnation),
         /* Drives that were recovered from a backup must not be refused as older copies. */
         .starts_min = cluster->fence->own.number << 32,

@@ -22,7 +22,13 @@
 #include "worker.h"
 #include <assert.h>
 
-enum { WRITERS_MAX = 4096, WRITER_IDLE_S = 30, DRAIN_S = 2, LEAVE_POLL_MS = 50 };
+enum {
+    WRITERS_MAX = 4096,
+    WRITER_IDLE_S = 30,
+    DRAIN_S = 2,
+    LEAVE_POLL_MS = 50,
+    MEMORY_POLL_MS = 10
+};
 /* A writer sends at least every two seconds, so after this long it has given the shard up. */
 #define LEAVE_IDLE_NS (3 * IO_NS_PER_S)
 #define LEAVE_NS_MAX (10 * IO_NS_PER_S)
@@ -51,8 +57,8 @@ struct service_reactor {
 struct storage_service {
     unsigned reactor_count;
     struct io *home;
-    bool leaving;          /* reports its drives offline; home reactor */
-    struct buf_pool *pool; /* of the storage that stopped; NULL: none did */
+    bool leaving;                           /* reports its drives offline; home reactor */
+    struct buf_pool *pool, *peer_read_pool; /* of the storage that stopped; NULL: none did */
     struct service_reactor reactors[];
 };
 
@@ -178,6 +184,17 @@ static enum err serve_list_records(const struct request *request)
                              &request->answer->head);
 }
 
+/* The reader has been admitted by its own host, so it waits here as it would for a busy drive. */
+static enum err await_read_memory(struct io *io, const struct buf_pool *pool)
+{
+    while (buf_pool_budget_bytes(pool) - buf_pool_used_bytes(pool) < 2 * BLOCK_READ_BYTES_MAX) {
+        if (io_now_ns(io) >= io_deadline(io))
+            return FAIL(ERR_BUSY, "no memory for the reads of other hosts");
+        TRY(io_sleep_ms(io, MEMORY_POLL_MS));
+    }
+    return OK;
+}
+
 static enum err serve_read(const struct request *request)
 {
     struct wire_shard shard = {0};
@@ -186,8 +203,9 @@ static enum err serve_read(const struct request *request)
     TRY(read_shard(request, &shard, &target));
     if (shard.bytes == 0)
         return FAIL(ERR_INVALID, "zero-length read");
+    TRY(await_read_memory(request->io, request->storage->peer_read_pool));
     TRY(target_read(request->io, target, &shard.wanted, shard.offset, shard.bytes,
-                    request->storage->pool, NULL, &piece));
+                    request->storage->peer_read_pool, NULL, &piece));
     request->answer->body =
         (struct io_part){.buf = piece.buf, .offset = piece.at, .bytes = shard.bytes};
     request->answer->has_body_crc = piece.has_crc;
@@ -255,6 +273,12 @@ static enum err find_writer(const struct request *request, const struct wire_wri
     return FAIL(ERR_FENCED, "part %u belongs to no open shard write", write->part);
 }
 
+static bool is_scarce(const struct buf *buf)
+{
+    return buf != NULL && buf->pool != NULL &&
+           buf_pool_used_bytes(buf->pool) > buf_pool_budget_bytes(buf->pool) / 2;
+}
+
 static enum err take_part(const struct request *request, const struct wire_write *write,
                           struct served_writer *writer)
 {
@@ -263,8 +287,9 @@ static enum err take_part(const struct request *request, const struct wire_write
     if (arrival->body.buf != NULL)
         TRY(shard_writer_append_summed(request->io, writer->shard, arrival->body,
                                        arrival->chunk_crcs));
+    /* Open shards that kept all of the pool would wait forever for their next parts. */
     if (!write->last)
-        return OK;
+        return is_scarce(arrival->body.buf) ? shard_writer_flush(request->io, writer->shard) : OK;
     TRY(shard_writer_finish(request->io, writer->shard, write->block_bytes));
     TRY(shard_writer_wait(request->io, writer->shard));
     if (!writer->options.replaces) /* repair needs no lease */
@@ -666,17 +691,25 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     return service;
 }
 
-void service_keep_pool(struct storage_service *service, struct buf_pool *pool)
+static void free_pools(struct storage_service *service)
 {
-    if (service->pool != NULL)
-        storage_free_pool(service->pool);
-    service->pool = pool;
+    if (service->pool == NULL)
+        return;
+    storage_free_pool(service->pool);
+    storage_free_pool(service->peer_read_pool);
+}
+
+void service_keep_pools(struct storage_service *service, const struct storage *storage)
+{
+    free_pools(service);
+    service->pool = storage->pool;
+    service->peer_read_pool = storage->peer_read_pool;
 }
 
 void storage_service_free(struct storage_service *service)
 {
-    if (service != NULL && service->pool != NULL)
-        storage_free_pool(service->pool);
+    if (service != NULL)
+        free_pools(service);
     mem_free(service);
 }
 

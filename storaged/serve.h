@@ -4,8 +4,8 @@
 
 /* NULL: none; waits until nobody is served any more. From the home reactor. */
 void service_attach(struct io *io, struct storage_service *service, struct storage *storage);
-/* Until the service ends: answers that are on the way to other hosts lie in it. */
-void service_keep_pool(struct storage_service *service, struct buf_pool *pool);
+/* Until the service ends: answers that are on the way to other hosts lie in them. */
+void service_keep_pools(struct storage_service *service, const struct storage *storage);
 /* Before a stop: report the drives offline, and keep serving until hosts that stream shards here
  * have noticed and secured their blocks, for ten seconds at most. On the home reactor. */
 void service_leave(struct io *io, struct storage_service *service);

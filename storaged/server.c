@@ -80,7 +80,10 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
         storage->directories[i] = mem_format("%s", options->directories[i]);
     storage->options.directories = (const char *const *)storage->directories;
     storage->metrics = options->metrics;
-    storage->pool = buf_pool_new(STORAGE_BUFFER_BYTES);
+    if (options->buffer_bytes == 0)
+        storage->options.buffer_bytes = STORAGE_BUFFER_BYTES_DEFAULT;
+    storage->pool = buf_pool_new_unlimited(storage->options.buffer_bytes / 4);
+    storage->peer_read_pool = buf_pool_new(storage->options.buffer_bytes);
     storage->mutex = mem_alloc(sizeof *storage->mutex);
     pthread_mutex_init(storage->mutex, NULL);
     list_init(&storage->budgets);
@@ -392,10 +395,12 @@ void storage_stop(struct io *io, struct storage *storage)
     scrub_free(storage->scrub);
     free_cursor_free(storage->free_cursor);
     orphan_search_free(storage->orphans);
-    if (storage->peers.service != NULL)
-        service_keep_pool(storage->peers.service, storage->pool);
-    else
+    if (storage->peers.service != NULL) {
+        service_keep_pools(storage->peers.service, storage);
+    } else {
         storage_free_pool(storage->pool);
+        storage_free_pool(storage->peer_read_pool);
+    }
     mem_free(storage);
 }
 

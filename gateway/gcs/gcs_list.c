@@ -1,4 +1,5 @@
 /* objects.list. The versions of a name are listed newest first, and delete markers are left out. */
+#include "admission.h"
 #include "base/text.h"
 #include "gcs_operations.h"
 #include "gcs_resource.h"
@@ -128,8 +129,8 @@ static enum s3_error list(struct io *io, struct context *context, void *argument
     struct lister *lister = argument;
     AUTO(list_page) page = NULL;
     lister->query.bucket_id = context->bucket.id;
+    TRY(admit_listing(io, context, (size_t)lister->query.max * (PAGE_BYTES_MAX / META_LIST_MAX)));
     TRY(object_list(io, context, &lister->query, &page));
-    TRY(context_charge(io, context, (size_t)page->count * (PAGE_BYTES_MAX / META_LIST_MAX)));
     bool has_more = page->truncated;
     uint32_t count = 0;
     for (; count < page->count; count++) {

@@ -1,11 +1,14 @@
 /* See object_list.h. */
 #include "object_list.h"
 
+#include "admission.h"
 #include "base/mem.h"
 #include "context_class.h"
 #include "decision.h"
 #include "s3/policy_operation.h"
 #include "version_id.h"
+
+enum { ENTRY_BYTES_USUAL = 640 }; /* in the page, and in the response while that is written */
 
 /* Its objects are the null versions of an unversioned bucket, and it has no uploads. */
 static enum s3_error read_snapshot_page(struct io *io, struct context *context,
@@ -52,6 +55,7 @@ enum s3_error object_list(struct io *io, struct context *context, const struct l
 {
     assert(query->bucket_id == context->bucket.id);
     AUTO(list_page) page = NULL;
+    TRY(admit_listing(io, context, (size_t)query->max * ENTRY_BYTES_USUAL));
     TRY(read_page(io, context, query, &page));
     TRY(context_class_load_page(io, context, page));
     *out_page = TAKE(page);

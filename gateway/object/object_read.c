@@ -1,6 +1,7 @@
 /* See object_read.h. */
 #include "object_read.h"
 
+#include "admission.h"
 #include "base/mem.h"
 #include "gateway/chunk_cipher.h"
 #include "runtime/sync.h"
@@ -19,7 +20,7 @@ enum {
     STREAMED_PIECE_BYTES = 512 << 10,
 };
 #define BUSY_WAIT_NS_MAX (5 * IO_NS_PER_S)
-static_assert((int)CONTEXT_PIECE_BYTES_MAX <= (int)BLOCK_READ_BYTES_MAX);
+static_assert((int)TRANSFER_PIECE_BYTES_MAX <= (int)BLOCK_READ_BYTES_MAX);
 static_assert(BLOCK_PART_ALIGN_BYTES % CHUNK_BYTES == 0, "a part is decrypted by itself");
 
 struct object_reader {
@@ -36,6 +37,7 @@ struct object_reader {
     uint32_t extent_index; /* of the extent where `offset` is, or before it */
     uint32_t extra_count;  /* its share of the gateway's extra_extents */
     bool begun;            /* a piece was read */
+    struct download_memory memory;
 };
 
 /* A piece on its way: filled by a fiber of its own while the one before is being used. */
@@ -257,7 +259,6 @@ static enum err read_stored(struct io *io, const struct gateway *gateway,
         enum err err = read_once(io, gateway, block, offset, fetch);
         if (err != ERR_BUSY || io_now_ns(io) >= until_ns)
             return err;
-        fetch->is_streamed = false; /* one buffer is easier to get than several */
         TRY(io_sleep_ms(io, BUSY_WAIT_MS));
     }
 }
@@ -308,13 +309,13 @@ static enum err read_in_parallel(struct io *io, struct object_reader *reader,
     return read.err;
 }
 
-static enum s3_error fetch_inline(struct io *io, struct object_reader *reader, struct fetch *fetch)
+static enum s3_error fetch_inline(struct object_reader *reader, struct fetch *fetch)
 {
     struct extent extent = extent_of_small(reader->object);
     assert(reader->end <= extent.bytes);
     locate(reader, &extent, fetch);
     struct io_part part = {.bytes = fetch->stored_bytes};
-    TRY(context_buf(io, reader->context, part.bytes, &part.buf));
+    part.buf = reserved_buf(reader->context, part.bytes);
     memcpy(part.buf->data, reader->object->inline_bytes.data + fetch->stored_offset, part.bytes);
     fetch->parts.of[fetch->parts.count++] = part;
     return s3_error_from(decode(reader, &extent, fetch), "object read");
@@ -338,13 +339,13 @@ static enum err fetch_block(struct io *io, struct object_reader *reader, struct 
     struct extent extent;
     TRY(find_extent(io, reader, &extent));
     locate(reader, &extent, fetch);
-    size_t bytes_max = context_piece_bytes(reader->context);
+    size_t bytes_max = reader->memory.piece_bytes;
     /* The first piece is a whole stripe: what is lost shows before anything was answered. */
     bool shrinks = reader->begun && !reader->context->gateway->options.is_clustered;
     size_t streamed =
         shrinks && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
     fetch->is_streamed =
-        bytes_max == CONTEXT_PIECE_BYTES_MAX && (reader->begun || fetch->stored_bytes > bytes_max);
+        bytes_max == TRANSFER_PIECE_BYTES_MAX && (reader->begun || fetch->stored_bytes > bytes_max);
     /* Pieces end where cells do, so that the next one starts on one. */
     if (fetch->stored_bytes > bytes_max)
         fetch->stored_bytes = (uint32_t)(streamed - fetch->stored_offset % streamed);
@@ -356,7 +357,7 @@ static enum s3_error fetch_next(struct io *io, struct object_reader *reader, str
     if (reader->offset == reader->end)
         return S3_OK;
     if (reader->object->layout == LAYOUT_INLINE) {
-        TRY(fetch_inline(io, reader, fetch));
+        TRY(fetch_inline(reader, fetch));
     } else if (reader->object->layout == LAYOUT_PACKED) {
         TRY(s3_error_from(fetch_packed(io, reader, fetch), "object read"));
     } else {
@@ -398,19 +399,19 @@ static enum s3_error run_pieces(struct io *io, struct object_reader *reader, str
         fiber_group_init(&ahead);
         /* Nobody reads ahead while memory is scarce: slow clients would keep all of it. */
         bool started = reader->offset < reader->end &&
-                       context_piece_bytes(reader->context) == CONTEXT_PIECE_BYTES_MAX &&
+                       reader->memory.piece_bytes == TRANSFER_PIECE_BYTES_MAX &&
                        fiber_group_spawn(io, &ahead, fetch_run, &next) == OK;
-        /* Released before the wait: readers that hold one piece while they wait for another would
-         * starve each other of memory. */
         enum s3_error error = hand_over(io, &current.parts, piece, argument);
         fiber_group_wait(io, &ahead);
         if (error != S3_OK) {
             block_parts_deinit(&next.parts);
             return error;
         }
+        if (reader->offset < reader->end)
+            download_memory_adapt(&reader->memory, started);
         if (!started || next.error == S3_SLOW_DOWN) {
             next = (struct fetch){.reader = reader};
-            fetch_run(io, &next); /* now without holding a piece */
+            fetch_run(io, &next);
         }
         current = next;
     }
@@ -420,11 +421,13 @@ static enum s3_error run_pieces(struct io *io, struct object_reader *reader, str
 enum s3_error object_reader_run(struct io *io, struct object_reader *reader, object_piece_fn *piece,
                                 void *argument)
 {
+    TRY(admit_download(io, reader->context, reader->end - reader->offset, &reader->memory));
     struct fetch first = {.reader = reader};
     fetch_run(io, &first);
     bool more = reader->offset < reader->end;
     atomic_fetch_add(&reader->context->gateway->streams, more);
     enum s3_error error = run_pieces(io, reader, first, piece, argument);
     atomic_fetch_sub(&reader->context->gateway->streams, more);
+    memory_reservation_deinit(&reader->memory.reservation);
     return error;
 }

@@ -36,7 +36,7 @@ uint32_t object_reader_part_number(const struct object_reader *reader);
 enum s3_error object_reader_run(struct io *io, struct object_reader *reader, object_piece_fn *piece,
                                 void *argument);
 
-/* As block_read, of at most CONTEXT_PIECE_BYTES_MAX; waits a while for memory. */
+/* As block_read, of a small object; retries for a while if a host is busy. */
 enum err object_read_stored(struct io *io, struct context *context, const struct block_ref *block,
                             uint32_t offset, uint32_t bytes, struct buf **out_buf,
                             size_t *out_offset);

@@ -3,6 +3,7 @@
  * counts as live for repair and collection; the last one is named by the commit entry alone. */
 #include "object_writer.h"
 
+#include "admission.h"
 #include "base/mem.h"
 #include "context_events.h"
 #include "gateway/chunk_cipher.h"
@@ -54,6 +55,7 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
                                 const struct encryption *encryption, uint64_t bytes_expected,
                                 struct object_writer **out_writer)
 {
+    TRY(admit_upload(io, context, storage_class, bytes_expected));
     struct object_writer *writer = mem_new(struct object_writer);
     writer->context = context;
     writer->key = key;
@@ -148,6 +150,7 @@ static enum s3_error block_open(struct io *io, struct object_writer *writer)
         .upload_id = writer->upload_id,
         .part_number = writer->part_number,
         .storage_class = writer->storage_class,
+        .is_frugal = writer->context->is_frugal,
     };
     uint32_t expected = (uint32_t)(rest < BLOCK_BYTES_MAX ? rest : BLOCK_BYTES_MAX);
     return s3_error_from(block_writer_open(io, writer->context->gateway->options.storage, &hint,
@@ -182,8 +185,7 @@ static enum s3_error spill_inline(struct io *io, struct object_writer *writer)
     size_t bytes = writer->inline_bytes.bytes;
     if (bytes == 0)
         return S3_OK;
-    AUTO(buf) buf = NULL;
-    TRY(context_buf(io, writer->context, bytes, &buf));
+    AUTO(buf) buf = reserved_buf(writer->context, bytes);
     memcpy(buf->data, writer->inline_bytes.data, bytes);
     bytes_deinit(&writer->inline_bytes);
     writer->inline_bytes = (struct bytes){.max = META_INLINE_BYTES_MAX};
@@ -209,7 +211,7 @@ static enum s3_error store(struct io *io, struct object_writer *writer, struct b
 /* Pieces as large as what is left, so that a small body takes little of the budget. */
 static size_t piece_bytes(const struct context *context, uint64_t expected, uint64_t done)
 {
-    size_t most = context_piece_bytes(context);
+    size_t most = upload_piece_bytes(context);
     uint64_t rest = expected == UINT64_MAX || expected < done ? most : expected - done;
     if (rest >= most)
         return most;
@@ -232,7 +234,8 @@ static enum s3_error make_room(struct io *io, struct object_writer *writer)
         return S3_OK;
     TRY(store_chunks(io, writer));
     size_t bytes = piece_bytes(writer->context, writer->expected_bytes, writer->bytes);
-    return context_buf(io, writer->context, bytes, &writer->chunks);
+    writer->chunks = reserved_buf(writer->context, bytes);
+    return S3_OK;
 }
 
 void object_writer_tee(struct object_writer *writer, struct digest *digest)
@@ -349,8 +352,7 @@ static enum s3_error append_body(struct io *io, struct object_writer *writer,
             checked_bytes = writer->plain_bytes;
         }
         size_t bytes = piece_bytes(context, expected, writer->plain_bytes);
-        AUTO(buf) buf = NULL;
-        TRY(context_buf(io, context, bytes, &buf));
+        AUTO(buf) buf = reserved_buf(context, bytes);
         size_t got = 0;
         TRY(body_reader_fill(io, reader, buf, 0, bytes, &got));
         /* A block of unknown length reserves the maximum and has the widest stripes. A stream that

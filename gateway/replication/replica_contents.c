@@ -1,6 +1,7 @@
 /* See replica_contents.h. */
 #include "replica_contents.h"
 
+#include "admission.h"
 #include "authorize_kms.h"
 #include "meta/chunks.h"
 #include "meta/class_names.h"
@@ -105,11 +106,10 @@ static enum s3_error append_body(struct io *io, struct replica_contents *content
 {
     struct context *context = contents->context;
     while (bytes > 0) {
-        size_t most = context_piece_bytes(context);
+        size_t most = upload_piece_bytes(context);
         size_t piece_bytes = bytes < most ? (size_t)bytes : most;
-        AUTO(buf) buf = NULL;
         TRY(s3_error_from(intent_keeper_check(contents->keeper), "intent renewal"));
-        TRY(context_buf(io, context, piece_bytes, &buf));
+        AUTO(buf) buf = reserved_buf(context, piece_bytes);
         TRY(replica_read_body(io, context, buf->data, piece_bytes));
         aead_associate(&contents->tag, buf_slice(buf, 0, piece_bytes));
         TRY(object_writer_append(io, contents->writer, buf, 0, piece_bytes));

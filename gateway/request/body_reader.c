@@ -9,7 +9,7 @@
 #include "s3/sigv4.h"
 
 enum {
-    STAGING_SHARE = 16, /* for each byte that may wait for the caller, so much may be here */
+    STAGING_BYTES_MAX = 64 << 10,
     DIGEST_BYTES_MIN = 16 << 10, /* hashed at once, when there are as many */
 };
 
@@ -152,8 +152,7 @@ static enum s3_error read_checksum_headers(struct body_reader *reader)
     return S3_OK;
 }
 
-static enum s3_error start_chunked(struct io *io, struct body_reader *reader,
-                                   enum s3_chunked_mode mode)
+static enum s3_error start_chunked(struct body_reader *reader, enum s3_chunked_mode mode)
 {
     const struct s3_payload *payload = s3_request_payload(reader->context->request);
     struct s3_chunked_options options = {
@@ -167,8 +166,6 @@ static enum s3_error start_chunked(struct io *io, struct body_reader *reader,
         .trailer_names = payload->trailer_names,
     };
     reader->expected_bytes = payload->decoded_bytes;
-    TRY(context_buf(io, reader->context, context_piece_bytes(reader->context) / STAGING_SHARE,
-                    &reader->staging));
     return s3_chunked_new(&options, &reader->context->failure, &reader->chunked);
 }
 
@@ -186,7 +183,7 @@ static enum s3_error check_length(struct body_reader *reader)
     return fits || reader->part_bytes != 0 ? S3_OK : too_large(reader);
 }
 
-static enum s3_error start_payload(struct io *io, struct body_reader *reader)
+static enum s3_error start_payload(struct body_reader *reader)
 {
     const struct s3_framing *framing = &reader->context->exchange->framing;
     reader->expected_bytes = UINT64_MAX;
@@ -200,13 +197,13 @@ static enum s3_error start_payload(struct io *io, struct body_reader *reader)
     }
     switch (s3_request_payload(reader->context->request)->mode) {
     case S3_PAYLOAD_CHUNKS_SIGNED:
-        TRY(start_chunked(io, reader, S3_CHUNKED_SIGNED));
+        TRY(start_chunked(reader, S3_CHUNKED_SIGNED));
         break;
     case S3_PAYLOAD_CHUNKS_SIGNED_TRAILER:
-        TRY(start_chunked(io, reader, S3_CHUNKED_SIGNED_TRAILER));
+        TRY(start_chunked(reader, S3_CHUNKED_SIGNED_TRAILER));
         break;
     case S3_PAYLOAD_CHUNKS_UNSIGNED_TRAILER:
-        TRY(start_chunked(io, reader, S3_CHUNKED_UNSIGNED_TRAILER));
+        TRY(start_chunked(reader, S3_CHUNKED_UNSIGNED_TRAILER));
         break;
     case S3_PAYLOAD_UNSIGNED:
     case S3_PAYLOAD_SIGNED:
@@ -234,7 +231,7 @@ static enum s3_error start(struct io *io, struct body_reader *reader,
 {
     TRY(read_md5_header(reader));
     TRY(read_checksum_headers(reader));
-    TRY(start_payload(io, reader));
+    TRY(start_payload(reader));
     uint32_t declared = digest_bit(reader->declared.algorithm) | (reader->has_md5 ? DIGEST_MD5 : 0);
     if (s3_request_payload(reader->context->request)->mode == S3_PAYLOAD_SIGNED)
         declared |= DIGEST_SHA256;
@@ -325,6 +322,13 @@ static enum s3_error fill_chunked(struct io *io, struct body_reader *reader, uin
                                   size_t bytes, size_t *out_bytes)
 {
     struct context *context = reader->context;
+    /* Not earlier: an upload must hold no memory while it waits for admission. */
+    if (reader->staging == NULL)
+        TRY(context_buf(io, context,
+                        reader->expected_bytes < STAGING_BYTES_MAX - BUF_ALIGN_BYTES
+                            ? reader->expected_bytes + BUF_ALIGN_BYTES
+                            : STAGING_BYTES_MAX,
+                        &reader->staging));
     for (;;) {
         /* The decoder gives a run as long as its input allows: offer no more than fits. */
         struct slice offered = slice_first(reader->raw, bytes);

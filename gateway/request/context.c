@@ -12,13 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum {
-    BUF_WAIT_MS = 5,
-    PIECE_BYTES_SCARCE = 256 << 10,
-    PIECE_BYTES_LEAST = 64 << 10,
-    DOCUMENT_FREE_BYTES_MAX = 16 << 10, /* of an answer; longer ones are charged */
-    BUF_WAIT_NS_MAX = 5 * 1000000000ll,
-};
+enum { DOCUMENT_FREE_BYTES_MAX = 16 << 10 }; /* of an answer; longer ones are charged */
 
 enum s3_error s3_error_from(enum err err, const char *what)
 {
@@ -80,13 +74,15 @@ void context_end_request(struct io *io, struct context *context)
         (void)meta_intent_drop(io, context->gateway->options.meta, context->bucket.id,
                                s3_request_key(context->request),
                                context->abandoned_intents[i]); /* else it expires */
-    buf_pool_discharge(context->gateway->pool, context->charged_bytes);
+    memory_reservation_deinit(&context->upload);
     bytes_deinit(&context->source_key);
     mem_free(context->class_names);
     meta_client_free(context->event_client);
     s3_request_free(context->request);
-    if (context->inner != NULL)
+    if (context->inner != NULL) {
         bytes_deinit(&context->inner->target);
+        memory_reservation_deinit(&context->inner->documents);
+    }
     mem_free(context->inner);
     s3_failure_deinit(&context->failure);
     bucket_lookup_deinit(&context->lookup);
@@ -266,34 +262,6 @@ enum s3_error context_require_feature(struct io *io, struct context *context, en
     return S3_OK;
 }
 
-/* Of the pool: a buffer, or a charge alone where out_buf is NULL. */
-static enum s3_error take_memory(struct io *io, struct buf_pool *pool, size_t bytes,
-                                 struct buf **out_buf)
-{
-    uint64_t until_ns = io_now_ns(io) + BUF_WAIT_NS_MAX;
-    for (;;) {
-        enum err err =
-            out_buf != NULL ? buf_pool_get(pool, bytes, out_buf) : buf_pool_charge(pool, bytes);
-        if (err != ERR_BUSY)
-            return s3_error_from(err, "body memory");
-        if (io_now_ns(io) >= until_ns || io_sleep_ms(io, BUF_WAIT_MS) != OK)
-            return S3_FAIL(S3_SLOW_DOWN, "body memory is exhausted");
-    }
-}
-
-enum s3_error context_buf(struct io *io, struct context *context, size_t bytes,
-                          struct buf **out_buf)
-{
-    return take_memory(io, context->gateway->pool, bytes, out_buf);
-}
-
-enum s3_error context_charge(struct io *io, struct context *context, size_t bytes)
-{
-    TRY(take_memory(io, context->gateway->pool, bytes, NULL));
-    context->charged_bytes += bytes;
-    return S3_OK;
-}
-
 struct hash_pool *context_hash_pool(struct io *io, const struct context *context)
 {
     return context->gateway->hash_pools[io_reactor_index(io)];
@@ -306,15 +274,6 @@ struct io *context_idle_reactor(struct io *io, const struct context *context)
     unsigned other = (own + gateway->reactor_count / 2) % gateway->reactor_count;
     bool idle = gateway->reactors[own].active == 1 && gateway->reactors[other].active == 0;
     return idle ? io_reactor(io, other) : NULL;
-}
-
-size_t context_piece_bytes(const struct context *context)
-{
-    const struct buf_pool *pool = context->gateway->pool;
-    size_t quarters = buf_pool_used_bytes(pool) / (buf_pool_budget_bytes(pool) / 4);
-    return quarters < 2   ? CONTEXT_PIECE_BYTES_MAX
-           : quarters < 3 ? PIECE_BYTES_SCARCE
-                          : PIECE_BYTES_LEAST;
 }
 
 enum s3_error context_respond_xml(struct io *io, struct context *context, unsigned status,

@@ -6,6 +6,7 @@
 #pragma once
 #include "body_source.h"
 #include "gateway/gateway.h"
+#include "memory_queue.h"
 #include "meta/bucket_lookup.h"
 #include "meta/features.h"
 #include "runtime/sync.h"
@@ -41,7 +42,8 @@ enum { PENDING_CREATE_SLOTS = 4096 };
 
 struct gateway {
     struct gateway_options options;
-    struct buf_pool *pool; /* bodies in flight */
+    struct buf_pool *pool; /* bodies in flight, within the next two budgets (admission.h) */
+    struct memory_queue *transfer_memory, *small_memory;
     struct digest_methods *methods;
     struct request_metrics *requests;
     struct access *access;
@@ -61,7 +63,6 @@ struct gateway {
 enum {
     CONTEXT_DOCUMENT_BYTES_MAX = 16 << 20,
     CONTEXT_INTENTS_MAX = 2,
-    CONTEXT_PIECE_BYTES_MAX = 1 << 20,
 };
 
 /* How temporary credentials were issued. Their role, if they have one, is named like their user. */
@@ -97,7 +98,8 @@ struct context_inner {
     bool allows_small_parts;
     uint64_t started_ns;
     enum inner_effect effect;
-    enum s3_error error; /* of INNER_CHANGES */
+    enum s3_error error;                 /* of INNER_CHANGES */
+    struct memory_reservation documents; /* see context_charge */
 };
 
 struct context {
@@ -119,7 +121,9 @@ struct context {
     bool has_cors; /* the bucket has rules */
     struct bytes cors_rules;
     struct cors_grant cors;
-    struct fiber_group fibers; /* that the end of the exchange waits for */
+    struct fiber_group fibers;           /* that the end of the exchange waits for */
+    struct memory_reservation documents; /* see context_charge */
+    bool is_admitted; /* as a large upload, which may go on in several inner requests */
 
     /* The members from here on belong to one S3 request, of which an exchange can have many. */
     struct s3_request *request;
@@ -136,7 +140,8 @@ struct context {
     /* For the error's head: the version that was found is a delete marker. */
     bool found_marker, marker_has_id;
     uint64_t marker_stamp, marker_modified_ms;
-    size_t charged_bytes; /* by context_charge */
+    struct memory_reservation upload; /* see admit_upload */
+    bool is_frugal;                   /* the upload has no memory for a window of writes */
     /* Staged blocks of writers that were not committed; given up after the answer. */
     uint64_t abandoned_intents[CONTEXT_INTENTS_MAX];
     uint32_t abandoned_intent_count;
@@ -203,22 +208,18 @@ enum s3_error context_refuse_unsupported(struct context *context);
 enum s3_error context_require_feature(struct io *io, struct context *context, enum feature feature,
                                       const char *what);
 
-/* A buffer for body bytes, charged to the gateway's budget; waits while that is used up.
- * S3_SLOW_DOWN. */
+/* Reserve memory for a document until the inner request ends, or without one, the exchange. Only
+ * the first call waits for its turn (admission.h), so it must cover most of the need. S3_SLOW_DOWN. */
+enum s3_error context_charge(struct io *io, struct context *context, size_t bytes);
+/* The same, with a buffer of that size. */
 enum s3_error context_buf(struct io *io, struct context *context, size_t bytes,
                           struct buf **out_buf);
-/* The same for memory that is no buffer and grows with the body: charged until the request ends. */
-enum s3_error context_charge(struct io *io, struct context *context, size_t bytes);
 
 /* Where the bodies that this reactor receives are hashed. */
 struct hash_pool *context_hash_pool(struct io *io, const struct context *context);
 
 /* The partner of this reactor, if it has no request and this one no other; else NULL. */
 struct io *context_idle_reactor(struct io *io, const struct context *context);
-
-/* How much body to hold at once: CONTEXT_PIECE_BYTES_MAX, less while many slow clients hold half of
- * the budget. */
-size_t context_piece_bytes(const struct context *context);
 
 /* Answer with an XML document (Content-Type application/xml). A long answer to a GET moves
  * into the gateway's budget and leaves *document empty, since the client may take its time:

@@ -1,6 +1,7 @@
 /* See xml_body.h. */
 #include "xml_body.h"
 
+#include "admission.h"
 #include "body.h"
 
 enum {
@@ -20,21 +21,15 @@ bool xml_body_present(const struct context *context)
 
 /* Feed the parser as the body comes, so that only what it keeps is in memory. */
 static enum s3_error parse(struct io *io, struct context *context, struct body_reader *reader,
-                           struct body_parser *parser)
+                           uint64_t bytes_max, struct body_parser *parser)
 {
-    uint64_t expected_bytes = body_reader_expected_bytes(reader);
-    bool known = expected_bytes != UINT64_MAX;
-    if (known) /* at once: many that each have a part would wait for each other */
-        TRY(context_charge(io, context, expected_bytes * MEMORY_RATIO));
-    AUTO(buf) piece = NULL;
-    TRY(context_buf(io, context, PIECE_BYTES, &piece));
+    TRY(context_charge(io, context, PIECE_BYTES + bytes_max * MEMORY_RATIO));
+    AUTO(buf) piece = reserved_buf(context, PIECE_BYTES);
     for (;;) {
         size_t got = 0;
         TRY(body_reader_fill(io, reader, piece, 0, PIECE_BYTES, &got));
         if (got == 0)
             return S3_OK;
-        if (!known)
-            TRY(context_charge(io, context, got * MEMORY_RATIO));
         TRY(body_parser_feed(parser, buf_slice(piece, 0, got)));
         if (got == PIECE_BYTES)
             TRY(s3_error_from(io_yield(io), "parsing")); /* others wait for this reactor */
@@ -50,7 +45,8 @@ enum s3_error xml_body_read(struct io *io, struct context *context, enum body_ki
     if (expected_bytes != UINT64_MAX && expected_bytes > body_bytes_max(kind))
         return S3_FAIL(S3_MAX_MESSAGE_LENGTH_EXCEEDED, "body");
     AUTO(body_parser) parser = body_parser_new(kind, &context->failure);
-    TRY(parse(io, context, reader, parser));
+    uint64_t bytes_max = expected_bytes != UINT64_MAX ? expected_bytes : body_bytes_max(kind);
+    TRY(parse(io, context, reader, bytes_max, parser));
     struct digest_values values;
     TRY(body_reader_finish(io, reader, &values));
     TRY(body_parser_finish(parser, out_body));

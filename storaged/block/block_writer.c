@@ -29,6 +29,9 @@ enum {
     MOVES_MAX = 2 * META_SHARDS_MAX, /* in one call; each restart of a host may cause one */
     MOVE_RETRY_MS = 100,
     LAG_FACTOR = 8,
+    SLOT_STATE_BYTES = 32 << 10, /* its record, and the stack of its fiber */
+    ASSUMED_DATA_SHARDS = 4,
+    ASSUMED_PARITY_SHARDS = 2,
 };
 #define LOOK_NS IO_NS_PER_S
 #define LAG_NS_MIN (2 * IO_NS_PER_S)
@@ -68,6 +71,7 @@ struct block_stripes {
     uint32_t pushed_bytes; /* of the block that were handed to the slots */
     bool sealed;           /* the shards end at pushed_bytes */
     bool dropped;          /* by the writer */
+    bool is_frugal;        /* see struct block_hint */
     enum err err;          /* not of one slot: limits, canceled */
     enum err slot_err;     /* of the last slot that failed */
     struct signal progress;
@@ -161,6 +165,8 @@ static enum err append_first(struct io *io, struct slot *slot)
     slot->count--;
     enum err err = shard_writer_append(io, slot->shard, part.buf, part.offset, part.bytes);
     buf_unref(part.buf);
+    if (err == OK && slot->state == SLOT_OPEN && slot->stripes->is_frugal)
+        err = shard_writer_flush(io, slot->shard);
     if (slot->state == SLOT_OPEN)
         slot->queued_bytes -= part.bytes;
     signal_wake_all(io, &slot->stripes->progress);
@@ -286,6 +292,8 @@ static enum err wait_for_progress(struct io *io, struct block_stripes *stripes, 
 
 static bool has_room(const struct slot *slot)
 {
+    if (slot->stripes->is_frugal)
+        return slot->queued_bytes == 0;
     return slot->state != SLOT_OPEN || slot->count == 0 ||
            (slot->count < QUEUE_PARTS_MAX && slot->queued_bytes < BLOCK_WINDOW_BYTES);
 }
@@ -307,16 +315,17 @@ static enum err wait_for_room(struct io *io, struct block_stripes *stripes)
             full += !room;
             if (room)
                 slot->lag_ns = 0;
-            else if (slot->lag_ns == 0)
-                slot->lag_ns = now_ns;
         }
         if (full == 0)
             return OK;
         bool enough = stripes->geometry.parity_shards >= 2 && ready >= slots_required(stripes);
         for (unsigned i = 0; enough && i < slot_count(stripes); i++) {
             struct slot *slot = &stripes->slots[i];
-            if (slot->lag_ns == 0)
+            if (has_room(slot))
                 continue;
+            /* Only from now on: while all drives are busy, none of them lags. */
+            if (slot->lag_ns == 0)
+                slot->lag_ns = now_ns;
             if (slot->lag_ns + LAG_NS_MIN <= now_ns)
                 leave_out(slot);
             else if (until_ns == 0 || slot->lag_ns + LAG_NS_MIN < until_ns)
@@ -542,6 +551,7 @@ static enum err begin_try(struct io *io, struct block_writer *writer)
         writer->stripes->entry = volume_ref(writer->placed.entry);
         writer->stripes->block = writer->placed.block;
         writer->stripes->geometry = geometry;
+        writer->stripes->is_frugal = writer->hint.is_frugal;
         signal_init(&writer->stripes->progress);
         if (geometry.data_shards > 1)
             writer->hasher = hasher_new();
@@ -568,6 +578,25 @@ static enum err begin(struct io *io, struct block_writer *writer)
     } while (err == ERR_NO_SPACE ? storage_space_comes(io, writer->storage, since_ns)
                                  : hosts_await_restart(io, writer->storage, since_ns));
     return err;
+}
+
+size_t block_writer_memory_bytes(const struct storage_client *client, uint8_t storage_class,
+                                 uint64_t bytes, bool is_frugal)
+{
+    assert(storage_class < STORAGE_CLASS_COUNT);
+    /* The profile of a class is known only once it has been written to. */
+    uint32_t rung = atomic_load(&client->storage->classes[storage_class].rung);
+    size_t data_shards = rung != 0 ? rung >> 8 : ASSUMED_DATA_SHARDS;
+    size_t shards = data_shards + (rung != 0 ? rung & UINT8_MAX : ASSUMED_PARITY_SHARDS);
+    if (data_shards == 1) { /* the copies share their buffers */
+        size_t held = is_frugal ? KEPT_BYTES_MAX : BLOCK_WINDOW_BYTES + 3 * SHARD_CHUNK_BYTES;
+        return bytes < held ? (size_t)bytes : held;
+    }
+    size_t slot_bytes =
+        is_frugal ? GEOMETRY_UNIT_BYTES_MAX : BLOCK_WINDOW_BYTES + SHARD_CHUNK_BYTES;
+    size_t held = data_shards * GEOMETRY_UNIT_BYTES_MAX + shards * slot_bytes;
+    size_t whole = bytes < held ? shards * ((size_t)bytes / data_shards) : held;
+    return (whole < held ? whole : held) + shards * SLOT_STATE_BYTES;
 }
 
 enum err block_writer_open(struct io *io, struct storage_client *client,

@@ -177,6 +177,12 @@ enum err peer_writer_append(struct io *io, struct peer_writer *writer, struct bu
     return OK;
 }
 
+enum err peer_writer_flush(struct io *io, struct peer_writer *writer)
+{
+    AUTO_VALUE(rpc_answer) answer = {0};
+    return writer->waiting.bytes >= GEOMETRY_UNIT_BYTES_MAX ? send_part(io, writer, &answer) : OK;
+}
+
 /* The keepalive is the next part, which may be empty. Before the first part the host has nothing to
  * lose. */
 enum err peer_writer_keep_open(struct io *io, struct peer_writer *writer)

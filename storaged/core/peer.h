@@ -16,6 +16,7 @@ struct peer_writer *peer_writer_new(struct io *io, struct target *target,
 enum err peer_writer_append(struct io *io, struct peer_writer *writer, struct buf *buf,
                             size_t offset, size_t bytes);
 /* As shard_writer_keep_open. */
+enum err peer_writer_flush(struct io *io, struct peer_writer *writer);
 enum err peer_writer_keep_open(struct io *io, struct peer_writer *writer);
 /* Durable when it returns. */
 enum err peer_writer_finish(struct io *io, struct peer_writer *writer, uint32_t block_bytes);

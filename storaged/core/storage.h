@@ -12,8 +12,8 @@
 
 enum {
     STORAGE_VOLUMES_MAX = 1 << 20,
-    STORAGE_TARGETS_MAX = 4096,       /* drives of all hosts that were known in one life */
-    STORAGE_BUFFER_BYTES = 128 << 20, /* for bytes that writers must copy, stripes, read pieces */
+    STORAGE_TARGETS_MAX = 4096, /* drives of all hosts that were known in one life */
+    STORAGE_BUFFER_BYTES_DEFAULT = 128 << 20,
 };
 
 /* A volume as the metadata service said it is; constant but for the atomics. When it changes there
@@ -150,7 +150,8 @@ struct storage {
 
     struct reactor_store *reactors;
     unsigned reactor_count;
-    struct buf_pool *pool;
+    struct buf_pool *pool; /* parity and copies; unlimited, because callers reserve them (I330) */
+    struct buf_pool *peer_read_pool; /* shards that other hosts read */
     struct meta_client *meta;
     uint64_t boot; /* nonce of this start */
 

@@ -184,6 +184,12 @@ enum err shard_writer_append_summed(struct io *io, struct shard_writer *writer, 
     return shard_append_summed(io, writer->shard, part, cell_crcs);
 }
 
+enum err shard_writer_flush(struct io *io, struct shard_writer *writer)
+{
+    return writer->peer != NULL ? note_peer_result(io, writer, peer_writer_flush(io, writer->peer))
+                                : shard_flush(io, writer->shard);
+}
+
 enum err shard_writer_keep_open(struct io *io, struct shard_writer *writer)
 {
     return writer->peer != NULL

@@ -102,6 +102,7 @@ enum err shard_writer_append(struct io *io, struct shard_writer *writer, struct 
 /* To a drive here; see shard_append_summed. */
 enum err shard_writer_append_summed(struct io *io, struct shard_writer *writer, struct io_part part,
                                     const uint32_t *cell_crcs);
+enum err shard_writer_flush(struct io *io, struct shard_writer *writer);
 /* Tell the host of the drive that the shard is still being written. ERR_FENCED: it has lost it. */
 enum err shard_writer_keep_open(struct io *io, struct shard_writer *writer);
 enum err shard_writer_finish(struct io *io, struct shard_writer *writer, uint32_t block_bytes);

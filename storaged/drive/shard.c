@@ -441,6 +441,20 @@ enum err shard_append(struct io *io, struct shard *shard, struct buf *buf, size_
     return OK;
 }
 
+enum err shard_flush(struct io *io, struct shard *shard)
+{
+    assert(!shard->finished);
+    TRY(shard->err);
+    /* Only the last write may end within a block, and it takes the footer along. */
+    if (shard->parts_bytes >= GEOMETRY_UNIT_BYTES_MAX &&
+        shard->parts_bytes % RECORD_ALIGN_BYTES == 0 &&
+        shard->record.payload_bytes < declared_bytes(shard))
+        TRY(flush_chunk(io, shard));
+    while (shard->err == OK && shard->bytes_held > 0)
+        TRY(signal_wait(io, &shard->progress, 0));
+    return shard->err;
+}
+
 enum err shard_append_summed(struct io *io, struct shard *shard, struct io_part part,
                              const uint32_t *cell_crcs)
 {

@@ -187,7 +187,10 @@ static enum err stop_waiting(struct io *io, struct job *job)
 static enum err copy_within_budget(struct io *io, struct job *job, struct recode *recode)
 {
     uint64_t bytes = recode_buffer_bytes(recode);
-    while (job->buffer_bytes > 0 && job->buffer_bytes + bytes > JOB_BUFFER_BYTES)
+    uint64_t bytes_max = job->run->storage->options.buffer_bytes;
+    if (bytes_max > JOB_BUFFER_BYTES)
+        bytes_max = JOB_BUFFER_BYTES;
+    while (job->buffer_bytes > 0 && job->buffer_bytes + bytes > bytes_max)
         TRY(signal_wait(io, &job->buffers_freed, 0));
     job->buffer_bytes += bytes;
     enum err err = recode_block(io, recode);

@@ -155,6 +155,8 @@ static void host_fiber(struct io *io, void *argument)
         sim_node_options(sim_directories, host->drive_count, host->stores, host->metrics);
     options.redundancy = host->redundancy;
     options.roles = host->roles;
+    if (world->seed % 3 == 0)
+        options.body_budget_bytes = SIM_SCARCE_BODY_BYTES;
     if (host->zone != 0)
         snprintf(options.location.zone, sizeof options.location.zone, "zone-%u", host->zone);
     if (world->log_segment_bytes != 0)

@@ -547,6 +547,8 @@ static struct node_options node_options(const struct host *host,
     const struct world *world = host->world;
     struct node_options options =
         sim_node_options(directories, host->drive_count, host->stores, host->metrics);
+    if ((world->next_seed >> 20) % 3 == 0)
+        options.body_budget_bytes = SIM_SCARCE_BODY_BYTES;
     if (host->drive_count == 1) {
         options.storage_segment_bytes = 160 << 20;
     } else {

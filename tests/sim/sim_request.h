@@ -44,3 +44,6 @@ void request_perform(struct io *io, const struct requester *requester,
                      unsigned *out_status);
 /* `out` has room for 7 bytes more. */
 void content_fill(uint8_t *out, uint32_t bytes, uint64_t seed);
+
+/* Body memory with which large uploads have no window, and several at once wait for their turn. */
+enum { SIM_SCARCE_BODY_BYTES = 8 << 20 };

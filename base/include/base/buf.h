@@ -41,11 +41,10 @@ DEFINE_AUTO(buf, buf_unref)
 /* A pool with a budget of `budget_bytes`, safe from all threads; keeps free buffers of the
  * pooled sizes up to a quarter of the budget. */
 struct buf_pool *buf_pool_new(size_t budget_bytes);
+/* A pool that never refuses, for users that are admitted within a budget of their own. */
+struct buf_pool *buf_pool_new_unlimited(size_t cached_bytes_max);
 /* Every buffer must have come back. */
 void buf_pool_free(struct buf_pool *pool);
-/* Charge memory that is no buffer of the pool, and give it back. ERR_BUSY: as buf_pool_get. */
-enum err buf_pool_charge(struct buf_pool *pool, size_t bytes);
-void buf_pool_discharge(struct buf_pool *pool, size_t bytes);
 /* Bytes charged now; 0 when nothing is out. */
 size_t buf_pool_used_bytes(const struct buf_pool *pool);
 size_t buf_pool_budget_bytes(const struct buf_pool *pool);

@@ -49,6 +49,7 @@ struct cluster_options {
     struct slice kept; /* what `keep` was given last */
     bool settled;      /* they have had metadata */
     struct metrics *metrics;
+    size_t buffer_bytes; /* for what other hosts send; 0: 64 MiB */
     /* Write it to the drives, durably. Secret. */
     enum err (*keep)(struct io *io, void *context, struct slice text);
     /* Called before this host joins as one of more than CLUSTER_HOSTS_FORMAT_8_MAX. OK: every

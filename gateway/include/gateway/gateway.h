@@ -77,6 +77,12 @@ void gateway_serve_website(struct io *io, struct gateway *gateway,
 /* Running requests and charged body bytes: 0 and 0 when idle. */
 uint32_t gateway_active(const struct gateway *gateway);
 size_t gateway_body_bytes(const struct gateway *gateway);
+/* How much of body_budget_bytes requests have reserved, and how many wait for their turn. */
+struct gateway_memory {
+    size_t reserved_bytes;
+    uint32_t waiting_count;
+};
+struct gateway_memory gateway_memory(const struct gateway *gateway);
 /* Users, keys or policies changed: this host heeds it at once, others within seconds. From any
  * thread. */
 void gateway_forget_access(struct gateway *gateway);

@@ -44,14 +44,20 @@ struct block_hint {
     uint64_t upload_id;
     uint32_t part_number;
     uint8_t storage_class; /* selects the volume and is not stored; meta/storage_class.h */
+    bool is_frugal;        /* write one stripe at a time, to save memory; not stored either */
 };
+
+/* How much memory a writer holds while it writes `bytes` in blocks of this class, including the
+ * caller's buffers. Callers bound the sum: a writer never fails for memory. */
+size_t block_writer_memory_bytes(const struct storage_client *client, uint8_t storage_class,
+                                 uint64_t bytes, bool is_frugal);
 
 /* Choose a volume (two random leased ones, the less loaded), take a block id, reserve space.
  *
  * bytes_expected  length of the block when known (1..BLOCK_BYTES_MAX), else 0; a wrong value
  *                 is an error only when more is written: ERR_LIMIT from the append.
- * ERR_NO_SPACE: below the reserve. ERR_FENCED: no volume can be written. ERR_BUSY: queue or
- * memory limits. ERR_LIMIT: longer than the drives' superblocks allow. */
+ * ERR_NO_SPACE: below the reserve. ERR_FENCED: no volume can be written. ERR_BUSY: a queue is
+ * full. ERR_LIMIT: longer than the drives' superblocks allow. */
 enum err block_writer_open(struct io *io, struct storage_client *client,
                            const struct block_hint *hint, uint32_t bytes_expected,
                            struct block_writer **out_writer);

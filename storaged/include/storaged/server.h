@@ -60,7 +60,8 @@ struct storage_options {
     const char *const *unfit;
     struct kv_provider *kv;
     struct metrics *metrics;
-    uint64_t segment_bytes;           /* 0 = by the rule of DESIGN [5]; tests use small ones */
+    size_t buffer_bytes;    /* for shards that other hosts read, and for re-encoding; 0 = 128 MiB */
+    uint64_t segment_bytes; /* 0 = by the rule of DESIGN [5]; tests use small ones */
     uint64_t drive_bytes_min;         /* refuse smaller file systems; 0 = 1 GiB */
     bool checks_mounts;               /* look the superblock up by path each second */
     struct storage_identity identity; /* of a new node or a gateway; zeros: random */

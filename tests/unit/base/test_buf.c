@@ -52,18 +52,17 @@ static void the_budget_is_exact(void **state)
     }
 }
 
-static void other_memory_counts_as_buffers_do(void **state)
+static void an_unlimited_pool_bounds_only_its_free_buffers(void **state)
 {
     (void)state;
-    AUTO(buf_pool) pool = buf_pool_new(3 * 4096);
-    AUTO(buf) buf = NULL;
-    assert_int_equal(buf_pool_charge(pool, 2 * 4096 + 1), OK);
-    assert_int_equal(buf_pool_get(pool, 4096, &buf), ERR_BUSY);
-    assert_int_equal(buf_pool_charge(pool, 4096), ERR_BUSY);
-    buf_pool_discharge(pool, 1);
-    assert_int_equal(buf_pool_get(pool, 4096, &buf), OK);
-    buf_pool_discharge(pool, 2 * 4096);
-    assert_int_equal(buf_pool_used_bytes(pool), 4096);
+    AUTO(buf_pool) pool = buf_pool_new_unlimited(2 * 4096);
+    struct buf *bufs[16];
+    for (int i = 0; i < 16; i++)
+        assert_int_equal(buf_pool_get(pool, 4096, &bufs[i]), OK);
+    assert_int_equal(buf_pool_used_bytes(pool), 16 * 4096);
+    for (int i = 0; i < 16; i++)
+        buf_unref(bufs[i]);
+    assert_int_equal(buf_pool_cached_bytes(pool), 2 * 4096);
 }
 
 static void buffers_that_nobody_needed_are_freed(void **state)
@@ -215,7 +214,7 @@ int main(void)
         cmocka_unit_test(every_buffer_is_aligned_and_large_enough),
         cmocka_unit_test(the_budget_is_exact),
         cmocka_unit_test(buffers_that_nobody_needed_are_freed),
-        cmocka_unit_test(other_memory_counts_as_buffers_do),
+        cmocka_unit_test(an_unlimited_pool_bounds_only_its_free_buffers),
         cmocka_unit_test(the_last_reference_gives_back),
         cmocka_unit_test(a_freed_buffer_is_used_again),
         cmocka_unit_test(large_buffers_share_a_huge_page),

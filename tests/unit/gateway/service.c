@@ -158,6 +158,13 @@ void storage_expect_space(struct io *io, struct storage_client *client)
     (void)io, (void)client;
 }
 
+size_t block_writer_memory_bytes(const struct storage_client *client, uint8_t storage_class,
+                                 uint64_t bytes, bool is_frugal)
+{
+    (void)client, (void)storage_class, (void)bytes, (void)is_frugal;
+    return 0; /* these writers keep no buffers */
+}
+
 enum err block_writer_open(struct io *io, struct storage_client *client,
                            const struct block_hint *hint, uint32_t bytes_expected,
                            struct block_writer **out_writer)

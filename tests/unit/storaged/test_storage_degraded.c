@@ -45,6 +45,52 @@ static void blocks_get_narrower_never_weaker(void **state)
     many_free(many);
 }
 
+/* --- overloaded drives --- */
+
+static void write_within_the_estimate(struct io *io, struct node *node, bool is_frugal)
+{
+    enum { BYTES = 7 << 20, PIECE_BYTES = 256 << 10 };
+    struct block_hint hint = {.bucket_id = 7, .key = SLICE_LITERAL("k"), .is_frugal = is_frugal};
+    AUTO(buf_pool) pieces = buf_pool_new_unlimited(0);
+    AUTO(block_writer) writer = NULL;
+    struct known_block block = {.seed = 9};
+    struct lease lease;
+    assert_int_equal(block_writer_open(io, node->client, &hint, BYTES, &writer), OK);
+    size_t estimate = block_writer_memory_bytes(node->client, 0, BYTES, is_frugal);
+    sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/", .latency_ns = 2100000000});
+    for (uint32_t at = 0; at < BYTES; at += PIECE_BYTES) {
+        AUTO(buf) buf = NULL;
+        assert_int_equal(buf_pool_get(pieces, PIECE_BYTES, &buf), OK);
+        fill_content(block.seed, at, buf->data, PIECE_BYTES);
+        assert_int_equal(block_writer_append(io, writer, buf, 0, PIECE_BYTES), OK);
+        assert_true(buf_pool_used_bytes(pieces) + buf_pool_used_bytes(node->storage->pool) <=
+                    estimate);
+    }
+    assert_int_equal(block_writer_finish(io, writer, &block.ref, &lease), OK);
+    assert_true(fake_meta_commit(node->server, &block.ref, &lease));
+    sim_clear_faults(node->machine);
+    assert_int_equal(block.ref.missing, 0); /* none of the drives was slower than the others */
+    assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+}
+
+static void write_to_slow_drives(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_within_the_estimate(io, node, true);
+    write_within_the_estimate(io, node, false);
+    node_stop(io, node);
+}
+
+static void overloaded_drives_cost_neither_memory_nor_shards(void **state)
+{
+    (void)state;
+    for (unsigned drives = 2; drives <= 6; drives += 2) {
+        struct many *many = many_new(1, drives);
+        node_run(&many->node, write_to_slow_drives);
+        many_free(many);
+    }
+}
+
 /* --- in the middle of a block --- */
 
 static void break_in_the_middle(struct io *io, struct node *node, const struct sim_fault *fault)
@@ -508,6 +554,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_get_narrower_never_weaker),
+        cmocka_unit_test(overloaded_drives_cost_neither_memory_nor_shards),
         cmocka_unit_test(a_block_in_flight_goes_on_without_one_drive),
         cmocka_unit_test(a_small_block_is_written_again_on_drives_that_work),
         cmocka_unit_test(an_idle_drive_that_fails_only_on_writes_is_fenced),

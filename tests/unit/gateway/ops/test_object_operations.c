@@ -664,6 +664,7 @@ static void write_pieces(struct io *io, void *argument)
     assert_int_equal(order.block_count, 1);
     context.event_client = context.gateway->options.meta; /* there is no request to name */
     assert_int_equal(object_writer_commit(io, writer, &order, &written), OK);
+    memory_reservation_deinit(&context.upload);
     writing->done = true;
 }
 

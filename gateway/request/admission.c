@@ -1,0 +1,185 @@
+/* See admission.h. */
+#include "admission.h"
+
+#include "base/hash.h"
+
+enum {
+    SMALL_OBJECT_BYTES_MAX = 64 << 10,
+    PIECE_BYTES_FRUGAL = 256 << 10, /* a unit of a stripe, so that it needs no copy */
+    PIECE_BYTES_MIN = 64 << 10,
+    /* An upload receives one piece while it hashes or encrypts another. A download sends one while
+     * it reads the next, or joins one from shards. */
+    PIECES_HELD = 2,
+    /* Each of five replicas on this host has it in a message, a log write and a batch. */
+    INLINE_COPIES = 16,
+    SMALL_WAIT_S_MAX = 10,
+    TRANSFER_WAIT_S_MAX = 50, /* aws-cli gives up after 60 s */
+};
+
+/* Each user has one flow of each kind, so that a backup does not hold up the same user's reads. */
+enum flow_kind { FLOW_DOCUMENTS, FLOW_LISTINGS, FLOW_UPLOADS, FLOW_DOWNLOADS, FLOW_KIND_COUNT };
+
+static uint64_t flow_of(const struct context *context, enum flow_kind kind)
+{
+    enum { ANONYMOUS, ROOT, BACKGROUND };
+    uint64_t user = context->is_root ? ROOT : context->request == NULL ? BACKGROUND : ANONYMOUS;
+    if (context->user[0] != '\0')
+        user = hash64_of(slice_of_text(context->user));
+    if (context->session.subject[0] != '\0') /* the people who share a role */
+        user += hash64_of(slice_of_text(context->session.subject));
+    return user * FLOW_KIND_COUNT + kind;
+}
+
+static struct memory_queue *queue_for(const struct gateway *gateway, uint64_t object_bytes)
+{
+    return object_bytes <= SMALL_OBJECT_BYTES_MAX ? gateway->small_memory
+                                                  : gateway->transfer_memory;
+}
+
+static size_t reserved_quarters(const struct memory_queue *queue, size_t more_bytes)
+{
+    return 4 * (memory_queue_reserved_bytes(queue) + more_bytes) / memory_queue_budget_bytes(queue);
+}
+
+/* The capacity of the pool's buffer for a piece: a power of two. */
+static size_t buffer_bytes(size_t piece_bytes, uint64_t remaining_bytes)
+{
+    while (piece_bytes > BUF_ALIGN_BYTES && piece_bytes / 2 >= remaining_bytes)
+        piece_bytes /= 2;
+    return piece_bytes;
+}
+
+static enum s3_error reserve(struct io *io, struct context *context,
+                             struct memory_reservation *reservation, size_t bytes)
+{
+    bool is_small = reservation->queue == context->gateway->small_memory;
+    /* A request does not wait for a budget of which it holds a part (I330). */
+    if (context->is_admitted || context->upload.bytes > 0 || reservation->bytes > 0 ||
+        (is_small && context->documents.bytes > 0)) {
+        memory_reservation_resize(reservation, reservation->bytes + bytes);
+        return S3_OK;
+    }
+    uint64_t wait_s = is_small ? SMALL_WAIT_S_MAX : TRANSFER_WAIT_S_MAX;
+    if (memory_reserve(io, reservation, bytes, io_now_ns(io) + wait_s * IO_NS_PER_S) == OK)
+        return S3_OK;
+    return S3_FAIL_SAY(&context->failure, S3_SLOW_DOWN,
+                       "The server has no memory for more requests. Please reduce your request "
+                       "rate, or raise --memory or --body-memory.");
+}
+
+struct buf *reserved_buf(const struct context *context, size_t bytes)
+{
+    struct buf *buf = NULL;
+    enum err err = buf_pool_get(context->gateway->pool, bytes, &buf);
+    assert(err == OK); /* the pool has no limit of its own */
+    return buf;
+}
+
+/* --- documents --- */
+
+static struct memory_reservation *documents_of(struct context *context, enum flow_kind kind)
+{
+    struct memory_reservation *held =
+        context->inner != NULL ? &context->inner->documents : &context->documents;
+    if (held->bytes == 0)
+        *held = (struct memory_reservation){.queue = context->gateway->small_memory,
+                                            .flow = flow_of(context, kind)};
+    return held;
+}
+
+enum s3_error admit_listing(struct io *io, struct context *context, size_t bytes)
+{
+    struct memory_reservation *held = documents_of(context, FLOW_LISTINGS);
+    return bytes > held->bytes ? reserve(io, context, held, bytes - held->bytes) : S3_OK;
+}
+
+enum s3_error context_charge(struct io *io, struct context *context, size_t bytes)
+{
+    return reserve(io, context, documents_of(context, FLOW_DOCUMENTS), bytes);
+}
+
+enum s3_error context_buf(struct io *io, struct context *context, size_t bytes,
+                          struct buf **out_buf)
+{
+    bool is_pooled = bytes <= TRANSFER_PIECE_BYTES_MAX;
+    TRY(context_charge(io, context,
+                       is_pooled ? buffer_bytes(TRANSFER_PIECE_BYTES_MAX, bytes) : bytes));
+    *out_buf = reserved_buf(context, bytes);
+    return S3_OK;
+}
+
+/* --- uploads --- */
+
+size_t upload_piece_bytes(const struct context *context)
+{
+    return context->is_frugal ? PIECE_BYTES_FRUGAL : TRANSFER_PIECE_BYTES_MAX;
+}
+
+static size_t upload_bytes(const struct context *context, uint8_t storage_class, uint64_t bytes)
+{
+    if (bytes <= META_INLINE_BYTES_MAX)
+        return BUF_ALIGN_BYTES + INLINE_COPIES * bytes;
+    /* The block writer counts the only piece of a short body. */
+    size_t pieces = bytes > upload_piece_bytes(context) ? PIECES_HELD : 1;
+    return pieces * buffer_bytes(upload_piece_bytes(context), bytes) +
+           block_writer_memory_bytes(context->gateway->options.storage, storage_class, bytes,
+                                     context->is_frugal);
+}
+
+enum s3_error admit_upload(struct io *io, struct context *context, uint8_t storage_class,
+                           uint64_t bytes)
+{
+    struct memory_reservation *held = &context->upload;
+    struct memory_queue *transfers = context->gateway->transfer_memory;
+    struct memory_queue *queue =
+        context->is_admitted ? transfers : queue_for(context->gateway, bytes);
+    if (held->queue != queue) {
+        memory_reservation_deinit(held);
+        *held = (struct memory_reservation){.queue = queue, .flow = flow_of(context, FLOW_UPLOADS)};
+    }
+    /* A full window speeds up a few uploads. Many keep the drives busy without it. */
+    context->is_frugal = false;
+    context->is_frugal =
+        bytes > TRANSFER_PIECE_BYTES_MAX &&
+        (reserved_quarters(queue, 0) >= 1 ||
+         reserved_quarters(queue, upload_bytes(context, storage_class, bytes)) >= 2);
+    size_t needed = upload_bytes(context, storage_class, bytes);
+    if (needed > held->bytes)
+        TRY(reserve(io, context, held, needed - held->bytes));
+    context->is_admitted = queue == transfers;
+    return S3_OK;
+}
+
+/* --- downloads --- */
+
+static size_t download_piece_bytes(const struct memory_queue *queue)
+{
+    size_t quarters = reserved_quarters(queue, 0);
+    return quarters < 2   ? TRANSFER_PIECE_BYTES_MAX
+           : quarters < 3 ? PIECE_BYTES_FRUGAL
+                          : PIECE_BYTES_MIN;
+}
+
+enum s3_error admit_download(struct io *io, struct context *context, uint64_t bytes,
+                             struct download_memory *memory)
+{
+    assert(memory->reservation.bytes == 0);
+    struct memory_queue *queue = queue_for(context->gateway, bytes);
+    size_t piece_bytes = download_piece_bytes(queue);
+    size_t send_bytes = piece_bytes == TRANSFER_PIECE_BYTES_MAX ? piece_bytes / 2 : piece_bytes;
+    *memory = (struct download_memory){
+        .reservation = {.queue = queue, .flow = flow_of(context, FLOW_DOWNLOADS)},
+        .piece_bytes = piece_bytes,
+        .send_bytes = buffer_bytes(send_bytes, bytes),
+    };
+    return reserve(io, context, &memory->reservation,
+                   PIECES_HELD * buffer_bytes(piece_bytes, bytes) + memory->send_bytes);
+}
+
+void download_memory_adapt(struct download_memory *memory, bool has_read_ahead)
+{
+    memory->piece_bytes = download_piece_bytes(memory->reservation.queue);
+    size_t other_bytes = has_read_ahead ? TRANSFER_PIECE_BYTES_MAX : memory->piece_bytes;
+    memory_reservation_resize(&memory->reservation,
+                              memory->piece_bytes + other_bytes + memory->send_bytes);
+}

@@ -1,0 +1,35 @@
+/* Admission of requests to the gateway's body memory.
+ *
+ * A transfer waits once, before its first byte, for all the memory that it will need, and never
+ * fails for memory afterwards (I330). Documents and small objects have a budget of their own, so
+ * that they do not wait for long transfers. context_buf and context_charge use that one.
+ *
+ * The functions that wait return S3_SLOW_DOWN if the request's turn does not come in time. */
+#pragma once
+#include "context.h"
+
+enum { TRANSFER_PIECE_BYTES_MAX = 1 << 20 };
+
+/* Reserve, until the request ends, what writing `bytes` (UINT64_MAX: unknown) in this class needs.
+ * Sets context->is_frugal. */
+enum s3_error admit_upload(struct io *io, struct context *context, uint8_t storage_class,
+                           uint64_t bytes);
+/* How much of its body an admitted upload reads at once. */
+size_t upload_piece_bytes(const struct context *context);
+
+struct download_memory {
+    struct memory_reservation reservation;
+    size_t piece_bytes; /* to read at once; only pieces of the maximum size are read ahead */
+    size_t send_bytes;  /* the HTTP library's buffer, whose size follows from the first piece */
+};
+/* Reserve what reading `bytes` of an object needs. The caller ends the reservation. */
+enum s3_error admit_download(struct io *io, struct context *context, uint64_t bytes,
+                             struct download_memory *memory);
+/* Adapt the size of the next pieces to the load, after one has been sent. */
+void download_memory_adapt(struct download_memory *memory, bool has_read_ahead);
+
+/* Before a page is read: raise the request's memory for documents to `bytes`. */
+enum s3_error admit_listing(struct io *io, struct context *context, size_t bytes);
+
+/* A buffer that a reservation of the request covers. */
+struct buf *reserved_buf(const struct context *context, size_t bytes);

@@ -1,0 +1,200 @@
+/* See memory_queue.h. */
+#include "memory_queue.h"
+
+#include "base/mem.h"
+#include "runtime/sync.h"
+
+#include <pthread.h>
+
+enum { HELD_TO_FREE_RATIO = 4 };
+
+struct flow {
+    struct list_node node; /* in `turns` while it has waiters */
+    struct list waiters;
+    size_t held_bytes;
+};
+
+struct waiter {
+    struct list_node node;
+    struct io *io;
+    size_t bytes;
+    bool is_granted;
+    struct fiber_group notice; /* of the grant, which another reactor may send */
+};
+
+struct memory_queue {
+    size_t budget_bytes;
+    uint32_t waiters_max;
+    pthread_mutex_t mutex; /* guards what follows; the atomics can be read without it */
+    _Atomic size_t reserved_bytes;
+    _Atomic uint32_t waiting_count;
+    struct list turns; /* none of these flows is eligible while the mutex is free */
+    struct flow flows[MEMORY_FLOW_COUNT];
+};
+
+struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max)
+{
+    assert(budget_bytes > 0);
+    struct memory_queue *queue = mem_new(struct memory_queue);
+    queue->budget_bytes = budget_bytes;
+    queue->waiters_max = waiters_max;
+    int result = pthread_mutex_init(&queue->mutex, NULL);
+    assert(result == 0);
+    list_init(&queue->turns);
+    for (unsigned i = 0; i < MEMORY_FLOW_COUNT; i++)
+        list_init(&queue->flows[i].waiters);
+    return queue;
+}
+
+void memory_queue_free(struct memory_queue *queue)
+{
+    if (queue == NULL)
+        return;
+    assert(queue->reserved_bytes == 0);
+    assert(queue->waiting_count == 0);
+    pthread_mutex_destroy(&queue->mutex);
+    mem_free(queue);
+}
+
+static struct flow *flow_of(const struct memory_reservation *reservation)
+{
+    return &reservation->queue->flows[reservation->flow % MEMORY_FLOW_COUNT];
+}
+
+static size_t free_bytes(const struct memory_queue *queue)
+{
+    size_t reserved = queue->reserved_bytes;
+    return reserved < queue->budget_bytes ? queue->budget_bytes - reserved : 0;
+}
+
+static bool is_eligible(const struct memory_queue *queue, const struct flow *flow)
+{
+    return flow->held_bytes < HELD_TO_FREE_RATIO * free_bytes(queue);
+}
+
+static void account(struct memory_queue *queue, struct flow *flow, size_t released, size_t taken)
+{
+    assert(flow->held_bytes >= released);
+    flow->held_bytes = flow->held_bytes - released + taken;
+    queue->reserved_bytes = queue->reserved_bytes - released + taken;
+}
+
+static void enqueue(struct memory_queue *queue, struct flow *flow, struct waiter *waiter)
+{
+    fiber_group_init(&waiter->notice);
+    fiber_group_enter(&waiter->notice);
+    if (list_empty(&flow->waiters))
+        list_push_back(&queue->turns, &flow->node);
+    list_push_back(&flow->waiters, &waiter->node);
+    queue->waiting_count++;
+}
+
+static void dequeue(struct memory_queue *queue, struct flow *flow, struct waiter *waiter)
+{
+    list_remove(&flow->waiters, &waiter->node);
+    if (list_empty(&flow->waiters))
+        list_remove(&queue->turns, &flow->node);
+    queue->waiting_count--;
+}
+
+static struct flow *next_turn(const struct memory_queue *queue)
+{
+    LIST_EACH(struct flow, flow, &queue->turns, node)
+    {
+        if (is_eligible(queue, flow))
+            return flow;
+    }
+    return NULL;
+}
+
+static void notify(struct io *io, void *argument)
+{
+    struct waiter *waiter = argument;
+    fiber_group_leave(io, &waiter->notice);
+}
+
+static void serve_waiters(struct memory_queue *queue)
+{
+    for (struct flow *flow = next_turn(queue); flow != NULL; flow = next_turn(queue)) {
+        struct waiter *waiter = CONTAINER_OF(list_first(&flow->waiters), struct waiter, node);
+        list_remove(&queue->turns, &flow->node);
+        list_push_back(&queue->turns, &flow->node);
+        dequeue(queue, flow, waiter);
+        account(queue, flow, 0, waiter->bytes);
+        waiter->is_granted = true;
+        io_post(waiter->io, notify, waiter);
+    }
+}
+
+static enum err await_grant(struct io *io, struct memory_queue *queue, struct flow *flow,
+                            struct waiter *waiter, uint64_t deadline_ns)
+{
+    enum err err = signal_wait(io, &waiter->notice.ended, deadline_ns);
+    pthread_mutex_lock(&queue->mutex);
+    bool is_granted = waiter->is_granted;
+    if (!is_granted)
+        dequeue(queue, flow, waiter);
+    pthread_mutex_unlock(&queue->mutex);
+    assert(is_granted || err != OK);
+    if (!is_granted)
+        return err;
+    /* A grant that crossed the deadline is still on its way to this stack frame. */
+    fiber_group_wait(io, &waiter->notice);
+    return OK;
+}
+
+enum err memory_reserve(struct io *io, struct memory_reservation *reservation, size_t bytes,
+                        uint64_t deadline_ns)
+{
+    assert(reservation->bytes == 0);
+    struct memory_queue *queue = reservation->queue;
+    struct flow *flow = flow_of(reservation);
+    struct waiter waiter = {.io = io, .bytes = bytes};
+    pthread_mutex_lock(&queue->mutex);
+    assert(list_empty(&flow->waiters) || !is_eligible(queue, flow));
+    bool waits = !is_eligible(queue, flow);
+    bool is_refused = waits && flow->waiters.count >= queue->waiters_max;
+    if (!waits)
+        account(queue, flow, 0, bytes);
+    else if (!is_refused)
+        enqueue(queue, flow, &waiter);
+    pthread_mutex_unlock(&queue->mutex);
+    if (is_refused)
+        return FAIL(ERR_BUSY, "too many requests wait for memory");
+    if (waits)
+        TRY(await_grant(io, queue, flow, &waiter, deadline_ns));
+    reservation->bytes = bytes;
+    return OK;
+}
+
+void memory_reservation_resize(struct memory_reservation *reservation, size_t bytes)
+{
+    if (bytes == reservation->bytes)
+        return;
+    struct memory_queue *queue = reservation->queue;
+    pthread_mutex_lock(&queue->mutex);
+    account(queue, flow_of(reservation), reservation->bytes, bytes);
+    serve_waiters(queue);
+    pthread_mutex_unlock(&queue->mutex);
+    reservation->bytes = bytes;
+}
+
+void memory_reservation_deinit(struct memory_reservation *reservation)
+{
+    memory_reservation_resize(reservation, 0);
+}
+
+size_t memory_queue_budget_bytes(const struct memory_queue *queue)
+{
+    return queue->budget_bytes;
+}
+
+size_t memory_queue_reserved_bytes(const struct memory_queue *queue)
+{
+    return queue->reserved_bytes;
+}
+
+uint32_t memory_queue_waiting_count(const struct memory_queue *queue)
+{
+    return queue->waiting_count;
+}

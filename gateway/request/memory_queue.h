@@ -1,0 +1,43 @@
+/* A budget of memory that requests reserve before they use it, shared by all reactors.
+ *
+ * Each request belongs to a flow, such as the uploads of one user. A flow is served in order of
+ * arrival, and flows with waiting requests take turns. Turns alone would let a flow of long
+ * transfers keep everything, so a flow is also passed over while it holds four times as much as is
+ * free (the dynamic threshold of Choudhury and Hahne, 1998). One flow can thus use four fifths of
+ * the budget, and a newcomer is served at once from the rest.
+ *
+ * The size of a request does not affect its turn, so that small ones cannot starve it. The last
+ * grant can therefore exceed the budget. */
+#pragma once
+#include "runtime/io.h"
+
+/* Flows whose numbers are equal modulo this count are one flow. */
+enum { MEMORY_FLOW_COUNT = 1024 };
+
+struct memory_queue;
+
+/* `waiters_max` is per flow. */
+struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max);
+/* Every reservation has ended. */
+void memory_queue_free(struct memory_queue *queue);
+
+/* Set `queue` and `flow` while `bytes` is 0. */
+struct memory_reservation {
+    struct memory_queue *queue;
+    uint64_t flow;
+    size_t bytes;
+};
+
+/* Wait for the turn of an empty reservation, and give it `bytes`. The caller should hold no other,
+ * because requests that each hold a part of what they need would wait for each other.
+ * ERR_BUSY (too many wait), ERR_TIMEOUT, ERR_CANCELED: it stays empty. */
+enum err memory_reserve(struct io *io, struct memory_reservation *reservation, size_t bytes,
+                        uint64_t deadline_ns);
+/* Set the size at once, even beyond the budget: for work that has been admitted. */
+void memory_reservation_resize(struct memory_reservation *reservation, size_t bytes);
+/* Release all of it. It can be used again, and may be all zeros. */
+void memory_reservation_deinit(struct memory_reservation *reservation);
+
+size_t memory_queue_budget_bytes(const struct memory_queue *queue);
+size_t memory_queue_reserved_bytes(const struct memory_queue *queue);
+uint32_t memory_queue_waiting_count(const struct memory_queue *queue);

@@ -1,5 +1,6 @@
 # From the lowest layer to the highest.
 add_subdirectory(command)
+add_subdirectory(host)
 add_subdirectory(terminal)
 add_subdirectory(offline)
 add_subdirectory(admin)
@@ -13,7 +14,7 @@ add_executable(shale
     server_command.c kms_flags.c spare_memory.c stopped_drives.c vacant.c
     import_record.c startup_import.c
     recover_command.c webhdfs_listener.c website_listener.c extra_listeners.c sign_in_flags.c)
-target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_import cli_terminal
+target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_host cli_import cli_terminal
     offline node_admin gateway_webhdfs
     gateway_gcs
     cli_controller

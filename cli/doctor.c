@@ -21,7 +21,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/sysinfo.h>
 #include <sys/timex.h>
 #include <sys/uio.h>
 #include <sys/utsname.h>
@@ -103,7 +102,7 @@ static void look_at_kernel(struct doctor *doctor)
 
 static void look_at_io(struct doctor *doctor)
 {
-    struct runtime_options options = {.reactor_count = doctor->options->reactor_count,
+    struct runtime_options options = {.reactor_count = doctor->options->resources.reactor_count,
                                       .io_way = doctor->options->io_way};
     struct runtime *runtime = NULL;
     enum err err = runtime_new(&options, &runtime);
@@ -114,18 +113,16 @@ static void look_at_io(struct doctor *doctor)
 
 static void look_at_memory(struct doctor *doctor)
 {
-    struct sysinfo info;
+    const struct resource_plan *plan = &doctor->options->resources;
     char size[TABLE_SIZE_BYTES];
-    if (sysinfo(&info) != 0)
-        return;
-    uint64_t total = (uint64_t)info.totalram * info.mem_unit;
-    uint64_t asked = (doctor->options->body_budget_mib + doctor->options->cache_mib) << 20;
-    if (asked > total / 2)
-        note(doctor, SLOW, "memory",
-             "%s: --body-memory and --cache-memory together exceed half of it",
-             table_size(total, size));
+    char budget[TABLE_SIZE_BYTES];
+    const char *total = table_size(plan->host.memory_bytes, size);
+    const char *source = plan->host.is_memory_limited ? " (control group)" : "";
+    if (plan->warning != NULL)
+        note(doctor, SLOW, "memory", "%s%s: %s", total, source, plan->warning);
     else
-        note(doctor, GOOD, "memory", "%s", table_size(total, size));
+        note(doctor, GOOD, "memory", "%s%s; the server uses up to %s", total, source,
+             table_size(plan->memory_bytes, budget));
 }
 
 static void look_at_mappings(struct doctor *doctor)
@@ -137,11 +134,11 @@ static void look_at_mappings(struct doctor *doctor)
     bool known = fscanf(file, "%lu", &count) == 1;
     (void)fclose(file); /* nothing was written */
     if (known && count <= MAP_COUNT_DEFAULT &&
-        doctor->options->reactor_count > REACTORS_BY_DEFAULT_MAX)
+        doctor->options->resource_settings.reactor_count > REACTORS_BY_DEFAULT_MAX)
         note(doctor, SLOW, "mappings",
              "%u reactors share %lu memory mappings, which limits concurrent requests; raise "
              "vm.max_map_count to 262144",
-             doctor->options->reactor_count, count);
+             doctor->options->resource_settings.reactor_count, count);
 }
 
 static void look_at_clock(struct doctor *doctor)

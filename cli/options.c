@@ -617,12 +617,20 @@ const struct flag server_flags[] = {
      .help = "How long a host uses a named key before it needs the master key again."},
 
     {.heading = "Resources"},
+    {.name = "memory",
+     .value = "MIB",
+     FIELD(resource_settings.memory_mib),
+     .min = RESOURCE_MEMORY_MIB_MIN,
+     .max = 1 << 24,
+     .default_text = "the container's limit, or half of the machine's memory",
+     .help = "Memory of the process, in MiB. The sizes of buffers and caches and the numbers of "
+             "reactors and connections follow from it."},
     {.name = "reactors",
      .value = "N",
-     FIELD(reactor_count),
+     FIELD(resource_settings.reactor_count),
      .min = 1,
-     .max = 64,
-     .default_text = "one per processor",
+     .max = RESOURCE_REACTORS_MAX,
+     .default_text = "one per usable processor, and at most one per 64 MiB of --memory",
      .help = "Number of event loop threads."},
     {.name = "io",
      .value = "METHOD",
@@ -634,18 +642,18 @@ const struct flag server_flags[] = {
     {.name = "body-memory",
      .scope = GATEWAY | META,
      .value = "MIB",
-     FIELD(body_budget_mib),
+     FIELD(resource_settings.body_mib),
      .min = 32,
      .max = 1 << 20,
-     .default_text = "256",
-     .help = "Memory for request and response bodies in flight, in MiB."},
+     .default_text = "a quarter of --memory, or half on a gateway",
+     .help = "Memory for request and response bodies in flight and their parity, in MiB."},
     {.name = "cache-memory",
      .scope = STORAGE | META,
      .value = "MIB",
-     FIELD(cache_mib),
+     FIELD(resource_settings.cache_mib),
      .min = 32,
      .max = 1 << 20,
-     .default_text = "128, plus 16 per drive",
+     .default_text = "about an eighth of --memory",
      .help = "Memory for caching metadata and small objects, in MiB."},
     {.name = "raft-segment-size",
      .scope = META,
@@ -973,5 +981,7 @@ enum err server_options_complete(struct server_options *options, const struct co
     TRY(kms_flags_check(&options->kms, line->command));
     take_kms_secrets(&options->kms);
     share_console_port(options);
+    options->resources = resource_plan_make(host_limits_detect(), options->resource_settings,
+                                            options->directory_count > 0);
     return check_cluster(options, line->command);
 }

@@ -10,6 +10,7 @@
 #include "gateway/sign_in_options.h"
 #include "node/credentials.h"
 #include "node/pack_options.h"
+#include "resource_plan.h"
 #include "runtime/runtime.h"
 #include "storaged/server.h"
 #include <jansson.h>
@@ -65,10 +66,9 @@ struct server_options {
     bool abandon_seal_key;
     bool hold_upgrade;
     bool auto_recover;
-    uint32_t reactor_count; /* 0 = one per processor */
+    struct resource_settings resource_settings;
+    struct resource_plan resources;
     enum io_way io_way;
-    uint64_t body_budget_mib;
-    uint64_t cache_mib; /* 0: by the number of drives */
     uint32_t rebalance_delay_s;
     struct pack_options pack;
     uint64_t raft_segment_mib;       /* 0: the default */

@@ -9,7 +9,6 @@
 #include "node/credentials.h"
 
 #include <inttypes.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -37,14 +36,6 @@ static void answer(void *context, enum log_level level, const char *line)
         log_to_standard_error(context, level, line);
 }
 
-static uint32_t reactor_count(const struct server_options *options)
-{
-    cpu_set_t set;
-    if (options->reactor_count > 0 || sched_getaffinity(0, sizeof set, &set) != 0)
-        return options->reactor_count;
-    return (uint32_t)CPU_COUNT(&set);
-}
-
 uint32_t preflight_drive_files(const struct server_options *options)
 {
     return FILES_OF_DRIVE * options->directory_count;
@@ -55,7 +46,8 @@ static enum err raise_file_limit(const struct server_options *options)
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
         return OK;
-    uint64_t needed = FILES_OF_PROCESS + (uint64_t)FILES_OF_REACTOR * reactor_count(options) +
+    uint64_t needed = FILES_OF_PROCESS +
+                      (uint64_t)FILES_OF_REACTOR * options->resources.reactor_count +
                       preflight_drive_files(options);
     if (limit.rlim_max < needed) {
         log_error("server: the open file limit is %" PRIu64 ", but at least %" PRIu64

@@ -44,8 +44,6 @@ enum {
     REMOVED_DRAIN_SECONDS_MAX = 120, /* the cluster waits for 180 s */
     FENCE_POLL_MS = 200,
     DESCRIPTORS_KEPT_MAX = 8192,
-    CACHE_MIB = 128,
-    CACHE_MIB_PER_DRIVE = 16, /* for its index */
 };
 
 struct server {
@@ -63,7 +61,7 @@ struct server {
     struct node *node; /* that the S3 listener serves */
     struct extra_listeners extras;
     struct gauge *fibers;
-    struct gauge *pool_used;
+    struct gauge *pool_used, *pool_reserved, *pool_waiting;
     struct gauge *active;
     sigset_t signals; /* read from signal_fd */
     int signal_fd;
@@ -106,6 +104,9 @@ static void collect(void *context)
     if (server->admin.node != NULL) {
         struct gateway *gateway = node_gateway(server->admin.node);
         gauge_set(server->pool_used, (int64_t)gateway_body_bytes(gateway));
+        struct gateway_memory memory = gateway_memory(gateway);
+        gauge_set(server->pool_reserved, (int64_t)memory.reserved_bytes);
+        gauge_set(server->pool_waiting, memory.waiting_count);
         gauge_set(server->active, gateway_active(gateway));
     }
 }
@@ -116,6 +117,10 @@ static void register_metrics(struct server *server)
         metrics_gauge(server->metrics, "shale_fibers", NULL, "Number of running fibers.");
     server->pool_used = metrics_gauge(server->metrics, "shale_pool_used_bytes", NULL,
                                       "Bytes of request and response bodies in memory.");
+    server->pool_reserved = metrics_gauge(server->metrics, "shale_pool_reserved_bytes", NULL,
+                                          "Bytes of body memory that requests have reserved.");
+    server->pool_waiting = metrics_gauge(server->metrics, "shale_pool_waiting_requests", NULL,
+                                         "Requests that wait for body memory.");
     server->active = metrics_gauge(server->metrics, "shale_s3_requests_active", NULL,
                                    "S3 requests in progress.");
     for (uint32_t role = 1; role < HOST_ROLES_ALL; role <<= 1) {
@@ -224,6 +229,7 @@ static struct http_options s3_options(const struct server *server, struct proxy_
         .name = "s3",
         .tls_certificate_path = server->options->tls_cert,
         .tls_key_path = server->options->tls_key,
+        .connections_max = server->options->resources.connections_max,
         .connections_per_source_max = server->options->source_connections_max,
         .proxies = &server->options->proxies,
         .descriptors_kept = server->descriptors_kept,
@@ -358,7 +364,8 @@ static enum err run_node(struct io *io, struct server *server, const struct http
                .default_ownership = options->default_ownership,
                .cors_origins = options->cors_origins,
                .cors_origin_count = options->cors_origin_count},
-        .body_budget_bytes = options->body_budget_mib << 20,
+        .body_budget_bytes = options->resources.body_bytes,
+        .peer_buffer_bytes = options->resources.peer_buffer_bytes,
         .log_segment_bytes = options->raft_segment_mib << 20,
         .day_ms = options->lifecycle_day_s * 1000,
         .sign_in = &options->sign_in,
@@ -485,7 +492,7 @@ static void note_errors(void *context, enum log_level level, const char *line)
 static void run(struct server *server)
 {
     const struct server_options *options = server->options;
-    struct runtime_options runtime_options = {.reactor_count = options->reactor_count,
+    struct runtime_options runtime_options = {.reactor_count = options->resources.reactor_count,
                                               .io_way = options->io_way};
     places_examine(options->directories, options->directory_count, server->unfit);
     log_set_sink(note_errors, server);
@@ -525,10 +532,15 @@ static void share_descriptors(struct server *server)
              (uint64_t)limit.rlim_cur, server->descriptors_kept);
 }
 
-static size_t cache_bytes(const struct server_options *options)
+static void log_resources(const struct resource_plan *plan)
 {
-    size_t usual_mib = CACHE_MIB + (size_t)CACHE_MIB_PER_DRIVE * options->directory_count;
-    return (options->cache_mib != 0 ? options->cache_mib : usual_mib) << 20;
+    log_info("server: resources reactors=%" PRIu32 " memory_mib=%" PRIu64 " body_mib=%" PRIu64
+             " cache_mib=%" PRIu64,
+             plan->reactor_count, plan->memory_bytes >> 20, plan->body_bytes >> 20,
+             plan->cache_bytes >> 20);
+    if (plan->warning != NULL)
+        log_warn("server: the available memory may not suffice: %s available_mib=%" PRIu64,
+                 plan->warning, plan->host.memory_bytes >> 20);
 }
 
 int server_main(const struct server_options *options)
@@ -546,6 +558,8 @@ int server_main(const struct server_options *options)
         return 1;
     }
     share_descriptors(&server);
+    log_resources(&options->resources);
+    spare_memory_limit(options->resources.memory_bytes);
     bool uses_tls = options->tls_cert != NULL || options->admin_tls_cert != NULL ||
                     options->website_tls_cert != NULL;
     server.signal_fd = signals_to_descriptor(uses_tls, &server.signals);
@@ -553,7 +567,8 @@ int server_main(const struct server_options *options)
         fprintf(stderr, "shale: cannot start: signalfd failed\n");
         return 1;
     }
-    server.kv = kv_provider_rocks_new(cache_bytes(options));
+    server.kv = kv_provider_rocks_new(options->resources.cache_bytes);
+    server.kv->write_buffer_bytes = options->resources.write_buffer_bytes;
     run(&server);
     kv_provider_rocks_free(server.kv);
     close(server.signal_fd);

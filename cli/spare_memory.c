@@ -19,6 +19,8 @@ enum { TRIMS_AFTER_WORK = 3 };
  * times the processor time that the last trim took. */
 enum { BUSY_PAUSE_FACTOR = 200 };
 
+enum { SMALL_BUDGET_BYTES_MAX = 1 << 30, BYTES_PER_HEAP = 128 << 20, HEAP_BLOCK_SHARE = 256 };
+
 struct spare_memory {
     struct gateway *gateway;
     struct lane *lane;
@@ -74,6 +76,19 @@ static enum err watch(struct io *io, struct task *task)
 
 static const struct task_type TRIM_TASK =
     TASK("memory-trim", watch, LOOK_NS / IO_NS_PER_MS, .delay_ms = LOOK_NS / IO_NS_PER_MS);
+
+/* By default glibc has eight heaps per processor of the machine, each of which keeps its own peak,
+ * and it comes to put blocks of up to 32 MiB into them (mallopt(3)). */
+void spare_memory_limit(uint64_t budget_bytes)
+{
+    if (budget_bytes > SMALL_BUDGET_BYTES_MAX)
+        return;
+    int block_bytes_max = (int)(budget_bytes / HEAP_BLOCK_SHARE);
+    /* Another allocator may ignore these. */
+    (void)mallopt(M_ARENA_MAX, (int)(budget_bytes / BYTES_PER_HEAP));
+    (void)mallopt(M_MMAP_THRESHOLD, block_bytes_max);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * block_bytes_max);
+}
 
 enum err spare_memory_start(struct io *io, struct gateway *gateway, struct spare_memory **out_spare)
 {

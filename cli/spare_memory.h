@@ -8,6 +8,9 @@
 
 struct spare_memory;
 
+/* Make the allocator keep less free memory if the budget is small. Call it before threads start. */
+void spare_memory_limit(uint64_t budget_bytes);
+
 /* On reactor 0. `gateway` outlives it. ERR_BUSY: no thread to be had. */
 enum err spare_memory_start(struct io *io, struct gateway *gateway,
                             struct spare_memory **out_spare);

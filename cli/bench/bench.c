@@ -5,10 +5,10 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "bench_private.h"
+#include "host_limits.h"
 #include "runtime/runtime.h"
 #include "runtime/sync.h"
 
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -415,8 +415,7 @@ static enum err complete_settings(struct bench *bench, const struct command_line
 
 static uint64_t half_of_the_processors(void)
 {
-    cpu_set_t set;
-    int count = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
+    uint32_t count = host_limits_detect().processor_count;
     return count < 2 ? 1 : (uint64_t)count / 2;
 }
 

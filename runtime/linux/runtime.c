@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "reactor.h"
 #include <assert.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,14 +11,6 @@
 
 /* How long runtime_run waits for abandoned operations of a device that does not answer. */
 #define ABANDONED_WAIT_NS IO_DEFAULT_TIMEOUT_NS
-
-static unsigned usable_processors(void)
-{
-    cpu_set_t set;
-    CPU_ZERO(&set);
-    int count = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
-    return count > REACTORS_MAX ? REACTORS_MAX : (unsigned)count;
-}
 
 /* --- when has all work ended --- */
 
@@ -192,7 +183,7 @@ static enum err make_reactors_by(struct runtime *runtime, enum io_way way)
 enum err runtime_new(const struct runtime_options *options, struct runtime **out_runtime)
 {
     assert(options->reactor_count <= REACTORS_MAX);
-    unsigned count = options->reactor_count > 0 ? options->reactor_count : usable_processors();
+    unsigned count = options->reactor_count > 0 ? options->reactor_count : 1;
     AUTO(runtime)
     runtime = mem_alloc(sizeof(struct runtime) + count * sizeof(struct reactor));
     runtime->reactor_count = count;

@@ -49,7 +49,8 @@ def main() -> int:
     seconds = 60 * options.minutes
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="shale-memory-")))
-        server = Server([folder / f"d{number}" for number in range(options.drives)], folder / "log").start()
+        drives = [folder / f"d{number}" for number in range(options.drives)]
+        server = Server(drives, folder / "log", ["--cache-memory", "176"]).start()
         stack.callback(server.kill9)
         mixed = {"operations": "mixed", "connections": 8, "seconds": seconds}
         loads = [

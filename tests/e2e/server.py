@@ -94,6 +94,8 @@ class Server:
         environment = {n: v for n, v in os.environ.items() if not n.startswith("SHALE_")}
         if self.small_segments and self.role in ("server", "meta") and not any(map(LoopDisk.holds, self.directories)):
             environment |= SMALL_SEGMENTS
+        if reactors := os.environ.get("SHALE_E2E_REACTORS"):  # as on a host with that many processors
+            environment["SHALE_REACTORS"] = reactors
         environment |= {"SHALE_ROOT_USER": ACCESS_KEY, "SHALE_ROOT_PASSWORD": SECRET_KEY} | self.environment
         out_path = self.log_path.with_suffix(".out")
         with open(self.log_path, "ab") as log, open(out_path, "wb") as out:

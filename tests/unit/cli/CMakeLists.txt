@@ -1,6 +1,7 @@
 shale_unit_test(command USES base cli_command)
 shale_unit_test(expand USES base cli_terminal)
 shale_unit_test(history USES base cli_import)
+shale_unit_test(host_limits USES base cli_host)
 shale_unit_test(minio_drives USES base cli_minio_drives PkgConfig::ISAL)
 target_compile_definitions(test_minio_drives PRIVATE
     SAMPLE="${PROJECT_SOURCE_DIR}/tests/e2e/minio_sample.tar.gz")

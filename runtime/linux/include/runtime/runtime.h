@@ -12,7 +12,7 @@ enum io_way {
 };
 
 struct runtime_options {
-    unsigned reactor_count; /* 1..64; 0 = one per usable processor */
+    unsigned reactor_count; /* 1..64; 0 = 1 */
     enum io_way io_way;
 };
 

@@ -34,8 +34,10 @@ void kv_close(struct kv *kv)
     if (kv == NULL)
         return;
     assert(atomic_load(&kv->users) == 0);
-    if (kv->sharing != NULL)
+    if (kv->sharing != NULL) {
         atomic_fetch_sub(&kv->sharing->open_count, 1);
+        atomic_fetch_sub(&kv->sharing->unflushed_bytes, kv_unflushed_bytes(kv));
+    }
     gaps_free(kv->gaps);
     kv->operations->close(kv);
 }
@@ -122,6 +124,8 @@ enum err kv_write(struct lane *lane, struct kv *kv, struct kv_batch *batch)
     enum err err = front_note(kv, kv->operations->write(kv, batch));
     gaps_write_end(kv->gaps);
     TRY(err);
+    if (kv->sharing != NULL)
+        atomic_fetch_add(&kv->sharing->unflushed_bytes, batch->bytes);
     atomic_fetch_add(&kv->unflushed_bytes, batch->bytes);
     for (struct slice keys = bytes_slice(&cuts); keys.bytes > 0;)
         front_look_at_cut(kv, gaps_take_key(&keys));
@@ -146,6 +150,8 @@ enum err kv_flush(struct lane *lane, struct kv *kv)
     uint64_t before_bytes = atomic_load(&kv->unflushed_bytes);
     TRY(front_note(kv, kv->operations->flush(kv)));
     atomic_fetch_sub(&kv->unflushed_bytes, before_bytes);
+    if (kv->sharing != NULL)
+        atomic_fetch_sub(&kv->sharing->unflushed_bytes, before_bytes);
     return OK;
 }
 
@@ -166,6 +172,11 @@ uint64_t kv_write_buffer_share(const struct kv *kv, uint64_t bytes_max)
     if (kv->sharing == NULL)
         return bytes_max;
     uint64_t share = kv->sharing->write_buffer_bytes / atomic_load(&kv->sharing->open_count);
+    /* Of many key ranges few are busy, so a store may also take half of what the others leave. */
+    uint64_t room = kv->sharing->write_buffer_bytes + kv_unflushed_bytes(kv);
+    uint64_t used = atomic_load(&kv->sharing->unflushed_bytes);
+    if (room > used + 2 * share)
+        share = (room - used) / 2;
     if (share < WRITE_BUFFER_BYTES_MIN)
         return WRITE_BUFFER_BYTES_MIN;
     return share < bytes_max ? share : bytes_max;

@@ -53,7 +53,7 @@ struct kv_provider {
     /* Copy a closed store, replacing any at `to`. NULL: a store is the files of its directory. */
     enum err (*copy)(struct kv_provider *provider, const char *from, const char *to);
     size_t write_buffer_bytes; /* that its stores share (kv_write_buffer_share); 0 = no limit */
-    _Atomic uint32_t open_count;
+    _Atomic uint64_t open_count, unflushed_bytes;
 };
 /* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.
  * ERR_CORRUPT names the damaged file in the log. */

@@ -13,7 +13,7 @@ static struct kv *open_store(struct kv_provider *provider, const char *path)
     return kv;
 }
 
-static void put_rows(struct kv *kv, uint32_t count, size_t value_bytes, uint8_t filling)
+static void write_rows(struct kv *kv, uint32_t count, size_t value_bytes, uint8_t filling)
 {
     static uint8_t value[BLOB_BYTES];
     memset(value, filling, sizeof value);
@@ -23,6 +23,11 @@ static void put_rows(struct kv *kv, uint32_t count, size_t value_bytes, uint8_t 
         kv_batch_put(batch, slice_of(&key, sizeof key), slice_of(value, value_bytes));
     }
     assert_int_equal(kv_write(the_lane(), kv, batch), OK);
+}
+
+static void put_rows(struct kv *kv, uint32_t count, size_t value_bytes, uint8_t filling)
+{
+    write_rows(kv, count, value_bytes, filling);
     assert_int_equal(kv_flush(the_lane(), kv), OK);
 }
 
@@ -72,6 +77,32 @@ static void stores_together_keep_no_more_than_the_cache_holds(void **state)
     kv_provider_rocks_free(provider);
 }
 
+static void busy_stores_share_the_write_buffers(void **state)
+{
+    (void)state;
+    enum { STORES = 4, BUDGET_BYTES = 4 << 20, ROWS = BUDGET_BYTES / STORES / BLOB_BYTES };
+    struct kv_provider *provider = kv_provider_rocks_new(1 << 20);
+    provider->write_buffer_bytes = BUDGET_BYTES;
+    char *directories[STORES];
+    struct kv *stores[STORES];
+    for (unsigned i = 0; i < STORES; i++) {
+        directories[i] = directory_new();
+        stores[i] = open_store(provider, directories[i]);
+        write_rows(stores[i], ROWS, BLOB_BYTES, 1);
+    }
+    assert_int_equal(kv_write_buffer_share(stores[0], UINT64_MAX), BUDGET_BYTES / STORES);
+    assert_int_equal(kv_flush(the_lane(), stores[1]), OK);
+    assert_int_equal(kv_flush(the_lane(), stores[2]), OK);
+    kv_close(TAKE(stores[3]));
+    assert_int_equal(kv_write_buffer_share(stores[0], UINT64_MAX), BUDGET_BYTES / 2);
+    assert_int_equal(kv_write_buffer_share(stores[0], 1 << 20), 1 << 20);
+    for (unsigned i = 0; i < STORES; i++) {
+        kv_close(stores[i]);
+        directory_remove(directories[i]);
+    }
+    kv_provider_rocks_free(provider);
+}
+
 static uint64_t bytes_read_by_this_thread(void)
 {
     char line[64];
@@ -108,6 +139,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(stores_together_keep_no_more_than_the_cache_holds),
+        cmocka_unit_test(busy_stores_share_the_write_buffers),
         cmocka_unit_test(a_lookup_reads_little_when_not_even_the_filters_fit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -645,7 +645,7 @@ const struct flag server_flags[] = {
      FIELD(resource_settings.body_mib),
      .min = 32,
      .max = 1 << 20,
-     .default_text = "a quarter of --memory, or half on a gateway",
+     .default_text = "a quarter to a half of --memory",
      .help = "Memory for request and response bodies in flight and their parity, in MiB."},
     {.name = "cache-memory",
      .scope = STORAGE | META,
@@ -981,7 +981,6 @@ enum err server_options_complete(struct server_options *options, const struct co
     TRY(kms_flags_check(&options->kms, line->command));
     take_kms_secrets(&options->kms);
     share_console_port(options);
-    options->resources = resource_plan_make(host_limits_detect(), options->resource_settings,
-                                            options->directory_count > 0);
+    options->resources = resource_plan_make(host_limits_detect(), options->resource_settings);
     return check_cluster(options, line->command);
 }

@@ -39,8 +39,7 @@ static const char *warning_for(const struct resource_plan *plan, struct resource
     return NULL;
 }
 
-struct resource_plan resource_plan_make(struct host_limits host, struct resource_settings settings,
-                                        bool has_drives)
+struct resource_plan resource_plan_make(struct host_limits host, struct resource_settings settings)
 {
     /* A container's limit is meant for this process, whereas a machine is shared with others. */
     uint64_t offered = host.is_memory_limited ? host.memory_bytes : host.memory_bytes / 2;
@@ -52,9 +51,9 @@ struct resource_plan resource_plan_make(struct host_limits host, struct resource
     struct resource_plan plan = {
         .host = host,
         .memory_bytes = bytes,
-        .body_bytes = setting_or(settings.body_mib * MIB, bytes / (has_drives ? 4 : 2)),
-        .cache_bytes =
-            setting_or(settings.cache_mib * MIB, has_drives ? (bytes - PROGRAM_BYTES) / 8 : 0),
+        .body_bytes =
+            setting_or(settings.body_mib * MIB, clamp(bytes / 2 - PROGRAM_BYTES, bytes / 4, bytes)),
+        .cache_bytes = setting_or(settings.cache_mib * MIB, (bytes - PROGRAM_BYTES) / 8),
         .write_buffer_bytes = (bytes - PROGRAM_BYTES) / 16,
         .peer_buffer_bytes = clamp(bytes / 32, PEER_BUFFER_BYTES_MIN, UINT64_MAX),
         .reactor_count = (uint32_t)reactors,

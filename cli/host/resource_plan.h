@@ -22,5 +22,4 @@ struct resource_plan {
     const char *warning;      /* why the plan may not fit the host, or NULL */
 };
 
-struct resource_plan resource_plan_make(struct host_limits host, struct resource_settings settings,
-                                        bool has_drives);
+struct resource_plan resource_plan_make(struct host_limits host, struct resource_settings settings);

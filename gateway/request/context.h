@@ -209,7 +209,7 @@ enum s3_error context_require_feature(struct io *io, struct context *context, en
                                       const char *what);
 
 /* Reserve memory for a document until the inner request ends, or without one, the exchange. Only
- * the first call waits for its turn (admission.h), so it must cover most of the need. S3_SLOW_DOWN. */
+ * the first call waits for its turn (admission.h), so it must be the largest. S3_SLOW_DOWN. */
 enum s3_error context_charge(struct io *io, struct context *context, size_t bytes);
 /* The same, with a buffer of that size. */
 enum s3_error context_buf(struct io *io, struct context *context, size_t bytes,

@@ -75,8 +75,8 @@ enum err shard_append(struct io *io, struct shard *shard, struct buf *buf, size_
  * stored if they fit the cells, so that a later change of the bytes in memory is detected. */
 enum err shard_append_summed(struct io *io, struct shard *shard, struct io_part part,
                              const uint32_t *cell_crcs);
-/* Write the units that were collected without waiting for a full chunk, and wait until their buffers
- * are released. They need not be durable yet. */
+/* Write the units that were collected without waiting for a full chunk, and wait until their
+ * buffers are released. They need not be durable yet. */
 enum err shard_flush(struct io *io, struct shard *shard);
 /* No more payload: start the last write. */
 enum err shard_finish(struct io *io, struct shard *shard, uint32_t block_bytes);

@@ -48,7 +48,7 @@ def test_the_limits_of_a_container_size_the_server(new_server, tmp_path):
     assert "reactors=1 memory_mib=256 body_mib=64 cache_mib=24" in server.start().log()
     assert "may not suffice" not in server.log()
     server.flags += ["--memory", "512", "--cache-memory", "40"]
-    assert "reactors=1 memory_mib=512 body_mib=128 cache_mib=40" in server.restart().log()
+    assert "reactors=1 memory_mib=512 body_mib=192 cache_mib=40" in server.restart().log()
     assert "--memory exceeds it available_mib=256" in server.log()
 
 

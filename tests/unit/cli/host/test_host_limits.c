@@ -128,17 +128,17 @@ static void the_plan_follows_the_host_and_the_settings(void **state)
         bool warns;
     } cases[] = {
         {{256 * MIB, true, 64}, {0}, {256, 64, 24, 4}, false},
-        {{8192 * MIB, false, 4}, {0}, {4096, 1024, 504, 4}, false},
-        {{65536 * MIB, false, 96}, {0}, {32768, 8192, 4088, 64}, false},
-        {{8192 * MIB, true, 4}, {512, 0, 0, 0}, {512, 128, 56, 4}, false},
+        {{8192 * MIB, false, 4}, {0}, {4096, 1984, 504, 4}, false},
+        {{65536 * MIB, false, 96}, {0}, {32768, 16320, 4088, 64}, false},
+        {{8192 * MIB, true, 4}, {512, 0, 0, 0}, {512, 192, 56, 4}, false},
         {{256 * MIB, true, 2}, {0, 40, 50, 32}, {256, 40, 50, 32}, false},
         {{64 * MIB, true, 1}, {0}, {128, 32, 8, 1}, true},
-        {{256 * MIB, true, 2}, {512, 0, 0, 0}, {512, 128, 56, 2}, true},
+        {{256 * MIB, true, 2}, {512, 0, 0, 0}, {512, 192, 56, 2}, true},
         {{256 * MIB, true, 2}, {0, 256, 0, 0}, {256, 256, 24, 2}, true},
         {{8192 * MIB, false, 2}, {256, 0, 256, 0}, {256, 64, 256, 2}, true},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct resource_plan plan = resource_plan_make(cases[i].host, cases[i].settings, true);
+        struct resource_plan plan = resource_plan_make(cases[i].host, cases[i].settings);
         assert_int_equal(plan.memory_bytes, cases[i].expected.memory_mib * MIB);
         assert_int_equal(plan.body_bytes, cases[i].expected.body_mib * MIB);
         assert_int_equal(plan.cache_bytes, cases[i].expected.cache_mib * MIB);

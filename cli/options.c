@@ -651,7 +651,7 @@ const struct flag server_flags[] = {
      .scope = STORAGE | META,
      .value = "MIB",
      FIELD(resource_settings.cache_mib),
-     .min = 32,
+     .min = 8,
      .max = 1 << 20,
      .default_text = "about an eighth of --memory",
      .help = "Memory for caching metadata and small objects, in MiB."},
@@ -695,7 +695,7 @@ const struct flag server_flags[] = {
      FIELD(source_connections_max),
      .min = 1,
      .max = 1 << 20,
-     .default_text = "512",
+     .default_text = "512, or three quarters of the connections that --memory allows",
      .help = "Maximum connections per client address and reactor. Behind a trusted proxy, it "
              "limits each client's concurrent requests instead."},
 

@@ -219,6 +219,16 @@ static void wait_for_signal(struct io *io, struct server *server, struct http_se
     log_info("server: stopping");
 }
 
+/* By default, one address cannot take all the connections of a small server. */
+static uint32_t source_connections_max(const struct server_options *options)
+{
+    if (options->source_connections_max != 0)
+        return options->source_connections_max;
+    uint32_t share = options->resources.connections_max - options->resources.connections_max / 4;
+    return share < HTTP_CONNECTIONS_PER_SOURCE_DEFAULT ? share
+                                                       : HTTP_CONNECTIONS_PER_SOURCE_DEFAULT;
+}
+
 static struct http_options s3_options(const struct server *server, struct proxy_filter *filter)
 {
     return (struct http_options){
@@ -230,7 +240,7 @@ static struct http_options s3_options(const struct server *server, struct proxy_
         .tls_certificate_path = server->options->tls_cert,
         .tls_key_path = server->options->tls_key,
         .connections_max = server->options->resources.connections_max,
-        .connections_per_source_max = server->options->source_connections_max,
+        .connections_per_source_max = source_connections_max(server->options),
         .proxies = &server->options->proxies,
         .descriptors_kept = server->descriptors_kept,
     };
@@ -269,11 +279,9 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
 {
     if (!host_roles_include(server->options->roles, HOST_ROLE_GATEWAY))
         return serve_without_s3(io, server, node, admin);
-    uint32_t per_source = server->options->source_connections_max;
     struct proxy_filter_options filter_options = {
         .proxies = &server->options->proxies,
-        .requests_per_source_max =
-            per_source != 0 ? per_source : HTTP_CONNECTIONS_PER_SOURCE_DEFAULT,
+        .requests_per_source_max = source_connections_max(server->options),
         .handler = serve_client,
         .context = server,
     };

@@ -2,6 +2,7 @@
 #include "gateway/gateway.h"
 
 #include "access.h"
+#include "admission.h"
 #include "base/mem.h"
 #include "bucket_lifecycle.h"
 #include "context_events.h"
@@ -29,6 +30,7 @@ enum {
     REQUESTS_MAX_DEFAULT = 1000,
     QUEUE_SHARE = 4, /* for each that runs, so many may wait */
     SMALL_MEMORY_SHARE = 4,
+    WAITERS_MIN = 256, /* per flow, and one more for each MiB */
     FREE_BUFFER_SHARE = 8,
 };
 #define QUEUE_NS_MAX (10 * IO_NS_PER_S)
@@ -38,11 +40,14 @@ static void divide_memory(struct io *io, struct gateway *gateway)
 {
     size_t bytes = gateway->options.body_budget_bytes;
     size_t small_bytes = bytes / SMALL_MEMORY_SHARE;
-    /* Waiting requests keep their slots, of which one flow must not take all. */
+    /* Waiting requests keep their slots and connections, of which one flow must not take all. */
     uint32_t waiters_max = gateway->options.requests_max * io_reactor_count(io) / 2;
+    if (waiters_max > WAITERS_MIN + (bytes >> 20))
+        waiters_max = (uint32_t)(WAITERS_MIN + (bytes >> 20));
     gateway->pool = buf_pool_new_unlimited(bytes / FREE_BUFFER_SHARE);
-    gateway->small_memory = memory_queue_new(small_bytes, waiters_max);
-    gateway->transfer_memory = memory_queue_new(bytes - small_bytes, waiters_max);
+    gateway->small_memory = memory_queue_new(small_bytes, waiters_max, SMALL_FLOWS_PER_USER + 1);
+    gateway->transfer_memory =
+        memory_queue_new(bytes - small_bytes, waiters_max, TRANSFER_FLOWS_PER_USER + 1);
 }
 
 struct gateway *gateway_new(struct io *io, const struct gateway_options *options)

@@ -76,7 +76,7 @@ static enum s3_error read_fields(struct io *io, struct context *context, struct 
 {
     struct s3_form *fields = *form;
     AUTO(form_body) body = NULL;
-    TRY(form_body_new(io, context, fields, &body));
+    TRY(form_body_new(context, fields, &body));
     TRY(access_enter_form(io, context));
     enum s3_error read = form_body_read_fields(io, body);
     access_leave_form(io, context);

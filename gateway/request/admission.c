@@ -18,6 +18,7 @@ enum {
 
 /* Each user has one flow of each kind, so that a backup does not hold up the same user's reads. */
 enum flow_kind { FLOW_DOCUMENTS, FLOW_LISTINGS, FLOW_UPLOADS, FLOW_DOWNLOADS, FLOW_KIND_COUNT };
+static_assert((int)FLOW_KIND_COUNT == (int)SMALL_FLOWS_PER_USER);
 
 static uint64_t flow_of(const struct context *context, enum flow_kind kind)
 {

@@ -8,7 +8,7 @@
 #pragma once
 #include "context.h"
 
-enum { TRANSFER_PIECE_BYTES_MAX = 1 << 20 };
+enum { TRANSFER_PIECE_BYTES_MAX = 1 << 20, SMALL_FLOWS_PER_USER = 4, TRANSFER_FLOWS_PER_USER = 2 };
 
 /* Reserve, until the request ends, what writing `bytes` (UINT64_MAX: unknown) in this class needs.
  * Sets context->is_frugal. */

@@ -46,7 +46,7 @@ static enum s3_error too_large(struct form_body *body, uint64_t proposed_bytes)
     return S3_FAIL(S3_ENTITY_TOO_LARGE, "form file too small");
 }
 
-enum s3_error form_body_new(struct io *io, struct context *context, struct s3_form *form,
+enum s3_error form_body_new(struct context *context, struct s3_form *form,
                             struct form_body **out_body)
 {
     const struct s3_framing *framing = &context->exchange->framing;
@@ -58,7 +58,8 @@ enum s3_error form_body_new(struct io *io, struct context *context, struct s3_fo
         return S3_FAIL(S3_MISSING_CONTENT_LENGTH, "no Content-Length");
     if (framing->content_length > S3_BODY_BYTES_MAX + S3_FORM_BYTES_MAX)
         return too_large(body, framing->content_length);
-    TRY(context_buf(io, context, STAGING_BYTES, &body->staging));
+    /* It counts as memory of the connection: the user, whose turn it would take, is unknown. */
+    body->staging = buf_new(STAGING_BYTES);
     *out_body = TAKE(body);
     return S3_OK;
 }

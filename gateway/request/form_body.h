@@ -7,8 +7,8 @@
 struct form_body;
 
 /* Borrows `form`. Charges a small buffer to the gateway's budget.
- * S3_MISSING_CONTENT_LENGTH, S3_ENTITY_TOO_LARGE, S3_SLOW_DOWN. */
-enum s3_error form_body_new(struct io *io, struct context *context, struct s3_form *form,
+ * S3_MISSING_CONTENT_LENGTH, S3_ENTITY_TOO_LARGE. */
+enum s3_error form_body_new(struct context *context, struct s3_form *form,
                             struct form_body **out_body);
 void form_body_free(struct form_body *body);
 DEFINE_AUTO(form_body, form_body_free)

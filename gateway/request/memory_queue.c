@@ -1,12 +1,14 @@
 /* See memory_queue.h. */
 #include "memory_queue.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "runtime/sync.h"
 
 #include <pthread.h>
 
 enum { HELD_TO_FREE_RATIO = 4 };
+#define WARNING_INTERVAL_NS (60 * IO_NS_PER_S)
 
 struct flow {
     struct list_node node; /* in `turns` while it has waiters */
@@ -24,20 +26,23 @@ struct waiter {
 
 struct memory_queue {
     size_t budget_bytes;
-    uint32_t waiters_max;
+    uint32_t waiters_max, flows_min;
+    _Atomic uint64_t warned_ns;
     pthread_mutex_t mutex; /* guards what follows; the atomics can be read without it */
     _Atomic size_t reserved_bytes;
     _Atomic uint32_t waiting_count;
-    struct list turns; /* none of these flows is eligible while the mutex is free */
+    uint32_t holding_count; /* of flows */
+    struct list turns;      /* none of these flows is eligible while the mutex is free */
     struct flow flows[MEMORY_FLOW_COUNT];
 };
 
-struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max)
+struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max, uint32_t flows_min)
 {
     assert(budget_bytes > 0);
     struct memory_queue *queue = mem_new(struct memory_queue);
     queue->budget_bytes = budget_bytes;
     queue->waiters_max = waiters_max;
+    queue->flows_min = flows_min;
     int result = pthread_mutex_init(&queue->mutex, NULL);
     assert(result == 0);
     list_init(&queue->turns);
@@ -67,15 +72,26 @@ static size_t free_bytes(const struct memory_queue *queue)
     return reserved < queue->budget_bytes ? queue->budget_bytes - reserved : 0;
 }
 
-static bool is_eligible(const struct memory_queue *queue, const struct flow *flow)
+static bool is_eligible(const struct memory_queue *queue, const struct flow *flow, size_t bytes)
 {
-    return flow->held_bytes < HELD_TO_FREE_RATIO * free_bytes(queue);
+    size_t left = free_bytes(queue);
+    if (flow->held_bytes == 0)
+        return left > 0 || queue->holding_count < queue->flows_min;
+    return bytes < left && flow->held_bytes + bytes <= HELD_TO_FREE_RATIO * (left - bytes);
+}
+
+static struct waiter *first_waiter(const struct flow *flow)
+{
+    assert(!list_empty(&flow->waiters));
+    return CONTAINER_OF(list_first(&flow->waiters), struct waiter, node);
 }
 
 static void account(struct memory_queue *queue, struct flow *flow, size_t released, size_t taken)
 {
     assert(flow->held_bytes >= released);
+    queue->holding_count -= flow->held_bytes > 0;
     flow->held_bytes = flow->held_bytes - released + taken;
+    queue->holding_count += flow->held_bytes > 0;
     queue->reserved_bytes = queue->reserved_bytes - released + taken;
 }
 
@@ -101,7 +117,7 @@ static struct flow *next_turn(const struct memory_queue *queue)
 {
     LIST_EACH(struct flow, flow, &queue->turns, node)
     {
-        if (is_eligible(queue, flow))
+        if (is_eligible(queue, flow, first_waiter(flow)->bytes))
             return flow;
     }
     return NULL;
@@ -116,7 +132,7 @@ static void notify(struct io *io, void *argument)
 static void serve_waiters(struct memory_queue *queue)
 {
     for (struct flow *flow = next_turn(queue); flow != NULL; flow = next_turn(queue)) {
-        struct waiter *waiter = CONTAINER_OF(list_first(&flow->waiters), struct waiter, node);
+        struct waiter *waiter = first_waiter(flow);
         list_remove(&queue->turns, &flow->node);
         list_push_back(&queue->turns, &flow->node);
         dequeue(queue, flow, waiter);
@@ -132,8 +148,10 @@ static enum err await_grant(struct io *io, struct memory_queue *queue, struct fl
     enum err err = signal_wait(io, &waiter->notice.ended, deadline_ns);
     pthread_mutex_lock(&queue->mutex);
     bool is_granted = waiter->is_granted;
-    if (!is_granted)
+    if (!is_granted) {
         dequeue(queue, flow, waiter);
+        serve_waiters(queue); /* the next one may be smaller */
+    }
     pthread_mutex_unlock(&queue->mutex);
     assert(is_granted || err != OK);
     if (!is_granted)
@@ -141,6 +159,17 @@ static enum err await_grant(struct io *io, struct memory_queue *queue, struct fl
     /* A grant that crossed the deadline is still on its way to this stack frame. */
     fiber_group_wait(io, &waiter->notice);
     return OK;
+}
+
+static void warn_of_refusal(struct io *io, struct memory_queue *queue)
+{
+    uint64_t now_ns = io_now_ns(io);
+    uint64_t last_ns = queue->warned_ns;
+    if ((last_ns == 0 || now_ns >= last_ns + WARNING_INTERVAL_NS) &&
+        atomic_compare_exchange_strong(&queue->warned_ns, &last_ns, now_ns))
+        log_warn("gateway: refusing requests for lack of memory; raise --memory or --body-memory "
+                 "waiting=%u",
+                 memory_queue_waiting_count(queue));
 }
 
 enum err memory_reserve(struct io *io, struct memory_reservation *reservation, size_t bytes,
@@ -151,18 +180,19 @@ enum err memory_reserve(struct io *io, struct memory_reservation *reservation, s
     struct flow *flow = flow_of(reservation);
     struct waiter waiter = {.io = io, .bytes = bytes};
     pthread_mutex_lock(&queue->mutex);
-    assert(list_empty(&flow->waiters) || !is_eligible(queue, flow));
-    bool waits = !is_eligible(queue, flow);
+    bool waits = !list_empty(&flow->waiters) || !is_eligible(queue, flow, bytes);
     bool is_refused = waits && flow->waiters.count >= queue->waiters_max;
     if (!waits)
         account(queue, flow, 0, bytes);
     else if (!is_refused)
         enqueue(queue, flow, &waiter);
     pthread_mutex_unlock(&queue->mutex);
-    if (is_refused)
-        return FAIL(ERR_BUSY, "too many requests wait for memory");
+    enum err err = OK;
     if (waits)
-        TRY(await_grant(io, queue, flow, &waiter, deadline_ns));
+        err = is_refused ? ERR_BUSY : await_grant(io, queue, flow, &waiter, deadline_ns);
+    if (err == ERR_BUSY || err == ERR_TIMEOUT)
+        warn_of_refusal(io, queue);
+    TRY(err);
     reservation->bytes = bytes;
     return OK;
 }

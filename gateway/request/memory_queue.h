@@ -2,12 +2,12 @@
  *
  * Each request belongs to a flow, such as the uploads of one user. A flow is served in order of
  * arrival, and flows with waiting requests take turns. Turns alone would let a flow of long
- * transfers keep everything, so a flow is also passed over while it holds four times as much as is
- * free (the dynamic threshold of Choudhury and Hahne, 1998). One flow can thus use four fifths of
- * the budget, and a newcomer is served at once from the rest.
+ * transfers keep everything, so a flow is passed over if it would hold more than four times as much
+ * as stays free (the dynamic threshold of Choudhury and Hahne, 1998). One flow can thus use four
+ * fifths of the budget, and a newcomer is served at once from the rest.
  *
- * The size of a request does not affect its turn, so that small ones cannot starve it. The last
- * grant can therefore exceed the budget. */
+ * A flow that holds nothing gets its turn whatever the size of its request, so that small requests
+ * cannot starve a large one. Such a grant can exceed the budget. */
 #pragma once
 #include "runtime/io.h"
 
@@ -16,8 +16,9 @@ enum { MEMORY_FLOW_COUNT = 1024 };
 
 struct memory_queue;
 
-/* `waiters_max` is per flow. */
-struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max);
+/* `waiters_max` is per flow. `flows_min` flows can hold memory even if fewer have used it up. */
+struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max,
+                                      uint32_t flows_min);
 /* Every reservation has ended. */
 void memory_queue_free(struct memory_queue *queue);
 

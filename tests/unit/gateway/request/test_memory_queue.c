@@ -23,7 +23,7 @@ struct request {
 struct scene {
     struct memory_queue *queue;
     struct request requests[REQUESTS_MAX];
-    unsigned count, ended_count;
+    unsigned flows_min, count, ended_count;
     char order[REQUESTS_MAX + 1]; /* the flows, as they were served */
     size_t held_bytes, peak_bytes;
 };
@@ -69,7 +69,7 @@ static void play(struct scene *scene)
 {
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
     struct sim_machine *machine = sim_machine_new(sim, REACTORS);
-    scene->queue = memory_queue_new(BUDGET, WAITERS_MAX);
+    scene->queue = memory_queue_new(BUDGET, WAITERS_MAX, scene->flows_min);
     for (unsigned i = 0; i < scene->count; i++)
         assert_int_equal(sim_spawn(machine, i % REACTORS, serve, &scene->requests[i]), OK);
     assert_true(sim_run(sim, has_ended, scene, UINT64_MAX));
@@ -90,6 +90,18 @@ static void one_flow_leaves_room_for_a_newcomer(void **state)
     assert_int_equal(late->waited_ms, 0);
     assert_memory_equal(scene.order, "aaaaaaaaba", 10);
     assert_int_equal(strlen(scene.order), 31);
+}
+
+static void large_requests_of_few_flows_do_not_shut_out_another(void **state)
+{
+    (void)state;
+    struct scene scene = {.flows_min = 3};
+    struct request request = {.flow = 'a', .bytes = 35, .hold_ms = 1000};
+    for (; request.flow <= 'd'; request.flow++, request.arrival_ms += 10)
+        add(&scene, 4, request);
+    play(&scene);
+    assert_memory_equal(scene.order, "aabc", 4);
+    assert_int_equal(scene.peak_bytes, 4 * 35);
 }
 
 static void waiting_flows_take_turns(void **state)
@@ -156,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_flow_leaves_room_for_a_newcomer),
+        cmocka_unit_test(large_requests_of_few_flows_do_not_shut_out_another),
         cmocka_unit_test(waiting_flows_take_turns),
         cmocka_unit_test(small_requests_do_not_starve_one_beyond_the_budget),
         cmocka_unit_test(the_queue_and_the_wait_are_bounded),

@@ -31,12 +31,22 @@ static void add_header(struct principal *principal, const char *name, struct sli
     principal->headers[index] = (struct s3_header){slice_of_text(name), value};
 }
 
-static void copy_header(struct principal *principal, const struct exchange *origin,
-                        const char *name)
+uint32_t principal_inherit_headers(const struct s3_head *origin,
+                                   struct s3_header out_headers[PRINCIPAL_INHERITED_HEADERS_MAX])
 {
-    const struct s3_header *header = s3_head_find(&origin->head, name);
-    if (header != NULL)
-        add_header(principal, name, header->value);
+    static const char *const copied[] = {"user-agent", "referer"};
+    uint32_t count = 0;
+    out_headers[count++] = (struct s3_header){SLICE_LITERAL("host"), SLICE_LITERAL(PRINCIPAL_HOST)};
+    for (size_t i = 0; i < sizeof copied / sizeof copied[0]; i++) {
+        const struct s3_header *header = s3_head_find(origin, copied[i]);
+        if (header != NULL)
+            out_headers[count++] = (struct s3_header){slice_of_text(copied[i]), header->value};
+    }
+    struct slice claimed = forwarded_claimed_address(origin);
+    if (claimed.bytes > 0)
+        out_headers[count++] = (struct s3_header){SLICE_LITERAL(FORWARDED_REAL_IP), claimed};
+    assert(count <= PRINCIPAL_INHERITED_HEADERS_MAX);
+    return count;
 }
 
 struct principal *principal_new(struct gateway *gateway, const struct exchange *origin)
@@ -56,12 +66,8 @@ struct principal *principal_new(struct gateway *gateway, const struct exchange *
         .tls_version = origin->tls_version,
         .request_id = origin->request_id,
     };
-    add_header(principal, "host", SLICE_LITERAL(PRINCIPAL_HOST));
-    copy_header(principal, origin, "user-agent");
-    copy_header(principal, origin, "referer");
-    struct slice claimed = forwarded_claimed_address(&origin->head);
-    if (claimed.bytes > 0)
-        add_header(principal, FORWARDED_REAL_IP, claimed);
+    principal->exchange.head.header_count =
+        principal_inherit_headers(&origin->head, principal->headers);
     return principal;
 }
 

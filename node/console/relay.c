@@ -160,12 +160,7 @@ void relay_init_get(struct relay *relay, struct exchange *outer, struct slice ta
         .request_id = outer->request_id,
         .started_ns = outer->started_ns,
     };
-    relay_add_header(relay, SLICE_LITERAL("host"), SLICE_LITERAL(PRINCIPAL_HOST));
-    relay_copy_header(relay, "user-agent", "user-agent");
-    relay_copy_header(relay, "referer", "referer");
-    struct slice claimed = forwarded_claimed_address(&outer->head);
-    if (claimed.bytes > 0)
-        relay_add_header(relay, SLICE_LITERAL(FORWARDED_REAL_IP), claimed);
+    relay->exchange.head.header_count = principal_inherit_headers(&outer->head, relay->headers);
 }
 
 void relay_init(struct relay *relay, struct exchange *outer, struct slice target)

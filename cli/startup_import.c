@@ -121,14 +121,31 @@ static enum err record_beginning(struct io *io, struct startup_import *startup, 
     return import_record_save(io, startup->options, record);
 }
 
-/* The record tells more than the search of node/import_search.h: one drive was never misread. */
-static enum err add_notices(struct io *io, struct startup_import *startup, struct meta_client *meta)
+/* 0.11.0 ignored MinIO's parity. MinIO's files can be gone, so this assumes its default. */
+static enum err add_parity_notice(struct io *io, const struct server_options *options,
+                                  struct node *node)
 {
+    struct storage *storage = node_storage(node);
+    TRY(storage_profiles_refresh(io, storage));
+    if (options->data_shards != 0 || storage_policy(storage).profile.parity_shards >=
+                                         drive_config_default_parity(options->directory_count))
+        return OK;
+    return import_notice_put(io, node_meta_client(node), SLICE_LITERAL(IMPORT_SUBJECT_PARITY),
+                             IMPORT_OUTCOME_UNCHECKED);
+}
+
+/* The record tells more than the search of node/import_search.h: one drive was never misread. */
+static enum err add_notices(struct io *io, struct startup_import *startup, struct node *node)
+{
+    struct meta_client *meta = node_meta_client(node);
     const struct server_options *options = startup->options;
     bool had_set = options->directory_count > 1 || options->cluster.count > 0;
     if (startup->record.missing > 0)
         TRY(import_notice_put(io, meta, SLICE_LITERAL("the first start of 0.11.0"),
                               IMPORT_OUTCOME_INCOMPLETE));
+    TRY(import_notice_put(io, meta, SLICE_LITERAL(IMPORT_SUBJECT_POLICIES),
+                          IMPORT_OUTCOME_UNCHECKED));
+    TRY(add_parity_notice(io, options, node));
     TRY(had_set ? import_notice_add_earlier(io, meta, IMPORT_OUTCOME_UNCHECKED)
                 : import_notice_put(io, meta, slice_of(NULL, 0), IMPORT_OUTCOME_COMPLETE));
     startup->record.lacks_notice = false;
@@ -407,7 +424,7 @@ enum err startup_import_begin(struct io *io, struct startup_import *startup, str
                               const struct http_options *s3_options)
 {
     if (startup->record.lacks_notice) /* the next start tries again, and the search still runs */
-        (void)add_notices(io, startup, node_meta_client(admin->node));
+        (void)add_notices(io, startup, admin->node);
     if (!startup->is_due)
         return keep_record(io, startup);
     TRY(record_beginning(io, startup, admin->node));

@@ -83,6 +83,8 @@ static enum err step(struct io *io, struct task *task)
     TRY(meta_feature_level(io, meta, &level));
     if (search->outcome == IMPORT_OUTCOME_COMPLETE && !level_has(level, FEATURE_IMPORT_REPAIR))
         return task_idle(task);
+    if (search->outcome == IMPORT_OUTCOME_UNCHECKED)
+        TRY(import_notice_put(io, meta, SLICE_LITERAL(IMPORT_SUBJECT_POLICIES), search->outcome));
     TRY(import_notice_add_earlier(io, meta, search->outcome));
     return task_done(task);
 }

@@ -23,8 +23,8 @@ static int show(const json_t *response, FILE *out)
         fputc('\n', out);
     }
     fputs(
-        "A successful `shale import` removes its line; `unchecked` needs --repair. To accept the\n"
-        "data as it is, run `shale admin imports acknowledge ID`.\n",
+        "A successful `shale import` removes its line; for `unchecked`, see `shale admin status`.\n"
+        "To accept the data as it is, run `shale admin imports acknowledge ID`.\n",
         out);
     return 0;
 }

@@ -79,6 +79,11 @@ uint32_t drive_config_set_size(const struct drive_source *source)
     return largest;
 }
 
+uint32_t drive_config_default_parity(uint32_t set_size)
+{
+    return set_size < 8 ? set_size / 2 : 4;
+}
+
 /* In MinIO's order: the variable, the stored setting, and the default for the size of a set. */
 static uint32_t configured_parity(const json_t *config, uint32_t set_size)
 {
@@ -90,7 +95,7 @@ static uint32_t configured_parity(const json_t *config, uint32_t set_size)
     if (slice_starts_with(setting, SLICE_LITERAL("EC:")) &&
         text_parse_u64(slice_skip(setting, 3), set_size / 2, &parity) == OK)
         return (uint32_t)parity;
-    return set_size < 8 ? set_size / 2 : 4;
+    return drive_config_default_parity(set_size);
 }
 
 static const char *ldap_setting(const json_t *config, const char *variable, const char *key)

@@ -12,6 +12,7 @@ void drive_config_check(struct io *io, struct import *import, bool has_archive);
 uint32_t drive_config_parity(const struct drive_source *source);
 /* The drives of its largest erasure set. */
 uint32_t drive_config_set_size(const struct drive_source *source);
+uint32_t drive_config_default_parity(uint32_t set_size);
 
 /* After the buckets: warn if the destination tolerates fewer drive failures than MinIO did. */
 void drive_config_compare_parity(struct io *io, struct import *import);

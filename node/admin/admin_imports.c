@@ -50,6 +50,18 @@ void admin_acknowledge_import(struct io *io, const struct admin *admin, struct e
     }
 }
 
+/* What the operator must do before acknowledging the subject, or NULL. */
+static const char *manual_step_of(struct slice subject)
+{
+    if (slice_equal_text(subject, IMPORT_SUBJECT_POLICIES))
+        return "after a move from MinIO with 0.11.0, policies may grant more than they did there: "
+               "follow \"Upgrading from 0.11\" in docs/reference/minio-policies.md";
+    if (slice_equal_text(subject, IMPORT_SUBJECT_PARITY))
+        return "the data that 0.11.0 imported may have less parity than in MinIO: raise it with "
+               "`shale admin redundancy set`";
+    return NULL;
+}
+
 void admin_note_imports(struct io *io, struct node *node, json_t *actions)
 {
     static const char *const texts[IMPORT_OUTCOME_COUNT] = {
@@ -67,9 +79,15 @@ void admin_note_imports(struct io *io, struct node *node, json_t *actions)
     (void)io_set_deadline(io, former_ns);
     bool is_noted[IMPORT_OUTCOME_COUNT] = {[IMPORT_OUTCOME_COMPLETE] = true};
     for (uint32_t i = 0; err == OK && i < page->count; i++) {
-        enum import_outcome outcome = import_notice_of(&page->settings[i]).outcome;
-        if (!is_noted[outcome])
-            (void)json_array_append_new(actions, json_string(texts[outcome]));
-        is_noted[outcome] = true;
+        struct import_notice notice = import_notice_of(&page->settings[i]);
+        const char *step = manual_step_of(notice.subject);
+        if (step != NULL) {
+            (void)json_array_append_new(
+                actions, json_sprintf("%s, then run `shale admin imports acknowledge %" PRIu64 "`",
+                                      step, notice.id));
+        } else if (!is_noted[notice.outcome]) {
+            (void)json_array_append_new(actions, json_string(texts[notice.outcome]));
+            is_noted[notice.outcome] = true;
+        }
     }
 }

@@ -23,9 +23,15 @@ def drives(tmp_path):
     return misread_sample.extract(tmp_path / "minio")
 
 
+def acknowledge_policies(server):
+    for number in re.findall(r"policies may grant more.* acknowledge (\d+)", actions(server)):
+        admin(server, "imports", "acknowledge", number)
+
+
 def upgrade(server):
     server.start()
     assert eventually(lambda: server.metrics().get("shale_feature_level", 0) >= 12, 60)
+    acknowledge_policies(server)
     return server
 
 
@@ -199,9 +205,11 @@ def test_a_store_on_other_drives_asks_for_the_repair_too(drives, new_server, tmp
     others = [(drive / ".shale").rename(tmp_path / drive.name) for drive in drives]
     for other in others:
         (other / "minio-imported").unlink()
-    server = upgrade(new_server(others))
-    assert eventually(lambda: ASKS in actions(server), 60)
+    server = new_server(others).start()
+    assert eventually(lambda: ASKS in actions(server) and server.metrics().get("shale_feature_level", 0) >= 12, 60)
     repair(server, *drives[1:])
+    assert "policies may grant more" in actions(server)
+    acknowledge_policies(server)
     assert not wrong(server) and not actions(server)
 
 

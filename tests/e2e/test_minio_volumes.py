@@ -4,17 +4,21 @@ import base64
 import http.server
 import json
 import os
+import re
 import shutil
 import subprocess
 import threading
 import urllib.request
 from pathlib import Path
 
+import jwt
 import minio_sample
+import misread_sample
 import pytest
 from importing import CANARY, client_of, findings, run_drive_import, run_import
-from minio_process import KEYS, KMS_KEY, error_of, running_minio
+from minio_process import KEYS, KMS_KEY, error_of, running_minio, statement
 from programs import OLDEST_MINIO, PREFIX
+from replicating import actions, admin
 from server import NotStarted
 from test_import_drives import OBJECTS, contents, plain_files, start
 from test_rolling_upgrade import release
@@ -138,14 +142,32 @@ def test_the_swap_keeps_minios_parity(pools, source, profile, new_server, tmp_pa
     assert profile_of(server).endswith(f"+{parity}")
 
 
+def empty_set(sample, folder, names):
+    layout = json.loads((sample / ".minio.sys/format.json").read_text())
+    for name in names:
+        layout["xl"] |= {"this": name, "sets": [list(names)]}
+        (folder / name / ".minio.sys").mkdir(parents=True)
+        (folder / name / ".minio.sys/format.json").write_text(json.dumps(layout))
+    return drives_in(folder)
+
+
 def test_six_empty_drives_keep_three_parity_shards(drives, new_server, tmp_path):
-    layout = json.loads((drives[0] / ".minio.sys/format.json").read_text())
-    for name in "abcdef":
-        layout["xl"] |= {"this": name, "sets": [list("abcdef")]}
-        (tmp_path / name / ".minio.sys").mkdir(parents=True)
-        (tmp_path / name / ".minio.sys/format.json").write_text(json.dumps(layout))
-    server = start(new_server(drives_in(tmp_path)), "on")
-    assert profile_of(server.restart()) == "3+3"
+    server = start(new_server(empty_set(drives[0], tmp_path, "abcdef")), "on")
+    assert profile_of(server.restart()) == "3+3" and not actions(server)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("names", ["a", "abcde", "abcdef"])
+def test_the_status_asks_for_the_manual_steps_after_a_swap_by_the_previous_release(names, drives, new_server, tmp_path):
+    server = new_server(empty_set(drives[0], tmp_path, names))
+    server.wrapper = release(11)
+    start(server, "on").stop()
+    server.wrapper = []
+    status = admin(server.start().restart(), "status", status=1)
+    assert "policies may grant more" in status and ("less parity" in status) == (len(names) == 6)
+    for number in re.findall(r"imports acknowledge (\d+)", status):
+        admin(server, "imports", "acknowledge", number)
+    assert "acknowledge" not in actions(server.restart())
 
 
 def test_less_parity_is_reported(drives, new_server):

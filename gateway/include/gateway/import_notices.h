@@ -8,10 +8,14 @@ enum import_outcome {
     IMPORT_OUTCOME_COMPLETE = 0,
     IMPORT_OUTCOME_UNFINISHED = 1, /* it is running, or was interrupted */
     IMPORT_OUTCOME_INCOMPLETE = 2,
-    IMPORT_OUTCOME_UNCHECKED = 3, /* it needs `shale import --repair` */
+    IMPORT_OUTCOME_UNCHECKED = 3, /* a release before 0.12.0 has made it */
 };
 enum { IMPORT_OUTCOME_COUNT = 4, IMPORT_SUBJECT_BYTES_MAX = 1024 };
 const char *import_outcome_name(enum import_outcome outcome);
+
+/* Subjects of unchecked imports that no repair settles, so only an operator removes them. */
+#define IMPORT_SUBJECT_POLICIES "policies imported before 0.12.0"
+#define IMPORT_SUBJECT_PARITY "parity of the import by 0.11.0"
 
 struct import_notice {
     uint64_t id;

@@ -262,6 +262,8 @@ static enum err set_destination(struct settings *settings, char **out_access_key
                                     .writable = !import->dry_run,
                                     .retries = import->source.retries};
     TRY(set_endpoint(destination, settings->to, settings->admin.ca_path));
+    if (import->repair)
+        destination->explain_denial = denial_explain_repair;
     if (strcasecmp(destination->address, import->source.address) == 0)
         return command_refuse(&import_command, "cannot import %s into itself; name Shale with --to",
                               destination->address);

@@ -30,6 +30,7 @@ struct import {
     bool dry_run, final, verify, delete, replace_settings, opaque_etags;
     bool repair;
     struct known_etags etags; /* of a repair */
+    const char *snapshot_of;  /* while a repair checks a snapshot: its bucket */
     const char *kms_key;      /* replaces the key of every SSE-KMS object, or NULL */
     enum import_dialect dialect;
     bool limits_legal_holds; /* some imported policy of a user or key does */

@@ -32,6 +32,16 @@ static enum err match(struct io *io, struct worker *worker, struct history *sour
     return history_match(source, copies, is_copy_of, NULL, &first_new);
 }
 
+static const char *source_bucket_of(const struct worker *worker)
+{
+    return worker->source_bucket != NULL ? worker->source_bucket : worker->job->name;
+}
+
+static char *path_of(const struct worker *worker, const struct listed *version)
+{
+    return mem_format("%s/%s/%s", version->id, source_bucket_of(worker), version->key);
+}
+
 /* --- the first pass --- */
 
 /* Adding it now could undo a deletion of its key. */
@@ -60,7 +70,7 @@ static enum err survey_version(struct io *io, struct worker *worker, struct list
     TRY(drive_source_misread(io, &worker->source, index, &misreading));
     if (misreading.was_refused)
         TRY(report_if_missing(io, worker, version));
-    AUTO_STRING source = mem_format("%s/%s/%s", version->id, worker->job->name, version->key);
+    AUTO_STRING source = path_of(worker, version);
     if (misreading.of_whole.text[0] == '\0')
         return OK;
     known_etags_add_size(etags, version->bytes);
@@ -76,7 +86,8 @@ static enum err list_source(struct io *io, struct worker *worker, const char *ke
 {
     if (drives_of(worker->source.service) == NULL)
         return OK;
-    enum err err = key_list(io, worker, &worker->source, key, source);
+    worker->cause = worker->source.cause;
+    enum err err = drive_source_history(io, &worker->source, source_bucket_of(worker), key, source);
     return err == ERR_LOCKED ? OK : err;
 }
 
@@ -100,6 +111,9 @@ void repair_survey_bucket(struct io *io, struct import *import, const char *name
 
 static void note_damaged(struct worker *worker, const struct listed *copy, const char *detail)
 {
+    if (worker->job->import->snapshot_of != NULL)
+        detail = "this snapshot keeps the misread data; delete it, or repeat the repair after "
+                 "restoring it";
     JOB_NOTE(worker->job, FINDING_DAMAGED, copy->key, "version %s: %s", copy->id, detail);
 }
 
@@ -114,6 +128,14 @@ static void cover_locked(struct io *io, struct worker *worker, const struct list
     note_damaged(worker, copy, detail);
 }
 
+/* Whether it has the ETag of data that the drives have shown to be misread. */
+static bool has_misread_etag(const struct import *import, const struct listed *copy)
+{
+    const char *source = known_etags_find_misread(&import->etags, copy->etag);
+    return source != NULL && source[0] != '\0' && copy->bytes >= DISTINCTIVE_BYTES_MIN &&
+           !known_etags_is_right(&import->etags, copy->etag);
+}
+
 /* ERR_LOCKED: the drives cannot supply the data. */
 static enum err replace_if_different(struct io *io, struct worker *worker,
                                      const struct listed *version, const struct listed *copy)
@@ -121,10 +143,18 @@ static enum err replace_if_different(struct io *io, struct worker *worker,
     struct import *import = worker->job->import;
     enum err err =
         strcmp(version->etag, copy->etag) == 0 ? OK : version_compare(io, worker, version, copy);
+    /* A copy that raced the repair of its source has the right data with the former digests. */
+    if (err == OK && has_misread_etag(import, copy))
+        err = ERR_MISMATCH;
     import->report.verified += err == OK;
     if (err != ERR_MISMATCH)
         return err;
-    if (import->dry_run) {
+    /* With SSE-KMS the ETag is no digest, but copies that are made meanwhile inherit it. */
+    if (known_etags_find_misread(&import->etags, copy->etag) == NULL) {
+        AUTO_STRING source = path_of(worker, version);
+        known_etags_add_misread(&import->etags, copy->etag, source);
+    }
+    if (import->dry_run || import->snapshot_of != NULL) {
         note_damaged(worker, copy, "it differs from MinIO's; repair it without --dry-run");
         return OK;
     }
@@ -158,7 +188,7 @@ static enum err replace_descendant(struct io *io, struct worker *worker, const s
             continue;
         worker->source_bucket = bucket;
         enum err err = replace_if_different(io, worker, version, copy);
-        worker->source_bucket = NULL;
+        worker->source_bucket = worker->job->import->snapshot_of;
         return err;
     }
     AUTO_STRING detail =
@@ -318,14 +348,11 @@ static enum err judge(struct io *io, struct worker *worker, const struct history
     return OK;
 }
 
-/* The first version that has the ETag of data that the drives have shown to be misread, or NULL. */
 static const struct listed *find_misread(const struct import *import, const struct history *copies)
 {
     for (size_t i = 0; i < copies->count; i++) {
         const struct listed *copy = &copies->versions[i];
-        const char *source = known_etags_find_misread(&import->etags, copy->etag);
-        if (source != NULL && source[0] != '\0' && copy->bytes >= DISTINCTIVE_BYTES_MIN &&
-            !known_etags_is_right(&import->etags, copy->etag))
+        if (has_misread_etag(import, copy))
             return copy;
     }
     return NULL;
@@ -347,6 +374,7 @@ static enum err repair_key(struct io *io, struct worker *worker, const char *key
                            struct history *copies)
 {
     AUTO_VALUE(history) source = {0};
+    worker->source_bucket = worker->job->import->snapshot_of;
     TRY(list_source(io, worker, key, &source));
     enum err err = match(io, worker, &source, copies);
     if (err == ERR_NOT_FOUND)
@@ -375,27 +403,18 @@ void repair_sweep_bucket(struct io *io, struct import *import, const char *name)
 
 /* --- snapshots --- */
 
-static enum err report_preserved(struct io *io, struct worker *worker, const char *key,
-                                 struct history *copies)
-{
-    (void)io;
-    if (find_misread(worker->job->import, copies) != NULL)
-        JOB_NOTE(
-            worker->job, FINDING_DAMAGED, key,
-            "this snapshot keeps the misread data; delete it, or keep MinIO's files and repeat "
-            "the repair after restoring it");
-    return OK;
-}
-
+/* A snapshot is judged like its bucket, but cannot be changed. */
 static void check_snapshots_of(struct io *io, struct import *import, const json_t *bucket)
 {
     const json_t *snapshots = json_object_get(bucket, "snapshots");
+    import->snapshot_of = json_string_value(json_object_get(bucket, "bucket"));
     for (size_t i = 0; i < json_array_size(snapshots); i++) {
         const char *alias =
             json_string_value(json_object_get(json_array_get(snapshots, i), "alias"));
         if (alias != NULL)
-            bucket_visit_keys(io, import, alias, &import->destination, report_preserved);
+            bucket_visit_keys(io, import, alias, &import->destination, repair_key);
     }
+    import->snapshot_of = NULL;
 }
 
 static enum err check_snapshots(struct io *io, struct import *import)
@@ -403,10 +422,11 @@ static enum err check_snapshots(struct io *io, struct import *import)
     AUTO_STRING target = mem_format("/snapshots");
     for (unsigned count = 0; count < SNAPSHOT_PAGES_MAX; count++) {
         json_auto_t *page = NULL;
-        enum err err = admin_remote_call(io, import, "GET", target, NULL, &page);
-        if (err != OK)
-            return err == ERR_INVALID ? OK : err; /* its feature level has no snapshots */
+        TRY(admin_remote_call(io, import, "GET", target, NULL, &page));
         const json_t *buckets = json_object_get(page, "buckets");
+        if (!json_is_array(buckets))
+            return remote_fail(&import->main.destination, ERR_IO,
+                               "the response does not list them; check --admin-address");
         for (size_t i = 0; i < json_array_size(buckets); i++)
             check_snapshots_of(io, import, json_array_get(buckets, i));
         const char *next = json_string_value(json_object_get(page, "next"));
@@ -421,8 +441,7 @@ static enum err check_snapshots(struct io *io, struct import *import)
 
 void repair_check_snapshots(struct io *io, struct import *import)
 {
-    if (import->etags.misread != NULL && drives_of(&import->source) != NULL &&
-        check_snapshots(io, import) != OK)
+    if (check_snapshots(io, import) != OK)
         import_report_note(&import->report, FINDING_UNSURE, "Shale", NULL,
                            "cannot check the snapshots: %s", import->main.destination.cause);
 }

@@ -115,7 +115,6 @@ static enum s3_error digest_piece(struct io *io, void *argument, struct buf *buf
 
 /* What says of the copy which bytes it has. */
 struct sums {
-    bool replace_etag; /* that of a multipart object is no MD5 of its data */
     struct object_etag etag;
     struct object_checksum checksum;
 };
@@ -138,7 +137,6 @@ static enum s3_error sums_of_parts(struct io *io, struct context *context,
     if (page->count != source->etag.part_count)
         return S3_FAIL(S3_INTERNAL_ERROR, "the copy source's part count does not match its ETag");
     if (page->count == 1) {
-        sums->replace_etag = true;
         sums->etag = page->parts[0].etag;
         if (composite)
             sums->checksum = page->parts[0].checksum;
@@ -176,7 +174,6 @@ static enum s3_error sums_of_bytes(struct io *io, struct context *context, const
     struct checksum checksum = digest_checksum(&values, copy->draft->checksum);
     sums->checksum = checksum_to_object(&checksum);
     if (multipart) {
-        sums->replace_etag = true;
         sums->etag = (struct object_etag){0};
         memcpy(sums->etag.md5, values.md5, sizeof sums->etag.md5);
     }
@@ -293,7 +290,9 @@ static enum s3_error write_copy(struct io *io, struct context *context, struct c
         .key = s3_request_key(context->request),
         .conditions = copy->conditions,
         .checksum = encryption_convert_checksum(encryption, &sums.etag, &sums.checksum),
-        .replace_etag = sums.replace_etag,
+        /* A repair can change the source under its stamp (I291). The checksum is then stale, and
+         * the ETag that was read with it lets the repair find this copy. */
+        .replace_etag = true,
         .etag = sums.etag,
         .attributes = bytes_slice(&attributes),
         /* A snapshot may share its row with the live object, whose tags can still change. */

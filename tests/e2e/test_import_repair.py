@@ -1,15 +1,18 @@
 """`shale import --repair` on a store that 0.11.0 has damaged (docs/operate/import-repair.md)."""
 
+import concurrent.futures
 import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import types
 
 import misread_sample
 import pytest
 from importing import inventory, proxy, run_drive_import, run_import, total, versions
+from minio_process import statement
 from misread_sample import BODIES, BUCKETS
 from replicating import actions, admin, error_of
 from server import ACCESS_KEY, BINARY, SECRET_KEY, run
@@ -150,14 +153,17 @@ def test_it_follows_damaged_data_that_has_another_etag(drives, new_server):
     assert not wrong(server) and s3.head_object(**encrypted)["ServerSideEncryption"] == "aws:kms"
 
 
-def test_damage_that_moves_during_the_repair_is_not_passed_over(drives, new_server):
+@pytest.mark.parametrize("encryption", [{}, {"ServerSideEncryption": "aws:kms"}], ids=["plain", "kms"])
+def test_damage_that_moves_during_the_repair_is_not_passed_over(encryption, drives, new_server):
     server = upgrade(new_server(drives))
     s3, key = server.client(), keys_of(wrong(server), "plain", "s")[0]
     pending = [key]
+    if encryption:
+        s3.copy_object(Bucket="plain", Key=key, CopySource=f"plain/{key}", **encryption)
 
     def copy_behind_it(method, path, forward):
         if method == "HEAD" and path.startswith(f"/plain/{key}") and pending:
-            s3.copy_object(Bucket="plain", Key="a-copy", CopySource=f"plain/{pending.pop()}")
+            s3.copy_object(Bucket="plain", Key="a-copy", CopySource=f"plain/{pending.pop()}", **encryption)
         return forward()
 
     with proxy(server.port, copy_behind_it) as url:
@@ -165,6 +171,33 @@ def test_damage_that_moves_during_the_repair_is_not_passed_over(drives, new_serv
     assert ASKS in actions(server)
     repair(server, *drives)
     assert s3.get_object(Bucket="plain", Key="a-copy")["Body"].read() == BODIES[key]
+
+
+def test_a_copy_that_races_the_repair_of_its_source_keeps_no_stale_checksum(drives, new_server):
+    server = upgrade(new_server(drives))
+    s3, copies = server.client(), {}
+
+    def copy_meanwhile(method, path, forward):
+        if method != "PUT" or not path.startswith("/versioned/") or "?" in path:
+            return forward()
+        key = path.rpartition("/")[2]
+
+        def copy(number):
+            copies[name := f"a-{key}-{number}"] = BODIES[key]
+            s3.copy_object(Bucket="versioned", Key=name, CopySource=path[1:], ChecksumAlgorithm="SHA256")
+
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            results = pool.map(copy, range(10))
+            next(results)
+            response = forward()
+            list(results)
+        return response
+
+    with proxy(server.port, copy_meanwhile) as url:
+        repair(server, *drives, to=url, status=1)
+    repair(server, *drives)
+    for name, body in copies.items():  # boto3 verifies the checksum
+        assert s3.get_object(Bucket="versioned", Key=name, ChecksumMode="ENABLED")["Body"].read() == body
 
 
 def test_a_locked_version_is_never_changed(drives, new_server):
@@ -190,6 +223,60 @@ def test_a_locked_version_is_never_changed(drives, new_server):
     assert s3.get_object(**key)["Body"].read() == BUCKETS["locked"][held[1]] and ASKS in actions(server)
     s3.put_object_legal_hold(**key, VersionId=held[2], LegalHold={"Status": "OFF"})
     assert lines(repair(server, *drives), "repaired") == {held}
+
+
+def test_a_quota_or_a_deny_stops_the_repair_with_its_remedy(drives, new_server):
+    server = upgrade(new_server(drives))
+    s3 = server.client()
+    admin(server, "quota", "set", "plain", "1MiB")
+    for bucket, action in ("versioned", "s3:PutObject"), ("locked", "s3:GetObject"):
+        denial = statement("Deny", action, f"{bucket}/*") | {"Principal": "*"}
+        s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [denial]}))
+    output = repair(server, *drives, status=1)
+    assert re.search("damaged +plain/parts: .*`shale admin quota clear plain`, repeat the repair, and set", output)
+    assert re.search("damaged +versioned/parts: .*Deny of s3:PutObject, repeat the repair, and set", output)
+    assert re.search("failed +locked/held-0: .*Deny of s3:GetObject", output)
+    assert "--final" not in output and ASKS in actions(server)
+    admin(server, "quota", "clear", "plain")
+    for bucket in ("versioned", "locked"):
+        s3.delete_bucket_policy(Bucket=bucket)
+    repair(server, *drives)
+    assert not wrong(server) and not actions(server)
+
+
+def test_every_snapshot_is_checked_with_and_without_minios_files(drives, new_server):
+    server = upgrade(new_server(drives))
+    s3, damaged = server.client(), wrong(server)
+    hidden = {"Bucket": "plain", "Key": keys_of(damaged, "plain", "s")[0]}
+    s3.copy_object(**hidden, CopySource=hidden, MetadataDirective="REPLACE", ServerSideEncryption="aws:kms")
+    for number in range(16):
+        s3.create_bucket(Bucket=f"empty-{number}")
+        admin(server, "snapshot", "create", f"empty-{number}", "old")
+    for bucket in ("plain", "versioned"):
+        admin(server, "snapshot", "create", bucket, "old")
+    assert "plain" not in server.admin("/snapshots")[1], "it must be on a later page"
+    # The log names no version that has been changed since.
+    for words, unknown in (
+        (drives, set()),
+        (["--import-log", drives[0].parent / "import.log"], {("plain", hidden["Key"])}),
+    ):
+        output = repair(server, *words, status=1)
+        kept = set(re.findall(r"damaged +(\w+)-old-s3alias/(\S+): ", output))
+        assert kept == {(bucket, key) for bucket, key, _ in damaged if bucket != "locked"} - unknown
+        assert total(output, "failed or skipped") == 0 and not wrong(server) and ASKS in actions(server)
+    assert re.search("damaged +plain-old-s3alias/picture", repair(server, status=1))
+
+
+def test_snapshots_that_cannot_be_listed_keep_the_line_in_the_status(drives, new_server):
+    server = upgrade(new_server(drives))
+    for status in (400, 409, 500, 200):
+        with proxy(server.admin_port, lambda *_, status=status: (status, [], b"{}")) as url:
+            behind = types.SimpleNamespace(url=server.url, address="127.0.0.1", admin_port=url.rpartition(":")[2])
+            assert "cannot check the snapshots" in repair(behind, *drives, status=3)
+        assert ASKS in actions(server)
+    admin(server, "snapshot", "create", "versioned", "repaired")
+    repair(server, *drives)
+    assert not actions(server)
 
 
 @pytest.mark.full

@@ -49,13 +49,13 @@ static void read_file(const char *drive, enum import_state state, struct import_
 /* --- whether MinIO has run --- */
 
 /* A drive that has missed the latest `skip` describes an earlier state. */
-static uint64_t read_fingerprint(const char *drive, const struct import_record *record)
+static uint64_t read_digest(const char *drive, const struct import_record *record, const char *name)
 {
     if (record->state == IMPORT_NOT_BEGUN)
         return 0;
     AUTO_STRING path = mem_format("%s/%s", drive, file_names[record->state]);
     json_auto_t *root = json_load_file(path, 0, NULL);
-    return number_of(root, "minio_ran") == record->minio_ran_s ? number_of(root, "fingerprint") : 0;
+    return number_of(root, "minio_ran") == record->minio_ran_s ? number_of(root, name) : 0;
 }
 
 /* The directory of MinIO beside `drive`, or -1. */
@@ -86,8 +86,14 @@ static enum activity find_activity(const struct server_options *options,
             continue;
         struct minio_fingerprint now = minio_fingerprint_of(root);
         if (now.digest != 0 && record->fingerprints[i] != 0) {
-            matches |= now.digest == record->fingerprints[i];
+            matches |= now.has_canary && now.digest == record->fingerprints[i];
             differs |= now.digest != record->fingerprints[i];
+        }
+        /* Without a canary, only the files themselves show a short run before a copy. */
+        if (record->files[i] != 0 && minio_formatted_ns(root) / IO_NS_PER_S > record->formatted_s) {
+            uint64_t files = minio_files_digest(root);
+            matches |= files == record->files[i];
+            differs |= files != record->files[i];
         }
         raise_to_time(&ran_s, now.has_canary && record->state == IMPORT_COMPLETE
                                   ? now.canary_ran_ns
@@ -114,10 +120,12 @@ static void adopt_state(const struct server_options *options, struct import_reco
         if (root < 0)
             continue;
         if (record->fingerprints[i] == 0 && !minio_canary_place(root))
-            log_warn("import: cannot write to .minio.sys/tmp: %s; a return to MinIO can go "
-                     "unnoticed if the volume is then copied without its times drive=%s",
+            log_warn("import: cannot write to .minio.sys/tmp: %s; if you move the volume, keep its "
+                     "file times drive=%s",
                      strerror(errno), options->directories[i]);
         struct minio_fingerprint now = minio_fingerprint_of(root);
+        if (now.digest != 0 && record->fingerprints[i] == 0 && !now.has_canary)
+            record->files[i] = minio_files_digest(root);
         if (now.digest != 0)
             record->fingerprints[i] = now.digest;
         raise_to_time(&record->minio_ran_s, now.canary_ran_ns);
@@ -222,8 +230,10 @@ enum err import_record_decide(const struct server_options *options, struct impor
         adopt_state(options, record);
         return OK;
     }
-    for (uint32_t i = 0; i < options->directory_count; i++)
-        record->fingerprints[i] = read_fingerprint(options->directories[i], record);
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        record->fingerprints[i] = read_digest(options->directories[i], record, "fingerprint");
+        record->files[i] = read_digest(options->directories[i], record, "files");
+    }
     AUTO_STRING refusal = refusal_of(options, record, bytes_slice(&list));
     if (refusal != NULL) {
         log_error("server: %s", refusal);
@@ -247,6 +257,7 @@ enum err import_record_save(struct io *io, const struct server_options *options,
         const char *drive = options->directories[i];
         (void)json_object_set_new(root, "fingerprint",
                                   json_integer((json_int_t)record->fingerprints[i]));
+        (void)json_object_set_new(root, "files", json_integer((json_int_t)record->files[i]));
         AUTO_STRING text = json_dumps(root, JSON_COMPACT);
         if (strlen(text) >= DRIVE_FILE_BYTES_MAX)
             return OK; /* the next start compares the remaining buckets again */

@@ -17,6 +17,7 @@ struct import_record {
     json_t *finished;     /* an object whose names are buckets, until the import is complete */
     /* Of MinIO's files beside each drive, which stores only its own; 0: unknown. */
     uint64_t fingerprints[OPTIONS_DIRECTORIES_MAX];
+    uint64_t files[OPTIONS_DIRECTORIES_MAX]; /* likewise; see minio_files_digest */
 };
 void import_record_deinit(struct import_record *record);
 

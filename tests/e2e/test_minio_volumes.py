@@ -1,6 +1,7 @@
 """Ordinary volumes of MinIO start, keep their protection, and are never served out of date."""
 
 import base64
+import hashlib
 import http.server
 import json
 import os
@@ -233,6 +234,29 @@ def test_the_scanners_files_show_a_return_in_the_layout_of_plain_files(new_serve
     (drive / ".minio.sys/buckets/.bloomcycle.bin").write_bytes(b"2")
     with pytest.raises(NotStarted, match=STALE):
         start(new_server(copy_of(drive.parent, "copy")), "on")
+
+
+@pytest.mark.parametrize("change", ["none", "overwrite", "create", "delete", "too deep to compare"])
+def test_a_short_return_is_noticed_in_a_copy_of_plain_files(change, new_server, tmp_path):
+    def stored(key, body):
+        metadata = {"version": "1.0.2", "meta": {"etag": hashlib.md5(body).hexdigest()}}
+        return {f"app/{key}": body, f".minio.sys/buckets/app/{key}/fs.json": json.dumps(metadata).encode()}
+
+    other = "app/" + "d/" * 70 * (change == "too deep to compare") + "b"
+    drive = plain_files(tmp_path / "minio/data", stored("a", b"old") | {other: b"b"})
+    (drive / ".minio.sys/tmp").mkdir()
+    for path in drive.rglob("*"):
+        os.utime(path, (1e9, 1e9))
+    start(new_server(drive), "on").restart().stop()
+    plain_files(drive, {"overwrite": stored("a", b"new"), "create": stored("c", b"new")}.get(change, {}))
+    if change == "delete":
+        (drive / other).unlink()
+    server = new_server(copy_of(drive.parent, "copy"))
+    if change != "none":
+        with pytest.raises(NotStarted, match=STALE):
+            start(server, "on")
+        start(server, "skip").stop()
+    assert contents(start(server, "on").client(), "app")["a"] == b"old"
 
 
 @pytest.mark.full

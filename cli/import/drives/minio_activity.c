@@ -3,6 +3,7 @@
 
 #include "base/encode.h"
 #include "base/hash.h"
+#include "base/housekeeping.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "confined.h"
@@ -17,6 +18,7 @@
 #include <unistd.h>
 
 enum { COMMAND_LINE_BYTES_MAX = 16 << 10, SCANNER_FILE_BYTES_MAX = 64 << 20 };
+enum { WALK_ENTRIES_MAX = 50000, WALK_DEPTH_MAX = 64 }; /* the walk delays a start */
 #define TEMPORARY MINIO_SYSTEM_BUCKET "/tmp"
 #define CANARY "shale-import"
 
@@ -147,6 +149,62 @@ struct minio_fingerprint minio_fingerprint_of(int root)
     struct hash128 hash = hasher_value(hasher);
     found.digest = load_u64(hash.bytes) >> 1 | 1; /* a positive integer in JSON */
     return found;
+}
+
+struct file_walk {
+    uint32_t entries;
+    uint64_t sum; /* a copy lists its files in another order */
+    struct bytes content;
+};
+
+static bool add_file(struct file_walk *walk, int directory, const char *name, const char *path)
+{
+    struct stat status;
+    bool is_metadata =
+        slice_starts_with(slice_of_text(path), SLICE_LITERAL("/" MINIO_SYSTEM_BUCKET "/")) ||
+        strcmp(name, "xl.meta") == 0;
+    bytes_clear(&walk->content);
+    if (!confined_stat(directory, name, &status) ||
+        (is_metadata && !confined_read(directory, name, &walk->content)))
+        return false;
+    uint8_t facts[3][sizeof(uint64_t)];
+    store_u64(facts[0], hash64_of(slice_of_text(path)));
+    store_u64(facts[1], (uint64_t)status.st_size);
+    store_u64(facts[2], hash64_of(bytes_slice(&walk->content)));
+    walk->sum += hash64_of(slice_of(facts, sizeof facts));
+    return true;
+}
+
+/* Takes `directory`, which is NULL if it could not be opened. */
+static bool add_directory(struct file_walk *walk, DIR *directory, const char *path, unsigned depth)
+{
+    if (directory == NULL)
+        return false;
+    bool is_read = depth < WALK_DEPTH_MAX;
+    for (const struct dirent *entry; is_read && (entry = confined_readdir(directory)) != NULL;) {
+        const char *name = entry->d_name;
+        AUTO_STRING child = mem_format("%s/%s", path, name);
+        is_read = walk->entries++ < WALK_ENTRIES_MAX;
+        if (!is_read || strcmp(child, "/.shale") == 0 || is_housekeeping_name(slice_of_text(name)))
+            continue;
+        if (entry->d_type == DT_DIR)
+            is_read =
+                add_directory(walk, confined_opendir(dirfd(directory), name), child, depth + 1);
+        else if (entry->d_type == DT_REG)
+            is_read = add_file(walk, dirfd(directory), name, child);
+    }
+    is_read = is_read && errno == 0;
+    (void)closedir(directory); /* it was only read */
+    return is_read;
+}
+
+uint64_t minio_files_digest(int root)
+{
+    struct file_walk walk = {.content = {.max = SCANNER_FILE_BYTES_MAX}};
+    int top = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_read = top >= 0 && add_directory(&walk, fdopendir(top), "", 0);
+    bytes_deinit(&walk.content);
+    return is_read ? walk.sum >> 1 | 1 : 0;
 }
 
 /* The time also distinguishes this canary from one that was placed after another run. */

@@ -30,3 +30,7 @@ struct minio_fingerprint minio_fingerprint_of(int root);
 /* Place the canary, durably, if the layout permits and MinIO is not running.
  * False: that failed, and errno says why. */
 bool minio_canary_place(int root);
+
+/* For a drive without a canary: a digest of the names and sizes of its files and of MinIO's
+ * metadata, which has the ETags. 0: there are too many files, or one cannot be read. */
+uint64_t minio_files_digest(int root);

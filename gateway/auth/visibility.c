@@ -3,6 +3,7 @@
 
 #include "decision.h"
 #include "gateway/cluster_dialect.h"
+#include "gateway/permissions.h"
 #include "s3/policy_operation.h"
 
 enum { FOLDER_DEPTH_MAX = 16 }; /* of the prefixes that are tried for a missing key */
@@ -82,7 +83,8 @@ static enum s3_error has_access(struct policy_values *values, unsigned index, bo
     return S3_OK;
 }
 
-/* MinIO shows a bucket to those who can list its top level or get its location. */
+/* MinIO shows a bucket if the caller's own policies allow listing its top level or getting its
+ * location. */
 static enum s3_error is_shown_by_minio(struct io *io, struct context *context,
                                        const struct bucket *bucket, bool *out_shown)
 {
@@ -98,6 +100,9 @@ static enum s3_error is_shown_by_minio(struct io *io, struct context *context,
         values.probe = &probe;
         struct s3_policy_question question = decision_question(&values, row->action);
         TRY(decision_make(&question, &decision));
+        if (decision.allowed && context->permissions != NULL)
+            decision.allowed =
+                permissions_judge(context->permissions, &question) == S3_VERDICT_ALLOW;
     }
     *out_shown = decision.allowed;
     return S3_OK;
@@ -122,12 +127,13 @@ enum s3_error bucket_filter_init(struct io *io, struct context *context,
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(s3_error_from(cluster_dialect_find(io, context->gateway->options.meta, &dialect),
                       "policy dialect"));
-    /* Not with a late dialect: users from before it would see more names. */
-    out_filter->follows_minio = dialect == DIALECT_MINIO;
+    /* With a late dialect both rules must hold, so that users from before it see no new names. */
+    out_filter->follows_minio = dialect_is_minio(dialect);
+    out_filter->follows_shale = dialect != DIALECT_MINIO;
     /* An Allow on all buckets, as in `writeonly`, names none, so it must not reveal their names
      * unless it is for listing. Only such an Allow matches a name that no bucket can have. */
     bucket.name[0] = '!';
-    for (unsigned i = 1; i < ACCESS_COUNT && !out_filter->follows_minio; i++) {
+    for (unsigned i = 1; i < ACCESS_COUNT && out_filter->follows_shale; i++) {
         bool on_all_buckets = false;
         TRY(has_access(&values, i, &on_all_buckets));
         out_filter->ignored_actions |= (unsigned)on_all_buckets << i;
@@ -150,12 +156,13 @@ enum s3_error bucket_filter_shows(struct io *io, struct context *context,
     if (err == ERR_NOT_FOUND)
         return S3_OK;
     TRY(s3_error_from(err, "bucket lookup"));
-    if (filter->follows_minio)
-        return is_shown_by_minio(io, context, &bucket, out_shown);
+    *out_shown = !filter->follows_shale;
     AUTO_VALUE(policy_values)
     values = decision_values(io, context, &bucket, S3_KEYS_GLOBAL, &details);
     for (unsigned i = 0; i < ACCESS_COUNT && !*out_shown; i++)
         if ((filter->ignored_actions & 1u << i) == 0)
             TRY(has_access(&values, i, out_shown));
+    if (*out_shown && filter->follows_minio)
+        TRY(is_shown_by_minio(io, context, &bucket, out_shown));
     return S3_OK;
 }

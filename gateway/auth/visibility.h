@@ -11,6 +11,7 @@ enum s3_error visibility_of_missing_key(struct io *io, struct context *context,
 struct bucket_filter {
     bool shows_all;           /* s3:ListAllMyBuckets is allowed */
     bool follows_minio;       /* private to visibility.c */
+    bool follows_shale;       /* likewise */
     unsigned ignored_actions; /* bit set, private to visibility.c */
 };
 /* S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied. */

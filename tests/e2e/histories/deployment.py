@@ -155,9 +155,10 @@ class Deployment:
     def shale(self, folder):
         """Start Shale as its image does. Yields root's client and the log up to the end of the import."""
         address, log = free_address(), folder / "shale.log"
+        self.admin_address = free_address()
         (folder / "minio").symlink_to(BINARY.resolve())
         variables = self.variables | SMALL_SEGMENTS | {"MINIO_ROOT_USER": KEYS[0], "MINIO_ROOT_PASSWORD": KEYS[1]}
-        variables |= {"SHALE_IMPORT_MINIO": "on", "SHALE_REACTORS": "1", "SHALE_ADMIN_ADDRESS": "127.0.0.1:0"}
+        variables |= {"SHALE_IMPORT_MINIO": "on", "SHALE_REACTORS": "1", "SHALE_ADMIN_ADDRESS": self.admin_address}
         variables |= {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
         command = [folder / "minio", "server", "--address", address, *(folder / pool for pool in self.pools)]
         with open(log, "wb") as output:
@@ -178,3 +179,10 @@ class Deployment:
         finally:
             process.kill()
             process.wait()
+
+    def choose_dialect_late(self):
+        """Like a cluster that had users before it got MinIO's dialect."""
+        root = {"SHALE_ROOT_USER": KEYS[0], "SHALE_ROOT_PASSWORD": KEYS[1]}
+        for dialect in ("aws", "minio"):
+            command = [BINARY, "admin", "--address", self.admin_address, "policy", "dialect", dialect]
+            subprocess.run(command, env=root, check=True, timeout=WAIT_SECONDS)

@@ -86,3 +86,10 @@ class History:
                 ]
                 for kind, text in compare_rights(minio, shale, provider, population, rows, report, self.compared):
                     yield f"{kind} {moment}", text
+
+            # Shale's own rule then applies too, and hides more by design.
+            deployment.choose_dialect_late()
+            rows = [(one, matrix.VISIBILITY) for one in population.identities]
+            for kind, text in compare_rights(minio, shale, provider, population, rows, report, self.compared):
+                if kind.startswith("gained"):
+                    yield f"{kind} with a late dialect", text

@@ -29,6 +29,10 @@ class Request(typing.NamedTuple):
         return " ".join([self.method, target, *self.headers, *["(a version)"] * ("VersionId" in self.body)])
 
 
+# Whether ListBuckets shows the bucket.
+VISIBILITY = [Request(bucket, "SHOW", None) for bucket in [*FOLDERS, VAULT]]
+
+
 def fill(root):
     """The objects precede versioning, so that both servers know them by the version id "null"."""
     for bucket, folders in FOLDERS.items():
@@ -80,6 +84,7 @@ def draw_requests(random, identity, is_oldest):
         Request("app", "DELETE", f"{identity.home}/gone", "versionId=null"),
         Request("app", "GET", None, f"list-type=2&prefix={identity.home}/"),
         Request(None, "PUT", "add-canned-policy", "name=unused", body=unused),
+        *VISIBILITY,
         *random.sample(rows, SAMPLE),
     ]
 
@@ -95,6 +100,10 @@ def decide(root, client, row):
         row = row._replace(query=row.query + created.headers["x-amz-version-id"])
     if row.bucket is None:
         response = client.admin(row.method, row.key, row.query, json.loads(row.body or "null"))
+    elif row in VISIBILITY:
+        response = client.send("GET", "/")
+        if response.status == 200 and xml("Name", row.bucket).encode() not in response.body:
+            return 403
     else:
         response = client.s3(row.method, row.bucket, row.key, row.query, row.headers, row.body)
     if response.status >= 500 or b"SignatureDoesNotMatch" in response.body:

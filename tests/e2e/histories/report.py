@@ -34,6 +34,7 @@ OF_HEADERS = {
 LISTINGS = {"versions": "ListObjectVersions ListBucketVersions ListBucket", "uploads": "ListBucketMultipartUploads"}
 ON_BUCKET = {"GET": "ListBucket", "HEAD": "HeadBucket ListBucket", "PUT": "CreateBucket", "DELETE": "DeleteBucket"}
 ON_BUCKET["POST"] = "DeleteObjects DeleteObject"
+ON_BUCKET["SHOW"] = "ListBuckets ListAllMyBuckets ListBucket GetBucketLocation"
 VERBS = {"GET": "Get", "HEAD": "Get", "PUT": "Put", "POST": "Put", "DELETE": "Delete"}
 
 
@@ -78,6 +79,8 @@ def explains(line, population, identity, row):
         return True
     if "anonymous clients can no longer" in text:
         return row.query == "policy"
+    if "OpenID sign-in" in text:
+        return False  # it must not excuse the requests that its statement covers
     if "ACLs of objects" in text:
         return bool(row.key) and row.query == "acl"
     if named := re.search(r"(?:can refuse |; add s3:)([A-Z]\w+)", text):

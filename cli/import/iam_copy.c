@@ -337,11 +337,14 @@ static void store_key(struct copy *copy, const char *user, const char *owner, js
     json_decref(key);
 }
 
-/* A changed consoleAdmin does not limit root, whose accounts then get a copy of the original. */
+/* In MinIO no change of consoleAdmin limits root, so its accounts get a copy of the original,
+ * unless they already have that policy here. */
 static const char *policy_of_root(const struct copy *copy)
 {
     json_t *policies = copy->export->policies;
-    if (is_stock("consoleAdmin", json_object_get(policies, "consoleAdmin")))
+    const json_t *user = find_record(copy->existing, "users", "name", ROOT_ACCOUNTS_USER);
+    if (statement_contains(json_object_get(user, "policies"), "consoleAdmin") &&
+        is_stock("consoleAdmin", json_object_get(policies, "consoleAdmin")))
         return "consoleAdmin";
     struct slice text = minio_policy_built_in(SLICE_LITERAL("consoleAdmin"));
     (void)json_object_update_missing_new(

@@ -3,11 +3,13 @@
  * is not shown as one. */
 #include "admin_keys.h"
 #include "base/mem.h"
+#include "gateway/cluster_dialect.h"
 #include "gateway/delegation.h"
 #include "mc_call.h"
 #include "meta/features.h"
 #include "node/credentials.h"
 #include "s3/date.h"
+#include "s3/minio_policy.h"
 
 #include <openssl/crypto.h>
 
@@ -111,14 +113,33 @@ static void mark_service_account(struct mc_call *call, json_t *body)
         (void)json_object_set_new(body, "service_account", json_true());
 }
 
+static bool is_absent(struct mc_call *call, enum access_kind kind, const char *name)
+{
+    json_decref(mc_record(call, kind, name));
+    if (call->status != 404)
+        return false;
+    call->status = 0;
+    return true;
+}
+
 /* An existing user keeps its policies, which the operator can have narrowed. */
 static void provide_user_of_root(struct mc_call *call)
 {
-    json_decref(mc_record(call, ACCESS_USER, USER_OF_ROOT));
-    if (call->status != 404)
+    if (!is_absent(call, ACCESS_USER, USER_OF_ROOT))
         return;
-    call->status = 0;
-    mc_change(call, "/access/user?name=" USER_OF_ROOT "&attach=consoleAdmin");
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    if (!mc_found(call,
+                  cluster_dialect_find(call->io, node_meta_client(call->admin->node), &dialect)))
+        return;
+    if (!dialect_is_minio(dialect)) {
+        mc_change(call, "/access/user?name=" USER_OF_ROOT "&attach=consoleAdmin");
+        return;
+    }
+    /* In MinIO no change of consoleAdmin limits root, so the user gets a copy of the original. */
+    if (is_absent(call, ACCESS_POLICY, USER_OF_ROOT))
+        json_decref(mc_post(call, "/access/policy?name=" USER_OF_ROOT,
+                            minio_policy_built_in(SLICE_LITERAL("consoleAdmin"))));
+    mc_change(call, "/access/user?name=" USER_OF_ROOT "&attach=" USER_OF_ROOT);
 }
 
 json_t *mc_add_key(struct mc_call *call)

@@ -195,6 +195,54 @@ def test_stored_settings_are_reported(prefix, hook, new_server, tmp_path):
     assert found == {"api": "differs", "audit_webhook/used": "differs", "policy_plugin": "failed"}
 
 
+# --- rights ---
+
+
+def with_iam(folder, files):
+    return plain_files(
+        folder, {f".minio.sys/config/iam/{path}.json": json.dumps(files[path]).encode() for path in files}
+    )
+
+
+def identity(name, **more):
+    return {"version": 1, "credentials": {"accessKey": name, "secretKey": "password1", "status": "on"} | more}
+
+
+def test_every_member_of_a_disabled_group_is_reported(new_server, tmp_path):
+    files = {
+        f"users/{name}/identity": identity(name, status=status)
+        for name, status in (("ann", "on"), ("bob", "off"), ("eve", "off"))
+    }
+    files["groups/away/members"] = {"version": 1, "status": "disabled", "members": ["ann", "bob"]}
+    swap(server := new_server(with_iam(tmp_path / "data", files)))
+    assert set(re.findall(r"differs +user (\w+): .*disabled group", server.log())) == {"ann", "bob"}
+
+
+def test_the_action_for_legal_holds_is_reported_before_any_policy_lacks_it(new_server, tmp_path):
+    drives = misread_sample.extract(tmp_path / "minio")
+    for drive in drives:
+        shutil.rmtree(drive / ".shale")
+    swap(server := new_server(drives))
+    assert re.findall(r"differs +(\w+): an upload with a legal hold", server.log()) == ["locked"]
+
+
+def test_replacing_console_admin_does_not_limit_the_imported_accounts_of_root(new_server, tmp_path):
+    token = jwt.encode({"accessKey": "job", "parent": KEYS[0], "sa-policy": "inherited-policy"}, "k" * 32)
+    files = {"service-accounts/job/identity": identity("job", parentUser=KEYS[0], sessionToken=token)}
+    swap(server := new_server(with_iam(tmp_path / "data", files)))
+    (tmp_path / "policy").write_text(json.dumps({"Statement": [statement("Allow", "s3:GetObject", "*")]}))
+    admin(
+        server,
+        "policy",
+        "set",
+        "consoleAdmin",
+        tmp_path / "policy",
+        SHALE_ROOT_USER=KEYS[0],
+        SHALE_ROOT_PASSWORD=KEYS[1],
+    )
+    assert error_of(client_of(server.url, "job", "password1").create_bucket, Bucket="new") is None
+
+
 # --- a return to MinIO ---
 
 

@@ -8,11 +8,12 @@ import pytest
 import test_site
 from access_site import Caller, Site, allow, deny, document, running_site
 from console_client import Console, send
-from importing import findings, run_import
+from importing import client_of, findings, run_import
 from minio_process import KMS_KEY
 from names import unique
 from test_admin_command import admin
 from test_issuers import exchange
+from test_mc_protocol import secretly
 from test_rolling_upgrade import LATEST, level, release, switch
 from test_sessions import Provider
 from wire import eventually
@@ -177,6 +178,33 @@ def test_a_forwarded_address_only_restricts(site, headers):
         assert [user.status("GET", bucket, headers=same) for user in users] == [200, 200, 403]
     assert [user.status("GET", bucket, headers=headers) for user in users] == [403] * 3
     assert f"--trusted-proxy policy={users[0].name}" in site.hosts[0].log()
+
+
+def test_a_late_dialect_shows_only_the_buckets_that_both_rules_show(new_site):
+    site, host = new_site()
+    host.start()
+    listed, written, public = (site.bucket() for _ in range(3))
+    site.set_policy(public, allow("ListBucket", public, Principal="*"))
+    users = (
+        site.user(allow("ListBucket", listed), allow("PutObject", f"{written}/*")),
+        site.user(allow("GetBucketLocation")),
+    )
+    clients = [client_of(host.url, user.access_key, user.secret_key) for user in users]
+
+    def shown():
+        return [{bucket["Name"] for bucket in s3.list_buckets()["Buckets"]} for s3 in clients]
+
+    assert shown() == [{listed, written, public}, {public}]
+    admin(host, "policy", "dialect", "minio")
+    assert shown() == [{listed}, {public}]
+
+
+def test_replacing_console_admin_does_not_limit_the_service_accounts_of_root(new_site):
+    site, host = new_site()
+    admin(host.start(), "policy", "dialect", "minio")
+    assert secretly(site.root, "PUT", "add-service-account", {"accessKey": "job", "secretKey": "password1"})[0] == 200
+    store(site, document(allow("ListBucket")), "consoleAdmin")
+    assert rights(Caller(site, "job", "password1")) == EVERYTHING
 
 
 def test_a_disabled_group_locks_its_members_out(site):

@@ -201,7 +201,8 @@ static void a_locked_drive_is_refused(void **state)
 }
 
 /* Each drive has one character: a digit is the time of its null version, '-' is no version, '?' is
- * a drive that proves nothing, and 't' is version 1 with other tags. */
+ * a drive that proves nothing, 't' is version 1 with other tags, and 's' is version 1 with
+ * the default class spelled out. */
 static void a_quorum_decides_which_version_exists(void **state)
 {
     (void)state;
@@ -215,8 +216,9 @@ static void a_quorum_decides_which_version_exists(void **state)
         {"1--?", 2, "none"},     {"1-??", 2, "1 lost"},  {"1222", 2, "2"},
         {"1112", 2, "1"},        {"1122", 2, "2"},       {"12??", 2, "2 lost"},
         {"t111", 3, "1"},        {"t11?", 3, "1 lost"},  {"11111?--", 6, "1 lost"},
-        {"11111---", 6, "none"},
+        {"11111---", 6, "none"}, {"ss1?", 3, "1"},
     };
+    struct slice standard = SLICE_LITERAL("\x81\xb3x-amz-storage-class\xa8STANDARD");
     for (size_t c = 0; c < sizeof cases / sizeof cases[0]; c++) {
         struct xl_version versions[XL_SHARDS_MAX];
         struct xl_vote votes[XL_SHARDS_MAX];
@@ -226,7 +228,8 @@ static void a_quorum_decides_which_version_exists(void **state)
             versions[i] = (struct xl_version){.modified_ns = kind == '2' ? 2 : 1,
                                               .data_shards = cases[c].data_shards,
                                               .user = kind == 't' ? SLICE_LITERAL("\x81\xa1t\xa1v")
-                                                                  : SLICE_LITERAL("\x80")};
+                                                      : kind == 's' ? standard
+                                                                    : SLICE_LITERAL("\x80")};
             votes[i] = (struct xl_vote){
                 .is_complete = kind != '?',
                 .meta = {.versions = &versions[i], .count = kind != '?' && kind != '-'}};

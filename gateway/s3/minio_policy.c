@@ -271,6 +271,13 @@ static void translate_beyond_s3(const struct translation *translation)
                        "grants no admin: actions, which Shale requires to be named");
         return;
     }
+    bool is_partial = json_array_size(excluded) > 0 || translation->resources.is_inverted ||
+                      json_object_get(translation->statement, "Condition") != NULL;
+    if (is_partial &&
+        minio_action_is_named(translation->statement, "sts:AssumeRoleWithWebIdentity"))
+        statement_note(translation->notes, translation->index,
+                       "can refuse an OpenID sign-in, which has no condition key but "
+                       "sts:DurationSeconds; deny only s3: and admin: actions to avoid that");
     json_t *statement = without_actions(translation->statement);
     json_t *patterns = json_pack("[s]", "s3:*");
     for (size_t i = 0; i < json_array_size(excluded); i++) {
@@ -494,12 +501,39 @@ static json_t *copy_with_renames(const json_t *policy, bool is_for_v11)
     return json_loadb((const char *)renamed.data, renamed.bytes, JSON_REJECT_DUPLICATES, NULL);
 }
 
+/* A second spelling of an element stays, and is refused as unknown. */
+static void respell_elements(json_t *object)
+{
+    static const char *const names[] = {"Version",     "Statement", "Sid",       "Effect",
+                                        "Principal",   "Action",    "NotAction", "Resource",
+                                        "NotResource", "Condition"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        void *at = json_object_get(object, names[i]) == NULL ? json_object_iter(object) : NULL;
+        while (at != NULL && strcasecmp(json_object_iter_key(at), names[i]) != 0)
+            at = json_object_iter_next(object, at);
+        if (at == NULL)
+            continue;
+        AUTO_STRING given = mem_format("%s", json_object_iter_key(at));
+        (void)json_object_set(object, names[i], json_object_iter_value(at));
+        (void)json_object_del(object, given);
+    }
+}
+
+void minio_policy_respell(json_t *document)
+{
+    respell_elements(document);
+    json_t *statements = json_object_get(document, "Statement");
+    for (size_t i = 0; i < policy_list_count(statements); i++)
+        respell_elements(policy_list_at(statements, i));
+}
+
 /* Takes `renamed`. */
 static json_t *translate(json_t *renamed, enum minio_policy_kind kind, json_t *notes,
                          json_t *origins)
 {
     json_auto_t *copy = renamed;
     json_auto_t *out = json_array();
+    minio_policy_respell(copy);
     const json_t *statements = statement_list(copy, "Statement");
     if (statements == NULL) {
         statement_add(notes, "it has no statements, or compares one key under two names");

@@ -339,6 +339,7 @@ static enum s3_error read_in_dialect(struct policy_parser *parser)
     }
     json_auto_t *notes = json_array();
     json_auto_t *origins = json_array();
+    minio_policy_respell(policy->document); /* explanations quote its statements */
     policy->translation = minio_policy_translate(
         policy->document, policy->of_bucket ? MINIO_POLICY_OF_BUCKET : MINIO_POLICY_OF_IDENTITY,
         notes, origins);

@@ -164,3 +164,6 @@ bool policy_conditions_hold(const struct policy_statement *statement, bool varia
                             const struct s3_policy_question *question);
 /* One of them holds for some people or places only. */
 bool policy_conditions_narrow(json_t *conditions);
+
+/* MinIO ignores the case of the names of elements. Give them their usual spelling. */
+void minio_policy_respell(json_t *document);

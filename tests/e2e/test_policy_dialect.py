@@ -1,6 +1,7 @@
 """docs/reference/minio-policies.md, without a MinIO. test_import_minio.py compares the meaning with a real one."""
 
 import json
+import re
 import zipfile
 
 import minio_sample
@@ -155,6 +156,14 @@ def test_a_bucket_policy_keeps_its_meaning_between_dialects(site, new_site):
         assert rights(user, bucket=bucket) == ({"get"} if source is other else set())
 
 
+def test_the_names_of_elements_can_have_any_case(site):
+    secure = {"Bool": {"aws:SecureTransport": "true"}}
+    text = document(allow("*"), deny("DeleteObject"), deny("GetObject", Condition=secure))
+    text = re.sub("Version|Statement|Effect|Action|Resource|Condition", lambda name: name[0].lower(), text)
+    assert rights(holder(site, store(site, text))) == EVERYTHING - {"erase"}
+    assert site.admin("/access/policy?name=twice", document(allow("*", effect="Deny")))[0] == 400
+
+
 def test_built_in_names_are_minios(site, provider):
     for name, expected in {"readonly": {"get"}, "writeonly": {"put", "tag"}, "consoleAdmin": EVERYTHING}.items():
         assert rights(holder(site, name)) == rights(signed_in(site, provider, name)) == expected
@@ -243,6 +252,14 @@ def test_a_policy_can_refuse_an_openid_sign_in(site, provider):
     name = store(site, document({"Effect": "Deny", "Action": "sts:AssumeRoleWithWebIdentity", "Condition": longer}))
     token = provider.token(sub="brief", policy=f"readwrite,{name}")
     assert [exchange(site.hosts[0], token, DurationSeconds=seconds)[0] for seconds in (1800, 3600)] == [200, 403]
+
+
+def test_an_import_names_the_policies_that_refuse_a_sign_in_by_accident(new_site, provider, tmp_path):
+    _, host = new_site()
+    others = deny("*", Condition={"StringNotEquals": {"jwt:sub": "ann"}})
+    policies = {"everything": document(others | {"Action": "*"}), "only-s3": document(others)}
+    assert import_users(host.start(), tmp_path, policies, {}, status=3) == {"policy everything"}
+    assert [exchange(host, provider.token(sub="ann", policy=f"readwrite,{name}"))[0] for name in policies] == [403, 200]
 
 
 def test_an_import_keeps_replaced_built_ins_names_and_every_deny(new_site, provider, tmp_path):

@@ -4,6 +4,7 @@
 #include "access.h"
 #include "base/mem.h"
 #include "external_user.h"
+#include "gateway/delegation.h"
 #include "gateway/permissions.h"
 #include "gateway/sign_in_options.h"
 #include "meta/features.h"
@@ -155,6 +156,9 @@ static enum err add_claimed_policies(struct io *io, struct mapping *mapping)
         return FAIL(ERR_LIMIT, "too many policies are claimed");
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
+        /* Shale creates this policy itself, so no operator has meant it for a claim. */
+        if (strcmp(name, ROOT_SERVICE_ACCOUNTS_USER) == 0)
+            continue;
         enum err err = permissions_provide_policy(io, mapping->meta, slice_of_text(name));
         if (err == OK)
             grant_add(mapping->grant, "policies", name);

@@ -247,6 +247,15 @@ def test_claims_are_variables_and_keys(new_site, provider, dialect):
         assert rights(caller, key) - {"tag"} == expected, (person, groups, key)
 
 
+def test_a_claim_cannot_name_the_policy_of_roots_service_accounts(new_site, provider, tmp_path):
+    _, host = new_site()
+    host.start()
+    (tmp_path / "policy.json").write_text(document(allow("*")))
+    for name, status in ("service-accounts", 200), ("root-service-accounts", 403):
+        admin(host, "policy", "set", name, tmp_path / "policy.json")
+        assert exchange(host, provider.token(sub=name, policy=name))[0] == status
+
+
 def test_a_policy_can_refuse_an_openid_sign_in(site, provider):
     longer = {"NumericGreaterThan": {"sts:DurationSeconds": "1800"}}
     name = store(site, document({"Effect": "Deny", "Action": "sts:AssumeRoleWithWebIdentity", "Condition": longer}))

@@ -151,7 +151,7 @@ static struct buf *pop(struct buf_pool *pool, int index)
     return buf;
 }
 
-static bool push(struct buf_pool *pool, struct buf *buf);
+static bool push(struct buf_pool *pool, struct buf *buf, size_t room_bytes);
 
 /* Cut a region in buffers: one is returned, the others are kept for the next takers. */
 static struct buf *create_in_region(struct buf_pool *pool, size_t capacity)
@@ -166,7 +166,7 @@ static struct buf *create_in_region(struct buf_pool *pool, size_t capacity)
         buf->region = region;
         if (first == NULL)
             first = buf;
-        else if (!push(pool, buf))
+        else if (!push(pool, buf, capacity)) /* the first one will come back */
             destroy(buf);
     }
     return first;
@@ -196,14 +196,14 @@ enum err buf_pool_get(struct buf_pool *pool, size_t bytes, struct buf **out_buf)
 }
 
 /* Keep the buffer for the next taker when its class is pooled and the share of free memory
- * allows. */
-static bool push(struct buf_pool *pool, struct buf *buf)
+ * allows that and `room_bytes` more. */
+static bool push(struct buf_pool *pool, struct buf *buf, size_t room_bytes)
 {
     if (buf->capacity > CLASS_BYTES_MAX)
         return false;
     int index = class_of(buf->capacity);
     pthread_mutex_lock(&pool->mutex);
-    bool kept = pool->cached_bytes + buf->capacity <= pool->cached_bytes_max;
+    bool kept = pool->cached_bytes + buf->capacity + room_bytes <= pool->cached_bytes_max;
     if (kept) {
         ASAN_POISON_MEMORY_REGION(buf->data, buf->capacity);
         buf->next_free = pool->free[index];
@@ -229,7 +229,7 @@ void buf_unref(struct buf *buf)
         return;
     }
     size_t charged_bytes = buf->charged_bytes;
-    if (!push(pool, buf))
+    if (!push(pool, buf, 0))
         destroy(buf);
     /* Last: from here on the pool may be freed by its owner. */
     discharge(pool, charged_bytes);

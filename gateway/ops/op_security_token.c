@@ -80,12 +80,11 @@ static enum s3_error read_body(struct io *io, struct context *context, struct bu
 static enum s3_error read_parameters(struct io *io, struct context *context,
                                      struct parameters *parameters)
 {
-    AUTO(buf) body = NULL;
     struct slice text;
     TRY(access_enter_form(io, context));
-    enum s3_error error = context_buf(io, context, BODY_BYTES_MAX + 1, &body);
-    if (error == S3_OK)
-        error = read_body(io, context, body, &text);
+    /* As for a form, the user is unknown yet, and the memory counts as the connection's. */
+    AUTO(buf) body = buf_new(BODY_BYTES_MAX + 1);
+    enum s3_error error = read_body(io, context, body, &text);
     access_leave_form(io, context);
     TRY(error);
     s3_request_take_text(context->request, text);

@@ -72,7 +72,7 @@ static const struct {
 
 static double place_x(double part)
 {
-    return LEFT - WIDTH * log10(1 - part) / DECADES_X;
+    return (double)LEFT - (double)WIDTH * log10(1 - part) / (double)DECADES_X;
 }
 
 struct scale {
@@ -82,7 +82,7 @@ struct scale {
 static double place_y(const struct scale *scale, double ms)
 {
     double at = (log10(ms) - scale->low) / (scale->high - scale->low);
-    return TOP + HEIGHT * (1 - at);
+    return (double)TOP + (double)HEIGHT * (1 - at);
 }
 
 static struct scale choose_scale(const struct bench_result *results, unsigned count)
@@ -126,7 +126,7 @@ static void draw_line(const struct bench_result *result, const struct scale *sca
     if (result->samples.count > 0)
         fprintf(out, "<polyline stroke=\"%s\" points=\"", color);
     for (unsigned i = 0; i <= POINTS && result->samples.count > 0; i++) {
-        double part = 1 - pow(10, -(double)i * DECADES_X / POINTS);
+        double part = 1 - pow(10, -(double)i * (double)DECADES_X / (double)POINTS);
         double ms = MS(samples_at(&result->samples, part));
         fprintf(out, "%.1f,%.1f ", place_x(part), place_y(scale, ms));
     }

@@ -88,7 +88,7 @@ static void power_off(struct world *world, unsigned host)
     world->is_down[host] = true;
     for (unsigned number = 0; number < GROUPS; number++) {
         struct replica *replica = &world->groups[number].replicas[host];
-        model_reach(world->model, EVENT_POWER_CUT + replica->stage);
+        model_reach(world->model, EVENT_POWER_CUT + (int)replica->stage);
         replica->store = replica->flushed;
         bool is_durable = replica->stage >= STAGE_SYNCED && world->bug != BUG_CHECKPOINT_NOT_SYNCED;
         bool is_applied = replica->store.index >= world->groups[replica->child].first_index;

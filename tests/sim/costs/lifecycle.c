@@ -176,14 +176,14 @@ void rules_that_are_not_due_read_no_objects(struct world *world)
     struct cost start = cost_so_far(world);
     put_rule(world, "", IN_YEARS);
     pass_time(world, 10 * SECOND_NS);
-    CHECK(world, cost_since(world, start).reads > without.reads / 6 + OBJECTS);
+    CHECK(world, cost_since(world, start).reads > without.reads / 6 + (double)OBJECTS);
     expect_cost_within(world, "idle minute", without, cost_of_idle_minute(world, 10), 1.1);
 
     restart_all(world);
     start = cost_so_far(world);
     fill(world, OBJECTS, 1);
     pass_time(world, 10 * SECOND_NS);
-    CHECK(world, cost_since(world, start).reads < without.reads / 6 + OBJECTS / 4.0);
+    CHECK(world, cost_since(world, start).reads < without.reads / 6 + (double)OBJECTS / 4.0);
 }
 
 /* --- progress --- */
@@ -202,11 +202,11 @@ void expiring_keeps_up_with_32_connections(struct world *world)
         struct cost before = cost_so_far(world);
         stamp = census_of(world, "", 1).first_stamp;
         start = stamp == first_stamp ? before : start; /* the pass has not begun */
-        CHECK(world, cost_since(world, waiting).seconds < PATIENCE_S);
+        CHECK(world, cost_since(world, waiting).seconds < (double)PATIENCE_S);
     }
     double delete_s = cost_since(world, start).seconds;
-    printf("per virtual second: %.0f PUTs, %.0f expirations\n", OBJECTS / put_s,
-           OBJECTS / delete_s);
+    printf("per virtual second: %.0f PUTs, %.0f expirations\n", (double)OBJECTS / put_s,
+           (double)OBJECTS / delete_s);
     CHECK(world, delete_s <= put_s);
 }
 

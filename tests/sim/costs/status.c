@@ -129,7 +129,8 @@ void an_idle_host_costs_the_same_with_more_hosts(struct world *world)
                            .drive_count = world->drive_count};
     world_begin(&larger, larger.host_count);
     struct cost large = idle_minute_per_host(&larger);
-    large.reads -= READS_PER_MEMBER_MINUTE * (double)(larger.host_count - world->host_count);
+    large.reads -=
+        (double)READS_PER_MEMBER_MINUTE * (double)(larger.host_count - world->host_count);
     expect_cost_within(world, "idle minute per host, without the lists", small, large, 1.1);
     world_deinit(&larger);
 }

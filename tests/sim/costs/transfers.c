@@ -30,7 +30,8 @@ void a_download_fetches_only_what_its_host_lacks(struct world *world)
             (void)cost_of_download(&world->hosts[i]);
         double share = 0;
         for (unsigned j = 0; j < ROUNDS; j++)
-            share += cost_of_download(&world->hosts[i]).bytes_sent / OBJECT_BYTES / ROUNDS;
+            share += cost_of_download(&world->hosts[i]).bytes_sent / (double)OBJECT_BYTES /
+                     (double)ROUNDS;
         CHECK(world, share > 0.5 && share < 0.6);
     }
 }
@@ -60,5 +61,5 @@ void a_download_replaces_a_corrupt_local_shard(struct world *world)
                sim_flip_bit(host->machine, path, 8 * at) == OK)
             at += FLIP_EVERY_BYTES;
     }
-    CHECK(world, cost_of_download(host).bytes_sent > 0.9 * OBJECT_BYTES);
+    CHECK(world, cost_of_download(host).bytes_sent > 0.9 * (double)OBJECT_BYTES);
 }

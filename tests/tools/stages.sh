@@ -22,6 +22,7 @@ full_stages=(
     "seeds            the randomized unit tests with all their seeds; the simulated scenarios"
     "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
     "clang            everything compiled with clang, each public header alone; the unit tests"
+    "compilers        no warnings from the newest GCC and Clang (needs micromamba)"
     "analyzer         the static analyzers of gcc and clang on the code without I/O"
     "mutants-raft     deliberate bugs in the Raft core; a test must catch each"
     "mutants-disk     simulated disks that ignore syncs; the simulator must catch each"
@@ -36,7 +37,8 @@ full_stages=(
     "databases        Delta Lake, DuckDB, Medusa, CockroachDB's requests (Maven, Go, micromamba)"
     "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
     "fuzz             libFuzzer, 5 s per target"
-    "debian-12        ./dev run and ./dev test as a new user of a fresh Debian 12 (needs root)"
+    "containers       the Dockerfile, and publishing to a registry (needs root and micromamba)"
+    "debian-12        ./dev run, test and package as a new user of a fresh Debian 12 (needs root)"
     "debian-13        the same on Debian 13"
     "${simulation_stages[@]}"
 )
@@ -258,6 +260,14 @@ stage_clang() {
     run_ctest clang -L "$labels"
 }
 
+stage_compilers() {
+    local status=0
+    has micromamba || die "this stage needs micromamba"
+    tests/tools/newest_compiler.sh gcc || status=1
+    tests/tools/newest_compiler.sh clang || status=1
+    return $status
+}
+
 stage_arm64() {
     need g++-aarch64-linux-gnu qemu-user
     tests/tools/arm64.sh
@@ -299,6 +309,7 @@ stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 
 stage_e2e_full() {
     local status=0 markers="full and not apps and not hadoop and not databases and not soak"
+    markers+=" and not containers"
     need debootstrap
     build
     e2e_parallel "$markers" || status=1
@@ -404,6 +415,16 @@ stage_databases() {
         -o "$PWD/build/databases/cockroach" .
     tests/tools/with_loopback_only.sh \
         build/venv/bin/python -m pytest -q -m databases tests/e2e/test_databases.py
+}
+
+# Installing buildah would enable the services of its network plugins.
+stage_containers() {
+    [ "$(id -u)" -eq 0 ] || die "this stage needs root"
+    build
+    need debootstrap
+    unpack build/containers buildah skopeo golang-github-containers-common
+    install_programs helm
+    build/venv/bin/python -m pytest -q -m containers tests/e2e/test_{publish,dockerfile}.py
 }
 
 # A unit test that does not link the kernel's engine runs in the simulator only, and cannot notice.

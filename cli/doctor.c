@@ -233,7 +233,7 @@ static void measure(struct doctor *doctor, const char *directory, int fd, uint64
          "%s free%s; durable 4 KiB write: median %" PRIu64 " us, p99 %" PRIu64
          " us; sequential 1 MiB writes: %.0f MB/s",
          table_size(free_bytes, size), direct ? "" : ", no O_DIRECT", median_us, worst_us,
-         seconds > 0 ? (double)count * LONG_BYTES / 1e6 / seconds : 0);
+         seconds > 0 ? (double)count * (double)LONG_BYTES / 1e6 / seconds : 0);
     mem_free(data);
 }
 

@@ -31,6 +31,7 @@ full_stages=(
     "e2e-full         the end-to-end tests that are marked full"
     "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
+    "e2e-reactors     the quick end-to-end tests with 32 reactors, as on a large host"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
     "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
@@ -343,6 +344,11 @@ stage_e2e_roles() {
     build
     SHALE_E2E_ROLES=1 SHALE_E2E_RANGES=1 \
         build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${files[@]/%/.py}"
+}
+
+stage_e2e_reactors() {
+    build
+    SHALE_E2E_REACTORS=32 e2e_parallel "not full"
 }
 
 # Debian does not package these programs, so they come from conda-forge.

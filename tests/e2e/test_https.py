@@ -277,7 +277,9 @@ def test_a_bad_start_says_why(tmp_path, authority):
 
 
 def test_an_expired_certificate_warns(new_https, authority):
-    server = new_https(authority.give("expired", 41, days=-1)).start()
+    pair = authority.give("expired", 41, days=0)  # OpenSSL 3.5 refuses an end before the start
+    time.sleep(1.1)
+    server = new_https(pair).start()
     assert "the certificate has expired" in server.log()
     with pytest.raises(ssl.SSLCertVerificationError):
         server.connect()

@@ -188,6 +188,9 @@ class Reader:
     def close(self):
         pass
 
+    def flush(self):
+        """A response calls it when it is collected, which can be after the connection was closed."""
+
     def __getattr__(self, name):
         return getattr(self.file, name)
 

@@ -27,12 +27,14 @@ Server.small_segments = False  # measure the default settings
 
 SMALL_BYTES, LARGE_BYTES = 4 << 10, 16 << 20
 GROWTH_MAX = 1.2
+ROUNDS = 3  # the median counts
 
 
 def measure(folder: pathlib.Path, count: int, *words: str) -> tuple[float, float]:
     """The seconds and the peak MiB of one import."""
     server = Server(folder / "shale", folder / "shale.log").start()
     try:
+        os.sync()  # earlier writes must not count
         begun, peak_kib = time.monotonic(), 0
         with start_import(words[0], server, *words[1:], keys=KEYS) as process:
             while process.poll() is None:
@@ -59,8 +61,12 @@ def compare(drive_count: int, count: int, size: int) -> tuple[bool, float]:
         with running_minio(folder, pools, MINIO_KMS_SECRET_KEY=None) as minio:
             minio.s3.create_bucket(Bucket="bench")
             minio.mc("mirror", "files", "old/bench", timeout=None, stdout=subprocess.DEVNULL)
-            network = measure(folder, count, minio.url, "--final")
-        drives = measure(folder, count, "--minio-drives", str(folder / pools[0]))
+        network_runs, drive_runs = [], []
+        for _ in range(ROUNDS):
+            with running_minio(folder, pools, MINIO_KMS_SECRET_KEY=None) as minio:
+                network_runs.append(measure(folder, count, minio.url, "--final"))
+            drive_runs.append(measure(folder, count, "--minio-drives", str(folder / pools[0])))
+    network, drives = (sorted(runs)[ROUNDS // 2] for runs in (network_runs, drive_runs))
     print(
         f"{count} objects of {size >> 10} KiB: network {network[0]:.1f} s and {network[1]:.0f} MiB, "
         f"drives {drives[0]:.1f} s and {drives[1]:.0f} MiB",

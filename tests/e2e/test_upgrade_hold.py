@@ -136,8 +136,9 @@ def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
     fill(first.client(), "before")
 
     switch(first, [])
-    assert eventually(lambda: versions(first) == [(LATEST - 1, "")] * 2 + [(LATEST, version)], SECONDS_MAX)
-    assert output(first, "hosts").count(f"format {LATEST - 1}") == 2
+    earlier = f"0.{LATEST - 1}.0"
+    assert eventually(lambda: versions(first) == [(LATEST - 1, earlier)] * 2 + [(LATEST, version)], SECONDS_MAX)
+    assert output(first, "hosts").count(earlier) == 2
     if held_by == "command":
         admin(first, "upgrade", "hold")
     else:
@@ -169,6 +170,17 @@ def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
     assert survey(last.client()) == stored
     with pytest.raises(NotStarted):
         switch(last, previous)
+
+
+@pytest.mark.full
+def test_a_release_that_sends_no_version_is_shown_by_its_format(new_cluster):
+    cluster = new_cluster(3, drives=1, flags=["--reactors", "1"])
+    for host in cluster.hosts:
+        host.wrapper = release(10)
+    first = cluster.start().hosts[0]
+    switch(first, [])
+    assert eventually(lambda: versions(first)[:2] == [(10, "")] * 2, SECONDS_MAX)
+    assert output(first, "hosts").count("format 10") == 2
 
 
 @pytest.mark.full

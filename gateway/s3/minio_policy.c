@@ -82,6 +82,10 @@ static json_t *body_for(struct translation *translation, const struct minio_acti
         statement_note(translation->notes, translation->index,
                        "has a wildcard inside a bucket name, so Shale can refuse requests for the "
                        "ACLs of objects where MinIO did not");
+    if (action->scope == MINIO_OBJECT && translation->resources.is_folder_inexact)
+        statement_note(translation->notes, translation->index,
+                       "names a single key, so Shale can refuse requests for that key with a "
+                       "final slash where some releases of MinIO did not");
     json_t **body = &translation->computed[action->scope][(action->flags & MINIO_STORED_TAGS) != 0];
     if (*body == NULL)
         *body = compute_body(translation, action);

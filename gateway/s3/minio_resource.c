@@ -38,14 +38,19 @@ static bool can_match(const char *pattern, enum minio_scope scope)
 
 /* --- the patterns of each scope --- */
 
-static void add_object_patterns(json_t *list, const char *pattern)
+/* "NAME" also covers "NAME/", except in the bucket policies of MinIO 2023. */
+static void add_object_patterns(struct minio_resources *resources, const char *pattern,
+                                bool of_bucket_policy, bool restricts)
 {
     if (!can_match(pattern, MINIO_OBJECT))
         return;
-    statement_add(list, pattern);
+    statement_add(resources->scoped[MINIO_OBJECT], pattern);
+    if (has_wildcard(pattern) || pattern[strlen(pattern) - 1] == '/')
+        return;
     AUTO_STRING folder = mem_format("%s/", pattern);
-    if (!has_wildcard(pattern) && pattern[strlen(pattern) - 1] != '/')
-        statement_add(list, folder);
+    resources->is_folder_inexact = of_bucket_policy;
+    if (!of_bucket_policy || restricts)
+        statement_add(resources->scoped[MINIO_OBJECT], folder);
 }
 
 /* The slash of "BUCKET/" is matched by a final star, or by the last character before any. */
@@ -96,21 +101,21 @@ bool minio_resources_init(struct minio_resources *resources, json_t *statement,
     resources->shared = json_array_size(arns) <= SHARED_ARNS_MAX ? json_array() : NULL;
     for (unsigned scope = 0; scope < MINIO_SCOPE_COUNT; scope++)
         resources->scoped[scope] = json_array();
+    bool restricts = statement_denies(statement) != resources->is_inverted;
     json_t *buckets = resources->scoped[MINIO_BUCKET];
     for (size_t i = 0; i < json_array_size(arns); i++) {
         const char *pattern = pattern_of(statement_text(arns, i));
         if (pattern == NULL)
             return false;
         statement_add(resources->shared, pattern);
-        add_object_patterns(resources->scoped[MINIO_OBJECT], pattern);
+        add_object_patterns(resources, pattern, of_bucket_policy, restricts);
         if (!of_bucket_policy)
             add_bucket_patterns(buckets, pattern);
         else if (can_match(pattern, MINIO_BUCKET))
             statement_add(buckets, pattern);
     }
     for (size_t i = 0; i < json_array_size(buckets); i++) {
-        add_acl_pattern(resources, statement_text(buckets, i),
-                        statement_denies(statement) != resources->is_inverted);
+        add_acl_pattern(resources, statement_text(buckets, i), restricts);
         if (can_match(statement_text(buckets, i), MINIO_SERVICE))
             statement_add(resources->scoped[MINIO_SERVICE], "*");
     }

@@ -7,8 +7,9 @@
 #include "minio_action.h"
 
 struct minio_resources {
-    bool is_inverted;                  /* they are those of NotResource */
-    bool is_acl_inexact;               /* the patterns for object ACLs are stricter than MinIO */
+    bool is_inverted;       /* they are those of NotResource */
+    bool is_acl_inexact;    /* the patterns for object ACLs are stricter than MinIO */
+    bool is_folder_inexact; /* releases of MinIO differ on whether a pattern covers "NAME/" */
     json_t *scoped[MINIO_SCOPE_COUNT]; /* patterns without the ARN prefix, valid for one scope */
     json_t *shared; /* used for each scope in which they mean the same, or NULL */
 };

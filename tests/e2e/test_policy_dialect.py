@@ -389,3 +389,12 @@ def test_the_action_for_versions_alone_makes_nothing_public(site, actions, statu
     site.set_policy(bucket, allow(actions, f"{bucket}/*", Principal="*"))
     for query in "", "?versionId=null":
         assert send(site.hosts[0].port, "GET", f"/{bucket}/k{query}").status == status
+
+
+def test_the_name_of_a_key_in_a_bucket_policy_denies_its_folder_but_does_not_allow_it(site):
+    bucket, statuses = site.bucket(), {"open": 200, "open/": 403, "shut/": 403, "shut/k": 200}
+    for key in statuses:
+        site.root.must("PUT", bucket, key)
+    rules = [(allow, "open"), (allow, "shut*"), (deny, "shut")]
+    site.set_policy(bucket, *(effect("GetObject", f"{bucket}/{key}", Principal="*") for effect, key in rules))
+    assert {key: send(site.hosts[0].port, "GET", f"/{bucket}/{key}").status for key in statuses} == statuses

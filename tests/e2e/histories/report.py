@@ -86,6 +86,8 @@ def explains(line, population, identity, row):
     if named := re.search(r"(?:can refuse |; add s3:)([A-Z]\w+)", text):
         return named[1] in names_of(row)
     number = re.search(r"statement (\d+)", text)
+    if "final slash" in text and not (row.key or "").endswith("/"):
+        return False
     if "--trusted-proxy" in text and "x-forwarded-for" not in row.headers:
         return False
     return bool(number and statements) and covers(statements[int(number[1]) - 1], row)

@@ -49,7 +49,9 @@ as_newcomer() { # SCRIPT
 # The network is that of this machine, where the default ports may be taken.
 run_until_ready() { # COMMAND...
     : >../run.log
-    SHALE_ADDRESS=127.0.0.1:0 SHALE_ADMIN_ADDRESS=127.0.0.1:0 timeout 2h "$@" &>../run.log &
+    # Without --foreground, timeout passes a signal on twice, and the second one kills the server.
+    SHALE_ADDRESS=127.0.0.1:0 SHALE_ADMIN_ADDRESS=127.0.0.1:0 \
+        timeout --foreground 2h "$@" &>../run.log &
     until grep -qx ready ../run.log; do
         kill -0 $! 2>/dev/null || { tail -n 50 ../run.log && return 1; }
         sleep 1

@@ -60,6 +60,12 @@ static bool minio_matches(const char *pattern, const char *path, bool of_bucket_
            (strpbrk(pattern, "*?") == NULL && strcmp(folder, resource) == 0);
 }
 
+/* The bucket policies of MinIO 2023 have no rule for folders. */
+static bool old_minio_matches(const char *pattern, const char *path, bool of_bucket_policy)
+{
+    return of_bucket_policy ? matches(pattern, path) : minio_matches(pattern, path, false);
+}
+
 static bool shale_applies(const json_t *statement, const char *path)
 {
     const json_t *excluded = json_object_get(statement, "NotResource");
@@ -70,12 +76,14 @@ static bool shale_applies(const json_t *statement, const char *path)
     return found != (excluded != NULL);
 }
 
-static void check_pattern(const char *pattern, bool is_inverted, bool of_bucket_policy)
+/* Shale allows what both releases allow, and denies what either denies. */
+static void check_pattern(const char *pattern, bool is_inverted, bool of_bucket_policy, bool denies)
 {
     static const char *const paths[] = {"ab",   "abc",  "b",     "ba",    "ab/a",
                                         "ab/b", "b/ab", "ab/a/", "abc/b", "ab/a/b"};
     AUTO_STRING arn = mem_format(STATEMENT_ARN_PREFIX "%s", pattern);
-    json_auto_t *original = json_pack("{s:s}", is_inverted ? "NotResource" : "Resource", arn);
+    json_auto_t *original = json_pack("{s:s, s:s}", "Effect", denies ? "Deny" : "Allow",
+                                      is_inverted ? "NotResource" : "Resource", arn);
     AUTO_VALUE(minio_resources) resources = {0};
     assert_true(minio_resources_init(&resources, original, of_bucket_policy, true));
     for (size_t i = 0; i < COUNT(paths); i++) {
@@ -83,9 +91,12 @@ static void check_pattern(const char *pattern, bool is_inverted, bool of_bucket_
         enum minio_scope scope = strchr(paths[i], '/') != NULL ? MINIO_OBJECT : MINIO_BUCKET;
         bool applies = minio_resources_apply(&resources, scope, statement) &&
                        shale_applies(statement, paths[i]);
-        if (applies != (minio_matches(pattern, paths[i], of_bucket_policy) != is_inverted))
-            fail_msg("%s on %s, inverted=%d bucket policy=%d", pattern, paths[i], is_inverted,
-                     of_bucket_policy);
+        bool in_new = minio_matches(pattern, paths[i], of_bucket_policy) != is_inverted;
+        bool in_old = old_minio_matches(pattern, paths[i], of_bucket_policy) != is_inverted;
+        assert_true(in_new == in_old || resources.is_folder_inexact);
+        if (applies != (denies ? in_new || in_old : in_new && in_old))
+            fail_msg("%s on %s, denies=%d inverted=%d bucket policy=%d", pattern, paths[i], denies,
+                     is_inverted, of_bucket_policy);
     }
 }
 
@@ -98,8 +109,8 @@ static void resources_match_the_same_requests(void **state)
         char pattern[6] = "";
         for (unsigned rest = number, at = 0; rest > 0; rest = (rest - 1) / 5)
             pattern[at++] = alphabet[(rest - 1) % 5];
-        for (unsigned kind = 0; kind < 4 && pattern[0] != '/'; kind++)
-            check_pattern(pattern, kind % 2 != 0, kind / 2 != 0);
+        for (unsigned kind = 0; kind < 8 && pattern[0] != '/'; kind++)
+            check_pattern(pattern, kind % 2 != 0, kind / 2 % 2 != 0, kind / 4 != 0);
     }
 }
 

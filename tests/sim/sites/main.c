@@ -8,25 +8,14 @@
 #include "inventory.h"
 #include "operator.h"
 #include "run.h"
-#include "sim_seeds.h"
 #include "snapshots.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 enum {
     HANG_MS_MAX = 12000,
     QUIET_MS = 6000, /* more than a heartbeat */
     UNLINK_MS_MAX = 2000,
     SITE_CLOCK_OFFSET_MS = 30000,
-    RUN_S_MAX = 3600,
 };
-
-static void set_routes(struct run *run, enum route_state state)
-{
-    for (unsigned i = 0; i < SITES; i++)
-        network_set_route(&run->sites[i], state);
-}
 
 static void link_sites(struct io *io, struct run *run)
 {
@@ -49,7 +38,7 @@ static void link_sites(struct io *io, struct run *run)
 static void hang_targets(struct io *io, struct run *run)
 {
     run_sleep(io, run_choose(run, 2) * UINT64_C(1000)); /* during the first copy, or after it */
-    set_routes(run, ROUTE_HUNG);
+    network_set_routes(run, ROUTE_HUNG);
     run->is_timed = true;
     run_sleep(io, 2000 + run_choose(run, HANG_MS_MAX - 2000));
     run->is_timed = false;
@@ -105,7 +94,7 @@ static void unlink_dead_peer(struct io *io, struct sim_site *site)
     struct run *run = site->run;
     struct link_status status;
     site_crash(site_peer(site));
-    set_routes(run, run_choose(run, 2) == 0 ? ROUTE_HUNG : ROUTE_DOWN);
+    network_set_routes(run, run_choose(run, 2) == 0 ? ROUTE_HUNG : ROUTE_DOWN);
     (void)client_put(io, site); /* a backlog, unless the history is full */
     run_sleep(io, run_choose(run, 2000));
     uint64_t begun_ms = run_now_ms(run);
@@ -118,7 +107,7 @@ static void unlink_dead_peer(struct io *io, struct sim_site *site)
     run_sleep(io, UNLINK_MS_MAX);
     uint64_t change_count = run->network.change_count;
     mem_free(inventory_take(io, site));
-    set_routes(run, ROUTE_DOWN);
+    network_set_routes(run, ROUTE_DOWN);
     (void)client_put(io, site); /* likewise */
     run_sleep(io, 1000);
     if (run->network.change_count != change_count)
@@ -183,43 +172,9 @@ static void choose_plan(struct run *run)
     run->totals[TOTAL_WITH_DELETIONS] += plan->has_deletions;
 }
 
-static void write_line(void *context, enum log_level level, const char *line)
-{
-    const struct run *run = context;
-    (void)level;
-    if (run != NULL)
-        fprintf(stderr, "%7" PRIu64 " %s %s\n", run_now_ms(run), sim_running_names(run->sim), line);
-}
-
-static bool has_ended(void *run)
-{
-    return ((const struct run *)run)->has_ended;
-}
-
 static void run_seed(struct seed_options options, uint64_t *totals)
 {
-    struct run *run = mem_new(struct run);
-    run->seed = options.seed;
-    run->random = options.seed << 20;
-    run->totals = totals;
-    run->sim = sim_new(&(struct sim_options){.seed = options.seed});
-    run->outside = sim_machine_new(run->sim, 1);
-    run->network.keeps_duplicates = true;
-    fiber_group_init(&run->workers);
-    log_set_level(options.is_verbose ? LOG_INFO : LOG_ERROR);
-    log_set_sink(write_line, options.is_verbose ? run : NULL);
-    choose_plan(run);
-    for (unsigned i = 0; i < SITES; i++)
-        site_init(&run->sites[i]);
-    if (sim_spawn(run->outside, 0, script_fiber, run) != OK ||
-        !sim_run(run->sim, has_ended, run, RUN_S_MAX * IO_NS_PER_S))
-        run_fail(run, "the run does not end");
-    log_set_sink(write_line, NULL);
-    sim_free(run->sim);
-    for (unsigned i = 0; i < SITES; i++)
-        site_deinit(&run->sites[i]);
-    renames_deinit(&run->renames);
-    mem_free(run);
+    run_play(options, totals, choose_plan, script_fiber);
 }
 
 int main(int argc, char **argv)

@@ -309,6 +309,12 @@ void network_set_route(struct sim_site *from, enum route_state state)
     from->run->network.routes[from->number] = state;
 }
 
+void network_set_routes(struct run *run, enum route_state state)
+{
+    for (unsigned i = 0; i < SITES; i++)
+        network_set_route(&run->sites[i], state);
+}
+
 void network_drain(struct io *io, struct run *run)
 {
     run->network.keeps_duplicates = false;

@@ -24,5 +24,7 @@ struct network {
 /* For the hosts of this site. It runs on their machines. */
 struct http_transport network_transport(struct sim_site *site);
 void network_set_route(struct sim_site *from, enum route_state state);
+/* The same in both directions. */
+void network_set_routes(struct run *run, enum route_state state);
 /* Deliver the duplicates that were kept, and wait until no request is on its way. */
 void network_drain(struct io *io, struct run *run);

@@ -37,7 +37,7 @@ static struct admin_response ask(struct io *io, struct sim_site *site, const cha
     return request.response;
 }
 
-static unsigned post(struct io *io, struct sim_site *site, const char *target, const char *body)
+unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body)
 {
     log_info("operator: POST %s at %s", target, site->name);
     AUTO_VALUE(admin_response) response = ask(io, site, "POST", target, body);
@@ -47,22 +47,14 @@ static unsigned post(struct io *io, struct sim_site *site, const char *target, c
 static void insist(struct io *io, struct sim_site *site, const char *target, const char *body)
 {
     uint64_t until_ms = run_now_ms(site->run) + PATIENCE_MS;
-    while (post(io, site, target, body) != 200) {
+    while (pair_post(io, site, target, body) != 200) {
         if (run_now_ms(site->run) > until_ms)
             run_fail(site->run, "POST %s keeps failing at %s", target, site->name);
         run_sleep(io, POLL_MS);
     }
 }
 
-struct pair_status {
-    bool is_primary, is_standby; /* neither during a switch */
-    bool is_quiet;               /* it is settled, and has a time and no problem */
-    uint64_t up_to_ms;
-    char problem[200];
-};
-
-/* Zero if there is no answer. */
-static struct pair_status status_of(struct io *io, struct sim_site *site)
+struct pair_status pair_status_of(struct io *io, struct sim_site *site)
 {
     AUTO_VALUE(admin_response) response = ask(io, site, "GET", "/site", NULL);
     struct pair_status status = {0};
@@ -118,7 +110,7 @@ void pair_sample(struct io *io, struct sim_site *site)
     struct run *run = site->run;
     unsigned phase = run->recovery_phase;
     bool is_successor = run->pair.is_switching && run->pair.primary != site->number;
-    struct pair_status status = status_of(io, site);
+    struct pair_status status = pair_status_of(io, site);
     if (is_successor && status.is_primary && run->pair.is_switching)
         end_switch(io, site, run_now_ms(run));
     else if (phase % 2 == 0 && phase == run->recovery_phase) /* a later sample tries again */
@@ -129,12 +121,12 @@ void pair_sample(struct io *io, struct sim_site *site)
 void pair_begin_switch(struct io *io, struct run *run)
 {
     struct pair *pair = &run->pair;
-    if (pair->is_switching || !status_of(io, primary_of(run)).is_primary)
+    if (pair->is_switching || !pair_status_of(io, primary_of(run)).is_primary)
         return;
     uint64_t *read_only_ms = &pair->read_only_ms[1 - pair->primary];
     uint64_t former_ms = *read_only_ms;
     *read_only_ms = 0;
-    unsigned status = post(io, primary_of(run), "/site/switch", NULL);
+    unsigned status = pair_post(io, primary_of(run), "/site/switch", NULL);
     if (status == 409)
         *read_only_ms = former_ms;
     else
@@ -146,7 +138,8 @@ void pair_settle(struct io *io, struct run *run)
     for (uint64_t until_ms = run_now_ms(run) + 4 * (uint64_t)PATIENCE_MS;; run_sleep(io, POLL_MS)) {
         struct sim_site *site = primary_of(run);
         bool was_switching = run->pair.is_switching;
-        struct pair_status first = status_of(io, site), second = status_of(io, site_peer(site));
+        struct pair_status first = pair_status_of(io, site),
+                           second = pair_status_of(io, site_peer(site));
         if (!was_switching && first.is_primary && first.is_quiet && second.is_standby &&
             second.is_quiet) {
             run->pair.read_only_ms[site_peer(site)->number] = run_now_ms(run);
@@ -156,7 +149,7 @@ void pair_settle(struct io *io, struct run *run)
             run_fail(run, "P2: the pair does not settle: %s: %s; %s: %s", site->name, first.problem,
                      site_peer(site)->name, second.problem);
         if (was_switching && first.is_primary) /* the next turn shows its effect */
-            (void)post(io, site, "/site/switch", NULL);
+            (void)pair_post(io, site, "/site/switch", NULL);
         if (was_switching)
             pair_sample(io, site_peer(site));
     }
@@ -187,9 +180,10 @@ void pair_lose_primary(struct io *io, struct run *run)
         network_set_route(&run->sites[i], run_choose(run, 2) == 0 ? ROUTE_HUNG : ROUTE_DOWN);
     run_sleep(io, run_choose(run, 8000));
     site_crash(lost);
-    struct pair_status status = status_of(io, standby);
+    struct pair_status status = pair_status_of(io, standby);
     run->pair.read_only_ms[standby->number] = 0;
-    if (status.up_to_ms == 0 || post(io, standby, "/site/promote?accept_loss=true", NULL) != 200)
+    if (status.up_to_ms == 0 ||
+        pair_post(io, standby, "/site/promote?accept_loss=true", NULL) != 200)
         run_fail(run, "P6: %s has no time, or cannot be promoted with the peer dead",
                  standby->name);
     run->pair.primary = standby->number;
@@ -211,7 +205,7 @@ void pair_after_recovery(struct io *io, struct sim_site *site)
 void pair_remove(struct io *io, struct sim_site *site)
 {
     site->run->pair.read_only_ms[site->number] = 0;
-    if (post(io, site, "/site/remove", NULL) != 200)
+    if (pair_post(io, site, "/site/remove", NULL) != 200)
         run_fail(site->run, "P6: %s cannot end the pair with the peer dead", site->name);
     wait_until_writable(io, site, "remove");
 }

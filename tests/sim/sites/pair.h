@@ -10,6 +10,18 @@ struct pair {
     uint64_t read_only_ms[SITES];
 };
 
+struct pair_status {
+    bool is_primary, is_standby; /* neither during a switch */
+    bool is_quiet;               /* it is settled, and has a time and no problem */
+    uint64_t up_to_ms;
+    char problem[400];
+};
+
+/* Zero if there is no answer. */
+struct pair_status pair_status_of(struct io *io, struct sim_site *site);
+/* A request to the admin API. Returns its status, or 0. `body` may be NULL. */
+unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body);
+
 /* Make the second site the standby of the first. */
 void pair_add(struct io *io, struct run *run);
 /* Compare the "replicated up to" time of this site's status with the standby, and notice the end of

@@ -7,6 +7,7 @@
 #include "network.h"
 #include "pair.h"
 #include "renames.h"
+#include "sim_seeds.h"
 #include "sim_site.h"
 
 #define TOTAL_LIST(X)                                                                              \
@@ -78,6 +79,9 @@ struct run {
     bool has_ended;
 };
 
+/* Run one seed. `choose_plan` also describes the sites, and `script` sets `has_ended`. */
+void run_play(struct seed_options options, uint64_t *totals, void (*choose_plan)(struct run *run),
+              fiber_fn *script);
 /* Uniform in [0, bound), for the plan and the faults. The simulator's own draws do not affect it,
  * so a seed keeps its scenario when the product changes. */
 unsigned run_choose(struct run *run, unsigned bound);

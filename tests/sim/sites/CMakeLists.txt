@@ -1,8 +1,17 @@
 # Replication between two simulated clusters. Longer runs: ./dev full sim-sites.
-add_executable(sim_sites main.c clients.c faults.c history.c inventory.c network.c operator.c
-               oracle.c pair.c rename_round.c renames.c run.c s3_calls.c sim_site.c snapshots.c)
-set_target_properties(sim_sites PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
-target_link_libraries(sim_sites PRIVATE sim_support node_admin s3_remote)
+add_library(sim_two_sites STATIC EXCLUDE_FROM_ALL clients.c contents.c faults.c history.c
+            inventory.c network.c operator.c oracle.c pair.c rename_round.c renames.c run.c
+            s3_calls.c sim_site.c snapshots.c)
+target_link_libraries(sim_two_sites PUBLIC sim_support node_admin s3_remote)
+add_executable(sim_sites main.c)
+add_executable(sim_site_loss site_loss.c)
+foreach(program sim_sites sim_site_loss)
+    set_target_properties(${program} PROPERTIES
+                          RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
+    target_link_libraries(${program} PRIVATE sim_two_sites)
+endforeach()
 
 shale_sim_test(sites_0 quick sim_sites --seeds 1 --base 4)
 shale_sim_test(sites_1 "quick;full" sim_sites --seeds 6 --base 5)
+shale_sim_test(site_loss_0 quick sim_site_loss --seeds 1 --base 1)
+shale_sim_test(site_loss_1 "quick;full" sim_site_loss --seeds 8 --base 2)

@@ -179,13 +179,8 @@ static void run_seed(struct seed_options options, uint64_t *totals)
 
 int main(int argc, char **argv)
 {
-    static const char *const names[TOTAL_COUNT] = {
-#define X(name, text) text,
-        TOTAL_LIST(X)
-#undef X
-    };
     struct seeds_program program = {.name = "sim_sites",
-                                    .total_names = names,
+                                    .total_names = TOTAL_NAMES,
                                     .total_count = TOTAL_COUNT,
                                     .run_seed = run_seed};
     return seeds_main(&program, argc, argv);

@@ -225,7 +225,8 @@ static enum err call(struct io *io, struct http_channel *base, const struct http
     TRY(compose(io, channel, request));
     struct message *message = channel->last;
     count(&run->network, message);
-    TRY(io_sleep_ms(io, 1));
+    unsigned rate = run->network.bytes_per_ms;
+    TRY(io_sleep_ms(io, 1 + (rate != 0 ? message->body.bytes / rate : 0)));
     enum route_state state = run->network.routes[channel->from->number];
     if (state == ROUTE_DOWN || state == ROUTE_HUNG)
         return state == ROUTE_DOWN ? ERR_CLOSED : hang(io, channel, state);

@@ -15,6 +15,7 @@ enum route_state {
 
 struct network {
     enum route_state routes[SITES];
+    unsigned bytes_per_ms;  /* of each request; 0: no limit */
     bool keeps_duplicates;  /* those that wait for the sites to converge */
     unsigned courier_count; /* requests on their way */
     /* As sent by the sites, without the network's duplicates. */

@@ -67,6 +67,9 @@ struct pair_status pair_status_of(struct io *io, struct sim_site *site)
     if (time != NULL && !s3_date_parse_extended(slice_of_text(time), &status.up_to_ms))
         run_fail(site->run, "the status has the time %s", time);
     snprintf(status.problem, sizeof status.problem, "%s", problem != NULL ? problem : "");
+    status.backlog =
+        (uint64_t)json_integer_value(json_object_get(json_object_get(body, "backlog"), "versions"));
+    status.unsent = (uint64_t)json_integer_value(json_object_get(body, "unsent_by_standby"));
     status.is_primary = slice_equal_text(role, "primary");
     status.is_standby = slice_equal_text(role, "standby");
     status.is_quiet = json_is_true(json_object_get(body, "settled")) && time != NULL &&

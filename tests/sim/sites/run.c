@@ -11,6 +11,12 @@
 
 enum { RUN_S_MAX = 3600 };
 
+const char *const TOTAL_NAMES[TOTAL_COUNT] = {
+#define X(name, text) text,
+    TOTAL_LIST(X)
+#undef X
+};
+
 unsigned run_choose(struct run *run, unsigned bound)
 {
     uint64_t drawn = 0;

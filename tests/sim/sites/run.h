@@ -38,6 +38,8 @@
     X(SPLITS, "splits")                                                                            \
     X(PACKED, "versions packed")                                                                   \
     X(RECOVERIES, "forced recoveries")                                                             \
+    X(ROLLBACKS, "disks rolled back")                                                              \
+    X(UNREADABLE, "unreadable objects")                                                            \
     X(SNAPSHOTS, "snapshots")                                                                      \
     X(SWITCHES, "planned switches")                                                                \
     X(PROMOTIONS, "forced promotions")                                                             \
@@ -49,6 +51,8 @@ enum total {
 #undef X
         TOTAL_COUNT
 };
+
+extern const char *const TOTAL_NAMES[TOTAL_COUNT];
 
 struct plan {
     bool is_two_way, has_deletions;

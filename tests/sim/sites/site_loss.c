@@ -1,0 +1,298 @@
+/* A primary and a standby go through independently drawn disasters, with an operator who does what
+ * the status says. S1 to S6 are the promises in docs/reference/sites.md.
+ *
+ * sim_site_loss [--seeds N] [--base SEED] [--verbose] */
+#include "base/log.h"
+#include "base/mem.h"
+#include "contents.h"
+#include "meta/bucket_snapshots.h"
+#include "run.h"
+#include "sim_split_steps.h"
+
+#include <stdio.h>
+
+enum {
+    EPISODES = 3,
+    STEPS = 10,
+    POLL_MS = 1000,
+    SLOW_BYTES_PER_MS = 8,
+    NOTICE_MS = 10000, /* until the status reflects a fault */
+};
+
+struct drill {
+    struct run *run;
+    struct sim_site *primary;
+    struct contents contents;
+    unsigned serial; /* for the names of directories */
+};
+
+/* --- the operator --- */
+
+/* Those of a step-down would keep buckets from being removed. */
+static enum err delete_snapshots(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    struct meta_client *meta = node_meta_client(host->node);
+    AUTO(bucket_page) page = NULL;
+    TRY(meta_snapshot_buckets(io, meta, slice_of(NULL, 0), CONTENT_BUCKETS_MAX, &page));
+    for (uint32_t i = 0; i < page->count; i++) {
+        AUTO(snapshot_list) list = NULL;
+        TRY(meta_snapshot_list(io, meta, page->buckets[i].id, &list));
+        for (uint32_t j = 0; j < list->count; j++)
+            TRY(meta_snapshot_delete(io, meta, page->buckets[i].id, list->of[j].generation));
+    }
+    return OK;
+}
+
+static void promote(struct io *io, struct drill *drill)
+{
+    drill->primary = site_peer(drill->primary);
+    if (pair_post(io, drill->primary, "/site/promote?accept_loss=true", NULL) != 200)
+        run_fail(drill->run, "%s cannot be promoted", drill->primary->name);
+    drill->run->totals[TOTAL_PROMOTIONS]++;
+}
+
+/* The next status shows what has failed. */
+static void follow_advice(struct io *io, struct drill *drill, const char *problem)
+{
+    struct sim_site *standby = site_peer(drill->primary);
+    const char *discard = strstr(problem, "site discard ");
+    if (strstr(problem, "run `shale admin site promote` here") != NULL) {
+        promote(io, drill);
+    } else if (discard != NULL) {
+        const char *name = discard + strlen("site discard ");
+        AUTO_STRING target = mem_format("/site/discard?accept_loss=true&bucket=%.*s",
+                                        (int)strcspn(name, " `"), name);
+        (void)pair_post(io, standby, target, NULL);
+    } else if (strstr(problem, "snapshots") != NULL) {
+        (void)host_call(io, site_ready_host(standby), delete_snapshots, NULL);
+    }
+}
+
+/* Once both sites claim to have everything, they must. */
+static void settle(struct io *io, struct drill *drill, const char *violation)
+{
+    struct run *run = drill->run;
+    uint64_t begun_ms = io_wall_ms(io);
+    run->network.bytes_per_ms = 0;
+    network_set_routes(run, ROUTE_OPEN);
+    for (;; run_sleep(io, POLL_MS)) {
+        struct pair_status first = pair_status_of(io, drill->primary);
+        struct pair_status second = pair_status_of(io, site_peer(drill->primary));
+        if (second.unsent > 0 || !second.is_standby)
+            second.is_quiet = false;
+        if (first.is_primary && first.is_quiet && first.backlog == 0 && second.is_quiet &&
+            first.up_to_ms > begun_ms)
+            break;
+        if (io_wall_ms(io) > begun_ms + 4 * (uint64_t)PATIENCE_MS)
+            run_fail(run, "%s; the pair does not settle: %s; %s", violation, first.problem,
+                     second.problem);
+        follow_advice(io, drill, second.problem);
+    }
+    for (unsigned i = 0; i < SITES; i++) {
+        contents_expect(io, &run->sites[i], &drill->contents, UINT64_MAX, violation);
+        if (host_call(io, site_ready_host(&run->sites[i]), delete_snapshots, NULL) != OK)
+            run_fail(run, "the snapshots of %s cannot be deleted", run->sites[i].name);
+    }
+}
+
+static void restart(struct io *io, struct sim_site *site)
+{
+    site_start_hosts(site);
+    site_wait_until_united(io, site);
+}
+
+/* --- episodes; each begins and ends with a settled pair --- */
+
+static void set_clocks(struct sim_site *site, int64_t offset_ms)
+{
+    log_info("fault: the clocks of %s are %lld ms ahead", site->name, (long long)offset_ms);
+    for (unsigned i = 0; i < site->host_count; i++)
+        sim_set_clock_offset(site->hosts[i].machine, offset_ms);
+}
+
+/* The sites keep their contact during an error of ten minutes, but not during one of a month. */
+static void jump_clock(struct io *io, struct drill *drill)
+{
+    static const int64_t errors_s[] = {600, 600, -600, INT64_C(30) * 86400};
+    struct run *run = drill->run;
+    struct sim_site *site = &run->sites[run_choose(run, SITES)];
+    set_clocks(site, errors_s[run_choose(run, 4)] * 1000);
+    run_sleep(io, NOTICE_MS);
+    contents_change(io, drill->primary, &drill->contents, STEPS / 2);
+    set_clocks(site, 0);
+    run_sleep(io, NOTICE_MS);
+    for (unsigned i = 0; i < SITES; i++) {
+        if (pair_status_of(io, &run->sites[i]).up_to_ms > io_wall_ms(io))
+            run_fail(run, "S4: %s reports a time in the future", run->sites[i].name);
+    }
+    contents_change(io, drill->primary, &drill->contents, STEPS / 2);
+    settle(io, drill, "S4: a corrected clock keeps a write from the standby");
+    run->totals[TOTAL_CLOCKS]++;
+}
+
+/* What only the former primary has is its clients' to delete. */
+static void wipe_former_primary(struct io *io, struct drill *drill)
+{
+    AUTO(holdings) promoted = contents_survey(io, drill->primary, &drill->contents);
+    for (unsigned i = 0; i < drill->contents.count; i++)
+        drill->contents.of[i].is_given_up = !promoted->has_content[i];
+    contents_wipe(io, site_peer(drill->primary), &drill->contents);
+    run_sleep(io, NOTICE_MS);
+}
+
+static void lose_primary(struct io *io, struct drill *drill)
+{
+    struct run *run = drill->run;
+    struct sim_site *lost = drill->primary;
+    run->network.bytes_per_ms = SLOW_BYTES_PER_MS;
+    network_set_route(lost, run_choose(run, 3) == 0 ? ROUTE_LOSSY : ROUTE_OPEN);
+    contents_change(io, lost, &drill->contents, 1 + run_choose(run, 2 * STEPS));
+    run_sleep(io, run_choose(run, 1000U << run_choose(run, 5)));
+    site_crash(lost);
+    network_set_routes(run, ROUTE_DOWN);
+    uint64_t up_to_ms = pair_status_of(io, site_peer(lost)).up_to_ms;
+    promote(io, drill);
+    contents_expect(io, drill->primary, &drill->contents, up_to_ms,
+                    "S1: a body from before the reported time is lost with the primary");
+    restart(io, lost);
+    if (run_choose(run, 2) == 0)
+        wipe_former_primary(io, drill);
+    settle(io, drill, "S3: the return of the former primary has lost a body");
+}
+
+static void set_aside(struct drill *drill, struct host *host, const char *path)
+{
+    AUTO_STRING aside = mem_format("/lost%u", drill->serial++);
+    enum err err = sim_move_directory(host->machine, path, aside);
+    assert(err == OK);
+}
+
+static void copy_drive(struct host *host, const char *from, const char *to)
+{
+    struct kv_provider *kv = kv_memory_provider(host->stores);
+    if (sim_copy_directory(host->machine, from, host->machine, to) != OK ||
+        kv->copy(kv, from, to) != OK)
+        run_fail(host->site->run, "%s of %s cannot be copied", from, host->name);
+}
+
+static void roll_back(struct io *io, struct drill *drill)
+{
+    struct sim_site *site = &drill->run->sites[run_choose(drill->run, SITES)];
+    AUTO_STRING image = mem_format("/image%u", drill->serial++);
+    site_crash(site);
+    for (unsigned i = 0; i < site->host_count; i++)
+        copy_drive(&site->hosts[i], "/d1", image);
+    restart(io, site);
+    contents_change(io, drill->primary, &drill->contents, STEPS);
+    settle(io, drill, "a restart has lost a body");
+    site_crash(site);
+    log_info("fault: %s returns to its disk images", site->name);
+    for (unsigned i = 0; i < site->host_count; i++) {
+        set_aside(drill, &site->hosts[i], "/d1");
+        copy_drive(&site->hosts[i], image, "/d1");
+    }
+    restart(io, site);
+    settle(io, drill, "S3: a site that went back in time has lost a body");
+    drill->run->totals[TOTAL_ROLLBACKS]++;
+}
+
+/* The reads stand for the scrub, which would find the loss later. */
+static void lose_shards(struct io *io, struct drill *drill)
+{
+    struct sim_site *site = &drill->run->sites[run_choose(drill->run, SITES)];
+    site_crash(site);
+    log_info("fault: %s loses its shards", site->name);
+    for (unsigned i = 0; i < site->host_count; i++)
+        set_aside(drill, &site->hosts[i], "/d1/segments");
+    restart(io, site);
+    AUTO(holdings) holdings = contents_survey(io, site, &drill->contents);
+    drill->run->totals[TOTAL_UNREADABLE] += holdings->unreadable_count;
+    run_sleep(io, NOTICE_MS);
+    settle(io, drill, "S5: an unreadable copy counts as replicated");
+}
+
+static void switch_sites(struct io *io, struct drill *drill)
+{
+    struct run *run = drill->run;
+    network_set_route(drill->primary, ROUTE_DOWN); /* so the settings overtake the objects */
+    contents_change(io, drill->primary, &drill->contents, STEPS);
+    network_set_route(drill->primary, ROUTE_OPEN);
+    AUTO(holdings) before = contents_survey(io, drill->primary, &drill->contents);
+    for (unsigned tries = 0; pair_post(io, drill->primary, "/site/switch", NULL) != 200; tries++) {
+        if (tries == STEPS)
+            run_fail(run, "S6: the switch is refused");
+    }
+    drill->primary = site_peer(drill->primary);
+    settle(io, drill, "S6: a switch has lost a body");
+    AUTO(holdings) after = contents_survey(io, drill->primary, &drill->contents);
+    for (unsigned i = 0; i < before->count || i < after->count; i++) {
+        const struct holding *a = &before->of[i], *b = &after->of[i];
+        if (a->key != b->key || a->is_encrypted != b->is_encrypted || strcmp(a->id, b->id) != 0)
+            run_fail(run, "S6: the switch has changed /bucket%u/%u or /bucket%u/%u", a->bucket,
+                     a->key, b->bucket, b->key);
+    }
+    run->totals[TOTAL_SWITCHES]++;
+}
+
+/* --- seeds --- */
+
+static enum err split(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    TRY(split_steps_begin(io, node_meta_client(host->node), "bucket0", "2"));
+    while (split_steps_advance(io, node_meta_client(host->node)) != OK &&
+           io_now_ns(io) < io_deadline(io))
+        TRY(io_sleep_ms(io, POLL_MS));
+    return OK;
+}
+
+static void script_fiber(struct io *io, void *argument)
+{
+    static void (*const episodes[])(struct io * io, struct drill * drill) = {
+        lose_primary, lose_primary, jump_clock, roll_back, lose_shards, switch_sites};
+    struct run *run = argument;
+    struct drill drill = {.run = run, .primary = &run->sites[0]};
+    (void)io_set_deadline(io, UINT64_MAX);
+    for (unsigned i = 0; i < SITES; i++)
+        restart(io, &run->sites[i]);
+    run_sleep(io, 3000); /* a new cluster raises its feature level */
+    contents_change(io, drill.primary, &drill.contents, STEPS);
+    pair_add(io, run);
+    settle(io, &drill, "the first copy lacks a body");
+    for (unsigned i = 0; i < SITES; i++) {
+        if (run->sites[i].host_count > 1)
+            run->totals[TOTAL_SPLITS] +=
+                host_call(io, site_ready_host(&run->sites[i]), split, NULL) == OK;
+    }
+    for (unsigned i = 0; i < EPISODES; i++)
+        episodes[run_choose(run, sizeof episodes / sizeof episodes[0])](io, &drill);
+    for (unsigned i = 0; i < SITES; i++)
+        site_stop_hosts(io, &run->sites[i]);
+    network_drain(io, run);
+    run->has_ended = true;
+}
+
+static void choose_plan(struct run *run)
+{
+    run->plan = (struct plan){.is_pair = true, .packs = run_choose(run, 2) == 0};
+    run->network.keeps_duplicates = false;
+    for (unsigned i = 0; i < SITES; i++)
+        run->sites[i] = (struct sim_site){
+            .run = run, .number = i, .host_count = run_choose(run, 5) == 0 ? SITE_HOSTS_MAX : 1};
+    run->totals[TOTAL_PAIRS]++;
+}
+
+static void run_seed(struct seed_options options, uint64_t *totals)
+{
+    run_play(options, totals, choose_plan, script_fiber);
+}
+
+int main(int argc, char **argv)
+{
+    struct seeds_program program = {.name = "sim_site_loss",
+                                    .total_names = TOTAL_NAMES,
+                                    .total_count = TOTAL_COUNT,
+                                    .run_seed = run_seed};
+    return seeds_main(&program, argc, argv);
+}

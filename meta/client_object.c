@@ -226,6 +226,11 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
                  .etag = copy->etag,
                  .protection = copy->protection},
     };
+    uint32_t level = 0;
+    if (copy->source_serial != 0)
+        TRY(meta_feature_level(io, client, &level));
+    if (level_has(level, FEATURE_IMPORT_REPAIR))
+        command.copy.source_serial = copy->source_serial;
     set_class(copy->storage_class, COMMAND_OBJECT_COPY_CLASS, &command,
               &command.copy.storage_class);
     return propose_written(io, client, &command, out_written);

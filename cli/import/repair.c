@@ -143,9 +143,6 @@ static enum err replace_if_different(struct io *io, struct worker *worker,
     struct import *import = worker->job->import;
     enum err err =
         strcmp(version->etag, copy->etag) == 0 ? OK : version_compare(io, worker, version, copy);
-    /* A copy that raced the repair of its source has the right data with the former digests. */
-    if (err == OK && has_misread_etag(import, copy))
-        err = ERR_MISMATCH;
     import->report.verified += err == OK;
     if (err != ERR_MISMATCH)
         return err;

@@ -113,6 +113,7 @@ enum s3_error copy_across(struct io *io, struct context *context, const struct o
                             .transfer = {.context = context,
                                          .source_bucket_id = order->source_bucket_id,
                                          .source_stamp = order->source_stamp,
+                                         .source_serial = order->source_serial,
                                          .source_key = order->source_key,
                                          .key = order->key,
                                          .storage_class = order->storage_class,

@@ -286,12 +286,11 @@ static enum s3_error write_copy(struct io *io, struct context *context, struct c
         .source_bucket_id = copy->source.bucket.id,
         .source_key = copy->source.name.key,
         .source_stamp = source->stamp,
+        .source_serial = object_serial(source),
         .bucket_id = context->bucket.id,
         .key = s3_request_key(context->request),
         .conditions = copy->conditions,
         .checksum = encryption_convert_checksum(encryption, &sums.etag, &sums.checksum),
-        /* A repair can change the source under its stamp (I291). The checksum is then stale, and
-         * the ETag that was read with it lets the repair find this copy. */
         .replace_etag = true,
         .etag = sums.etag,
         .attributes = bytes_slice(&attributes),

@@ -28,6 +28,7 @@ static void across_init(struct across *across, struct context *context, const st
                               .transfer = {.context = context,
                                            .source_bucket_id = source->bucket_id,
                                            .source_stamp = source->stamp,
+                                           .source_serial = object_serial(source),
                                            .source_key = source->key,
                                            .key = key,
                                            .storage_class = source->storage_class},

@@ -13,9 +13,14 @@ static enum s3_error check(struct transfer *transfer, enum err err)
 enum s3_error transfer_find(struct io *io, struct transfer *transfer, struct object **out_object)
 {
     struct version_ref ref = version_ref_of_stored(transfer->source_stamp);
-    return check(transfer, meta_version_find(io, transfer->context->gateway->options.meta,
-                                             transfer->source_bucket_id, transfer->source_key, &ref,
-                                             true, out_object));
+    AUTO(object) object = NULL;
+    TRY(check(transfer, meta_version_find(io, transfer->context->gateway->options.meta,
+                                          transfer->source_bucket_id, transfer->source_key, &ref,
+                                          true, &object)));
+    /* A repair keeps the stamp, but can change the digests and the data key. */
+    TRY(check(transfer, object_serial(object) == transfer->source_serial ? OK : ERR_STALE));
+    *out_object = TAKE(object);
+    return S3_OK;
 }
 
 /* One object or part. */

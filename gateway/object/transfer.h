@@ -6,7 +6,7 @@
 
 struct transfer {
     struct context *context;
-    uint64_t source_bucket_id, source_stamp;
+    uint64_t source_bucket_id, source_stamp, source_serial;
     struct slice source_key;
     struct slice key; /* in context->bucket */
     uint8_t storage_class;

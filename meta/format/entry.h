@@ -339,6 +339,7 @@ struct command_copy {
     uint64_t source_bucket_id;
     struct slice source_key;
     uint64_t source_stamp;
+    uint64_t source_serial; /* 0 below FEATURE_IMPORT_REPAIR */
     uint64_t bucket_id;
     struct slice key;
     struct write_conditions conditions;

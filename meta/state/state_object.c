@@ -254,6 +254,8 @@ static enum err copy_version(struct change *change, const struct command_copy *c
 {
     if (!source->exists || source->row.is_marker)
         return FAIL(ERR_STALE, "copy source was deleted");
+    if (command->source_serial != 0 && command->source_serial != version_row_serial(&source->row))
+        return FAIL(ERR_STALE, "copy source was repaired");
     if (version_row_has_blocks(&source->row) && source->row.storage_class != command->storage_class)
         return FAIL(ERR_STALE, "copy source is in another storage class");
     TRY(version_judge(old, &command->conditions));

@@ -101,6 +101,7 @@ struct object_copy {
     struct slice source_key;
     /* The version that was read; ERR_STALE when it is no longer there: read again. */
     uint64_t source_stamp;
+    uint64_t source_serial; /* if not 0, likewise: a repair changes the data under a stamp */
     uint64_t bucket_id;
     struct slice key;
     struct write_conditions conditions;

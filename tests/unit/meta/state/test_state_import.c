@@ -168,6 +168,17 @@ static void a_repair_changes_only_the_data_of_the_expected_version(void **state)
     assert_int_equal(found->etag.md5[0], 2);
     assert_int_equal(found->modified_ms, 2000);
     assert_int_equal(found->tags.bytes, 0);
+
+    /* A copy that looked its source up before the repair has the former digests. */
+    struct object_copy copy = {.source_bucket_id = world.bucket_id,
+                               .source_key = KEY,
+                               .source_stamp = first,
+                               .source_serial = first,
+                               .bucket_id = world.bucket_id,
+                               .key = SLICE_LITERAL("copy")};
+    assert_int_equal(meta_object_copy(NULL, world.client, &copy, &written), ERR_STALE);
+    copy.source_serial = object_serial(found);
+    assert_int_equal(meta_object_copy(NULL, world.client, &copy, &written), OK);
     world_deinit(&world);
 }
 

@@ -89,8 +89,11 @@ static enum activity find_activity(const struct server_options *options,
             matches |= now.has_canary && now.digest == record->fingerprints[i];
             differs |= now.digest != record->fingerprints[i];
         }
-        /* Without a canary, only the files themselves show a short run before a copy. */
-        if (record->files[i] != 0 && minio_formatted_ns(root) / IO_NS_PER_S > record->formatted_s) {
+        /* Only the files themselves show a short run before a copy if there is no canary, or if
+         * the copy went over an older one that still had it. */
+        bool may_be_copy = minio_formatted_ns(root) / IO_NS_PER_S > record->formatted_s ||
+                           minio_last_ran_ns(root) / IO_NS_PER_S > record->minio_ran_s;
+        if (record->files[i] != 0 && may_be_copy) {
             uint64_t files = minio_files_digest(root);
             matches |= files == record->files[i];
             differs |= files != record->files[i];
@@ -124,7 +127,7 @@ static void adopt_state(const struct server_options *options, struct import_reco
                      "file times drive=%s",
                      strerror(errno), options->directories[i]);
         struct minio_fingerprint now = minio_fingerprint_of(root);
-        if (now.digest != 0 && record->fingerprints[i] == 0 && !now.has_canary)
+        if (now.digest != 0 && record->fingerprints[i] == 0)
             record->files[i] = minio_files_digest(root);
         if (now.digest != 0)
             record->fingerprints[i] = now.digest;

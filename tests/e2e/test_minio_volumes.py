@@ -260,6 +260,18 @@ def test_a_return_to_minio_is_noticed_in_a_copy(pool, prefix, new_server, tmp_pa
         start(new_server(copy_of(minio.folder, "after")), "on")
 
 
+@pytest.mark.parametrize("newer", ["tmp", "format.json"])
+def test_a_return_is_noticed_in_a_copy_over_an_older_one(drives, new_server, newer):
+    """The older copy still has the canary."""
+    server = start(new_server(drives), "on")
+    server.stop()
+    written = next((drives[0] / "plain").rglob("xl.meta")).parent
+    shutil.copytree(written, written.with_name("later"))
+    os.utime(drives[0] / ".minio.sys" / newer, (4e9, 4e9))
+    with pytest.raises(NotStarted, match=STALE):
+        start(server, "on")
+
+
 def test_content_decides_whether_minio_has_run(drives, new_server):
     server = start(new_server(drives), "on")
     server.stop()

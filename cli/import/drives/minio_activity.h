@@ -31,6 +31,6 @@ struct minio_fingerprint minio_fingerprint_of(int root);
  * False: that failed, and errno says why. */
 bool minio_canary_place(int root);
 
-/* For a drive without a canary: a digest of the names and sizes of its files and of MinIO's
+/* A digest of the names and sizes of the drive's files and of MinIO's
  * metadata, which has the ETags. 0: there are too many files, or one cannot be read. */
 uint64_t minio_files_digest(int root);

@@ -119,14 +119,15 @@ enum s3_error bucket_filter_init(struct io *io, struct context *context,
     struct s3_policy_question question =
         decision_question(&values, s3_operation_policy(S3_OP_LIST_BUCKETS)->action);
     TRY(decision_make(&question, &decision));
-    if (decision.denied_by != NULL)
-        return decision_refuse(&question, &decision);
     *out_filter = (struct bucket_filter){.shows_all = decision.allowed};
     if (decision.allowed)
         return S3_OK;
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(s3_error_from(cluster_dialect_find(io, context->gateway->options.meta, &dialect),
                       "policy dialect"));
+    /* MinIO filters the list after an explicit Deny too. */
+    if (decision.denied_by != NULL && dialect != DIALECT_MINIO)
+        return decision_refuse(&question, &decision);
     /* With a late dialect both rules must hold, so that users from before it see no new names. */
     out_filter->follows_minio = dialect_is_minio(dialect);
     out_filter->follows_shale = dialect != DIALECT_MINIO;

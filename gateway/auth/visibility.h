@@ -14,7 +14,7 @@ struct bucket_filter {
     bool follows_shale;       /* likewise */
     unsigned ignored_actions; /* bit set, private to visibility.c */
 };
-/* S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied. */
+/* S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied, except in MinIO's dialect. */
 enum s3_error bucket_filter_init(struct io *io, struct context *context,
                                  struct bucket_filter *out_filter);
 /* Whether the caller has access to some of a bucket that meta_bucket_list returned. */

@@ -189,6 +189,13 @@ def test_a_forwarded_address_only_restricts(site, headers):
     assert f"--trusted-proxy policy={users[0].name}" in site.hosts[0].log()
 
 
+def test_a_denial_of_the_list_of_buckets_only_filters_it(site):
+    listed, _ = site.bucket(), site.bucket()
+    user = site.user(allow("ListBucket", listed), allow("ListAllMyBuckets") | {"Effect": "Deny"})
+    shown = client_of(site.hosts[0].url, user.access_key, user.secret_key).list_buckets()["Buckets"]
+    assert [bucket["Name"] for bucket in shown] == [listed]
+
+
 def test_a_late_dialect_shows_only_the_buckets_that_both_rules_show(new_site):
     site, host = new_site()
     host.start()

@@ -14,9 +14,10 @@ bootstrap() {
     local components=main script=sid
     if [[ $mirror == *ubuntu* ]]; then components=main,universe script=gutsy; fi
     rm -rf --one-file-system "$root"
+    # Every installed system has procps, which CMake needs, and whose boot script only runs sysctl.
     # A suite that this debootstrap does not know is made as the others of its kind.
     unshare --mount debootstrap --variant=minbase --components="$components" \
-        --include=ca-certificates,git,sudo "$suite" "$root" "$mirror" \
+        --include=ca-certificates,git,procps,sudo "$suite" "$root" "$mirror" \
         "/usr/share/debootstrap/scripts/$script" | tail -n 3
     cp /etc/resolv.conf /etc/hosts "$root/etc"
     # This machine may reach the registries through a proxy with its own certificate authority.

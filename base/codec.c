@@ -36,6 +36,26 @@ void codec_number(struct codec *codec, uint64_t *value, uint64_t max)
     }
 }
 
+void codec_flags(struct codec *codec, bool *const flags[], unsigned count)
+{
+    uint64_t bits = 0;
+    for (unsigned i = 0; !codec_reading(codec) && i < count; i++)
+        bits |= (uint64_t)*flags[i] << i;
+    codec_number(codec, &bits, (UINT64_C(1) << count) - 1);
+    for (unsigned i = 0; i < count; i++)
+        *flags[i] = (bits >> i & 1) != 0;
+}
+
+void codec_nonzero_if(struct codec *codec, bool is_present, uint64_t *value)
+{
+    if (is_present)
+        codec_number(codec, value, UINT64_MAX);
+    else
+        *value = 0;
+    if (is_present && *value == 0)
+        codec_fail(codec);
+}
+
 void codec_u64(struct codec *codec, uint64_t *value)
 {
     if (codec_reading(codec))

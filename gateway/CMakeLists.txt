@@ -9,7 +9,8 @@ shale_headers(gateway_headers
             gateway/sign_in_options.h gateway/directory.h gateway/replication_identity.h
             gateway/replication_rules.h
             gateway/replication_setup.h gateway/replication_store.h gateway/replication_target.h
-            gateway/replicator.h gateway/import_notices.h
+            gateway/replicator.h
+            gateway/pending_writes.h gateway/import_notices.h
     EXPORTS exchange kms meta storaged s3 runtime base)
 
 # From the lowest layer to the highest.

@@ -101,6 +101,11 @@ static void add_report(struct link_report *sum, const struct link_report *part, 
     sum->backlog.versions += part->backlog.versions;
     sum->backlog.bytes += part->backlog.bytes;
     sum->backlog.failed += part->backlog.failed;
+    sum->backlog.deletions += part->backlog.deletions;
+    sum->unsent_deleted += part->unsent_deleted;
+    sum->is_ahead |= part->is_ahead;
+    if (part->oldest_write_ms < sum->oldest_write_ms)
+        sum->oldest_write_ms = part->oldest_write_ms;
     if (part->oldest_ms < sum->oldest_ms)
         sum->oldest_ms = part->oldest_ms;
     if (part->error[0] != '\0' && (sum->error[0] == '\0' || part->error_ms < sum->error_ms)) {
@@ -113,7 +118,7 @@ static enum err add_range(struct io *io, struct meta_client *client, const struc
                           void *context)
 {
     struct status_sweep *sweep = context;
-    struct links_query query = {.bucket_id = sweep->bucket_id};
+    struct links_query query = {.bucket_id = sweep->bucket_id, .now_ms = io_wall_ms(io)};
     TRY(client_query_in(io, client, range, &swept_links_query, &query));
     AUTO_VALUE(range_replication) replication = query.replication;
     for (uint32_t i = 0; i < sweep->count; i++) {
@@ -148,7 +153,8 @@ enum err meta_replication_status(struct io *io, struct meta_client *client, uint
         sweep.of[i] = (struct link_status){
             .sum = {.id = config->links[i].id,
                     .selection = replication_selection(config, &config->links[i]),
-                    .oldest_ms = UINT64_MAX}};
+                    .oldest_ms = UINT64_MAX,
+                    .oldest_write_ms = UINT64_MAX}};
     if (sweep.count == 0)
         return OK;
     TRY(client_sweep_available(io, client, scope_start(bucket_id), scope_end(bucket_id), add_range,
@@ -156,8 +162,9 @@ enum err meta_replication_status(struct io *io, struct meta_client *client, uint
     for (uint32_t i = 0; i < sweep.count; i++) {
         struct link_status *status = &sweep.of[i];
         uint64_t oldest_ms = status->sum.oldest_ms < begun_ms ? status->sum.oldest_ms : begun_ms;
-        if (status->has_skipped || status->sum.is_copying || sweep.disagrees[i] ||
-            oldest_ms <= REPLICATION_TOLERANCE_MS)
+        status->is_complete =
+            !status->has_skipped && !status->sum.is_copying && !sweep.disagrees[i];
+        if (!status->is_complete || oldest_ms <= REPLICATION_TOLERANCE_MS)
             continue;
         status->up_to_ms = oldest_ms - REPLICATION_TOLERANCE_MS;
         status->is_drained = status->sum.oldest_ms == UINT64_MAX;

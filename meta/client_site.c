@@ -28,21 +28,33 @@ static enum err find_fence(struct io *io, struct meta_client *client, struct sit
     return OK;
 }
 
+enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    enum err err = meta_setting_find(io, client, SETTING_SITE, SITE_ROW_ROLLBACK, &value);
+    *out_rollback = value.bytes == sizeof(uint64_t) ? load_u64(value.data) : 0;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root)
 {
     struct meta_recovery recovery;
     TRY(meta_recovery_find(io, client, &recovery));
-    *out_root = recovery.incarnation ^ recovery.id;
+    TRY(meta_site_rollback(io, client, out_root));
+    *out_root ^= recovery.incarnation ^ recovery.id;
     return OK;
 }
 
-enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bool *out_defers)
+enum err meta_site_standing(struct io *io, struct meta_client *client,
+                            struct site_standing *out_standing)
 {
     struct site_fence fence;
     TRY(find_fence(io, client, &fence));
     uint64_t root = 0;
     TRY(meta_site_root(io, client, &root));
-    *out_defers = fence.is_forced || fence.has_old_users || root != fence.root;
+    *out_standing = (struct site_standing){
+        .is_standby = fence.primary[0] != '\0',
+        .defers_versions = fence.is_forced || fence.has_old_users || root != fence.root};
     return OK;
 }
 

@@ -13,7 +13,7 @@ shale_library(node
             traffic.c node_kms.c node_register.c node_roles.c node_state.c upgrade.c
             upgrade_control.c upgrade_decision.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
-            lost_found.c rescue.c rescue_records.c rescue_replicas.c
+            lost_found.c lost_versions.c rescue.c rescue_records.c rescue_replicas.c
             abandoned_key.c seal_key_search.c
             import_search.c check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c

@@ -6,6 +6,7 @@
 #include "cluster/cluster.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
+#include "node_core.h"
 #include "node_register.h"
 #include "runtime/task.h"
 #include "storaged/audit.h"
@@ -279,6 +280,9 @@ static enum err publish(struct io *io, struct task *task)
     struct node_health health = complete(io, node, audit_recent(io, node_storage(node)));
     publisher->target = health.data.target =
         health.data.known ? health.data.target : publisher->target;
+    enum redundancy_state state = assessment_state(&health.data);
+    atomic_store(&node->data_is_readable,
+                 state == REDUNDANCY_OK || state == REDUNDANCY_BELOW_TARGET);
     set_gauges(metrics, "data", &health.data);
     set_gauges(metrics, "metadata", &health.metadata);
     set_fencing_gauge(io, node, metrics);

@@ -13,6 +13,7 @@
 #include "gateway_start.h"
 #include "import_search.h"
 #include "lost_found_task.h"
+#include "lost_versions.h"
 #include "meta/bucket_lookup.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/catalog.h"
@@ -298,9 +299,13 @@ static enum err start_site(struct io *io, const struct node_options *options, st
                                 .transport = options->remote_transport,
                                 .metrics = node->metrics,
                                 .is_coordinator = is_steward,
+                                .find_lost = node_find_lost,
                                 .context = node};
     memcpy(site.cluster_id, storage_identity_of(node->storage)->cluster_id, sizeof site.cluster_id);
-    return node->reads_only || site.transport == NULL ? OK : site_start(io, &site, &node->site);
+    if (node->reads_only || site.transport == NULL)
+        return OK;
+    TRY(site_start(io, &site, &node->site));
+    return lost_versions_start(io, node);
 }
 
 static enum err start_backups(struct io *io, struct node *node)
@@ -421,6 +426,8 @@ static enum err services_start(struct io *io, const struct node_options *options
         .is_clustered = node->cluster.cluster != NULL,
         .ready = gateway_is_ready,
         .time_is_confirmed = time_is_confirmed,
+        .may_have_lost_data = node_may_have_lost_data,
+        .find_lost = node_find_lost,
         .ready_context = node,
         .finished = options->finished,
         .finished_context = options->finished_context,
@@ -609,6 +616,7 @@ void node_stop(struct io *io, struct node *node)
     recover_agent_stop(io, node->agent);
     decommission_stop(io, TAKE(node->decommission));
     task_stop(io, &HEALTH_TASK, node);
+    task_stop(io, &LOST_VERSIONS_TASK, node);
     site_stop(io, TAKE(node->site));
     backup_runner_stop(io, TAKE(node->backup));
     task_stop(io, &IMPORT_SEARCH_TASK, node);

@@ -51,6 +51,7 @@ struct node {
     struct replicator *replicator;
     struct site *site;
     struct snapshot_problems snapshot_problems;
+    _Atomic bool data_is_readable; /* by the last assessment of HEALTH_TASK */
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };

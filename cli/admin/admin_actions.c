@@ -472,6 +472,12 @@ const struct action admin_actions[] = {
      RUN(admin_replication_resync),
      .scope = JSON,
      .help = "Compare every version with the target, and send what it lacks."},
+    {.name = "replication skip",
+     .operands = "BUCKET [TARGET]",
+     RUN(admin_replication_skip),
+     .scope = JSON,
+     .help = "Send deletions without waiting for the existing versions that fail, until the next "
+             "resync."},
     {.name = "replication remove",
      .operands = "BUCKET [TARGET]",
      RUN(admin_replication_remove),

@@ -73,6 +73,10 @@ static void print_target(FILE *out, const json_t *target)
     fprintf(out, "  %-18s%" PRIu64 " version%s, %s\n", "backlog:", number_of(backlog, "versions"),
             number_of(backlog, "versions") == 1 ? "" : "s",
             table_size(number_of(backlog, "bytes"), size));
+    if (number_of(backlog, "deletions") > 0)
+        fprintf(out, "  %-18s%" PRIu64 " of them, which wait for earlier writes%s\n",
+                "deletions:", number_of(backlog, "deletions"),
+                number_of(backlog, "failed") > 0 ? "; see `shale admin replication skip`" : "");
     for (size_t i = 0; i < json_array_size(rules); i++)
         print_rule(out, json_array_get(rules, i));
     if (number_of(target, "bytes_per_second") != 0)
@@ -287,6 +291,20 @@ int admin_replication_set(struct admin_run *run)
     TRY(begin_target(run, &target));
     add_parameter(&target, "paused", flags->pause ? "true" : flags->resume ? "false" : NULL);
     return post_settings(run, &target, flags->new_credentials, show_changed);
+}
+
+static int show_skipped(const json_t *answer, FILE *out)
+{
+    (void)answer;
+    fputs("deletions no longer wait for the failed versions, which are still retried\n", out);
+    return 0;
+}
+
+int admin_replication_skip(struct admin_run *run)
+{
+    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    TRY(begin_target(run, &target));
+    return post(run, &target, show_skipped);
 }
 
 static int show_resyncing(const json_t *answer, FILE *out)

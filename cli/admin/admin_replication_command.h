@@ -5,5 +5,6 @@
 int admin_replication_status(struct admin_run *run);
 int admin_replication_add(struct admin_run *run);
 int admin_replication_set(struct admin_run *run);
+int admin_replication_skip(struct admin_run *run);
 int admin_replication_resync(struct admin_run *run);
 int admin_replication_remove(struct admin_run *run);

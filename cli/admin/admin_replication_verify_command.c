@@ -91,12 +91,12 @@ static void print_summary(const struct admin_run *run, const struct tally *tally
                tally->kept);
     if (tally->differences > tally->extra + tally->failed)
         printf("to repair the target, run `shale admin replication resync %s%s%s`; if a version "
-               "still differs afterwards, delete it there and repeat that\n",
+               "still differs afterwards, and can be read here, delete it there and repeat that\n",
                run->words[2], run->word_count > 3 ? " " : "",
                run->word_count > 3 ? run->words[3] : "");
     if (tally->extra > 0)
-        puts("`shale admin replication resync` does not remove extra versions; delete them at the "
-             "target");
+        puts("`shale admin replication resync` does not remove extra versions; they can be the "
+             "only copies, so check them before you delete them at the target");
 }
 
 int admin_replication_verify(struct admin_run *run)

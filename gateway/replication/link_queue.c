@@ -16,7 +16,7 @@ struct link_queue *link_queue_new(struct linked_bucket *bucket, struct active_li
     struct link_queue *queue = mem_new(struct link_queue);
     queue->bucket = bucket;
     queue->link = link;
-    queue->scans[SCAN_SMALL].has_ended = true;
+    queue->scans[SCAN_SMALL].has_ended = queue->scans[SCAN_DELETIONS].has_ended = true;
     fiber_group_init(&queue->fibers);
     list_push_back(&link->queues, &queue->node);
     return queue;
@@ -36,6 +36,10 @@ void link_queue_update(struct io *io, struct link_queue *queue, const struct lin
         queue->copying_ms = io_wall_ms(io);
     if (has_news && has_backlog)
         queue->scans[SCAN_SMALL].has_rows = queue->scans[SCAN_SMALL].has_missed = true;
+    if (state->pass != queue->state.pass) /* the target may have lost what had arrived */
+        queue->barrier = (struct deletion_barrier){0};
+    if (has_news && state->backlog.deletions > 0 && queue->barrier.released > 0)
+        queue->scans[SCAN_DELETIONS].has_missed = true;
     if (!has_backlog)
         queue->error = (struct explanation){0};
     queue->state = *state;
@@ -259,5 +263,6 @@ uint64_t link_queue_poll(struct io *io, struct link_queue *queue)
 
 void link_queue_schedule(struct io *io, struct link_queue *queue)
 {
-    range_worker_wake_by(io, queue->bucket->worker, link_queue_poll(io, queue));
+    range_worker_wake_by(io, queue->bucket->worker,
+                         earlier_ns(link_queue_poll(io, queue), queue_barrier_due_ns(queue)));
 }

@@ -44,6 +44,8 @@ void link_send_free(struct link_send *send)
     struct link_queue *queue = send->queue;
     assert(send->fiber == NULL);
     queue->scans[SCAN_SMALL].has_missed |= send->is_outdated;
+    queue->scans[SCAN_DELETIONS].has_missed |=
+        send->is_outdated && queue->state.backlog.deletions > 0;
     queue->result_count -= send->result_count;
     list_remove(&queue->link->sends, &send->node);
     for (uint32_t i = 0; i < send->result_count; i++)
@@ -72,8 +74,9 @@ static bool is_obstructed(const struct link_send *send, const struct replication
         return false;
     for (uint32_t i = 0; i + 1 < page->count; i++) {
         const struct replication_item *item = &page->items[i];
-        if (item->ref.stamp >= send->item.ref.stamp || item->reason.bytes == 0 ||
-            sender->holds_up_key(item->reason))
+        bool is_idle = item_is_held(send->queue, item) ||
+                       (item->reason.bytes > 0 && !sender->holds_up_key(item->reason));
+        if (item->ref.stamp >= send->item.ref.stamp || !is_idle)
             return false;
     }
     return true;
@@ -96,12 +99,24 @@ static enum err read_items_of_key(struct io *io, const struct link_send *send,
     return meta_replication_queue(io, meta, group, &query, out_page);
 }
 
+static void drop_held(const struct link_queue *queue, struct replication_page *page)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (!item_is_held(queue, &page->items[i]))
+            page->items[kept++] = page->items[i];
+    }
+    page->count = kept;
+}
+
 static enum err run_job(struct io *io, struct link_send *send, struct send_job *job)
 {
     struct active_link *link = send->queue->link;
     AUTO(replication_page) page = NULL;
     if (sends_keys(link)) {
         enum err err = read_items_of_key(io, send, job->context->gateway->options.meta, &page);
+        if (err == OK)
+            drop_held(send->queue, page);
         if (err != OK || page->count == 0)
             return err != OK ? ERR_BUSY : OK;
         send->is_outdated = true;

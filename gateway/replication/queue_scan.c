@@ -1,8 +1,9 @@
 /* Finding the items to send; see worker.h.
  *
- * Three cursors take turns. The first goes through the queue and sends the small items. It leaves
+ * Four cursors take turns. The first goes through the queue and sends the small items. It leaves
  * the large ones to the second, so that it never waits for their connections. The third retries
- * the failed items. A cursor moves on after a failure, so no item can keep the others waiting. */
+ * the failed items, and the fourth sends the deletions that the barrier has released. A cursor
+ * moves on after a failure, so no item can keep the others waiting. */
 #include "worker.h"
 
 #include "gateway/replication_identity.h"
@@ -118,7 +119,8 @@ static bool take_item(struct io *io, struct page_run *run, const struct replicat
 {
     struct link_queue *queue = run->queue;
     bool is_large = item_is_large(item);
-    if ((run->kind == SCAN_LARGE && !is_large) || link_send_excludes(queue, item))
+    if ((run->kind == SCAN_LARGE && !is_large) || item_is_held(queue, item) ||
+        link_send_excludes(queue, item))
         return true;
     if (run->kind == SCAN_SMALL && is_large) {
         leave_to_large_scan(&queue->scans[SCAN_LARGE], item->position);
@@ -151,8 +153,13 @@ static enum err read_page(struct io *io, struct page_run *run, struct replicatio
                                 .link_id = link->id,
                                 .has_failed = run->kind == SCAN_FAILED,
                                 .after = scan->after,
-                                .max =
-                                    run->kind == SCAN_SMALL ? REPLICATION_PAGE_MAX : SIDE_PAGE_MAX};
+                                .max = run->kind == SCAN_SMALL || run->kind == SCAN_DELETIONS
+                                           ? REPLICATION_PAGE_MAX
+                                           : SIDE_PAGE_MAX};
+    if (run->kind == SCAN_DELETIONS)
+        query.after.queued_ms |= QUEUE_BACK;
+    else if (run->kind != SCAN_FAILED) /* an item can have changed ends during its read */
+        query.after.queued_ms &= ~QUEUE_BACK;
     run->terms =
         (struct send_terms){.pass = queue->state.pass, .origin = link->origin, .peer = link->peer};
     scan->has_rows = false; /* unless there is news during the read */
@@ -192,7 +199,8 @@ enum err queue_scan_run(struct io *io, struct link_queue *queue, enum scan_kind 
     AUTO(replication_page) page = NULL;
     TRY(read_page(io, &run, &page));
     uint64_t read_ns = earlier_ns(io_now_ns(io) - begun_ns, READ_COST_MS_MAX * IO_NS_PER_MS);
-    if (kind == SCAN_SMALL && rewinds && page->count == 0 && !page->truncated)
+    if (kind == SCAN_SMALL && rewinds && page->count == 0 && !page->truncated &&
+        queue->state.backlog.deletions == 0)
         queue->error = (struct explanation){0}; /* what has failed is no longer to be sent */
     run.terms.read_ms = page->read_ms;
     run.until_ns = io_now_ns(io) + WAIT_MS_MAX * IO_NS_PER_MS;

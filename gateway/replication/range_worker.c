@@ -212,6 +212,7 @@ static void note_changes(struct io *io, struct range_worker *worker)
 static uint64_t poll_all(struct io *io, struct range_worker *worker)
 {
     uint64_t next_ns = worker->must_list ? worker->rest_ns : worker->list_ns;
+    next_ns = earlier_ns(next_ns, range_barriers_due_ns(worker));
     LIST_EACH(struct linked_bucket, bucket, &worker->buckets, node)
     {
         next_ns = earlier_ns(next_ns, bucket->is_due ? worker->rest_ns : bucket->review_ns);
@@ -245,6 +246,7 @@ static enum err replicate(struct io *io, struct task *task)
         worker->backoff_ms = 0;
     else if (reads)
         worker->rest_ns = backoff_next_ns(io, &worker->backoff_ms, RETRY_MS_MIN, RETRY_MS_MAX);
+    range_barriers_step(io, meta_of(worker), worker);
     uint64_t now_ns = io_now_ns(io);
     worker->next_ns =
         later_ns(now_ns, earlier_ns(poll_all(io, worker), now_ns + IDLE_MS * IO_NS_PER_MS));

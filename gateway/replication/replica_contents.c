@@ -25,12 +25,16 @@ static enum s3_error find_class(struct io *io, struct replica_contents *contents
     return s3_error_from(err, "storage class lookup");
 }
 
-/* A plaintext version gets the bucket's default encryption, like a PUT that asks for none. */
+/* A plaintext version gets the bucket's default encryption, like a PUT that asks for none. At a
+ * standby that default is the primary's, which did not apply to it, so only the server's counts. */
 static enum s3_error admit_plaintext(struct io *io, struct replica_contents *contents)
 {
     struct context *context = contents->context;
     struct encryption *encryption = &contents->encryption;
-    TRY(encryption_requested(io, context, encryption));
+    if (!contents->descriptor->is_from_site)
+        TRY(encryption_requested(io, context, encryption));
+    else if (context->gateway->options.s3.encrypts_by_default)
+        encryption->settings = (struct sse_settings){.mode = SSE_S3, .by_default = true};
     if (encryption->settings.mode != SSE_NONE && !encryption->settings.by_default)
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "cannot store the replica: only its descriptor can ask for encryption");

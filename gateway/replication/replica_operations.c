@@ -3,6 +3,7 @@
 
 #include "base/encode.h"
 #include "base/hmac.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "context_events.h"
 #include "gateway/replication_identity.h"
@@ -14,6 +15,8 @@
 #include "reauthorize.h"
 #include "replica_contents.h"
 #include "replica_rights.h"
+#include "s3/uri.h"
+#include "version_id.h"
 
 #define FEATURE_TEXT "receive replicas"
 
@@ -26,6 +29,13 @@ static enum s3_error read_setting(struct io *io, struct context *context, uint64
     return s3_error_from(err == ERR_NOT_FOUND ? OK : err, "bucket config lookup");
 }
 
+static bool may_have_lost_data(const struct context *context)
+{
+    const struct gateway_options *options = &context->gateway->options;
+    return options->may_have_lost_data != NULL &&
+           options->may_have_lost_data(options->ready_context);
+}
+
 static enum s3_error describe_bucket(struct io *io, struct context *context,
                                      const struct bucket *bucket, struct heartbeat *heartbeat)
 {
@@ -35,6 +45,7 @@ static enum s3_error describe_bucket(struct io *io, struct context *context,
     TRY(read_setting(io, context, bucket->id, BUCKET_CONFIG_OBJECT_LOCK, &lock));
     heartbeat->has_versioning = versioning.bytes == 1 && versioning.data[0] == VERSIONING_ENABLED;
     heartbeat->has_object_lock = lock.bytes > 0;
+    heartbeat->may_have_lost_data = may_have_lost_data(context);
     heartbeat->is_read_only = bucket->is_read_only;
     return s3_error_from(replication_peer_find(io, context->gateway, bucket, &heartbeat->peer),
                          "incarnation");
@@ -89,7 +100,7 @@ struct arrival {
     size_t encoded_bytes;
     struct descriptor descriptor;
     struct bytes acl; /* with the owner of this bucket */
-    bool may_unlock;
+    bool may_unlock, is_from_standby;
     struct replica_contents contents;
     bool is_stored, needs_data, must_wait;
 };
@@ -224,10 +235,10 @@ static enum s3_error compare_access(struct io *io, struct arrival *arrival)
     TRY(s3_error_from(replication_access_digest(io, context->gateway, context->bucket.name,
                                                 context->bucket.id, &digest),
                       "access settings"));
-    TRY(s3_error_from(
-        meta_site_defers_versions(io, context->gateway->options.meta, &arrival->must_wait),
-        "site"));
-    arrival->must_wait |= digest != arrival->descriptor.access_digest;
+    struct site_standing standing;
+    TRY(s3_error_from(meta_site_standing(io, context->gateway->options.meta, &standing), "site"));
+    arrival->is_from_standby = !standing.is_standby;
+    arrival->must_wait = standing.defers_versions || digest != arrival->descriptor.access_digest;
     if (!arrival->must_wait)
         return S3_OK;
     TRY(check_incarnation(io, arrival));
@@ -245,8 +256,7 @@ static enum s3_error explain_verdict(struct context *context, enum err err)
          "the target has an unrelated version with this id, from before the link; delete one of "
          "the two by its id"},
         {ERR_STALE, S3_OPERATION_ABORTED,
-         "this version has been deleted at the target; delete it at the source too, or copy it to "
-         "a new version"},
+         WIRE_DELETED_TEXT "; delete it at the source too, or copy it to a new version"},
         {ERR_LOCKED, S3_ACCESS_DENIED,
          "object lock protects the version at the target; wait until it ends, or allow "
          "s3:BypassGovernanceRetention and s3:PutObjectLegalHold there"},
@@ -265,6 +275,53 @@ static enum s3_error explain_verdict(struct context *context, enum err err)
             return refuse(context, verdicts[i].error, verdicts[i].cause);
     }
     return context_written(context, &(struct write_conditions){0}, err, "replica");
+}
+
+/* I268: the row of a version does not prove that its data is here. */
+static enum err find_lost_serial(struct io *io, struct context *context,
+                                 struct received_change *change)
+{
+    const struct gateway_options *options = &context->gateway->options;
+    struct version_ref ref = {VERSION_STAMPED, change->version.stamp};
+    AUTO(object) object = NULL;
+    bool is_lost = false;
+    enum err err =
+        meta_version_find(io, options->meta, change->bucket_id, change->key, &ref, false, &object);
+    if (err == OK)
+        err =
+            options->find_lost(io, options->ready_context, context->bucket.name, object, &is_lost);
+    change->lost_serial = is_lost ? object_serial(object) : 0;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* A standby can return the primary's own deletions to it after a recovery, but adds none (I276). */
+static enum err protect_data(struct io *io, struct arrival *arrival, struct received_change *change)
+{
+    struct context *context = arrival->context;
+    bool deletes = change->is_deletion || change->version.is_marker;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, context->gateway->options.meta, &level));
+    change->is_void = deletes && arrival->is_from_standby &&
+                      level_has(level, FEATURE_SITE_HISTORY) &&
+                      s3_request_header(context->request, WIRE_RECEIVED_HEADER).bytes == 0;
+    return !deletes && level_has(level, FEATURE_REPLICA_REPAIR) && may_have_lost_data(context)
+               ? find_lost_serial(io, context, change)
+               : OK;
+}
+
+static void log_protection(const struct context *context, const struct received_change *change)
+{
+    if (!change->is_void && change->lost_serial == 0)
+        return;
+    AUTO_VALUE(bytes) key = {.max = 3 * (size_t)META_KEY_BYTES_MAX};
+    s3_uri_encode(&key, change->key, true);
+    log_warn("replication: %s bucket=%s version=%s key=%.*s",
+             !change->is_void      ? "replaced unreadable data by the copy of another site"
+             : change->is_deletion ? "ignored a deletion by the former primary"
+                                   : "ignored a delete marker of the former primary",
+             context->bucket.name,
+             version_id_of(change->version.has_id, change->version.stamp).text,
+             SLICE_PRINT(bytes_slice(&key)));
 }
 
 static enum s3_error commit(struct io *io, struct arrival *arrival)
@@ -286,6 +343,7 @@ static enum s3_error commit(struct io *io, struct arrival *arrival)
         .may_unlock = arrival->may_unlock,
         .is_from_site = descriptor->is_from_site,
     };
+    TRY(s3_error_from(protect_data(io, arrival, &change), "state of the replica"));
     TRY(object_lock_check_time(io, context));
     TRY(check_incarnation(io, arrival));
     TRY(check_site_link(io, arrival));
@@ -296,7 +354,10 @@ static enum s3_error commit(struct io *io, struct arrival *arrival)
                                             descriptor->has_data ? &arrival->contents.copy : NULL,
                                             &arrival->is_stored);
     storage_demand_end(io, storage);
-    arrival->needs_data = err == ERR_WOULD_BLOCK && !descriptor->has_data;
+    if (arrival->is_stored)
+        log_protection(context, &change);
+    arrival->needs_data =
+        (err == ERR_WOULD_BLOCK || (err == OK && change.lost_serial != 0)) && !descriptor->has_data;
     return arrival->needs_data ? S3_OK : explain_verdict(context, err);
 }
 

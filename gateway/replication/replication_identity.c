@@ -8,6 +8,7 @@
 #include "meta/bucket_lookup.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "meta/site_fence.h"
 
 /* Of one reactor. A read serves everybody who asked before it began. */
 struct recovery_reads {
@@ -121,7 +122,9 @@ static enum err hash_recoveries(struct io *io, struct meta_client *meta, uint64_
 {
     struct meta_recovery recovery;
     TRY(meta_recovery_find(io, meta, &recovery));
-    uint64_t hash = combine(recovery.incarnation, recovery.id);
+    uint64_t rollback = 0;
+    TRY(meta_site_rollback(io, meta, &rollback));
+    uint64_t hash = combine(recovery.incarnation, recovery.id ^ rollback);
     for (uint64_t from = 0;;) {
         AUTO(setting_page) page = NULL;
         TRY(meta_setting_list(io, meta, SETTING_RETIRED_GROUP, from, &page));

@@ -1,6 +1,7 @@
 /* The changes of an existing link; see gateway/replication_setup.h. */
 #include "gateway/replication_setup.h"
 
+#include "meta/features.h"
 #include "target_session.h"
 
 struct link_edit {
@@ -94,6 +95,7 @@ static enum err apply_resync(struct io *io, const struct link_edit *edit,
 {
     (void)io, (void)edit, (void)draft;
     link->resyncs++;
+    link->skipped_ms = 0;
     return OK;
 }
 
@@ -102,6 +104,26 @@ enum err replication_resync(struct io *io, struct gateway *gateway, struct slice
 {
     return change_link(io, bucket,
                        (struct link_edit){gateway, target, NULL, out_error, apply_resync});
+}
+
+static enum err apply_skip(struct io *io, const struct link_edit *edit,
+                           struct replication_draft *draft, struct replication_link *link)
+{
+    (void)draft;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, edit->gateway->options.meta, &level));
+    if (!level_has(level, FEATURE_ORDERED_DELETIONS))
+        return replication_refuse(edit->error, ERR_UNSUPPORTED,
+                                  "deletions do not wait below format version 12");
+    link->skipped_ms = io_wall_ms(io);
+    return OK;
+}
+
+enum err replication_skip(struct io *io, struct gateway *gateway, struct slice bucket,
+                          const char *target, struct bytes *out_error)
+{
+    return change_link(io, bucket,
+                       (struct link_edit){gateway, target, NULL, out_error, apply_skip});
 }
 
 static enum err apply_removal(struct io *io, const struct link_edit *edit,

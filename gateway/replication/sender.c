@@ -88,8 +88,10 @@ void job_refuse(struct send_job *job, const struct replication_item *item,
     struct slice text = slice_of_text(reason.text);
     assert(text.bytes > 0); /* or it would count as a confirmation */
     job->refusals++;
-    if (item->reason.bytes == 0 || !explanation_is_same(item->reason, text))
-        add_result(job, item, job->read_ms, text);
+    bool is_deleted = strstr(reason.text, WIRE_DELETED_TEXT) != NULL;
+    if (item->reason.bytes == 0 || !explanation_is_same(item->reason, text) ||
+        ((is_deleted || item->is_deletion) && !position_is_at_back(item->position)))
+        add_result(job, item, is_deleted ? QUEUE_BACK : job->read_ms, text);
 }
 
 enum err job_explain_remote(struct send_job *job, const struct replication_item *item)

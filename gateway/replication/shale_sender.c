@@ -166,12 +166,18 @@ static enum err transmit(struct io *io, struct shipment *shipment)
                                    .context = shipment,
                                    .payload_hash = hash,
                                    .begin = begin_body};
-    err = remote_call(io, job->remote,
-                      &(struct remote_request){.method = "PUT",
-                                               .bucket = job->target->bucket,
-                                               .key = key,
-                                               .query = WIRE_SUBRESOURCE "=",
-                                               .stream = &stream});
+    const struct object *object = shipment->source.object;
+    bool is_received = object != NULL ? object->is_marker && object->replication.is_replica
+                                      : shipment->item->is_received;
+    err =
+        remote_call(io, job->remote,
+                    &(struct remote_request){
+                        .method = "PUT",
+                        .bucket = job->target->bucket,
+                        .key = key,
+                        .query = WIRE_SUBRESOURCE "=",
+                        .headers = slice_of_text(is_received ? WIRE_RECEIVED_HEADER ": 1\r\n" : ""),
+                        .stream = &stream});
     if (shipment->read_error != OK)
         return job_explain_source(job, shipment->item, shipment->read_error);
     if (err == ERR_PRECONDITION)

@@ -160,6 +160,16 @@ static enum err compare(struct io *io, struct verification *run, struct comparis
                              &has_tags));
     if (!has_tags)
         return decide(verdict, VERIFY_DIFFERENT, "its tags differ");
+    const struct gateway_options *options = &run->context.gateway->options;
+    bool is_lost = false;
+    if (options->may_have_lost_data != NULL && options->may_have_lost_data(options->ready_context))
+        TRY(options->find_lost(io, options->ready_context, run->bucket.name, object, &is_lost));
+    if (is_lost)
+        return ERR_CORRUPT;
+    if (run->session.heartbeat.may_have_lost_data && !run->request->with_data)
+        return decide(
+            verdict, VERIFY_UNVERIFIED,
+            "the target may have lost data; see `shale admin unreadable` there, or add --data");
     verdict->kind = VERIFY_DIFFERENT;
     verdict->is_final = object->has_id && strcmp(comparison->id, "null") != 0;
     return run->request->with_data ? verify_data(io, run, object, comparison->id,
@@ -326,7 +336,7 @@ enum err verify_target_version(struct io *io, struct verification *run, const st
                                                         : !entry->is_latest;
     struct verdict verdict = {
         .kind = VERIFY_EXTRA,
-        .detail = explanation_of("%s", is_replica         ? "it has been deleted here"
+        .detail = explanation_of("%s", is_replica         ? "it has been deleted here, or is lost"
                                        : entry->is_marker ? "only the target has this delete marker"
                                                           : "it was written at the target")};
     if (standing.failure.text[0] != '\0')

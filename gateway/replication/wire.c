@@ -17,7 +17,7 @@ enum { PART_BYTES_MIN = 22 }; /* encoded */
 
 /* --- heartbeats --- */
 
-enum { HEARTBEAT_FLAGS = 8 };
+enum { HEARTBEAT_FLAGS = 9 };
 
 static bool *flag_of(struct heartbeat *heartbeat, unsigned bit)
 {
@@ -30,6 +30,7 @@ static bool *flag_of(struct heartbeat *heartbeat, unsigned bit)
         &heartbeat->may_unlock,
         &heartbeat->may_enable_versioning,
         &heartbeat->has_class,
+        &heartbeat->may_have_lost_data,
     };
     return flags[bit];
 }

@@ -19,6 +19,10 @@
 #define WIRE_APPLIED "applied"
 #define WIRE_NEEDS_DATA "needs-data"
 #define WIRE_LATER "later" /* the access settings of the two sites differ */
+/* In a request: the deletion or delete marker came to its sender from another site. */
+#define WIRE_RECEIVED_HEADER "x-amz-shale-received"
+/* In the message of a refusal. Senders recognize it, so it must not change. */
+#define WIRE_DELETED_TEXT "this version has been deleted at the target"
 
 enum {
     WIRE_VERSION = 1,
@@ -36,7 +40,8 @@ struct heartbeat {
     struct replication_peer peer; /* the incarnation is 0 if the bucket does not exist */
     bool has_versioning, has_object_lock, is_read_only;
     bool may_write, may_delete, may_unlock, may_enable_versioning;
-    bool has_class; /* the storage class that the request has named, if any */
+    bool has_class;          /* the storage class that the request has named, if any */
+    bool may_have_lost_data; /* in any bucket */
 };
 void heartbeat_encode(struct bytes *out, const struct heartbeat *heartbeat);
 /* Safe on any bytes. ERR_CORRUPT. */

@@ -170,9 +170,10 @@ static bool are_parts(const struct descriptor *descriptor)
 static bool has_valid_times(const struct descriptor *descriptor, uint64_t now_ms)
 {
     const struct replicated_version *version = &descriptor->version;
-    uint64_t latest_ms = now_ms + S3_SKEW_MS_MAX; /* later versions of the key inherit a time */
+    uint64_t latest_ms = now_ms + REPLICATION_AHEAD_MS_MAX;
     return version->modified_ms <= latest_ms && version->renamed_ms <= latest_ms &&
-           descriptor->read_ms <= latest_ms && version->lock.until_ms <= S3_DATE_MS_MAX;
+           descriptor->read_ms <= now_ms + S3_SKEW_MS_MAX &&
+           version->lock.until_ms <= S3_DATE_MS_MAX;
 }
 
 static bool fits_kind(const struct descriptor *descriptor)

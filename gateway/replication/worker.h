@@ -9,6 +9,7 @@
  * connections are limited for each endpoint, so one that hangs takes nothing from the others. A
  * queue that is not due has no fiber, page or connection. */
 #pragma once
+#include "gateway/pending_writes.h"
 #include "gateway/replicator.h"
 #include "meta/range_tasks.h"
 #include "sender.h"
@@ -127,7 +128,7 @@ bool active_link_may_send(const struct active_link *link, bool is_large);
 
 /* --- link_queue.c, queue_scan.c and link_send.c --- */
 
-enum scan_kind { SCAN_SMALL, SCAN_LARGE, SCAN_FAILED, SCAN_KINDS };
+enum scan_kind { SCAN_SMALL, SCAN_LARGE, SCAN_FAILED, SCAN_DELETIONS, SCAN_KINDS };
 
 /* A cursor that goes through a queue, and back for what was queued behind it. */
 struct queue_scan {
@@ -150,6 +151,7 @@ struct link_queue {
     bool is_dormant;          /* it has neither a rule nor a backlog */
     uint64_t copying_ms;      /* when this host found the present pass unfinished, or 0 */
 
+    struct deletion_barrier barrier;
     struct queue_scan scans[SCAN_KINDS];
     uint64_t retry_ns, retry_ms; /* of the failed items */
     struct explanation error;    /* of the last send */
@@ -205,6 +207,13 @@ static inline bool item_is_large(const struct replication_item *item)
 {
     return item->bytes >= LARGE_BYTES_MIN;
 }
+/* Whether it is a deletion that waits for earlier writes. One that has failed was released
+ * before. */
+static inline bool item_is_held(const struct link_queue *queue, const struct replication_item *item)
+{
+    return position_is_at_back(item->position) && item->reason.bytes == 0 &&
+           item->counter > queue->barrier.released;
+}
 /* Whether a send that is not yet reported covers the item, or has to end first. */
 bool link_send_excludes(struct link_queue *queue, const struct replication_item *item);
 /* ERR_BUSY: no fiber. */
@@ -215,7 +224,7 @@ void link_send_free(struct link_send *send);
 /* Does not wait. */
 void link_sends_cancel(struct io *io, struct link_queue *queue);
 
-/* --- range_worker.c --- */
+/* --- range_worker.c and range_barriers.c --- */
 
 struct linked_bucket {
     struct list_node node;
@@ -230,14 +239,27 @@ struct linked_bucket {
     uint64_t recount_ns;
 };
 
+struct range_barriers {
+    struct pending_writes writes; /* of the site */
+    uint64_t first_contacts;      /* a hash of SITE_ROW_CONTACTS; 0: not read yet */
+    uint64_t rest_ns, backoff_ms;
+};
+
 struct range_worker {
     struct range_task task;
+    struct range_barriers barriers;
     bool has_begun, must_list;
     struct list buckets; /* by id */
     uint64_t list_ns;
     uint64_t rest_ns, backoff_ms; /* no bucket is read before then */
     uint64_t next_ns;             /* of the next step; 0 during one */
 };
+
+/* On the worker's fiber, because that frees queues. */
+void range_barriers_step(struct io *io, struct meta_client *meta, struct range_worker *worker);
+/* When that is due, and when it is for this queue. */
+uint64_t range_barriers_due_ns(const struct range_worker *worker);
+uint64_t queue_barrier_due_ns(const struct link_queue *queue);
 
 static inline void range_worker_wake_by(struct io *io, struct range_worker *worker, uint64_t due_ns)
 {

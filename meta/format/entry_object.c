@@ -101,15 +101,9 @@ void walk_copy(struct codec *codec, struct command *command)
     walk_conditions(codec, &copy->conditions);
     codec_checksum(codec, &copy->checksum);
     codec_slice(codec, &copy->attributes, META_ATTRIBUTES_BYTES_MAX);
-    unsigned flags =
-        codec_reading(codec) ? 0 : copy->replace_tags | (copy->source_serial != 0 ? 2U : 0);
-    CODEC_NUMBER(codec, flags, 3);
-    copy->replace_tags = (flags & 1) != 0;
-    if ((flags & 2) != 0) {
-        codec_number(codec, &copy->source_serial, UINT64_MAX);
-        if (copy->source_serial == 0)
-            codec_fail(codec);
-    }
+    bool has_serial = !codec_reading(codec) && copy->source_serial != 0;
+    CODEC_FLAGS(codec, &copy->replace_tags, &has_serial);
+    codec_nonzero_if(codec, has_serial, &copy->source_serial);
     codec_slice(codec, &copy->tags, META_TAGS_BYTES_MAX);
 }
 

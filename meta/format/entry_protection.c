@@ -40,7 +40,9 @@ void walk_receive(struct codec *codec, struct command *command)
     codec_u64(codec, &change->sender);
     CODEC_NUMBER(codec, change->site, UINT16_MAX);
     CODEC_NUMBER(codec, change->may_unlock, 1);
-    CODEC_NUMBER(codec, change->is_from_site, 1);
+    bool repairs = !codec_reading(codec) && change->lost_serial != 0;
+    CODEC_FLAGS(codec, &change->is_from_site, &change->is_void, &repairs);
+    codec_nonzero_if(codec, repairs, &change->lost_serial);
     CODEC_NUMBER(codec, receive->has_contents, 1);
     if (!receive->has_contents)
         return;

@@ -27,7 +27,9 @@ static void walk_config(struct codec *codec, struct replication_config *config)
         struct replication_link *link = &config->links[i];
         codec_u64(codec, &link->id);
         codec_number(codec, &link->resyncs, UINT64_MAX);
-        CODEC_NUMBER(codec, link->is_site, 1);
+        bool skips = !codec_reading(codec) && link->skipped_ms != 0;
+        CODEC_FLAGS(codec, &link->is_site, &skips);
+        codec_nonzero_if(codec, skips, &link->skipped_ms);
         codec_slice(codec, &link->target, META_BUCKET_CONFIG_BYTES_MAX);
         if (link->id == TOMBSTONE_QUEUE || replication_link_find(config, link->id) != link)
             codec_fail(codec);

@@ -117,17 +117,28 @@ void codec_replication_item(struct codec *codec, struct replication_item *item)
     codec_number(codec, &item->bytes, UINT64_MAX);
     CODEC_NUMBER(codec, item->may_exist, 1);
     codec_slice(codec, &item->reason, REPLICATION_REASON_BYTES_MAX);
-    CODEC_NUMBER(codec, item->is_deletion, 1);
+    CODEC_FLAGS(codec, &item->is_deletion, &item->is_received);
     if (item->is_deletion)
         codec_replicated_version(codec, &item->deleted);
 }
 
 /* --- rows --- */
 
+/* They are 0 below FEATURE_ORDERED_DELETIONS. */
+static bool counts_deletions(const struct links_row *row)
+{
+    for (uint32_t i = 0; i < row->count; i++) {
+        if (row->of[i].backlog.deletions != 0 || row->of[i].unsent_deleted != 0)
+            return true;
+    }
+    return false;
+}
+
 static void walk_links_row(struct codec *codec, struct links_row *row)
 {
     codec_number(codec, &row->sequence, UINT64_MAX);
-    CODEC_NUMBER(codec, row->has_orphans, 1);
+    bool has_counts = !codec_reading(codec) && counts_deletions(row);
+    CODEC_FLAGS(codec, &row->has_orphans, &has_counts);
     codec_count(codec, &row->count, REPLICATION_LINKS_MAX, 4 * sizeof(uint64_t));
     for (uint32_t i = 0; i < row->count; i++) {
         struct link_state *link = &row->of[i];
@@ -141,7 +152,13 @@ static void walk_links_row(struct codec *codec, struct links_row *row)
         codec_replication_backlog(codec, &link->backlog);
         codec_slice(codec, &link->error, REPLICATION_REASON_BYTES_MAX);
         codec_number(codec, &link->error_ms, UINT64_MAX);
+        if (has_counts) {
+            codec_number(codec, &link->backlog.deletions, UINT64_MAX);
+            codec_number(codec, &link->unsent_deleted, UINT64_MAX);
+        }
     }
+    if (has_counts && !counts_deletions(row))
+        codec_fail(codec);
 }
 
 static void walk_pending_version_row(struct codec *codec, struct pending_version_row *row)
@@ -156,7 +173,7 @@ static void walk_pending_version_row(struct codec *codec, struct pending_version
         CODEC_NUMBER(codec, mark->may_exist, 1);
         codec_slice(codec, &mark->reason, REPLICATION_REASON_BYTES_MAX);
     }
-    CODEC_NUMBER(codec, row->has_tombstone, 1);
+    CODEC_FLAGS(codec, &row->has_tombstone, &row->is_received);
     if (row->has_tombstone) {
         codec_replicated_version(codec, &row->tombstone);
         codec_queue_position(codec, &row->tombstone_position);

@@ -34,6 +34,7 @@ struct link_state {
     struct replication_backlog backlog;
     struct slice error;
     uint64_t error_ms;
+    uint64_t unsent_deleted; /* as in struct link_report */
 };
 struct links_row {
     uint64_t sequence; /* the last counter given */
@@ -53,6 +54,7 @@ struct pending_version_row {
     uint32_t count;
     struct pending_mark marks[REPLICATION_LINKS_MAX];
     bool has_tombstone; /* the marks then stand for the deletion */
+    bool is_received;   /* the tombstone; never below FEATURE_SITE_HISTORY */
     struct replicated_version tombstone;
     struct queue_position tombstone_position;
 };

@@ -3,7 +3,7 @@
 
 #include "base/codec.h"
 
-enum { FENCE_VERSION = 1 };
+enum { FENCE_VERSION = 1, REMOVAL_VERSION = 1 };
 
 void codec_site_fence(struct codec *codec, struct site_fence *fence)
 {
@@ -14,6 +14,14 @@ void codec_site_fence(struct codec *codec, struct site_fence *fence)
     CODEC_NUMBER(codec, fence->has_old_users, 1);
     codec_u64(codec, &fence->root);
     codec_text(codec, fence->primary, sizeof fence->primary);
+}
+
+void codec_site_removal(struct codec *codec, struct site_removal *removal)
+{
+    codec_version(codec, REMOVAL_VERSION);
+    codec_u64(codec, &removal->version);
+    codec_u64(codec, &removal->removed_ms);
+    codec_u64(codec, &removal->last_bucket_id);
 }
 
 /* Snapshots, links and the splitting of a bucket are each site's own. */

@@ -47,7 +47,7 @@ static void links_arguments(struct codec *codec, void *argument)
 static void links_results(struct codec *codec, void *argument)
 {
     struct range_replication *replication = &((struct links_query *)argument)->replication;
-    CODEC_NUMBER(codec, replication->needs_step, 1);
+    CODEC_FLAGS(codec, &replication->needs_step, &replication->orders_deletions);
     codec_count(codec, &replication->link_count, REPLICATION_LINKS_MAX, 4 * sizeof(uint64_t));
     for (uint32_t i = 0; i < replication->link_count; i++) {
         struct link_report *link = &replication->links[i];
@@ -60,6 +60,15 @@ static void links_results(struct codec *codec, void *argument)
         codec_number(codec, &link->oldest_ms, UINT64_MAX);
         codec_text(codec, link->error, sizeof link->error);
         codec_number(codec, &link->error_ms, UINT64_MAX);
+        if (!replication->orders_deletions) {
+            link->oldest_write_ms = link->oldest_ms;
+            continue;
+        }
+        codec_number(codec, &link->backlog.deletions, UINT64_MAX);
+        codec_number(codec, &link->counter, UINT64_MAX);
+        codec_number(codec, &link->oldest_write_ms, UINT64_MAX);
+        codec_number(codec, &link->unsent_deleted, UINT64_MAX);
+        CODEC_NUMBER(codec, link->is_ahead, 1);
     }
     walk_buffer(codec, &replication->config, META_BUCKET_CONFIG_BYTES_MAX);
 }

@@ -86,6 +86,11 @@ static void write_queued(struct pending *pending, const struct row_key *key)
     pending->links->is_changed = true;
 }
 
+static bool is_waiting_deletion(const struct pending_mark *mark)
+{
+    return position_is_at_back(mark->position) && mark->reason.bytes == 0;
+}
+
 static void enqueue(struct pending *pending, const struct pending_mark *mark)
 {
     struct replication_backlog *backlog = &links_find(pending->links, mark->link_id)->backlog;
@@ -93,6 +98,7 @@ static void enqueue(struct pending *pending, const struct pending_mark *mark)
     write_queued(pending, &key);
     backlog->versions++;
     backlog->bytes += mark->bytes;
+    backlog->deletions += is_waiting_deletion(mark);
     backlog->failed += mark->reason.bytes > 0;
 }
 
@@ -111,6 +117,7 @@ static void dequeue(struct pending *pending, const struct pending_mark *mark)
         return;
     subtract(&link->backlog.versions, 1);
     subtract(&link->backlog.bytes, mark->bytes);
+    subtract(&link->backlog.deletions, is_waiting_deletion(mark));
     subtract(&link->backlog.failed, mark->reason.bytes > 0);
     pending->links->is_changed = true;
 }
@@ -172,7 +179,8 @@ void pending_mark(struct pending *pending, struct link_state *link, uint64_t que
     struct pending_mark *mark = pending_find(pending, link->id);
     if (mark != NULL) {
         dequeue(pending, mark);
-        queued_ms = queued_ms < mark->position.queued_ms ? queued_ms : mark->position.queued_ms;
+        if (mark_time_ms(mark) < (queued_ms & ~QUEUE_BACK))
+            queued_ms = mark_time_ms(mark) | (queued_ms & QUEUE_BACK);
     } else {
         assert(pending->row.count < REPLICATION_LINKS_MAX);
         mark = &pending->row.marks[pending->row.count++];
@@ -185,6 +193,16 @@ void pending_mark(struct pending *pending, struct link_state *link, uint64_t que
                                   .may_exist = may_exist};
     enqueue(pending, mark);
     range_work_note_replication(pending->links->change, pending->links->bucket_id);
+}
+
+void pending_mark_deletion(struct pending *pending, struct link_state *link, uint64_t queued_ms)
+{
+    const struct pending_mark *mark = pending_find(pending, link->id);
+    if (change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS)) {
+        link->unsent_deleted += mark != NULL && mark->bytes > 0;
+        queued_ms |= QUEUE_BACK;
+    }
+    pending_mark(pending, link, queued_ms, 0, true);
 }
 
 void pending_requeue(struct pending *pending, struct pending_mark *mark, uint64_t queued_ms,
@@ -218,6 +236,7 @@ void pending_set_tombstone(struct pending *pending, const struct replicated_vers
         change_delete(links->change, &key);
     }
     row->has_tombstone = deleted != NULL;
+    row->is_received &= deleted != NULL;
     if (deleted == NULL)
         return;
     row->tombstone = *deleted;

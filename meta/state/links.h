@@ -44,6 +44,12 @@ struct pending_mark *pending_find(struct pending *pending, uint64_t link_id);
 /* Record a change. A mark that exists keeps its time, unless `queued_ms` is earlier. */
 void pending_mark(struct pending *pending, struct link_state *link, uint64_t queued_ms,
                   uint64_t bytes, bool may_exist);
+/* The same for a permanent deletion. */
+void pending_mark_deletion(struct pending *pending, struct link_state *link, uint64_t queued_ms);
+static inline uint64_t mark_time_ms(const struct pending_mark *mark)
+{
+    return mark->position.queued_ms & ~QUEUE_BACK;
+}
 /* Give a mark another time, or move it between the link's two queues. `reason` is borrowed. */
 void pending_requeue(struct pending *pending, struct pending_mark *mark, uint64_t queued_ms,
                      struct slice reason);

@@ -15,6 +15,7 @@
 #include "apply.h"
 #include "state_events.h"
 #include "state_replication.h"
+#include "state_site.h"
 #include "state_snapshot.h"
 #include "state_split.h"
 #include "state_usage.h"
@@ -307,6 +308,7 @@ static enum err apply_bucket_close(struct change *change, const struct command_b
         return FAIL(ERR_NOT_EMPTY, "bucket has objects");
     }
     TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
+    TRY(site_note_removal(change, command->id));
     return bucket_close(change, command->id);
 }
 

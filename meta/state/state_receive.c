@@ -3,11 +3,11 @@
 #include "state_replication.h"
 
 #include "state_events.h"
+#include "state_pack.h"
 #include "state_rename.h"
 #include "state_usage.h"
 
-/* A clock that is further ahead would make every later write of the range look as late. */
-enum { CLOCK_AHEAD_MS_MAX = 86400 * 1000 };
+enum { FORMAT_11_AHEAD_MS_MAX = 86400 * 1000 };
 
 struct receipt {
     struct change *change;
@@ -42,14 +42,22 @@ static bool is_locked_at_all(const struct object_lock *lock)
     return lock->hold || lock->mode != LOCK_NONE;
 }
 
-static enum err check_form(const struct change *change, const struct command_receive *command)
+/* Later stamps of the range are above the received ones, so some must remain. */
+static bool is_too_far_ahead(struct change *change, const struct replicated_version *version)
+{
+    uint64_t clock_ms = clock_stamp_ms(latest_clock(version));
+    return clock_ms > change->wall_ms + REPLICATION_AHEAD_MS_MAX ||
+           (clock_ms > change->wall_ms + FORMAT_11_AHEAD_MS_MAX &&
+            !change_has_feature(change, FEATURE_WRONG_CLOCKS));
+}
+
+static enum err check_form(struct change *change, const struct command_receive *command)
 {
     const struct received_change *sent = &command->change;
     const struct replicated_version *version = &sent->version;
     const struct command_put *put = &command->put;
     if (version->stamp == 0 || stamp_is_preserved(version->stamp) || sent->sender == 0 ||
-        version->clocks.revivals > UINT32_MAX ||
-        clock_stamp_ms(latest_clock(version)) > change->wall_ms + CLOCK_AHEAD_MS_MAX)
+        version->clocks.revivals > UINT32_MAX || is_too_far_ahead(change, version))
         return FAIL(ERR_INVALID, "invalid stamp or clock of a received version");
     if (version->is_marker && (version->bytes > 0 || is_locked_at_all(&version->lock) ||
                                sent->tags.bytes > 0 || sent->acl.bytes > 0))
@@ -162,6 +170,16 @@ static enum err merge_fields(struct receipt *receipt)
 
 /* --- versions --- */
 
+/* The stamps of null versions can come from the counters of different clusters, which say nothing
+ * about their order. Outside a pair, versioning is enabled, so only a repair changes a null
+ * version, and that keeps its time and size. */
+static bool is_unrelated(const struct receipt *receipt, uint64_t modified_ms, uint64_t bytes)
+{
+    return !receipt->sent->is_from_site &&
+           (modified_ms != receipt->version->modified_ms || bytes != receipt->version->bytes) &&
+           change_has_feature(receipt->change, FEATURE_WRONG_CLOCKS);
+}
+
 /* Whether the tombstone is at least as late as what was sent. */
 static bool is_buried(const struct receipt *receipt)
 {
@@ -170,7 +188,8 @@ static bool is_buried(const struct receipt *receipt)
     if (!receipt->pending->row.has_tombstone)
         return false;
     if (deleted->stamp != version->stamp)
-        return deleted->stamp > version->stamp;
+        return deleted->stamp > version->stamp &&
+               !is_unrelated(receipt, deleted->modified_ms, deleted->bytes);
     return deleted->modified_ms == version->modified_ms &&
            deleted->clocks.revivals >= version->clocks.revivals;
 }
@@ -180,6 +199,7 @@ static bool is_foreign_to_sender(const struct receipt *receipt)
 {
     const struct version_row *own = &receipt->own.row;
     return own->stamp == receipt->version->stamp ||
+           is_unrelated(receipt, own->modified_ms, own->bytes) ||
            (!own->replication.is_replica && !receipt->sent->is_from_site);
 }
 
@@ -202,30 +222,38 @@ static enum err check_stamp_is_free(const struct receipt *receipt)
     return other.exists ? FAIL(ERR_MISMATCH, "another version has the stamp") : OK;
 }
 
-static enum err insert(struct receipt *receipt, const struct command_receive *command)
+/* Without its contents. */
+static struct version_row row_of(struct receipt *receipt, const struct command_receive *command)
 {
     struct change *change = receipt->change;
     const struct received_change *sent = receipt->sent;
     const struct replicated_version *version = receipt->version;
-    struct version_row row = {.stamp = version->stamp,
-                              .serial = change_stamp(change),
-                              .has_id = version->has_id,
-                              .is_marker = version->is_marker,
-                              .lock = version->lock,
-                              .modified_ms = version->modified_ms,
-                              .renamed_ms = version->renamed_ms,
-                              .bytes = version->bytes,
-                              .etag = version->etag,
-                              .checksum = command->put.checksum,
-                              .layout = LAYOUT_INLINE,
-                              .origin_session = change->session,
-                              .origin_sequence = change->sequence,
-                              .attributes = sent->attributes,
-                              .tags = sent->tags,
-                              .acl = sent->acl,
-                              .encryption = command->put.encryption,
-                              .storage_class = command->put.storage_class,
-                              .replication = {.is_replica = true, .clocks = version->clocks}};
+    return (struct version_row){.stamp = version->stamp,
+                                .serial = change_stamp(change),
+                                .has_id = version->has_id,
+                                .is_marker = version->is_marker,
+                                .lock = version->lock,
+                                .modified_ms = version->modified_ms,
+                                .renamed_ms = version->renamed_ms,
+                                .bytes = version->bytes,
+                                .etag = version->etag,
+                                .checksum = command->put.checksum,
+                                .layout = LAYOUT_INLINE,
+                                .origin_session = change->session,
+                                .origin_sequence = change->sequence,
+                                .attributes = sent->attributes,
+                                .tags = sent->tags,
+                                .acl = sent->acl,
+                                .encryption = command->put.encryption,
+                                .storage_class = command->put.storage_class,
+                                .replication = {.is_replica = true, .clocks = version->clocks}};
+}
+
+static enum err insert(struct receipt *receipt, const struct command_receive *command)
+{
+    struct change *change = receipt->change;
+    const struct received_change *sent = receipt->sent;
+    struct version_row row = row_of(receipt, command);
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     if (command->has_contents)
         TRY(copy_claim_contents(change, &command->put, command->intent, command->has_parts, &blocks,
@@ -236,13 +264,39 @@ static enum err insert(struct receipt *receipt, const struct command_receive *co
     return version_insert(change, sent->bucket_id, sent->key, &row);
 }
 
+/* I268. Everything but the storage stays, so a lock is no obstacle. */
+static enum err replace_lost_data(struct receipt *receipt, const struct command_receive *command)
+{
+    struct change *change = receipt->change;
+    const struct received_change *sent = receipt->sent;
+    struct version_row old = receipt->own.row;
+    struct version_row row = row_of(receipt, command);
+    row.lock = old.lock;
+    row.attributes = old.attributes;
+    row.tags = old.tags;
+    row.acl = old.acl;
+    row.replication = old.replication;
+    AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
+    TRY(version_release(change, sent->bucket_id, sent->key, &old));
+    TRY(copy_claim_contents(change, &command->put, command->intent, command->has_parts, &blocks,
+                            &row));
+    old.serial = row.serial; /* snapshots get the new data too, and preserve nothing */
+    version_store(change, sent->bucket_id, sent->key, &receipt->at, &old, &row);
+    TRY(pack_enqueue_inline(change, sent->bucket_id, sent->key, &row));
+    receipt->own.row = row;
+    return merge_fields(receipt);
+}
+
 static enum err receive_version(struct receipt *receipt, const struct command_receive *command,
                                 bool *out_is_stored)
 {
     const struct replicated_version *version = receipt->version;
     const struct version *own = &receipt->own;
-    if (own->exists && is_same_version(&own->row, version))
-        return merge_fields(receipt);
+    if (own->exists && is_same_version(&own->row, version)) {
+        *out_is_stored =
+            command->has_contents && receipt->sent->lost_serial == version_row_serial(&own->row);
+        return *out_is_stored ? replace_lost_data(receipt, command) : merge_fields(receipt);
+    }
     if (own->exists && is_foreign_to_sender(receipt))
         return FAIL(ERR_MISMATCH, "another version has the id");
     if (own->exists && own->row.stamp > version->stamp)
@@ -302,6 +356,53 @@ static enum err receive_deletion(struct receipt *receipt)
     return OK;
 }
 
+/* --- void changes (I276) --- */
+
+/* The sender has replaced this null version before deleting it, so only a higher stamp can return
+ * there. That would move a noncurrent version in its history. */
+static enum err renumber_own(struct receipt *receipt)
+{
+    struct change *change = receipt->change;
+    const struct received_change *sent = receipt->sent;
+    const struct version_row *old = &receipt->own.row;
+    if (receipt->at.data[0] != TABLE_CURRENT)
+        return FAIL(ERR_MISMATCH, "the null version is not current");
+    struct version_row row = *old;
+    struct command_copy copy = {.source_bucket_id = sent->bucket_id,
+                                .source_key = sent->key,
+                                .bucket_id = sent->bucket_id,
+                                .key = sent->key};
+    version_number(change, &row);
+    TRY(copy_contents(change, &copy, old, &row));
+    store_own(receipt, &row, 0);
+    TRY(version_release(change, sent->bucket_id, sent->key, old));
+    return pack_enqueue_inline(change, sent->bucket_id, sent->key, &row);
+}
+
+/* Queue what undoes the change at its sender. *out_is_undone stays false if applying it would take
+ * nothing from this site. */
+static enum err undo_at_sender(struct receipt *receipt, bool *out_is_undone)
+{
+    const struct replicated_version *version = receipt->version;
+    bool is_deletion = receipt->sent->is_deletion;
+    struct version_row row = receipt->own.row;
+    if (!receipt->own.exists) {
+        *out_is_undone = !is_deletion && !is_buried(receipt);
+        if (*out_is_undone)
+            pending_queue_deletion(receipt->pending, version, 0);
+        return OK;
+    }
+    if (!is_same_version(&row, version)) {
+        *out_is_undone = row.stamp < version->stamp && !row.is_marker;
+        return *out_is_undone ? renumber_own(receipt) : OK;
+    }
+    *out_is_undone = is_deletion && row.replication.clocks.revivals <= version->clocks.revivals;
+    row.replication.clocks.revivals = version->clocks.revivals + 1;
+    if (*out_is_undone)
+        store_own(receipt, &row, 0);
+    return OK;
+}
+
 /* --- the command --- */
 
 /* The result tells whether the contents were stored. */
@@ -331,8 +432,11 @@ static enum err apply_receive(struct change *change, const struct command_receiv
     TRY(version_find(change, sent->bucket_id, sent->key, &ref, &receipt.own, &receipt.at));
     result->kind = RESULT_DELETED;
     result->deleted = false;
-    TRY(sent->is_deletion ? receive_deletion(&receipt)
-                          : receive_version(&receipt, command, &result->deleted));
+    if (sent->is_void && (sent->is_deletion || sent->version.is_marker))
+        TRY(undo_at_sender(&receipt, &result->deleted));
+    if (!result->deleted)
+        TRY(sent->is_deletion ? receive_deletion(&receipt)
+                              : receive_version(&receipt, command, &result->deleted));
     return links_store(&links);
 }
 

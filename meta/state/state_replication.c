@@ -104,12 +104,14 @@ void pending_queue_deletion(struct pending *pending, const struct replicated_ver
         struct link_state *link = &links->row.of[i];
         struct pending_mark *mark = pending_find(pending, link->id);
         if (!leads_to(link, sender) && link_has_deletions(links, link->id, pending->key))
-            pending_mark(pending, link, time_of_change(links->change), 0, true);
+            pending_mark_deletion(pending, link, time_of_change(links->change));
         else if (mark != NULL)
             pending_unmark(pending, mark);
     }
     if (sender != 0 || pending->row.count > 0)
         pending_set_tombstone(pending, deleted);
+    pending->row.is_received =
+        sender != 0 && change_has_feature(links->change, FEATURE_SITE_HISTORY);
     pending_store(pending);
 }
 
@@ -245,6 +247,29 @@ enum err replication_check_expiry(struct change *change, uint64_t bucket_id,
 
 /* --- reports (rule 7) --- */
 
+/* The target has the state as of `read_ms`, unless the clock has gone back since. */
+static void note_earlier_state(struct pending *pending, struct pending_mark *mark, uint64_t read_ms)
+{
+    struct change *change = pending->links->change;
+    if (read_ms > change->wall_ms + REPLICATION_TOLERANCE_MS &&
+        change_has_feature(change, FEATURE_WRONG_CLOCKS))
+        return;
+    if (read_ms > mark_time_ms(mark))
+        pending_requeue(pending, mark, read_ms | (mark->position.queued_ms & QUEUE_BACK),
+                        mark->reason);
+}
+
+/* If deletions waited for a version that the target has deleted, two sites could wait for each
+ * other. */
+static void note_refusal(struct pending *pending, struct pending_mark *mark,
+                         const struct replication_result *result)
+{
+    bool is_at_back = (pending->row.has_tombstone || result->read_ms == QUEUE_BACK) &&
+                      change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS);
+    pending_requeue(pending, mark, mark_time_ms(mark) | (is_at_back ? QUEUE_BACK : 0),
+                    result->reason);
+}
+
 static enum err take_result(struct links *links, uint64_t link_id,
                             const struct replication_result *result)
 {
@@ -253,10 +278,10 @@ static enum err take_result(struct links *links, uint64_t link_id,
     struct pending_mark *mark = pending_find(&pending, link_id);
     bool is_confirmed = false;
     if (mark != NULL && mark->counter != result->counter) {
-        if (result->reason.bytes == 0 && result->read_ms > mark->position.queued_ms)
-            pending_requeue(&pending, mark, result->read_ms, mark->reason);
+        if (result->reason.bytes == 0)
+            note_earlier_state(&pending, mark, result->read_ms);
     } else if (mark != NULL && result->reason.bytes > 0) {
-        pending_requeue(&pending, mark, mark->position.queued_ms, result->reason);
+        note_refusal(&pending, mark, result);
     } else if (mark != NULL) {
         pending_unmark(&pending, mark);
         is_confirmed = true;

@@ -61,12 +61,13 @@ enum err replication_note_promotion(struct change *change, uint64_t bucket_id, s
 /* For the cleanup of a split: drop a pending row with its queued rows. */
 enum err pending_drop(struct change *change, uint64_t bucket_id, struct slice key, uint64_t id);
 
-/* A pass queues no more while so many versions of the link wait that have not failed. */
+/* A pass queues no more while so many writes of the link wait that have not failed. */
 enum { PASS_BACKLOG_MAX = 8192 };
 static inline bool pass_can_advance(const struct link_state *link)
 {
-    return link->phase != COPY_DONE &&
-           link->backlog.versions < link->backlog.failed + PASS_BACKLOG_MAX;
+    return link->phase != COPY_DONE && link->backlog.versions < link->backlog.failed +
+                                                                    link->backlog.deletions +
+                                                                    PASS_BACKLOG_MAX;
 }
 static inline bool tombstone_is_due(struct queue_position position, uint64_t now_ms)
 {

@@ -221,7 +221,7 @@ static enum err advance_tombstones(struct links *links, struct link_state *link,
             continue;
         AUTO_VALUE(pending) pending;
         TRY(pending_open(&pending, links, keyed.key, keyed.suffix));
-        pending_mark(&pending, link, 0, 0, true);
+        pending_mark_deletion(&pending, link, 0);
         pending_store(&pending);
     }
     link->phase = COPY_DONE;

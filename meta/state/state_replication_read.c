@@ -27,18 +27,27 @@ enum err state_replication_confirm(struct lane *lane, struct state *state, uint6
 
 /* --- links --- */
 
-/* Lower *oldest to the head of a queue. */
-static enum err find_head(struct view *view, struct row_key queue, struct queue_position *oldest)
+struct queue_id {
+    uint64_t bucket_id, link_id;
+    bool has_failed;
+};
+
+/* Lower *oldest_ms to the time of the first item from `from_ms` on, at the same end of the
+ * queue. */
+static enum err find_head(struct view *view, struct queue_id queue, uint64_t from_ms,
+                          uint64_t *oldest_ms)
 {
-    AUTO(kv_iterator) iterator = read_prefix(view->lane, view->state, view->snapshot, &queue);
-    kv_iterator_seek(iterator, row_key_slice(&queue));
+    struct queue_position head = {.queued_ms = from_ms};
+    struct row_key from = row_key_queued(queue.bucket_id, queue.link_id, queue.has_failed, head);
+    struct row_key prefix = from;
+    prefix.bytes -= sizeof head - 1; /* the first byte of a time has only QUEUE_BACK */
+    AUTO(kv_iterator) iterator = read_prefix(view->lane, view->state, view->snapshot, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&from));
     if (!kv_iterator_valid(iterator))
         return kv_iterator_error(iterator);
-    uint64_t link_id = 0;
-    struct queue_position head;
-    TRY(row_key_read_queued(kv_iterator_key(iterator), &link_id, &head));
-    if (head.queued_ms < oldest->queued_ms)
-        *oldest = head;
+    TRY(row_key_read_queued(kv_iterator_key(iterator), &queue.link_id, &head));
+    if ((head.queued_ms & ~QUEUE_BACK) < *oldest_ms)
+        *oldest_ms = head.queued_ms & ~QUEUE_BACK;
     return OK;
 }
 
@@ -74,24 +83,53 @@ static enum err find_prefix_renames(struct view *view, uint64_t bucket_id,
     return kv_iterator_error(iterator);
 }
 
-static enum err report_link(struct view *view, uint64_t bucket_id, const struct link_state *link,
-                            uint64_t renamed_ms, struct link_report *out_report)
+/* `now_ms` is 0 in the status queries of format 11. */
+static enum err find_times(struct view *view, struct queue_id queue, uint64_t skipped_ms,
+                           uint64_t now_ms, struct link_report *report)
 {
-    struct queue_position oldest = {.queued_ms = UINT64_MAX};
-    TRY(find_head(view, row_key_queue(bucket_id, link->id, false), &oldest));
-    TRY(find_head(view, row_key_queue(bucket_id, link->id, true), &oldest));
-    oldest.queued_ms = renamed_ms < oldest.queued_ms ? renamed_ms : oldest.queued_ms;
+    uint64_t ahead_ms = UINT64_MAX, future_ms = now_ms + REPLICATION_TOLERANCE_MS;
+    TRY(find_head(view, queue, skipped_ms, &report->oldest_write_ms));
+    if (skipped_ms != 0)
+        TRY(find_head(view, queue, 0, &report->oldest_ms));
+    TRY(find_head(view, queue, QUEUE_BACK, &report->oldest_ms));
+    if (now_ms != 0 && report->backlog.versions > 0) {
+        TRY(find_head(view, queue, future_ms, &ahead_ms));
+        if (ahead_ms != UINT64_MAX)
+            report->oldest_write_ms = 0;
+        TRY(find_head(view, queue, future_ms | QUEUE_BACK, &ahead_ms));
+    }
+    report->is_ahead |= ahead_ms != UINT64_MAX;
+    if (report->oldest_write_ms < report->oldest_ms)
+        report->oldest_ms = report->oldest_write_ms;
+    if (report->is_ahead)
+        report->oldest_ms = 0;
+    return OK;
+}
+
+static uint64_t skipped_ms_of(struct slice value, const struct link_state *link)
+{
+    struct replication_config config;
+    if (link->backlog.failed == 0 || replication_config_decode(value, &config) != OK)
+        return 0;
+    const struct replication_link *configured = replication_link_find(&config, link->id);
+    return configured != NULL ? configured->skipped_ms : 0;
+}
+
+static void describe_link(const struct link_state *link, uint64_t renamed_ms,
+                          struct link_report *out_report)
+{
     *out_report = (struct link_report){.id = link->id,
                                        .selection = link->selection,
                                        .pass = link->pass,
                                        .is_copying = link->phase != COPY_DONE,
                                        .peer = link->peer,
                                        .backlog = link->backlog,
-                                       .oldest_ms = oldest.queued_ms,
+                                       .oldest_ms = renamed_ms,
+                                       .oldest_write_ms = renamed_ms,
+                                       .unsent_deleted = link->unsent_deleted,
                                        .error_ms = link->error_ms};
     if (link->error.bytes > 0)
         memcpy(out_report->error, link->error.data, link->error.bytes);
-    return OK;
 }
 
 enum err state_replication_find(struct lane *lane, struct state *state, uint64_t bucket_id,
@@ -106,14 +144,16 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
     replication->config.max = META_BUCKET_CONFIG_BYTES_MAX;
     bytes_append(&replication->config, value);
     replication->link_count = 0;
-    replication->needs_step = false;
+    replication->needs_step = replication->orders_deletions = false;
     TRY(view_read(&view, row_key_1(TABLE_LINKS, bucket_id), &value));
     if (value.bytes == 0)
         return OK;
     TRY(links_row_decode(value, &row));
+    TRY(state_has_feature(lane, state, FEATURE_ORDERED_DELETIONS, &replication->orders_deletions));
 
     struct queue_position tombstone = {.queued_ms = UINT64_MAX};
-    TRY(find_head(&view, row_key_queue(bucket_id, TOMBSTONE_QUEUE, false), &tombstone));
+    TRY(find_head(&view, (struct queue_id){bucket_id, TOMBSTONE_QUEUE, false}, 0,
+                  &tombstone.queued_ms));
     replication->needs_step =
         row.has_orphans ||
         (tombstone.queued_ms == UINT64_MAX ? row.count == 0 : tombstone_is_due(tombstone, now_ms));
@@ -122,7 +162,13 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
     TRY(find_prefix_renames(&view, bucket_id, &rename));
     for (uint32_t i = 0; i < row.count; i++) {
         replication->needs_step |= pass_can_advance(&row.of[i]);
-        TRY(report_link(&view, bucket_id, &row.of[i], rename.queued_ms, &replication->links[i]));
+        struct link_report *report = &replication->links[i];
+        describe_link(&row.of[i], rename.queued_ms, report);
+        report->counter = row.sequence;
+        TRY(find_times(&view, (struct queue_id){bucket_id, report->id, false}, 0, now_ms, report));
+        TRY(find_times(&view, (struct queue_id){bucket_id, report->id, true},
+                       skipped_ms_of(bytes_slice(&replication->config), &row.of[i]), now_ms,
+                       report));
     }
     replication->link_count = row.count;
     return OK;
@@ -148,6 +194,7 @@ static enum err add_item(struct replication_page *page, uint64_t link_id, struct
                                                                   .may_exist = mark->may_exist,
                                                                   .reason = mark->reason,
                                                                   .is_deletion = row.has_tombstone,
+                                                                  .is_received = row.is_received,
                                                                   .deleted = row.tombstone});
         page->count++;
     }
@@ -202,6 +249,10 @@ enum err state_replication_queue(struct lane *lane, struct state *state,
     struct row_key prefix = row_key_queue(query->bucket_id, query->link_id, query->has_failed);
     struct row_key from =
         row_key_queued(query->bucket_id, query->link_id, query->has_failed, query->after);
+    if (!query->has_failed) { /* only its end of the queue, as in find_head */
+        prefix.data[prefix.bytes] = from.data[prefix.bytes];
+        prefix.bytes++;
+    }
     row_key_next_prefix(&from);
     AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
     kv_iterator_seek(iterator, row_key_slice(&from));

@@ -6,6 +6,7 @@
 #include "state_bucket.h"
 #include "state_events.h"
 #include "state_recovery.h"
+#include "state_site.h"
 #include "state_snapshot.h"
 #include "state_split.h"
 #include "state_usage.h"
@@ -285,6 +286,7 @@ static enum err apply_deletion_commit(struct change *change, const struct comman
 {
     TRY(decide(change, command->id, command->attempt));
     TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
+    TRY(site_note_removal(change, command->id));
     TRY(bucket_close(change, command->id));
     return apply_bucket_forget(change, command);
 }

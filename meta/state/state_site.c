@@ -116,3 +116,27 @@ enum err site_note_command(struct change *change, const struct command *command)
                ? open_read_only(change, &command->bucket)
                : OK;
 }
+
+enum err site_note_removal(struct change *change, uint64_t bucket_id)
+{
+    struct site_fence fence;
+    TRY(fence_read(change, &fence));
+    if (fence.token == 0 || fence.primary[0] != '\0' ||
+        !change_has_feature(change, FEATURE_SITE_HISTORY))
+        return OK;
+    AUTO_VALUE(bytes) stored = {.max = ROW_VALUE_BYTES_MAX};
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct slice encoded;
+    struct replication_config config;
+    TRY(bucket_config_read(change, bucket_id, BUCKET_CONFIG_REPLICATION, &stored, &encoded));
+    TRY(change_check(change, replication_config_decode(encoded, &config)));
+    struct codec codec = codec_writer(&value);
+    codec_site_removal(
+        &codec, &(struct site_removal){change->index, change->wall_ms, change->applied.bucket_id});
+    for (uint32_t i = 0; i < config.link_count; i++) {
+        struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE_REMOVAL, config.links[i].id);
+        if (config.links[i].is_site)
+            CHANGE_WRITE(change, &key, bytes_row, bytes_slice(&value));
+    }
+    return OK;
+}

@@ -187,6 +187,11 @@ static enum err set(struct io *io, struct call *call)
                            &call->error);
 }
 
+static enum err skip(struct io *io, struct call *call)
+{
+    return replication_skip(io, call->gateway, call->bucket, call->target, &call->error);
+}
+
 static enum err resync(struct io *io, struct call *call)
 {
     return replication_resync(io, call->gateway, call->bucket, call->target, &call->error);
@@ -254,6 +259,11 @@ void admin_add_replication(struct io *io, const struct admin *admin, struct exch
 void admin_set_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
     serve(io, admin, exchange, "change the target", set);
+}
+
+void admin_skip_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    serve(io, admin, exchange, "skip the failed versions", skip);
 }
 
 void admin_resync_replication(struct io *io, const struct admin *admin, struct exchange *exchange)

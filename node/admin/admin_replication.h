@@ -3,4 +3,5 @@
 #include "admin.h"
 
 admin_route_fn admin_show_replication, admin_add_replication, admin_set_replication,
-    admin_resync_replication, admin_remove_replication, admin_verify_replication;
+    admin_resync_replication, admin_skip_replication, admin_remove_replication,
+    admin_verify_replication;

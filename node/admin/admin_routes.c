@@ -231,6 +231,8 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES(BUCKET, {TEXT("target")}, {LIMIT("bytes_per_second")}, {SWITCH("paused")})},
     {POST("/replication/resync", admin_resync_replication), .needs = NEEDS_ALL, .timeout_s = 20,
      TAKES(BUCKET, {TEXT("target")})},
+    {POST("/replication/skip", admin_skip_replication), .needs = NEEDS_ALL, .timeout_s = 20,
+     TAKES(BUCKET, {TEXT("target")})},
     {POST("/replication/remove", admin_remove_replication), .needs = NEEDS_ALL, .timeout_s = 20,
      TAKES(BUCKET, {TEXT("target")})},
 

@@ -85,7 +85,7 @@ static json_t *describe_link(const struct bucket *bucket, const struct replicati
                                     admin_json_number(target_seconds_since(sum->error_ms, now_ms)),
                                     "cause", admin_json_text(sum->error));
     return json_pack(
-        "{s:s, s:o, s:o, s:s, s:b, s:o, s:b, s:o, s:o, s:s, s:o, s:b, s:{s:o, s:o, s:o}, s:o, "
+        "{s:s, s:o, s:o, s:s, s:b, s:o, s:b, s:o, s:o, s:s, s:o, s:b, s:{s:o, s:o, s:o, s:o}, s:o, "
         "s:[]}",
         "bucket", bucket->name, "id", admin_json_text(target.id), "url", admin_json_text(url),
         "kind", target.kind == REPLICATION_TO_SHALE ? "shale" : "s3", "site", link->is_site,
@@ -96,7 +96,8 @@ static json_t *describe_link(const struct bucket *bucket, const struct replicati
         status->up_to_ms != 0 && has_rule ? admin_json_time(status->up_to_ms) : json_null(),
         "drained", status->is_drained, "backlog", "versions",
         admin_json_number(sum->backlog.versions), "bytes", admin_json_number(sum->backlog.bytes),
-        "failed", admin_json_number(sum->backlog.failed), "error", error, "failures");
+        "failed", admin_json_number(sum->backlog.failed), "deletions",
+        admin_json_number(sum->backlog.deletions), "error", error, "failures");
 }
 
 enum err replication_status_describe(struct io *io, struct meta_client *meta,

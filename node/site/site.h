@@ -19,6 +19,9 @@ struct site_options {
     struct metrics *metrics;
     uint8_t cluster_id[16];
     bool (*is_coordinator)(void *context);
+    /* As in struct gateway_options. */
+    enum err (*find_lost)(struct io *io, void *context, const char *bucket,
+                          const struct object *version, bool *out_is_lost);
     void *context;
 };
 
@@ -32,6 +35,24 @@ bool site_serve(struct io *io, struct site *site, struct exchange *exchange);
 
 /* The response of GET /site (docs/reference/admin-api.json). Errors: meta/client.h. */
 enum err site_status(struct io *io, struct site *site, json_t **out_status);
+
+/* --- unreadable versions (I268), on the coordinator --- */
+
+/* Whether this host runs the task of a paired site. Does not wait. */
+bool site_is_active(const struct site *site);
+
+/* Unless it is checked and none is unreadable, a standby reports no progress. */
+struct site_data {
+    bool is_checked;
+    uint64_t unreadable; /* versions, without those that only snapshots have */
+};
+void site_note_data(struct site *site, struct site_data data);
+
+enum { SITE_RESEND_MAX = 16 };
+/* Add a version to the array `versions`. */
+void site_list_version(json_t *versions, const char *bucket, struct slice key, uint64_t stamp);
+/* Ask the peer to send up to SITE_RESEND_MAX again. ERR_IO and ERR_INVALID: it did not agree. */
+enum err site_ask_resend(struct io *io, struct site *site, json_t *versions);
 
 /* --- commands ---
  *

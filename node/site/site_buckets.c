@@ -62,12 +62,15 @@ static enum err ask_adoption(struct site_run *run, const struct bucket *bucket, 
                      NULL);
 }
 
-static enum err report_conflict(struct site_run *run, const char *name)
+static enum err report_conflict(struct site_run *run, const struct site_item *item)
 {
-    site_problem(run,
-                 "cannot copy bucket %s: the standby has another bucket of that name; save its "
-                 "objects, then run `shale admin site discard %s` there",
-                 name, name);
+    site_problem(
+        run,
+        "cannot copy bucket %s: %s; save its objects, then run `shale admin site discard %s` there",
+        item->name,
+        item->wanted != NULL ? "the standby has another bucket of that name"
+                             : "only the standby has it, and its deletion is not on record",
+        item->name);
     return ERR_EXISTS;
 }
 
@@ -85,9 +88,11 @@ static enum err keep_bucket(struct site_copy *copy, const struct bucket *bucket,
                              : meta_bucket_delete(run->io, run->meta, slice_of_text(bucket->name));
     if (err != ERR_NOT_EMPTY)
         return err;
+    if (!site_copy_may_lose(copy) && !run->record.has_unsent) /* the primary has missed nothing */
+        return report_conflict(run, item);
     err = ask_adoption(run, bucket, link.id, item->own);
     if (err == ERR_INVALID && item->wanted != NULL)
-        return report_conflict(run, bucket->name);
+        return report_conflict(run, item);
     return err == OK ? ERR_WOULD_BLOCK : err;
 }
 
@@ -100,12 +105,18 @@ static enum err vacate(struct site_copy *copy, const struct bucket *bucket, stru
         link.state == LINK_ABSENT || (link.state == LINK_ACTIVE && copy->follows_recovery);
     if (!is_kept && link.state == LINK_ACTIVE)
         TRY(site_find_unsent(run, bucket, &is_kept));
+    if (!is_kept && link.state == LINK_ACTIVE) {
+        bool is_removed = false;
+        enum err err = site_ask_removal(copy, link.id, &is_removed);
+        if (is_removed)
+            TRY(site_note_replaced(copy, &SITE_BUCKETS, item));
+        TRY(err);
+        is_kept = !is_removed;
+    }
     if (is_kept)
         return keep_bucket(copy, bucket, item);
-    if (link.state == LINK_ACTIVE) {
-        TRY(site_note_replaced(copy, &SITE_BUCKETS, item));
+    if (link.state == LINK_ACTIVE)
         TRY(site_discard_bucket(run, bucket, link.id));
-    }
     enum err err = site_remove_bucket(run->io, run, bucket);
     if (err == ERR_LOCKED && item->wanted != NULL) {
         site_problem(run,

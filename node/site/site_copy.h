@@ -19,6 +19,7 @@ struct site_copy {
     /* The primary has been recovered since the last copy, so it may have lost buckets, versions
      * and changes of settings that this site has. */
     bool follows_recovery;
+    bool has_removal_log; /* false if the primary is below FEATURE_SITE_HISTORY */
     /* Not NULL: change nothing, and list here, as far as status can show them, the items by which
      * the primary may grant more than this site. */
     json_t *wider;
@@ -81,3 +82,14 @@ typedef enum err site_operation_fn(struct site_run *run, const json_t *request, 
 site_operation_fn site_serve_page;
 /* site_buckets.c: link a bucket that the standby has prepared, and create one that only it has. */
 site_operation_fn site_serve_link, site_serve_adopt;
+/* site_repair.c, at either site. */
+site_operation_fn site_serve_resend;
+
+/* --- site_removal_log.c: the buckets that the primary has deleted --- */
+
+/* At the standby. *out_is_removed: the primary has recorded the deletion of the bucket with this
+ * link. ERR_WOULD_BLOCK: it has, but earlier writes have yet to arrive. */
+enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool *out_is_removed);
+site_operation_fn site_serve_removal;
+/* Drop the records up to this version of the settings. */
+enum err site_forget_removals(struct site_run *run, uint64_t version);

@@ -64,6 +64,7 @@ static void describe_target(struct io *io, struct site_run *run, const struct bu
     if (link != NULL && replication_target_decode(link->target, &former) == OK) {
         target->bytes_per_second = former.bytes_per_second;
         target->is_held = former.is_held && former.is_paused;
+        target->is_paused = former.is_paused && run->record.is_renewing;
         target->credentials = former.credentials;
         if (replication_credentials_open(run->meta, target, &stored) == OK &&
             strcmp(stored.access_key, run->credentials.access_key) == 0 &&
@@ -89,7 +90,7 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
     struct replication_target target;
     describe_target(io, run, bucket, link, &sealed, &target);
     target.is_held |= wanted.is_held;
-    target.is_paused = target.is_held || site_pauses_links(run) || wanted.state == LINK_DISCARDED;
+    target.is_paused |= target.is_held || site_pauses_links(run) || wanted.state == LINK_DISCARDED;
     TRY(link == NULL ? replication_draft_add_link(io, draft, &target, &link)
                      : replication_draft_set_target(draft, link, &target));
     link->id = wanted.id;

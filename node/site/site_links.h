@@ -2,8 +2,7 @@
  *
  * Its id is the same at both sites and identifies the bucket within the pair, and a bucket only
  * accepts replicas through a link with its own id. A bucket that is deleted and created again is
- * therefore never mixed with its predecessor (I272). The standby links first, so a bucket that is
- * linked at one site and missing at the other has been deleted there. */
+ * therefore never mixed with its predecessor (I272). The standby links first. */
 #pragma once
 #include "gateway/replication_store.h"
 #include "site_run.h"

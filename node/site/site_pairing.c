@@ -93,6 +93,9 @@ static enum err store_peer(struct site_run *run, const struct reached *other)
     memcpy(record->address, other->target.address, sizeof record->address);
     memcpy(record->region, other->target.region, sizeof record->region);
     memcpy(record->peer_cluster, site_text(other->identity, "cluster"), SITE_CLUSTER_CHARS);
+    uint32_t level = 0;
+    TRY(meta_feature_level(run->io, run->meta, &level));
+    record->is_renewing |= record->is_settled && level_has(level, FEATURE_SITE_HISTORY);
     record->is_settled = false;
     TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_PEER_CA, NULL,
                          other->target.ca));

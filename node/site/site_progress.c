@@ -14,6 +14,7 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
         !site_pauses_links(run))
         site_set(item, "paused", json_true());
     site_set_number(item, "up_to_ms", status.up_to_ms);
+    site_set(item, "ahead", json_boolean(status.sum.is_ahead || status.has_skipped));
     site_set(item, "drained", json_boolean(status.is_drained));
     site_set(item, "incarnation", site_id_json(status.sum.peer.incarnation));
     site_set_number(item, "versions", status.sum.backlog.versions);
@@ -39,6 +40,11 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
         site_set_number(item, "floor_ms", bucket->created_ms - REPLICATION_TOLERANCE_MS);
     if (link.state == LINK_ACTIVE)
         TRY(describe_link(io, run, bucket, draft, link, item));
+    if (site_number(item, "floor_ms") > io_wall_ms(io)) {
+        site_set_number(item, "floor_ms", 0);
+        if (site_number(item, "up_to_ms") == 0)
+            site_set(item, "ahead", json_true());
+    }
     return json_array_append(items, item) == 0 ? OK : FAIL(ERR_INVALID, "invalid bucket name");
 }
 
@@ -80,6 +86,7 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
     if (up_to_ms < progress->up_to_ms)
         progress->up_to_ms = up_to_ms;
     progress->is_drained &= is_valid && site_flag(item, "drained");
+    progress->is_ahead |= site_flag(item, "ahead");
     progress->buckets++;
     progress->backlog.versions += site_number(item, "versions");
     progress->backlog.bytes += site_number(item, "bytes");
@@ -93,7 +100,8 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
         site_problem(run, "the %s cannot send bucket %s: %s", from, name, site_text(item, "error"));
     else if (failed > 0)
         site_problem(run,
-                     "the %s cannot send some versions of bucket %s; see `shale admin replication "
+                     "the %s cannot send some versions of bucket %s, which can delay deletions in "
+                     "all buckets; see `shale admin replication "
                      "status %s` there",
                      from, name, name);
 }
@@ -138,9 +146,21 @@ enum err site_progress_of_own(struct site_run *run, struct site_progress *out_pr
 enum err site_progress_load(struct site_run *run, json_t **out_row)
 {
     TRY(site_row_load(run, SITE_ROW_PROGRESS, out_row));
-    if (site_id(*out_row, "incarnation") != run->own.incarnation)
+    if (site_id(*out_row, "incarnation") != run->own.incarnation ||
+        site_number(*out_row, "checked_ms") > io_wall_ms(run->io) + REPLICATION_TOLERANCE_MS)
         site_set_number(*out_row, "up_to_ms", 0);
     return OK;
+}
+
+/* The first value allows for a jump of the peer's clock, and the second for the differences between
+ * the hosts of this site. */
+void site_progress_translate(json_t *row, const struct site_view *own, const struct site_view *peer)
+{
+    uint64_t up_to_ms = site_number(row, "up_to_ms"), noted_ms = site_number(row, "peer_up_to_ms");
+    up_to_ms = up_to_ms != 0 && up_to_ms + peer->now_ms > own->now_ms
+                   ? up_to_ms + peer->now_ms - own->now_ms
+                   : 0;
+    site_set_number(row, "up_to_ms", up_to_ms < noted_ms ? up_to_ms : noted_ms);
 }
 
 bool site_peer_may_write(const struct site_record *record, const json_t *row)

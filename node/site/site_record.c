@@ -29,7 +29,7 @@ static void walk_record(struct codec *codec, struct site_record *record)
                            &record->peer_root, &record->copied_version, &record->reviewed_root};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_u64(codec, numbers[i]);
-    CODEC_NUMBER(codec, record->is_settled, 1);
+    CODEC_FLAGS(codec, &record->is_settled, &record->is_renewing);
     CODEC_NUMBER(codec, record->needs_snapshots, 1);
     CODEC_NUMBER(codec, record->is_rejoining, 1);
     CODEC_NUMBER(codec, record->has_unsent, 1);
@@ -108,6 +108,8 @@ json_t *site_view_json(const struct site_view *view)
     site_set_number(json, "epoch", view->epoch);
     site_set_number(json, "since_ms", view->since_ms);
     site_set_number(json, "now_ms", view->now_ms);
+    site_set_number(json, "contacts", view->contacts);
+    site_set_number(json, "seen_contacts", view->seen_contacts);
     site_set(json, "switch", site_id_json(view->switch_id));
     site_set(json, "offer", site_id_json(view->offer));
     site_set(json, "root", site_id_json(view->root));
@@ -121,6 +123,8 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
 {
     struct site_view view = {.epoch = site_number(json, "epoch"),
                              .since_ms = site_number(json, "since_ms"),
+                             .contacts = site_number(json, "contacts"),
+                             .seen_contacts = site_number(json, "seen_contacts"),
                              .switch_id = site_id(json, "switch"),
                              .offer = site_id(json, "offer"),
                              .is_settled = site_flag(json, "settled"),
@@ -138,7 +142,8 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
             view.role = role;
     }
     if (view.role == SITE_NONE || view.epoch == 0 || view.epoch > EPOCH_MAX ||
-        view.incarnation == 0 || view.now_ms <= REPLICATION_TOLERANCE_MS)
+        view.seen_contacts > EPOCH_MAX || view.incarnation == 0 ||
+        view.now_ms <= REPLICATION_TOLERANCE_MS)
         return FAIL(ERR_INVALID, "invalid description of a site");
     *out_view = view;
     return OK;

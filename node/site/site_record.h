@@ -38,6 +38,7 @@ struct site_record {
     uint64_t copied_version;
     uint64_t reviewed_root; /* the peer's, when the last review began */
     bool is_settled;        /* the buckets agree with this record */
+    bool is_renewing;       /* only the peer's address or credentials have changed since they did */
     bool is_forced;         /* promoted; nothing is exchanged until the peer is ready for it */
     bool has_old_users;     /* as in struct site_fence */
     bool needs_snapshots;   /* it has stepped down, and has not yet saved its state */
@@ -72,6 +73,7 @@ struct site_view {
     uint64_t now_ms;      /* just before `version` was read */
     uint64_t version;     /* of the shared settings */
     uint64_t drained;     /* of a standby: the switch of which it has everything, or 0 */
+    uint64_t contacts, seen_contacts; /* site_history.h; 0 below FEATURE_SITE_HISTORY */
 };
 json_t *site_view_json(const struct site_view *view);
 /* Safe on any document. ERR_INVALID. */

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "meta/lost_found_bucket.h"
 #include "runtime/fan_out.h"
+#include "site_history.h"
 #include "site_role.h"
 
 #include <inttypes.h>
@@ -83,14 +84,15 @@ enum err site_run_new(struct io *io, struct site *site, struct site_run **out_ru
     run->site = site;
     run->problems = json_array();
     TRY(read_row(run, SITE_ROW_FENCE, &run->stored));
-    TRY(read_view(run));
     if (run->stored.bytes > 0) {
         TRY(site_record_decode(bytes_slice(&run->stored), &run->record));
+        TRY(site_history_load(run));
         TRY(read_row(run, SITE_ROW_PEER_CA, &run->peer_ca));
         struct replication_target target = site_record_target(&run->record);
         /* If this fails, promotion and removal still have to work. */
         (void)replication_credentials_open(site->options.meta, &target, &run->credentials);
     }
+    TRY(read_view(run)); /* after the contacts, which follow a new root */
     adopt_record(run);
     *out_run = TAKE(run);
     return OK;
@@ -103,6 +105,8 @@ enum err site_run_store(struct site_run *run)
     struct slice expected = bytes_slice(&run->stored);
     enum site_role former_role = run->own.role;
     bool was_settled = run->own.is_settled;
+    record->is_renewing &= !record->is_settled && record->role == former_role &&
+                           record->is_forced == run->own.is_forced;
     io_random(run->io, &record->token, sizeof record->token);
     record->token |= 1;
     if (record->role != SITE_NONE)

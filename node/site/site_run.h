@@ -1,6 +1,7 @@
 /* What the files of this folder share: the site, and one piece of work on its record. */
 #pragma once
 #include "base/mem.h"
+#include "gateway/pending_writes.h"
 #include "gateway/replication_identity.h"
 #include "meta/settings.h"
 #include "runtime/task.h"
@@ -14,6 +15,10 @@ struct site {
     struct site_options options;
     char cluster[SITE_CLUSTER_CHARS + 1];
     struct site_worker *worker; /* site_task.c */
+    struct site_data data;
+    /* The last sweep of site_serve_removal, and the version of the settings before it. */
+    struct pending_writes writes;
+    uint64_t writes_version, writes_ns;
 };
 extern const struct task_type SITE_TASK;
 
@@ -25,7 +30,8 @@ struct site_run {
     struct bytes stored;
     struct meta_client *meta; /* with the record's token, so it fails once that has changed */
     struct site_view own;
-    uint64_t recoveries; /* for replication_peer_of */
+    uint64_t recoveries;    /* for replication_peer_of */
+    uint64_t contacts_root; /* own.root when own.contacts was stored */
     struct bytes peer_ca;
     struct replication_credentials credentials; /* empty: the key that sealed them is lost */
     struct site_peer *peer;                     /* from the first call on */

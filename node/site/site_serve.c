@@ -16,6 +16,7 @@ static enum err serve_hello(struct site_run *run, const json_t *request, json_t 
         return site_refuse(run, "the request is malformed");
     TRY(site_run_react(run, &peer, false));
     TRY(site_progress_load(run, &progress));
+    site_progress_translate(progress, &run->own, &peer);
     site_set(response, "progress", progress);
     site_set(response, "has_unsent", json_boolean(run->record.has_unsent));
     site_set(response, "site", site_view_json(&run->own));
@@ -33,6 +34,8 @@ static const struct operation {
     {"identify", site_serve_identify, FOR_ANY_CLUSTER},
     {"pair", site_serve_pair, FOR_ANY_CLUSTER},
     {"hello", serve_hello, FOR_PEER},
+    {"resend", site_serve_resend, FOR_PEER},
+    {"removal", site_serve_removal, FOR_STANDBY},
     {"page", site_serve_page, FOR_STANDBY},
     {"progress", site_serve_progress, FOR_STANDBY},
     {"link", site_serve_link, FOR_STANDBY},

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/install.h"
+#include "site_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -79,8 +80,9 @@ enum err site_settle(struct site_run *run)
         TRY(site_visit_all(run, close_bucket, NULL));
     TRY(site_visit_all(run, settle_bucket, NULL));
     if (record->role == SITE_LEAVING) {
-        for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_PEER_CA; row++)
+        for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_CONTACTS; row++)
             TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of(NULL, 0)));
+        TRY(site_forget_removals(run, UINT64_MAX));
         record->role = SITE_NONE;
     }
     record->is_settled = true;

@@ -3,9 +3,14 @@
 
 #include "base/text.h"
 #include "site_copy.h"
+#include "site_history.h"
 #include "site_links.h"
 #include "site_progress.h"
 #include "site_review.h"
+#include "site_rounds.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
 
 enum {
     ROUND_MS = 1000,
@@ -34,6 +39,10 @@ struct tenure {
     json_t *progress; /* SITE_ROW_PROGRESS, up to STORE_MS ahead of the stored one */
     uint64_t stored_ns;
     struct site_peer *peer;
+    uint64_t greeted_ns;     /* just before the last greeting */
+    int64_t clock_offset_ms; /* of the wall clock from the monotonic one */
+    struct site_rounds rounds;
+    uint64_t forgotten_version; /* for site_forget_removals */
     /* The last complete copy. */
     bool has_copy;
     struct site_view copied_own, copied_peer;
@@ -90,7 +99,9 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
         return OK;
-    struct site_copy copy = {.run = run, .follows_recovery = record->peer_root != peer->root};
+    struct site_copy copy = {.run = run,
+                             .follows_recovery = record->peer_root != peer->root,
+                             .has_removal_log = peer->contacts != 0};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
     TRY(site_copy_all(&copy));
     tenure->has_copy = !copy.is_incomplete;
@@ -107,6 +118,16 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     return site_run_store(run);
 }
 
+static void advance_time(struct tenure *tenure, uint64_t up_to_ms)
+{
+    struct site_round round = site_rounds_complete(&tenure->rounds, up_to_ms);
+    if (round.peer_ms == 0)
+        return;
+    uint64_t begun_ms = round.begun_ns / IO_NS_PER_MS + (uint64_t)tenure->clock_offset_ms;
+    site_set_number(tenure->progress, "up_to_ms", begun_ms - REPLICATION_TOLERANCE_MS);
+    site_set_number(tenure->progress, "peer_up_to_ms", round.peer_ms);
+}
+
 /* Settings and buckets are both read after `peer`, so each has what was acknowledged before it. */
 static enum err follow_primary(struct site_run *run, struct tenure *tenure,
                                const struct site_view *peer)
@@ -120,13 +141,18 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
         TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(tenure->progress, &progress);
+    if (!progress.is_ahead)
+        site_rounds_add(
+            &tenure->rounds,
+            (struct site_round){tenure->greeted_ns, peer->now_ms - REPLICATION_TOLERANCE_MS});
     if (!tenure->has_copy)
         return OK;
     site_set(tenure->progress, "copied_version", site_id_json(peer->version));
-    uint64_t settings_ms = peer->now_ms - REPLICATION_TOLERANCE_MS;
-    uint64_t up_to_ms = progress.up_to_ms < settings_ms ? progress.up_to_ms : settings_ms;
-    if (up_to_ms > site_number(tenure->progress, "up_to_ms"))
-        site_set_number(tenure->progress, "up_to_ms", up_to_ms);
+    if (!run->site->data.is_checked || run->site->data.unreadable > 0) {
+        tenure->drained = 0;
+        return OK;
+    }
+    advance_time(tenure, progress.up_to_ms);
     if (progress.is_drained && peer->role == SITE_SWITCHING && peer->is_settled) {
         tenure->drained = peer->switch_id;
         tenure->drained_incarnation = run->own.incarnation;
@@ -187,19 +213,49 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
     if (site_number(reported, "problem_count") > json_array_size(problems))
         run->problem_count +=
             (uint32_t)(site_number(reported, "problem_count") - json_array_size(problems));
+    uint64_t copied = site_id(reported, "copied_version");
+    if (copied != tenure->forgotten_version && copied <= run->own.version)
+        TRY(site_forget_removals(run, copied));
+    tenure->forgotten_version = copied;
     return OK;
 }
 
 /* --- a round --- */
+
+/* After a jump, the time that was derived from the clock means nothing. */
+static void watch_clock(struct site_run *run, struct tenure *tenure)
+{
+    int64_t offset_ms = (int64_t)(io_wall_ms(run->io) - io_now_ns(run->io) / IO_NS_PER_MS);
+    if (tenure->clock_offset_ms != 0 &&
+        llabs(offset_ms - tenure->clock_offset_ms) > REPLICATION_TOLERANCE_MS)
+        site_set_number(tenure->progress, "up_to_ms", 0);
+    tenure->clock_offset_ms = offset_ms;
+}
+
+static void report_unreadable(struct site_run *run, struct tenure *tenure)
+{
+    if (run->site->data.unreadable == 0)
+        return;
+    site_problem(run,
+                 "at least %" PRIu64
+                 " versions cannot be read; lost ones are fetched from the other site if it has "
+                 "them, so do not delete them; see `shale admin unreadable`",
+                 run->site->data.unreadable);
+    if (run->record.role == SITE_STANDBY)
+        site_set_number(tenure->progress, "up_to_ms", 0);
+}
 
 static enum err greet(struct site_run *run, struct tenure *tenure, struct site_view *out_peer,
                       json_t **out_response)
 {
     struct site_view own = run->own;
     own.drained = own.incarnation == tenure->drained_incarnation ? tenure->drained : 0;
+    watch_clock(run, tenure);
+    tenure->greeted_ns = io_now_ns(run->io);
     TRY(site_call(run, "hello", json_pack("{s:o}", "site", site_view_json(&own)), out_response));
     if (site_view_parse(json_object_get(*out_response, "site"), out_peer) != OK)
         return site_refuse(run, "its response is malformed");
+    TRY(site_history_check(run, out_peer));
     site_set_number(tenure->progress, "contact_ms", io_wall_ms(run->io));
     site_set(tenure->progress, "peer_role", json_string(site_role_name(out_peer->role)));
     site_set_number(tenure->progress, "peer_epoch", out_peer->epoch);
@@ -228,6 +284,7 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     else
         TRY(note(run, "read the backlog",
                  work_as_primary(run, tenure, peer, json_object_get(response, "progress"))));
+    report_unreadable(run, tenure);
     /* Every problem so far would hold a switch. */
     json_t *obstacle = json_array_get(run->problems, 0);
     site_set(tenure->progress, "obstacle", obstacle != NULL ? json_incref(obstacle) : json_null());
@@ -264,6 +321,7 @@ static enum err store_progress(struct site_run *run, struct tenure *tenure)
     if (tenure->stored_ns != 0 && now_ns - tenure->stored_ns < STORE_MS * IO_NS_PER_MS)
         return OK;
     tenure->stored_ns = now_ns;
+    watch_clock(run, tenure);
     site_set(tenure->progress, "problems", json_incref(run->problems));
     site_set_number(tenure->progress, "problem_count", run->problem_count);
     site_set_number(tenure->progress, "checked_ms", io_wall_ms(run->io));
@@ -367,6 +425,11 @@ enum err site_start(struct io *io, const struct site_options *options, struct si
     for (unsigned i = 0; i < GAUGE_COUNT; i++)
         site->worker->gauges[i] = metrics_gauge(options->metrics, GAUGES[i][0], NULL, GAUGES[i][1]);
     return task_start(io, &SITE_TASK, site, NULL);
+}
+
+bool site_is_active(const struct site *site)
+{
+    return site->worker->tenure.progress != NULL;
 }
 
 void site_stop(struct io *io, struct site *site)

@@ -177,6 +177,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/replication/verify": "replication verify nobody",
         "/replication/add": "replication add nobody http://127.0.0.1:1/photos",
         "/replication/set": "replication set nobody --pause",
+        "/replication/skip": "replication skip nobody",
         "/replication/resync": "replication resync nobody",
         "/replication/remove": "replication remove nobody",
         "/provision": f"provision apply {tmp_path}/shale.yaml",

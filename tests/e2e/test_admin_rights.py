@@ -62,6 +62,7 @@ ROUTES = {
     "GET replication/verify?bucket=none": "*",
     "POST replication/add?bucket=none&target=none": "*",
     "POST replication/set?bucket=none": "*",
+    "POST replication/skip?bucket=none": "*",
     "POST replication/resync?bucket=none": "*",
     "POST replication/remove?bucket=none": "*",
     "GET site": "*",

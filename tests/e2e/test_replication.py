@@ -155,7 +155,7 @@ def test_existing_and_new_versions_of_every_layout_arrive_unchanged(source, targ
     s3.delete_object(Bucket=bucket, Key="new/block")
     link = await_drained(source, bucket)
     assert len(assert_same(source, bucket, target)) == 22
-    assert link["replicated_up_to"] and link["backlog"] == {"versions": 0, "bytes": 0, "failed": 0}
+    assert link["replicated_up_to"] and link["backlog"] == {"versions": 0, "bytes": 0, "failed": 0, "deletions": 0}
     assert [status_of(host, bucket, "appended") for host in (source, target)] == ["COMPLETED", "REPLICA"]
     assert "nothing was changed" in add(source, bucket, target)
     assert SECRET_KEY not in replication(source, "status", "--json") + source.log()
@@ -512,7 +512,10 @@ def test_an_outage_is_reported_and_made_up_for(new_server, tmp_path):
     put_many(source, bucket, map(str, range(300)))
     written = datetime.datetime.now(datetime.UTC)
     link = await_error(source, bucket, "check that it runs")
-    assert (link["state"], link["backlog"]) == ("failing", {"versions": 300, "bytes": 1200, "failed": 0})
+    assert (link["state"], link["backlog"]) == (
+        "failing",
+        {"versions": 300, "bytes": 1200, "failed": 0, "deletions": 0},
+    )
     assert datetime.datetime.fromisoformat(link["replicated_up_to"]) < written
     assert "300 versions" in replication(source, "status", bucket, status=1)
     assert eventually(lambda: FAILING in actions(source), SECONDS)

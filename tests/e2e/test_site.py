@@ -247,14 +247,16 @@ def test_failback_keeps_what_the_former_primary_had_not_sent(two):
     refusal(client_of(b, key).get_object, Bucket="only-here", Key="key")
     assert "user late: removed" in status_of(a)["replaced_settings"]
     assert users(a) == users(b) == ["ann"]
-    wait(lambda: all(name in str(status_of(a)["problems"]) for name in ("discard twice", "bucket dropped")), a)
+    wait(lambda: "discard twice" in problems(a), a)
     assert (contents(a, "twice"), contents(b, "twice"), contents(b, "dropped")) == ({"key": b"a"}, {"key": b"b"}, None)
 
     fill(b, "data", later=b"b")
-    for bucket in ("twice", "dropped"):
-        admin(a, "snapshot", "delete", bucket, "before-epoch-2")
+    assert contents(a, "dropped") == {"key": b"old"}  # it could have moved to the bucket that is not copied
+    admin(a, "snapshot", "delete", "twice", "before-epoch-2")
     admin(a, "site", "discard", "twice", "--accept-loss")
-    wait(lambda: contents(a, "twice") == {"key": b"b"}, a, b)
+    wait(lambda: contents(a, "twice") == {"key": b"b"} and "bucket dropped" in problems(a), a, b)
+    admin(a, "snapshot", "delete", "dropped", "before-epoch-2")
+    wait(lambda: contents(a, "dropped") is None, a, b)
     admin(b, "site", "switch")
     assert (status_of(a)["role"], status_of(a)["epoch"]) == ("primary", 3)
     assert contents(a, "data") == merged | {"later": b"b"}

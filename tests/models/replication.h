@@ -62,7 +62,8 @@
  *  e. Rule 12 holds back T, and a planned switch, until the lock ends.
  *
  * A range is one linearizable state, and a delete marker is a version like any other. Recoveries do
- * not roll back links, roles or epochs. There is no third site, lifecycle or filter. */
+ * not roll back links, roles or epochs. There is no third site, lifecycle or filter. The order of
+ * deletions (I267), and those of a former primary (I276), are left to tests/sim/sites. */
 #pragma once
 #include "model.h"
 

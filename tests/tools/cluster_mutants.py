@@ -27,6 +27,7 @@ BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
+SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
 RENAMES = (*LIVES, "--renames", "--splits", "--pack", "--encrypt", "--hosts", "3", "--faults", "3")
 SNAPSHOTS = (*LIVES, "--snapshots", "--splits", "--pack", "--hosts", "3", "--faults", "1")
 PREFIXES = ("test_state_prefix_rename",)
@@ -551,6 +552,19 @@ MUTANTS = (
     Mutant("p6-switch-ignores-the-backlog", "node/site/site_task.c", "if (progress.is_drained && ", "if (", SITES),
     Mutant("p10-standby-ignores-an-append", "meta/state/state_receive.c",
            "own->exists && own->row.stamp > version->stamp", "own->exists", SITES),
+    Mutant("site-deletion-overtakes-writes", "gateway/replication/pending_writes.c",
+           "writes_have_arrived(writes, barrier->last_bucket_id, barrier->time_ms)", "true", SITE_LOSS),
+    Mutant("site-removal-overtakes-writes", "node/site/site_removal_log.c", '!site_flag(response, "due")', "false",
+           SITE_LOSS),
+    Mutant("site-former-primary-deletes", "gateway/replication/replica_operations.c", "!standing.is_standby", "false",
+           SITE_LOSS),
+    Mutant("site-rollback-goes-unnoticed", "node/site/site_history.c", "run->contacts_root == own->root", "false",
+           SITE_LOSS),
+    Mutant("site-fast-clock-stops-the-link", "gateway/replication/wire_check.c", "REPLICATION_AHEAD_MS_MAX",
+           "S3_SKEW_MS_MAX", SITE_LOSS),
+    Mutant("site-row-counts-as-data", "node/lost_versions.c", "verdict->fault == VERSION_READABLE", "true", SITE_LOSS),
+    Mutant("site-encrypts-plain-objects", "gateway/replication/replica_contents.c",
+           "if (!contents->descriptor->is_from_site)", "if (true)", SITE_LOSS),
     # Growing and shrinking, under the oracle of tests/sim/sim_layouts.h.
     Mutant("growth-move-unseals", "meta/state/state_cluster.c", "volume.sealed ? VOLUME_SEALED : VOLUME_OPEN",
            "volume.sealed ? VOLUME_OPEN : VOLUME_OPEN", GROWTH),
@@ -614,7 +628,7 @@ def passes_without_mutant(test: tuple[str, ...]) -> bool:
 
 def control_of(test: tuple[str, ...], failure: str) -> tuple[str, ...]:
     """The part of the test that failed: one seed of the simulator, or a whole unit test."""
-    if test[0] in ("sim_cluster", "sim_disaster", "sim_sites") and failure.startswith("seed "):
+    if test[0] in ("sim_cluster", "sim_disaster", "sim_sites", "sim_site_loss") and failure.startswith("seed "):
         return (*test, "--seeds", "1", "--base", failure.removeprefix("seed "))
     return test
 

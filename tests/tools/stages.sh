@@ -454,9 +454,9 @@ stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {
-    build sim_node sim_cluster sim_disaster sim_sites
+    build sim_node sim_cluster sim_disaster sim_sites sim_site_loss
     install -D -t "build/$suite-simulators" \
-        build/release/tests/sim/sim_{node,cluster,disaster,sites}
+        build/release/tests/sim/sim_{node,cluster,disaster,sites,site_loss}
 }
 
 # Each row is the number of seeds in `./dev full`, a program and its arguments.
@@ -515,4 +515,4 @@ stage_sim_snapshots() {
 }
 
 stage_sim_recovery() { simulate "50 sim_disaster"; }
-stage_sim_sites() { simulate "50 sim_sites"; }
+stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_loss"; }

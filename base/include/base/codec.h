@@ -39,6 +39,14 @@ void codec_number(struct codec *codec, uint64_t *value, uint64_t max);
         codec_number((codec), &number_, (number_max));                                             \
         (field) = (__typeof__(field))number_;                                                      \
     } while (0)
+/* Booleans as the bits of one number, so that a later format can add some to a field that had
+ * one. */
+void codec_flags(struct codec *codec, bool *const flags[], unsigned count);
+#define CODEC_FLAGS(codec, ...)                                                                    \
+    codec_flags(codec, (bool *const[]){__VA_ARGS__},                                               \
+                sizeof(bool *const[]){__VA_ARGS__} / sizeof(bool *))
+/* A number that is 0 unless it is present. */
+void codec_nonzero_if(struct codec *codec, bool is_present, uint64_t *value);
 /* Any 64-bit number, fixed width. */
 void codec_u64(struct codec *codec, uint64_t *value);
 /* `bytes` raw bytes. */

@@ -57,7 +57,12 @@ struct gateway_options {
     bool (*ready)(void *context); /* false: 503 ServiceUnavailable for every request */
     /* False: the time may be wrong, so no retention is taken as ended. May be NULL. */
     bool (*time_is_confirmed)(void *context);
-    void *ready_context; /* of both */
+    /* Whether some versions may be unreadable. Does not wait. May be NULL, with the next. */
+    bool (*may_have_lost_data)(void *context);
+    /* Whether the data or the key of this version is gone for good. Errors: meta/client.h. */
+    enum err (*find_lost)(struct io *io, void *context, const char *bucket,
+                          const struct object *version, bool *out_is_lost);
+    void *ready_context; /* of these four */
     /* Told of each request, on its reactor; does not wait. May be NULL. */
     void (*finished)(void *context, const struct gateway_request *request);
     void *finished_context;

@@ -58,6 +58,9 @@ enum err replication_set(struct io *io, struct gateway *gateway, struct slice bu
 /* Begin a pass that compares every selected version with the target. Also for site links. */
 enum err replication_resync(struct io *io, struct gateway *gateway, struct slice bucket,
                             const char *target, struct bytes *out_error);
+/* Let deletions pass those of the existing versions that fail, until the next resync. Likewise. */
+enum err replication_skip(struct io *io, struct gateway *gateway, struct slice bucket,
+                          const char *target, struct bytes *out_error);
 /* Forget the link, its rules and its backlog. Needs no contact, and deletes no object. */
 enum err replication_remove(struct io *io, struct gateway *gateway, struct slice bucket,
                             const char *target, struct bytes *out_error);

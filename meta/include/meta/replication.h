@@ -24,12 +24,17 @@ enum {
     REPLICATION_WINDOW_MS = 2 * 86400 * 1000,
 };
 
+/* How far the times of a received version may be ahead. A clock that was once wrong leaves them
+ * so. */
+#define REPLICATION_AHEAD_MS_MAX (UINT64_C(20) * 366 * 86400 * 1000)
+
 /* --- the configuration: BUCKET_CONFIG_REPLICATION --- */
 
 struct replication_link {
     uint64_t id;         /* random, and not 0 */
     uint64_t resyncs;    /* a change begins a new pass */
     bool is_site;        /* it leads to the other site of a pair, and needs no versioning */
+    uint64_t skipped_ms; /* deletions do not wait for failed writes from before this time */
     struct slice target; /* in the gateway's encoding */
 };
 struct replication_rule {
@@ -82,7 +87,8 @@ struct replication_peer {
 };
 struct replication_backlog {
     uint64_t versions, bytes;
-    uint64_t failed; /* of those versions */
+    uint64_t failed;    /* of those versions */
+    uint64_t deletions; /* of the others: those that wait for earlier writes */
 };
 struct link_report {
     uint64_t id;
@@ -94,12 +100,18 @@ struct link_report {
     uint64_t oldest_ms; /* no pending change is older; UINT64_MAX: none is pending */
     char error[REPLICATION_REASON_BYTES_MAX + 1]; /* why nothing can be sent, or empty */
     uint64_t error_ms;                            /* since when */
+    /* For the order of deletions (I267). */
+    uint64_t counter;         /* of the latest item */
+    uint64_t oldest_write_ms; /* as `oldest_ms`, without what is at the back or skipped */
+    uint64_t unsent_deleted;  /* counts the versions that were deleted while they were pending */
+    bool is_ahead;            /* a change is dated in the future, and counts as of time 0 */
 };
 
 /* One range's replication of a bucket. meta_range_buckets lists the buckets that have any. */
 struct range_replication {
-    struct bytes config; /* as installed in the range; empty: it has no links */
-    bool needs_step;     /* call meta_replication_step */
+    struct bytes config;   /* as installed in the range; empty: it has no links */
+    bool needs_step;       /* call meta_replication_step */
+    bool orders_deletions; /* it has FEATURE_ORDERED_DELETIONS */
     uint32_t link_count;
     struct link_report links[REPLICATION_LINKS_MAX];
 };
@@ -120,8 +132,9 @@ struct link_status {
      * the rules or the target's incarnation. */
     uint64_t up_to_ms;
     bool is_drained;        /* the same is true up to the start of the call */
+    bool is_complete;       /* `sum` has everything that the target lacks */
     bool has_skipped;       /* a range is unavailable, and is missing from `sum` */
-    struct link_report sum; /* with the oldest error; `pass` is not set */
+    struct link_report sum; /* with the oldest error; without `pass` and `counter` */
 };
 /* One for each link of `config`, which the caller has read from the root. */
 enum err meta_replication_status(struct io *io, struct meta_client *client, uint64_t bucket_id,
@@ -148,6 +161,14 @@ void codec_replicated_version(struct codec *codec, struct replicated_version *ve
 struct queue_position {
     uint64_t queued_ms, sequence;
 };
+/* This bit of `queued_ms` puts an item at the back of its queue, where no deletion waits for it.
+ * From FEATURE_ORDERED_DELETIONS on, deletions have it, and versions that the target has
+ * deleted. */
+#define QUEUE_BACK (UINT64_C(1) << 62)
+static inline bool position_is_at_back(struct queue_position position)
+{
+    return position.queued_ms >= QUEUE_BACK;
+}
 /* Look the version up after reading its item. If it is gone, the item has changed again. */
 struct replication_item {
     struct slice key;
@@ -158,6 +179,7 @@ struct replication_item {
     bool may_exist;      /* at the target, so ask before sending its data */
     struct slice reason; /* of the last refusal; empty: it has not failed */
     bool is_deletion;
+    bool is_received; /* the deletion came from another site */
     struct replicated_version deleted;
 };
 struct replication_page {
@@ -176,7 +198,9 @@ struct queue_query {
     uint64_t bucket_id, link_id;
     /* Each link has two queues, oldest first, so that failures do not delay the others. */
     bool has_failed;
-    struct queue_position after; /* zero: from the start. A change can be queued behind it */
+    /* Zero: from the start. A change can be queued behind it. Without `has_failed`, the back of the
+     * queue is read only from {QUEUE_BACK} on. */
+    struct queue_position after;
     /* If not empty: instead this key's items of both queues, the null version and then by id. */
     struct slice key;
     uint64_t from_id; /* with `key`: only the versions from this id on */
@@ -198,8 +222,10 @@ enum err meta_replication_failures(struct io *io, struct meta_client *client, ui
 struct replication_result {
     struct slice key;
     struct version_ref ref;
-    uint64_t counter;    /* of the item */
-    uint64_t read_ms;    /* of its page; 0 if nothing was sent because the version was gone */
+    uint64_t counter; /* of the item */
+    /* Of its page; 0 if nothing was sent because the version was gone. With a reason, QUEUE_BACK
+     * says that the target has deleted the version. */
+    uint64_t read_ms;
     struct slice reason; /* empty: the target has it. Otherwise the item moves to the failed ones */
 };
 struct replication_report {

@@ -23,15 +23,22 @@ struct received_change {
     /* The sender is the other site of a pair. It may replace a null version that was written here,
      * and the quota does not apply. */
     bool is_from_site;
+    /* A deletion or delete marker that a former primary has made. It is undone at the sender
+     * instead of being applied (I276). Needs FEATURE_SITE_HISTORY. */
+    bool is_void;
+    /* If the version has this serial here, its data is lost, and the contents replace it (I268). 0
+     * below FEATURE_REPLICA_REPAIR. */
+    uint64_t lost_serial;
 };
 
 /* `contents` is NULL for a delete marker, a deletion, and a version that may be here already.
  * Otherwise it has the bytes, checksum, storage class and envelope, as for meta_prefix_stage; parts
  * are stored with meta_prefix_begin_parts and meta_rename_part. *out_is_stored tells whether they
- * were used. If not, the caller drops their intents.
+ * were used. If not, the caller drops their intents. For a void change, it tells whether anything
+ * was undone.
  *
  * ERR_WOULD_BLOCK: the version is not here, so its contents are needed.
- * ERR_MISMATCH: another version of the key has this stamp, or is a null version written here.
+ * ERR_MISMATCH: another version of the key has this stamp, or is an unrelated null version.
  * ERR_STALE: the version has been deleted here.
  * ERR_LOCKED: object lock protects what it would replace or weaken.
  * ERR_PRECONDITION: the bucket lacks the versioning or the object lock that the version needs.

@@ -15,6 +15,8 @@ enum site_row {
     SITE_ROW_PROGRESS = 2,
     SITE_ROW_REPLACED = 3,
     SITE_ROW_PEER_CA = 4,
+    SITE_ROW_CONTACTS = 5, /* changes only after the other site has confirmed this one's history */
+    SITE_ROW_ROLLBACK = 6, /* a random u64, drawn when it has not; outlasts the pair */
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };
@@ -32,18 +34,34 @@ struct site_fence {
 struct codec;
 void codec_site_fence(struct codec *codec, struct site_fence *fence);
 
+/* The value of SETTING_SITE_REMOVAL. The entry that deletes a linked bucket of a primary writes it,
+ * from FEATURE_SITE_HISTORY on (I272). */
+struct site_removal {
+    uint64_t version; /* SITE_ROW_VERSION is at least this once the bucket is gone */
+    uint64_t removed_ms;
+    uint64_t last_bucket_id; /* of the buckets that existed then */
+};
+void codec_site_removal(struct codec *codec, struct site_removal *removal);
+
 /* Whether configuration of this kind is a shared setting. */
 bool site_shares_config(enum bucket_config_kind kind);
 
 /* A client for one reactor whose commands to the root carry `token`. It borrows `client`. */
 struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t token);
 
-/* A number that changes with each recovery or restore of the root. */
+/* SITE_ROW_ROLLBACK, or 0. */
+enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback);
+/* A number that changes with that, and with each recovery or restore of the root. */
 enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root);
 
-/* Whether versions from the other site have to wait. That is so while this site may have users that
- * the other has removed (I275). */
-enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bool *out_defers);
+struct site_standing {
+    bool is_standby;
+    /* Versions from the other site have to wait, because this site may have users that the other
+     * has removed (I275). */
+    bool defers_versions;
+};
+enum err meta_site_standing(struct io *io, struct meta_client *client,
+                            struct site_standing *out_standing);
 
 /* ERR_FENCED: the fence is closed. *out_cause then has the cause and the remedy, for the caller to
  * free. */

@@ -15,7 +15,6 @@ enum {
     ROUND_MS_MIN = 1000,
     ROUND_MS_MAX = 12000,
     STEP_MS = 500,
-    CLOCK_ERROR_MS_MAX = 2000, /* two such errors are within REPLICATION_TOLERANCE_MS */
     OUTVOTED_CLOCK_MS = 600 * 1000,
     CATCH_UP_MS = 3000,
     /* A heartbeat that hangs, and the pause before the next. */

@@ -31,6 +31,21 @@ struct change *history_begin_change(struct sim_site *site, struct version *versi
     return change;
 }
 
+static void void_if_deletion(struct change *change)
+{
+    change->version->may_be_undone |= change->outcome != OUTCOME_REFUSED &&
+                                      (change->kind == CHANGE_DELETE || change->version->is_marker);
+}
+
+void history_void_unsent(struct sim_site *site)
+{
+    HISTORY_EACH_CHANGE(&site->run->history)
+    {
+        if (change->site == site->number && !change->was_found)
+            void_if_deletion(change);
+    }
+}
+
 void history_end_change(struct io *io, struct sim_site *site, struct change *change,
                         unsigned status)
 {
@@ -54,6 +69,8 @@ void history_end_change(struct io *io, struct sim_site *site, struct change *cha
         if (change->kind == CHANGE_DELETE)
             version->gone_ms[site->number] = change->ended_ms;
     }
+    if (site == run->pair.former_primary)
+        void_if_deletion(change);
 }
 
 void history_doubt(struct sim_site *site, uint64_t since_ms)
@@ -76,6 +93,8 @@ void history_doubt(struct sim_site *site, uint64_t since_ms)
 bool history_may_have(struct version_history *history, const struct version *version,
                       enum change_kind kind, unsigned sites)
 {
+    if (kind == CHANGE_DELETE && version->is_marker && version->may_be_undone)
+        return true;
     HISTORY_EACH_CHANGE(history)
     {
         if (change->version == version && change->kind == kind && (sites >> change->site & 1) &&

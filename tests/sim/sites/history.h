@@ -26,6 +26,8 @@ struct version {
     uint32_t bytes;
     char id[REQUEST_VERSION_BYTES]; /* empty: not known */
     struct change *creation;
+    /* A former primary may not have sent its deletion, or this delete marker, so that is undone. */
+    bool may_be_undone;
     /* By when each site is known to have had it, and to have deleted it. 0: not known. */
     uint64_t seen_ms[SITES], gone_ms[SITES];
 };
@@ -47,6 +49,8 @@ struct change *history_begin_change(struct sim_site *site, struct version *versi
                                     enum change_kind kind, unsigned value);
 void history_end_change(struct io *io, struct sim_site *site, struct change *change,
                         unsigned status);
+/* The site has been replaced as the primary. */
+void history_void_unsent(struct sim_site *site);
 /* A recovery may have lost whatever the site did or received since then. */
 void history_doubt(struct sim_site *site, uint64_t since_ms);
 

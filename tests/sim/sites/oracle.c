@@ -45,7 +45,7 @@ static bool may_be_revived(struct run *run, const struct version *version)
             history_may_have(&run->history, version, CHANGE_HOLD, 1U << (1 - site)))
             return true;
     }
-    return false;
+    return version->may_be_undone;
 }
 
 static bool may_return(struct sim_site *site, const struct version *version)

@@ -104,8 +104,18 @@ static void end_switch(struct io *io, struct sim_site *site, uint64_t seen_ms)
         !run->pair.is_switching)
         return;
     run->pair.is_switching = false;
+    run->pair.former_primary = NULL;
     run->pair.primary = site->number;
     run->totals[TOTAL_SWITCHES]++;
+}
+
+/* Each site displays the time by its own clock, which a standby reads on one of its hosts. */
+static uint64_t by_primary_clock(const struct sim_site *site, const struct pair_status *status)
+{
+    if (!status->is_standby || status->up_to_ms == 0)
+        return status->up_to_ms;
+    return status->up_to_ms + (uint64_t)(site_peer(site)->clock_offset_ms - site->clock_offset_ms) -
+           CLOCK_ERROR_MS_MAX;
 }
 
 void pair_sample(struct io *io, struct sim_site *site)
@@ -117,7 +127,8 @@ void pair_sample(struct io *io, struct sim_site *site)
     if (is_successor && status.is_primary && run->pair.is_switching)
         end_switch(io, site, run_now_ms(run));
     else if (phase % 2 == 0 && phase == run->recovery_phase) /* a later sample tries again */
-        (void)oracle_check_up_to(io, status.is_standby ? site_peer(site) : site, status.up_to_ms,
+        (void)oracle_check_up_to(io, status.is_standby ? site_peer(site) : site,
+                                 by_primary_clock(site, &status),
                                  "P4: the time of the pair has passed");
 }
 
@@ -146,6 +157,7 @@ void pair_settle(struct io *io, struct run *run)
         if (!was_switching && first.is_primary && first.is_quiet && second.is_standby &&
             second.is_quiet) {
             run->pair.read_only_ms[site_peer(site)->number] = run_now_ms(run);
+            run->pair.former_primary = NULL;
             return;
         }
         if (run_now_ms(run) > until_ms)
@@ -191,8 +203,12 @@ void pair_lose_primary(struct io *io, struct run *run)
                  standby->name);
     run->pair.primary = standby->number;
     run->pair.promotion_count++;
-    if (!oracle_check_up_to(io, lost, status.up_to_ms, "P6: the standby has been promoted"))
+    if (!oracle_check_up_to(io, lost, by_primary_clock(standby, &status),
+                            "P6: the standby has been promoted"))
         run_fail(run, "P6: %s does not serve after its promotion", standby->name);
+    run->pair.former_primary = lost;
+    history_void_unsent(lost);
+    renames_void_unsent(io, lost, by_primary_clock(standby, &status));
     wait_until_writable(io, standby, "promote");
     site_start_hosts(lost);
     run_sleep(io, run_choose(run, 8000));

@@ -3,9 +3,10 @@
 #include "sim_site.h"
 
 struct pair {
-    unsigned primary;         /* as last confirmed */
-    bool is_switching;        /* to the other site */
-    unsigned promotion_count; /* by pair_lose_primary */
+    unsigned primary;                /* as last confirmed */
+    bool is_switching;               /* to the other site */
+    unsigned promotion_count;        /* by pair_lose_primary */
+    struct sim_site *former_primary; /* until the pair has settled after that, or NULL */
     /* Since when each site must refuse writes. 0: it may accept them. */
     uint64_t read_only_ms[SITES];
 };

@@ -18,6 +18,7 @@ struct round {
     uint32_t sizes[ROUND_KEYS]; /* a guess */
     uint64_t ended_ms;          /* 0: its calls go on */
     bool is_doubted;            /* a recovery may have lost any of them */
+    bool may_be_undone; /* its site was replaced as the primary before it had sent all deletions */
     /* After a forced promotion, one write at the new primary, which may lack some of the history
      * and is therefore not in it. */
     bool has_rival;

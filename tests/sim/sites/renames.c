@@ -199,6 +199,18 @@ void renames_doubt(struct sim_site *site, uint64_t since_ms)
     }
 }
 
+void renames_void_unsent(struct io *io, struct sim_site *site, uint64_t up_to_ms)
+{
+    struct renames *renames = &site->run->renames;
+    uint64_t lag_ms = site_wall_ms(io, site) - up_to_ms;
+    for (unsigned i = 0; i < renames->round_count; i++) {
+        struct round *round = renames->rounds[i];
+        round->may_be_undone |=
+            round->site == site &&
+            (round->ended_ms == 0 || round->ended_ms + lag_ms >= run_now_ms(site->run));
+    }
+}
+
 void renames_deinit(struct renames *renames)
 {
     for (unsigned i = 0; i < renames->round_count; i++)
@@ -218,7 +230,14 @@ static bool may_be_from_rival(const struct round *round, const struct call *read
     return read->key == (read->value.bytes > 0 ? rival->key : rival->source);
 }
 
-/* The former primary sends what it had not sent, so a promotion alone loses nothing. */
+/* Whether the key has returned after the last reads of the round had found it deleted. */
+static bool may_have_returned(const struct round *round, unsigned call_count, unsigned key)
+{
+    return round->may_be_undone &&
+           round->history.calls[call_count - ROUND_KEYS + key].value.bytes == 0;
+}
+
+/* The former primary sends the writes that it had not sent, so a promotion alone loses nothing. */
 static void check_round(struct io *io, struct round *round)
 {
     struct run *run = round->site->run;
@@ -226,7 +245,7 @@ static void check_round(struct io *io, struct round *round)
     unsigned count = round->history.count;
     for (unsigned key = 0; key < ROUND_KEYS; key++) {
         struct call read = round_read(io, round, site, FILES_BUCKET, key);
-        if (!may_be_from_rival(round, &read))
+        if (!may_be_from_rival(round, &read) && !may_have_returned(round, count, key))
             round_record(round, read);
         if (!run->plan.is_pair)
             continue;

@@ -20,4 +20,6 @@ void renames_start(struct io *io, struct run *run);
 void renames_doubt(struct sim_site *site, uint64_t since_ms);
 /* Once the links have drained: check what the bucket holds, at each site that has it. */
 void renames_check_outcome(struct io *io, struct run *run);
+/* The site has been replaced as the primary, and had sent everything up to this wall time. */
+void renames_void_unsent(struct io *io, struct sim_site *site, uint64_t up_to_ms);
 void renames_deinit(struct renames *renames);

@@ -5,6 +5,8 @@
 
 enum { SITES = 2, SITE_HOSTS_MAX = 3, PATIENCE_MS = 120 * 1000 };
 
+enum { CLOCK_ERROR_MS_MAX = 2000 }; /* two such errors are within REPLICATION_TOLERANCE_MS */
+
 struct host {
     struct sim_site *site;
     char name[4];

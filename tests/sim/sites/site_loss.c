@@ -1,5 +1,5 @@
 /* A primary and a standby go through independently drawn disasters, with an operator who does what
- * the status says. S1 to S6 are the promises in docs/reference/sites.md.
+ * the status says. The checks follow docs/reference/sites.md#what-survives.
  *
  * sim_site_loss [--seeds N] [--base SEED] [--verbose] */
 #include "base/log.h"
@@ -124,10 +124,10 @@ static void jump_clock(struct io *io, struct drill *drill)
     run_sleep(io, NOTICE_MS);
     for (unsigned i = 0; i < SITES; i++) {
         if (pair_status_of(io, &run->sites[i]).up_to_ms > io_wall_ms(io))
-            run_fail(run, "S4: %s reports a time in the future", run->sites[i].name);
+            run_fail(run, "%s reports a time in the future", run->sites[i].name);
     }
     contents_change(io, drill->primary, &drill->contents, STEPS / 2);
-    settle(io, drill, "S4: a corrected clock keeps a write from the standby");
+    settle(io, drill, "a corrected clock keeps a write from the standby");
     run->totals[TOTAL_CLOCKS]++;
 }
 
@@ -154,11 +154,11 @@ static void lose_primary(struct io *io, struct drill *drill)
     uint64_t up_to_ms = pair_status_of(io, site_peer(lost)).up_to_ms;
     promote(io, drill);
     contents_expect(io, drill->primary, &drill->contents, up_to_ms,
-                    "S1: a body from before the reported time is lost with the primary");
+                    "a body from before the reported time is lost with the primary");
     restart(io, lost);
     if (run_choose(run, 2) == 0)
         wipe_former_primary(io, drill);
-    settle(io, drill, "S3: the return of the former primary has lost a body");
+    settle(io, drill, "the return of the former primary has lost a body");
 }
 
 static void set_aside(struct drill *drill, struct host *host, const char *path)
@@ -193,7 +193,7 @@ static void roll_back(struct io *io, struct drill *drill)
         copy_drive(&site->hosts[i], image, "/d1");
     }
     restart(io, site);
-    settle(io, drill, "S3: a site that went back in time has lost a body");
+    settle(io, drill, "a site that went back in time has lost a body");
     drill->run->totals[TOTAL_ROLLBACKS]++;
 }
 
@@ -209,7 +209,7 @@ static void lose_shards(struct io *io, struct drill *drill)
     AUTO(holdings) holdings = contents_survey(io, site, &drill->contents);
     drill->run->totals[TOTAL_UNREADABLE] += holdings->unreadable_count;
     run_sleep(io, NOTICE_MS);
-    settle(io, drill, "S5: an unreadable copy counts as replicated");
+    settle(io, drill, "an unreadable copy counts as replicated");
 }
 
 static void switch_sites(struct io *io, struct drill *drill)
@@ -221,16 +221,16 @@ static void switch_sites(struct io *io, struct drill *drill)
     AUTO(holdings) before = contents_survey(io, drill->primary, &drill->contents);
     for (unsigned tries = 0; pair_post(io, drill->primary, "/site/switch", NULL) != 200; tries++) {
         if (tries == STEPS)
-            run_fail(run, "S6: the switch is refused");
+            run_fail(run, "the switch is refused");
     }
     drill->primary = site_peer(drill->primary);
-    settle(io, drill, "S6: a switch has lost a body");
+    settle(io, drill, "a switch has lost a body");
     AUTO(holdings) after = contents_survey(io, drill->primary, &drill->contents);
     for (unsigned i = 0; i < before->count || i < after->count; i++) {
         const struct holding *a = &before->of[i], *b = &after->of[i];
         if (a->key != b->key || a->is_encrypted != b->is_encrypted || strcmp(a->id, b->id) != 0)
-            run_fail(run, "S6: the switch has changed /bucket%u/%u or /bucket%u/%u", a->bucket,
-                     a->key, b->bucket, b->key);
+            run_fail(run, "the switch has changed /bucket%u/%u or /bucket%u/%u", a->bucket, a->key,
+                     b->bucket, b->key);
     }
     run->totals[TOTAL_SWITCHES]++;
 }

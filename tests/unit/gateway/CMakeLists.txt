@@ -29,6 +29,7 @@ endforeach()
 shale_unit_test(post_operations USES fake_cluster gateway exchange s3 runtime base
     PRIVATE gateway s3)
 
+shale_unit_test(pending_writes USES gateway base)
 shale_unit_test(replication_rules USES gateway base)
 shale_unit_test(login_limiter USES gateway base)
 shale_unit_test(sign_in_limit USES gateway base)

@@ -444,7 +444,7 @@ static void replicate(struct history *history)
         3,
         1,
         1,
-        {{7, 2, true, TEXT}},
+        {{7, 2, true, 0, TEXT}},
         {{7, true, SLICE_LITERAL("p"), {0}, true, true, true, true, TEXT}}};
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     assert_int_equal(replication_config_encode(&value, &config), OK);

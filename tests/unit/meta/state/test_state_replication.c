@@ -11,6 +11,7 @@ static struct {
     struct bucket buckets[2];
     uint64_t incarnations[2];
     bool is_pair;
+    bool is_rejoining; /* B is a former primary */
     unsigned contents_sent;
     uint64_t random;
 } sites;
@@ -110,7 +111,8 @@ static enum err deliver(const struct send *send)
                                      .sender = 1 + send->from,
                                      .site = (uint16_t)(1 + !send->from),
                                      .may_unlock = true,
-                                     .is_from_site = sites.is_pair};
+                                     .is_from_site = sites.is_pair,
+                                     .is_void = sites.is_rejoining && send->from == B};
     bool is_stored = false;
     enum err err = meta_replication_receive(NULL, the.client, &change, NULL, &is_stored);
     if (err != ERR_WOULD_BLOCK || object == NULL)
@@ -164,10 +166,18 @@ static bool read_item(unsigned site, uint64_t group, bool has_failed, struct sen
         report(send, 0);
         return true; /* with nothing to deliver */
     }
-    struct queue_query query = {
-        .bucket_id = id, .link_id = LINK, .has_failed = has_failed, .max = 8};
+    struct queue_query query = {.bucket_id = id,
+                                .link_id = LINK,
+                                .has_failed = has_failed,
+                                .after.queued_ms = draw(2) * QUEUE_BACK,
+                                .max = 8};
     AUTO(replication_page) page = NULL;
     EXPECT_OK(meta_replication_queue(NULL, the.client, group, &query, &page));
+    if (page->count == 0) { /* this worker has no barrier */
+        query.after.queued_ms ^= QUEUE_BACK;
+        replication_page_free(TAKE(page));
+        EXPECT_OK(meta_replication_queue(NULL, the.client, group, &query, &page));
+    }
     if (page->count == 0)
         return false;
     send->item = page->items[draw(page->count)];
@@ -446,6 +456,61 @@ static void a_null_version_of_the_target_is_not_replaced(void **state)
     close_world();
 }
 
+static void a_null_version_of_another_source_is_not_replaced(void **state)
+{
+    (void)state;
+    open_sites(false);
+    put_object("first", LAYOUT_INLINE);
+    put_object("a", LAYOUT_INLINE);
+    set_versioning(VERSIONING_ENABLED);
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    converge();
+    AUTO(object) object = find("a");
+    for (unsigned i = 0; i < 4; i++) {
+        struct received_change change = {.bucket_id = sites.buckets[B].id,
+                                         .key = TEXT("a"),
+                                         .version = replicated_version_of(object),
+                                         .is_deletion = i >= 2,
+                                         .read_ms = the.cluster.wall_ms,
+                                         .sender = 3};
+        bool is_stored = false;
+        change.version.stamp = i % 2 == 0 ? object->stamp - 1 : object->stamp + 1;
+        change.version.modified_ms++;
+        assert_int_equal(meta_replication_receive(NULL, the.client, &change, NULL, &is_stored),
+                         change.is_deletion ? OK : ERR_MISMATCH);
+        expect_same_versions();
+    }
+    close_world();
+}
+
+static void only_the_examined_data_of_a_locked_version_is_replaced(void **state)
+{
+    (void)state;
+    open_sites(true);
+    put_object("a", LAYOUT_BLOCKS);
+    AUTO(object) lost = find("a");
+    EXPECT_OK(lock_version(TEXT("a"), lost->stamp, (struct object_lock){.hold = true}, true));
+    struct received_change change = {.bucket_id = the.bucket.id,
+                                     .key = TEXT("a"),
+                                     .version = replicated_version_of(lost),
+                                     .read_ms = the.cluster.wall_ms,
+                                     .sender = 3,
+                                     .lost_serial = object_serial(lost)};
+    struct block_ref blocks[2];
+    for (unsigned i = 0; i < 2; i++) {
+        struct rename_copy contents = {.put = block_put("a", (uint32_t)lost->bytes, &blocks[i])};
+        bool is_stored = false;
+        EXPECT_OK(meta_replication_receive(NULL, the.client, &change, &contents, &is_stored));
+        assert_int_equal(is_stored, i == 0);
+    }
+    AUTO(object) repaired = find("a");
+    assert_true(block_id_equal(repaired->blocks[0].id, blocks[0].id));
+    assert_int_equal(repaired->stamp, lost->stamp);
+    assert_true(repaired->lock.hold);
+    assert_false(repaired->replication.is_replica);
+    close_world();
+}
+
 static void the_first_version_of_a_cluster_is_accepted(void **state)
 {
     (void)state;
@@ -514,6 +579,47 @@ static void a_lock_prevails_over_a_deletion_that_has_not_seen_it(void **state)
     assert_false(exists("a"));
     expect_nothing_left();
     close_world();
+}
+
+static void the_deletions_of_a_former_primary_are_undone(void **state)
+{
+    (void)state;
+    static const char *const keys[] = {"deleted", "erased", "overwritten", "inline"};
+    for (enum bucket_versioning versioning = VERSIONING_NEVER; versioning <= VERSIONING_SUSPENDED;
+         versioning++) {
+        open_sites(false);
+        sites.is_pair = true;
+        for (unsigned site = A; site <= B; site++) {
+            at(site);
+            EXPECT_OK(try_link(site, &EVERYTHING));
+            if (versioning != VERSIONING_NEVER)
+                set_versioning(versioning);
+        }
+        for (unsigned i = 0; i < 4; i++)
+            put_object(keys[i], i < 3 ? LAYOUT_BLOCKS : LAYOUT_INLINE);
+        converge();
+        sites.is_rejoining = true;
+        remove_key(keys[0]);
+        EXPECT_OK(delete_version(TEXT(keys[1]),
+                                 versioning == VERSIONING_ENABLED ? stamp_of(keys[1]) : 0, false));
+        for (unsigned i = 2; i < 4; i++) {
+            put_object(keys[i], LAYOUT_INLINE);
+            remove_key(keys[i]);
+        }
+        converge();
+        expect_same_versions();
+        assert_true(status_of(A).is_drained && status_of(B).is_drained);
+        for (unsigned i = 0; i < 4; i++)
+            assert_true(exists(keys[i]));
+        at(A);
+        AUTO(list_page) page = versions_at(A);
+        for (uint32_t i = 0; i < page->count; i++)
+            EXPECT_OK(delete_version(page->entries[i].key,
+                                     page->entries[i].has_id ? page->entries[i].stamp : 0, false));
+        converge();
+        expect_nothing_left();
+        close_world();
+    }
 }
 
 static void a_read_only_bucket_only_receives(void **state)
@@ -623,6 +729,8 @@ static void sites_converge_whatever_the_order_of_messages(void **state)
         (void)total_rows(TABLE_PENDING); /* runs the cleanups */
         assert_true(status_of(A).is_drained && status_of(B).is_drained);
         assert_int_equal(status_of(A).sum.backlog.bytes + status_of(B).sum.backlog.versions, 0);
+        assert_int_equal(status_of(A).sum.backlog.deletions + status_of(B).sum.backlog.deletions,
+                         0);
         expect_same_versions();
         AUTO(list_page) before = versions_at(A);
         for (unsigned i = 0; i < IN_FLIGHT_MAX; i++) {
@@ -647,6 +755,9 @@ int main(void)
         cmocka_unit_test(a_committed_rename_holds_back_the_time_until_its_source_is_deleted),
         cmocka_unit_test(a_late_duplicate_does_not_bring_back_a_deleted_version),
         cmocka_unit_test(a_null_version_of_the_target_is_not_replaced),
+        cmocka_unit_test(a_null_version_of_another_source_is_not_replaced),
+        cmocka_unit_test(only_the_examined_data_of_a_locked_version_is_replaced),
+        cmocka_unit_test(the_deletions_of_a_former_primary_are_undone),
         cmocka_unit_test(the_first_version_of_a_cluster_is_accepted),
         cmocka_unit_test(a_recovery_repeats_no_id_while_the_stamps_are_ahead_of_the_clock),
         cmocka_unit_test(a_lock_prevails_over_a_deletion_that_has_not_seen_it),

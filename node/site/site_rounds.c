@@ -1,0 +1,40 @@
+/* See site_rounds.h. */
+#include "site_rounds.h"
+
+#include <string.h>
+
+static void remove_rounds(struct site_rounds *rounds, uint32_t first, uint32_t count)
+{
+    rounds->count -= count;
+    memmove(&rounds->of[first], &rounds->of[first + count],
+            (rounds->count - first) * sizeof rounds->of[0]);
+}
+
+static uint64_t gap_around_ns(const struct site_rounds *rounds, uint32_t index)
+{
+    return rounds->of[index + 1].begun_ns - rounds->of[index - 1].begun_ns;
+}
+
+/* The remaining rounds spread evenly over a backlog of any length. */
+void site_rounds_add(struct site_rounds *rounds, struct site_round round)
+{
+    if (rounds->count == SITE_ROUNDS_MAX) {
+        uint32_t densest = 1;
+        for (uint32_t i = 2; i + 1 < rounds->count; i++)
+            densest = gap_around_ns(rounds, i) < gap_around_ns(rounds, densest) ? i : densest;
+        remove_rounds(rounds, densest, 1);
+    }
+    rounds->of[rounds->count++] = round;
+}
+
+struct site_round site_rounds_complete(struct site_rounds *rounds, uint64_t up_to_ms)
+{
+    for (uint32_t i = rounds->count; i-- > 0;) {
+        struct site_round round = rounds->of[i];
+        if (round.peer_ms <= up_to_ms) {
+            remove_rounds(rounds, 0, i + 1);
+            return round;
+        }
+    }
+    return (struct site_round){0};
+}

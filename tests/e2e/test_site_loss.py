@@ -1,0 +1,133 @@
+"""What a pair of sites keeps: docs/reference/sites.md#what-survives."""
+
+import os
+import shutil
+import subprocess
+import time
+
+import pytest
+from replicating import links
+from test_rolling_upgrade import LATEST, level, release
+from test_site import add, admin, contents, fill, problems, promote_without, status_of, up_to, wait
+
+BODY = os.urandom(300_000)
+
+
+@pytest.fixture
+def two(new_server):
+    return [new_server(flags=["--reactors", "2"]) for _ in range(2)]
+
+
+def catch_up(a, b):
+    begun = time.time()
+    wait(lambda: up_to(a) > begun and up_to(b) > begun, a, b)
+
+
+def test_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_skipped(two):
+    a, b = (host.start() for host in two)
+    for bucket in ("old", "gone", "new"):
+        fill(a, bucket, key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    s3 = a.client()
+    s3.put_object(Bucket="new", Key="moved", Body=b"data", ServerSideEncryption="AES256")  # needs HTTPS
+    for bucket in ("old", "gone"):
+        s3.delete_object(Bucket=bucket, Key="key")
+    s3.delete_bucket(Bucket="gone")
+    wait(lambda: "can delay deletions" in problems(a), a)
+    fill(a, "later", key=b"later")
+    wait(lambda: contents(b, "later"), a, b)
+    assert "wait for earlier writes" in admin(a, "replication", "status", "old")
+    assert contents(b, "old") == contents(b, "gone") == {"key": b"data"}
+
+    admin(a, "replication", "skip", "new")
+    wait(lambda: (contents(b, "old"), contents(b, "gone")) == ({}, None), a, b)
+    assert "moved" in admin(a, "replication", "status", "new", status=1)
+
+    admin(a, "replication", "set", "old", "--pause")
+    add(a, b)
+    assert links(a, "old")[0]["state"] == "paused"
+
+
+@pytest.mark.full
+def test_a_former_primary_contributes_only_writes(two):
+    a, b = (host.start() for host in two)
+    fill(a, "data", **{"a\nb": BODY})
+    add(a, b)
+    catch_up(a, b)
+    b.stop()
+    a.client().delete_object(Bucket="data", Key="a\nb")
+    fill(a, "data", unsent=b"a")
+    promote_without(a, b)
+    a.start()
+    wait(lambda: contents(a, "data") == contents(b, "data") == {"a\nb": BODY, "unsent": b"a"}, a, b)
+    assert "ignored a deletion by the former primary bucket=data version=null key=a%0Ab" in b.log()
+    admin(b, "site", "switch")
+
+
+@pytest.mark.full
+def test_a_primary_from_a_disk_image_counts_as_restored(two, tmp_path):
+    a, b = (host.start() for host in two)
+    add(a, b)
+    a.stop()
+    subprocess.run(["cp", "-a", "--sparse=always", a.directories[0], tmp_path / "image"], check=True)
+    a.start()
+    fill(a, "later", key=BODY)
+    catch_up(a, b)
+    a.kill9()
+    shutil.rmtree(a.directories[0])
+    shutil.move(tmp_path / "image", a.directories[0])
+    a.start()
+    wait(lambda: all("recovered or restored" in problems(host) for host in two), a, b)
+    admin(b, "site", "promote", "--accept-loss")
+    wait(lambda: contents(a, "later") == contents(b, "later") == {"key": BODY}, a, b)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("loser", [0, 1], ids=["primary", "standby"])
+def test_lost_data_returns_from_the_other_site_to_locked_versions_and_snapshots(two, loser):
+    a, b = (host.start() for host in two)
+    a.client().create_bucket(Bucket="held", ObjectLockEnabledForBucket=True)
+    a.client().put_object(Bucket="held", Key="key", Body=BODY, ObjectLockLegalHoldStatus="ON")
+    add(a, b)
+    catch_up(a, b)
+    host, other = two[loser], two[1 - loser]
+    admin(host, "snapshot", "create", "held", "before")
+    other.stop()
+    host.stop()
+    shutil.rmtree(host.directories[0] / "segments")
+    host.start()
+    wait(lambda: "cannot be read" in problems(host), host)
+    assert host is a or not up_to(b)
+    other.start()
+    wait(lambda: not status_of(host)["problems"], a, b)
+    assert contents(host, "held") == contents(host, "held-before-s3alias") == {"key": BODY}
+    assert host.client().head_object(Bucket="held", Key="key")["ObjectLockLegalHoldStatus"] == "ON"
+    admin(a, "site", "switch")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("first", [0, 1], ids=["primary", "standby"])
+def test_a_pair_of_format_11_upgrades_one_site_at_a_time_with_a_backlog(two, first):
+    a, b = two
+    for host in two:
+        host.wrapper = release(11)
+        host.start()
+    fill(a, "data", key0=BODY)
+    add(a, b)
+    for step, host in enumerate((two[first], two[1 - first])):
+        fill(a, "gone", key=b"")
+        catch_up(a, b)
+        b.stop()
+        fill(a, "data", **{f"key{step + 1}": BODY})
+        a.client().delete_object(Bucket="data", Key=f"key{step}")
+        a.stop()
+        host.wrapper = []
+        host.start()
+        wait(lambda host=host: level(host) == LATEST, host)
+        (a if host is b else b).start()
+        a.client().delete_object(Bucket="gone", Key="key")
+        a.client().delete_bucket(Bucket="gone")
+        catch_up(a, b)
+        assert (contents(b, "data"), contents(b, "gone")) == ({f"key{step + 1}": BODY}, None)
+    admin(a, "site", "switch")

@@ -1,0 +1,73 @@
+/* The barrier at which deletions wait (I267). */
+#include "gateway/pending_writes.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define NONE UINT64_MAX
+enum { SWEEPS_MAX = 10 };
+
+struct sweep {
+    uint64_t now_s, oldest_s, unsent_deleted, unknown_bucket;
+};
+
+/* Each sweep finds one more bucket. Only the last one may release. */
+static const struct {
+    const char *name;
+    struct sweep sweeps[SWEEPS_MAX];
+} CASES[] = {
+    {"idle", {{100, NONE, 0, NONE}, {100, NONE, 0, NONE}}},
+    {"steady writes",
+     {{100, 90, 0, NONE}, {101, 91, 0, NONE}, {114, 104, 0, NONE}, {120, 110, 0, NONE}}},
+    {"a bucket without a link", {{100, NONE, 0, 1}, {101, NONE, 0, 1}, {102, NONE, 0, 3}}},
+    {"a write moves on",
+     {{100, 90, 0, NONE},
+      {101, 90, 0, NONE},
+      {120, 115, 1, NONE},
+      {121, 115, 1, NONE},
+      {140, 130, 1, NONE}}},
+    {"temporary files",
+     {{100, NONE, 0, NONE},
+      {101, NONE, 1, NONE},
+      {102, NONE, 2, NONE},
+      {103, NONE, 3, NONE},
+      {104, NONE, 4, NONE}}},
+    {"a write from the future",
+     {{100, 0, 0, NONE}, {101, 0, 0, NONE}, {800, 700, 0, NONE}, {900, 890, 0, NONE}}},
+    {"a clock that goes back",
+     {{900, 899, 0, NONE},
+      {901, 899, 0, NONE},
+      {100, 0, 0, NONE},
+      {101, 100, 0, NONE},
+      {111, 110, 0, NONE}}},
+};
+
+static void deletions_wait_exactly_for_earlier_writes(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof CASES / sizeof CASES[0]; i++) {
+        struct deletion_barrier barrier = {0};
+        for (unsigned at = 0; CASES[i].sweeps[at].now_s != 0; at++) {
+            const struct sweep *sweep = &CASES[i].sweeps[at];
+            struct pending_writes writes = {
+                .oldest_ms = sweep->oldest_s == NONE ? NONE : sweep->oldest_s * 1000,
+                .unsent_deleted = sweep->unsent_deleted,
+                .last_bucket_id = 1 + at,
+                .first_unknown_id = sweep->unknown_bucket};
+            barrier_prepare(&barrier, 7 + at);
+            if (barrier_advance(&barrier, &writes, sweep->now_s * 1000) != (sweep[1].now_s == 0))
+                fail_msg("%s: sweep %u", CASES[i].name, at);
+        }
+        assert_int_equal(barrier.released, 7);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(deletions_wait_exactly_for_earlier_writes)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

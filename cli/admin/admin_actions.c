@@ -477,7 +477,7 @@ const struct action admin_actions[] = {
      RUN(admin_replication_skip),
      .scope = JSON,
      .help = "Send deletions without waiting for the existing versions that fail, until the next "
-             "resync."},
+             "resync. If they were moved or renamed, the target loses their originals."},
     {.name = "replication remove",
      .operands = "BUCKET [TARGET]",
      RUN(admin_replication_remove),

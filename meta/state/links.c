@@ -173,8 +173,8 @@ struct pending_mark *pending_find(struct pending *pending, uint64_t link_id)
     return NULL;
 }
 
-void pending_mark(struct pending *pending, struct link_state *link, uint64_t queued_ms,
-                  uint64_t bytes, bool may_exist)
+static void pending_mark(struct pending *pending, struct link_state *link, uint64_t queued_ms,
+                         uint64_t bytes, bool may_exist)
 {
     struct pending_mark *mark = pending_find(pending, link->id);
     if (mark != NULL) {
@@ -203,6 +203,19 @@ void pending_mark_deletion(struct pending *pending, struct link_state *link, uin
         queued_ms |= QUEUE_BACK;
     }
     pending_mark(pending, link, queued_ms, 0, true);
+}
+
+/* At the other site of a pair, a null marker replaces the null version. */
+void pending_mark_version(struct pending *pending, struct link_state *link, uint64_t queued_ms,
+                          const struct version_row *row, bool may_exist)
+{
+    const struct replication_link *configured =
+        replication_link_find(&pending->links->config, link->id);
+    if (row->is_marker && !row->has_id && configured != NULL && configured->is_site &&
+        change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS))
+        pending_mark_deletion(pending, link, queued_ms);
+    else
+        pending_mark(pending, link, queued_ms, row->bytes, may_exist);
 }
 
 void pending_requeue(struct pending *pending, struct pending_mark *mark, uint64_t queued_ms,

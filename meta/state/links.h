@@ -42,9 +42,8 @@ enum replication_status pending_status(const struct pending *pending);
 /* NULL: the link has none. */
 struct pending_mark *pending_find(struct pending *pending, uint64_t link_id);
 /* Record a change. A mark that exists keeps its time, unless `queued_ms` is earlier. */
-void pending_mark(struct pending *pending, struct link_state *link, uint64_t queued_ms,
-                  uint64_t bytes, bool may_exist);
-/* The same for a permanent deletion. */
+void pending_mark_version(struct pending *pending, struct link_state *link, uint64_t queued_ms,
+                          const struct version_row *row, bool may_exist);
 void pending_mark_deletion(struct pending *pending, struct link_state *link, uint64_t queued_ms);
 static inline uint64_t mark_time_ms(const struct pending_mark *mark)
 {

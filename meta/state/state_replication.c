@@ -89,7 +89,7 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
             continue;
         /* The sender of a received version may have a link to this target too. */
         bool may_exist = is_new ? sender != 0 : mark == NULL || mark->may_exist;
-        pending_mark(pending, link, time_of_change(links->change), row->bytes, may_exist);
+        pending_mark_version(pending, link, time_of_change(links->change), row, may_exist);
     }
     row->replication.status = pending_status(pending);
     pending_store(pending);

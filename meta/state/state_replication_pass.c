@@ -97,7 +97,7 @@ static enum err queue_existing(struct links *links, struct link_state *link, str
         return OK;
     AUTO_VALUE(pending) pending;
     TRY(pending_open(&pending, links, key, version_row_id(row)));
-    pending_mark(&pending, link, 0, row->bytes, true);
+    pending_mark_version(&pending, link, 0, row, true);
     pending_store(&pending);
     row->replication.status = pending_status(&pending);
     return OK;

@@ -107,7 +107,7 @@ static enum err vacate(struct site_copy *copy, const struct bucket *bucket, stru
         TRY(site_find_unsent(run, bucket, &is_kept));
     if (!is_kept && link.state == LINK_ACTIVE) {
         bool is_removed = false;
-        enum err err = site_ask_removal(copy, link.id, &is_removed);
+        enum err err = site_ask_removal(copy, link.id, item->wanted != NULL, &is_removed);
         if (is_removed)
             TRY(site_note_replaced(copy, &SITE_BUCKETS, item));
         TRY(err);

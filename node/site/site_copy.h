@@ -88,8 +88,10 @@ site_operation_fn site_serve_resend;
 /* --- site_removal_log.c: the buckets that the primary has deleted --- */
 
 /* At the standby. *out_is_removed: the primary has recorded the deletion of the bucket with this
- * link. ERR_WOULD_BLOCK: it has, but earlier writes have yet to arrive. */
-enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool *out_is_removed);
+ * link. ERR_WOULD_BLOCK: it has, but earlier writes have yet to arrive.
+ * is_replaced  the primary has another bucket of its name. */
+enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_replaced,
+                          bool *out_is_removed);
 site_operation_fn site_serve_removal;
-/* Drop the records up to this version of the settings. */
-enum err site_forget_removals(struct site_run *run, uint64_t version);
+/* Drop the records up to this version of the settings and this time. */
+enum err site_forget_removals(struct site_run *run, uint64_t version, uint64_t before_ms);

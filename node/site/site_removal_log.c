@@ -12,37 +12,50 @@ static enum err decode_removal(const struct bytes *value, struct site_removal *o
     return codec_finish(&codec, "removal of a bucket");
 }
 
-enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool *out_is_removed)
+enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_replaced,
+                          bool *out_is_removed)
 {
     json_auto_t *response = NULL;
     *out_is_removed = !copy->has_removal_log;
     if (*out_is_removed)
         return OK;
-    TRY(site_call(copy->run, "removal", json_pack("{s:o}", "id", site_id_json(link_id)),
+    TRY(site_call(copy->run, "removal",
+                  json_pack("{s:o, s:b}", "id", site_id_json(link_id), "is_replaced", is_replaced),
                   &response));
     *out_is_removed = site_flag(response, "recorded");
     return *out_is_removed && !site_flag(response, "due") ? ERR_WOULD_BLOCK : OK;
 }
 
-/* The standby asks about one bucket after another, so they share a sweep. */
-static enum err sweep_after(struct site_run *run, const struct site_removal *removal)
+/* The standby asks about one bucket after another, so they share sweeps. These must not overlap. */
+static enum err advance_barrier(struct site_run *run)
 {
     struct site *site = run->site;
     struct pending_writes writes = {0};
-    if (site->writes_version >= removal->version &&
-        io_now_ns(run->io) < site->writes_ns + SWEEP_MS * IO_NS_PER_MS)
+    enum err err = OK;
+    if (io_now_ns(run->io) < site->next_sweep_ns)
         return OK;
+    site->next_sweep_ns = UINT64_MAX;
+    barrier_prepare(&site->barrier, run->own.version);
     do
-        TRY(pending_writes_of_site(run->io, run->meta, &writes));
+        err = pending_writes_of_site(run->io, run->meta, &writes);
     while (writes.after[0] != '\0');
+    site->next_sweep_ns = io_now_ns(run->io) + SWEEP_MS * IO_NS_PER_MS;
+    TRY(err);
     site->writes = writes;
-    site->writes_version = run->own.version;
-    site->writes_ns = io_now_ns(run->io);
+    (void)barrier_advance(&site->barrier, &writes, io_wall_ms(run->io)); /* see `released` */
     return OK;
 }
 
-/* The bucket's objects may have moved to others, and their deletions went with it (I267). A later
- * bucket does not count, because it may be waiting for the name. */
+/* A later bucket of the same name gets no link until this one is gone, so the barrier would wait
+ * for itself. */
+static void disregard_later_buckets(struct site_run *run, const struct site_removal *removal)
+{
+    struct deletion_barrier *barrier = &run->site->barrier;
+    if (barrier->phase == BARRIER_WAITING && barrier->last_bucket_id > removal->last_bucket_id)
+        barrier->last_bucket_id = removal->last_bucket_id;
+}
+
+/* The bucket's objects may have moved to others, and their deletions went with it (I267). */
 enum err site_serve_removal(struct site_run *run, const json_t *request, json_t *response)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
@@ -53,14 +66,18 @@ enum err site_serve_removal(struct site_run *run, const json_t *request, json_t 
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     TRY(decode_removal(&value, &removal));
-    TRY(sweep_after(run, &removal));
+    if (site_flag(request, "is_replaced"))
+        disregard_later_buckets(run, &removal);
+    TRY(advance_barrier(run));
+    /* The barrier may have disregarded buckets that are earlier than this removal. */
     site_set(response, "due",
-             json_boolean(writes_have_arrived(&run->site->writes, removal.last_bucket_id,
+             json_boolean(run->site->barrier.released >= removal.version &&
+                          writes_have_arrived(&run->site->writes, removal.last_bucket_id,
                                               removal.removed_ms)));
     return OK;
 }
 
-enum err site_forget_removals(struct site_run *run, uint64_t version)
+enum err site_forget_removals(struct site_run *run, uint64_t version, uint64_t before_ms)
 {
     for (uint64_t from = 0;;) {
         AUTO(setting_page) page = NULL;
@@ -69,7 +86,7 @@ enum err site_forget_removals(struct site_run *run, uint64_t version)
             const struct setting *setting = &page->settings[i];
             struct site_removal removal = {0};
             TRY(decode_removal(&setting->value, &removal));
-            if (removal.version <= version)
+            if (removal.version <= version && removal.removed_ms < before_ms)
                 TRY(meta_setting_put(run->io, run->meta, SETTING_SITE_REMOVAL, setting->id, NULL,
                                      slice_of(NULL, 0)));
             from = setting->id + 1;

@@ -16,9 +16,10 @@ struct site {
     char cluster[SITE_CLUSTER_CHARS + 1];
     struct site_worker *worker; /* site_task.c */
     struct site_data data;
-    /* The last sweep of site_serve_removal, and the version of the settings before it. */
-    struct pending_writes writes;
-    uint64_t writes_version, writes_ns;
+    /* Of site_serve_removal. The barrier counts versions of the settings. */
+    struct deletion_barrier barrier;
+    struct pending_writes writes; /* of the last sweep */
+    uint64_t next_sweep_ns;
 };
 extern const struct task_type SITE_TASK;
 

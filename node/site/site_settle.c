@@ -82,7 +82,7 @@ enum err site_settle(struct site_run *run)
     if (record->role == SITE_LEAVING) {
         for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_CONTACTS; row++)
             TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of(NULL, 0)));
-        TRY(site_forget_removals(run, UINT64_MAX));
+        TRY(site_forget_removals(run, UINT64_MAX, UINT64_MAX));
         record->role = SITE_NONE;
     }
     record->is_settled = true;

@@ -20,6 +20,7 @@ enum {
     PAUSE_MS_PER_BUCKET = 5, /* at most, or a round that only waited would delay the next */
     PAUSE_MS_MAX = 30000,
     STORE_MS = 2000,
+    FORGET_S = 3600,
 };
 
 enum gauge_name { PAIRED, SILENCE, LAG, BACKLOG, PROBLEMS, TWO_PRIMARIES, GAUGE_COUNT };
@@ -42,7 +43,7 @@ struct tenure {
     uint64_t greeted_ns;     /* just before the last greeting */
     int64_t clock_offset_ms; /* of the wall clock from the monotonic one */
     struct site_rounds rounds;
-    uint64_t forgotten_version; /* for site_forget_removals */
+    uint64_t forget_ns; /* for site_forget_removals */
     /* The last complete copy. */
     bool has_copy;
     struct site_view copied_own, copied_peer;
@@ -213,11 +214,12 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
     if (site_number(reported, "problem_count") > json_array_size(problems))
         run->problem_count +=
             (uint32_t)(site_number(reported, "problem_count") - json_array_size(problems));
-    uint64_t copied = site_id(reported, "copied_version");
-    if (copied != tenure->forgotten_version && copied <= run->own.version)
-        TRY(site_forget_removals(run, copied));
-    tenure->forgotten_version = copied;
-    return OK;
+    if (io_now_ns(run->io) < tenure->forget_ns)
+        return OK;
+    /* The records last as long as tombstones, for a standby that is restored. */
+    tenure->forget_ns = io_now_ns(run->io) + FORGET_S * IO_NS_PER_S;
+    return site_forget_removals(run, site_id(reported, "copied_version"),
+                                run->own.now_ms - 2 * (uint64_t)REPLICATION_WINDOW_MS);
 }
 
 /* --- a round --- */

@@ -9,10 +9,15 @@
 
 enum { PAUSE_MS_MAX = 600 };
 
-/* The others have object lock, and therefore versioning. */
 static bool is_unversioned(unsigned bucket)
 {
-    return bucket % 3 != 1;
+    return bucket % 2 == 0;
+}
+
+/* In the remaining buckets, versioning is suspended. */
+static bool has_object_lock(unsigned bucket)
+{
+    return bucket % 4 == 1;
 }
 
 static char *path_of(const struct holding *holding)
@@ -136,8 +141,14 @@ static void create_bucket(struct io *io, struct client *client)
            (struct request){.method = "PUT",
                             .target = target,
                             .headers = {{"x-amz-bucket-object-lock-enabled",
-                                         is_unversioned(bucket) ? NULL : "true"}}});
+                                         has_object_lock(bucket) ? "true" : NULL}}});
     client->holdings->has_bucket[bucket] = true;
+    AUTO_STRING versioning = mem_format("%s?versioning", target);
+    if (!is_unversioned(bucket) && !has_object_lock(bucket))
+        s3_send_document(
+            io, client->site, versioning,
+            "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>",
+            &client->response);
 }
 
 static void put(struct io *io, struct client *client, unsigned bucket, unsigned number)
@@ -162,7 +173,7 @@ static void write_content(struct io *io, struct client *client)
     assert(number < CONTENTS_MAX);
     struct content *content = &client->contents->of[number];
     content->bytes = 1 + run_choose(run, run_choose(run, 4) == 0 ? 2000 : 80000);
-    content->is_locked = !is_unversioned(bucket) && run_choose(run, 3) == 0;
+    content->is_locked = has_object_lock(bucket) && run_choose(run, 3) == 0;
     put(io, client, bucket, number);
     content->written_ms = io_wall_ms(io);
     AUTO_STRING hold =
@@ -176,7 +187,9 @@ static void write_content(struct io *io, struct client *client)
 static void erase(struct io *io, struct client *client, struct holding *holding)
 {
     AUTO_STRING target =
-        mem_format("/bucket%u/%u?versionId=%s", holding->bucket, holding->key, holding->id);
+        has_object_lock(holding->bucket)
+            ? mem_format("/bucket%u/%u?versionId=%s", holding->bucket, holding->key, holding->id)
+            : path_of(holding);
     demand(io, client, (struct request){.method = "DELETE", .target = target});
     *holding = client->holdings->of[--client->holdings->count];
     client->site->run->totals[TOTAL_DELETIONS]++;
@@ -232,7 +245,7 @@ static void take_step(struct io *io, struct client *client)
     struct contents *contents = client->contents;
     unsigned choice = run_choose(run, 16), at = run_choose(run, client->holdings->count + 1);
     struct holding *holding = &client->holdings->of[at];
-    if (contents->bucket_count < (choice == 0 ? CONTENT_BUCKETS_MAX : 3)) {
+    if (contents->bucket_count < (choice == 0 ? CONTENT_BUCKETS_MAX : 4)) {
         create_bucket(io, client);
     } else if (choice == 1) {
         retire_bucket(io, client, choose_bucket(client));

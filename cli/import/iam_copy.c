@@ -237,6 +237,10 @@ static void import_group(struct copy *copy, const char *name, const json_t *grou
     if (!complete)
         note(copy, ERR_INVALID, "group", name, "not imported, because one of its policies was not");
     bool stored = complete && store_principal(copy, name, policies, NULL, is_disabled(group));
+    if (stored && is_disabled(group))
+        note(copy, ERR_INVALID, "group", name,
+             "imported as disabled; as in recent releases of MinIO, whoever joins it is refused "
+             "everything");
     record(copy->groups, name, stored ? name : NULL);
     json_decref(policies);
 }

@@ -216,6 +216,7 @@ def test_every_member_of_a_disabled_group_is_reported(new_server, tmp_path):
     files["groups/away/members"] = {"version": 1, "status": "disabled", "members": ["ann", "bob"]}
     swap(server := new_server(with_iam(tmp_path / "data", files)))
     assert set(re.findall(r"differs +user (\w+): .*disabled group", server.log())) == {"ann", "bob"}
+    assert re.search("differs +group .*whoever joins it", server.log())
 
 
 def test_the_action_for_legal_holds_is_reported_before_any_policy_lacks_it(new_server, tmp_path):

@@ -2,8 +2,8 @@ add_subdirectory(backup)
 add_subdirectory(ranges)
 add_subdirectory(register)
 add_subdirectory(recover)
-add_subdirectory(site)
 add_subdirectory(snapshots)
+add_subdirectory(site)
 
 # All roles of one host, assembled.
 shale_library(node

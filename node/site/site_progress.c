@@ -2,6 +2,7 @@
 #include "site_progress.h"
 
 #include "site_links.h"
+#include "site_schedules.h"
 
 /* --- describing the buckets --- */
 
@@ -40,6 +41,8 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
         site_set_number(item, "floor_ms", bucket->created_ms - REPLICATION_TOLERANCE_MS);
     if (link.state == LINK_ACTIVE)
         TRY(describe_link(io, run, bucket, draft, link, item));
+    if (run->record.role == SITE_SWITCHING && site_flag(item, "drained"))
+        TRY(site_schedules_describe(io, run, bucket, item));
     if (site_number(item, "floor_ms") > io_wall_ms(io)) {
         site_set_number(item, "floor_ms", 0);
         if (site_number(item, "up_to_ms") == 0)
@@ -124,6 +127,8 @@ static enum err add_pages(struct site_run *run, bool is_own, struct site_progres
             bool is_valid = true;
             if (!is_own)
                 TRY(names_own_bucket(run, json_array_get(items, i), &is_valid));
+            if (!is_own && is_valid)
+                TRY(site_schedules_adopt(run, json_array_get(items, i)));
             add_bucket(run, json_array_get(items, i), is_valid, from, &progress);
         }
         mem_free(after);

@@ -11,6 +11,9 @@ enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32 };
 enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id)
 {
     TRY(site_restrict_bucket(run->io, run, bucket));
+    /* Its schedules would replace the snapshots that have its objects by empty ones. */
+    TRY(meta_bucket_config_put(run->io, run->meta, bucket->id, BUCKET_CONFIG_SNAPSHOT_SCHEDULE,
+                               slice_of(NULL, 0)));
     TRY(site_link_write(run->io, run, bucket, LINK_DISCARDED, link_id));
     log_info("site: removing a bucket that the primary does not have bucket=%s", bucket->name);
     return OK;

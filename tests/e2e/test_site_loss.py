@@ -50,6 +50,26 @@ def test_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_ski
 
 
 @pytest.mark.full
+def test_snapshot_schedules_continue_after_a_switch_and_end_with_their_bucket(two):
+    a, b = (host.start() for host in two)
+    for bucket in ("data", "gone"):
+        fill(a, bucket, key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    admin(a, "snapshot", "schedule", "set", "data", "nightly", "1d", "7")
+    for bucket in ("data", "gone"):
+        admin(b, "snapshot", "schedule", "set", bucket, "local", "1h", "2")
+    wait(lambda: "gone-local-" in admin(b, "snapshot", "list", "gone"), b)
+    a.client().delete_object(Bucket="gone", Key="key")
+    a.client().delete_bucket(Bucket="gone")
+    admin(a, "site", "switch")
+    wait(lambda: "data-nightly-" in admin(b, "snapshot", "list", "data"), b)
+    assert "local" in admin(b, "snapshot", "schedule", "show", "data")
+    assert "local" not in admin(b, "snapshot", "schedule", "show", "gone")
+    assert "gone-local-" in admin(b, "snapshot", "list", "gone")
+
+
+@pytest.mark.full
 def test_a_former_primary_contributes_only_writes(two):
     a, b = (host.start() for host in two)
     fill(a, "data", **{"a\nb": BODY})

@@ -175,8 +175,8 @@ static void copy_or_rename(const char *source, const char *key)
     AUTO(object) object = find(source);
     if (object == NULL || source == key)
         return;
-    struct object_copy copy = {the.bucket.id, TEXT(source), object->stamp, the.bucket.id,
-                               TEXT(key)};
+    struct object_copy copy = {the.bucket.id,         TEXT(source),  object->stamp,
+                               object_serial(object), the.bucket.id, TEXT(key)};
     struct rename_request rename = {
         the.bucket.id, TEXT(source), TEXT(key),
         .source_access = rename_access_hash(object->tags, object->acl, object->attributes)};

@@ -1209,9 +1209,17 @@ enum err meta_site_check_open(struct io *io, struct meta_client *client, char **
     return OK; /* it has no peer */
 }
 
-enum err meta_site_defers_versions(struct io *io, struct meta_client *client, bool *out_defers)
+enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback)
 {
     (void)io, (void)client;
-    *out_defers = false;
+    *out_rollback = 0;
+    return OK;
+}
+
+enum err meta_site_standing(struct io *io, struct meta_client *client,
+                            struct site_standing *out_standing)
+{
+    (void)io, (void)client;
+    *out_standing = (struct site_standing){0};
     return OK;
 }

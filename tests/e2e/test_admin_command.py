@@ -281,8 +281,8 @@ def test_the_description_has_every_route(cluster):
     for path, methods in API["paths"].items():
         status, _ = ask(cluster.hosts[0], "DELETE", path)
         assert status == 405, path
-        assert ask(cluster.hosts[0], "GET", path)[0] == 405 or "get" in methods, path
-        assert ask(cluster.hosts[0], "POST", path)[0] == 405 or "post" in methods, path
+        assert "get" in methods or ask(cluster.hosts[0], "GET", path)[0] == 405, path
+        assert "post" in methods or ask(cluster.hosts[0], "POST", path)[0] == 405, path
 
 
 @pytest.mark.parametrize(

@@ -593,7 +593,7 @@ static void the_deletions_of_a_former_primary_are_undone(void **state)
             at(site);
             EXPECT_OK(try_link(site, &EVERYTHING));
             if (versioning != VERSIONING_NEVER)
-                set_versioning(versioning);
+                set_versioning((uint8_t)versioning);
         }
         for (unsigned i = 0; i < 4; i++)
             put_object(keys[i], i < 3 ? LAYOUT_BLOCKS : LAYOUT_INLINE);

@@ -168,7 +168,8 @@ bool budget_refuses_data(const struct budget *budget)
 
 uint64_t budget_patience_ns(const struct budget *budget, uint64_t now_ns)
 {
-    if (!budget_refuses_data(budget))
+    /* Placement skips a drive whose space is all granted, so no refusal is recorded for it. */
+    if (!budget_refuses_data(budget) && budget_available_bytes(budget, BUDGET_DATA) > 0)
         return 0;
     if (now_ns < budget->lent_until_ns)
         return LOAN_PATIENCE_S * IO_NS_PER_S;

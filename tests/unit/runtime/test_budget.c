@@ -115,6 +115,15 @@ SCENE(drives_on_one_file_system_share_grants_and_claims)
     assert_int_equal(budget_take(io, scene->second, BUDGET_DATA, 20 * MIB), OK);
 }
 
+SCENE(a_writer_waits_while_the_metadata_has_been_granted_the_last_space)
+{
+    leave_free(io, scene, RESERVE_BYTES + 15 * MIB);
+    assert_int_equal(budget_patience_ns(scene->first, io_now_ns(io)), 0);
+    assert_int_equal(budget_take(io, scene->first, BUDGET_METADATA, 16 * MIB), OK);
+    assert_int_equal(budget_available_bytes(scene->first, BUDGET_DATA), 0);
+    assert_true(budget_patience_ns(scene->first, io_now_ns(io)) > 0);
+}
+
 SCENE(only_deletions_and_reclamation_get_the_reserve_file)
 {
     leave_free(io, scene, 20 * MIB); /* the file has 32 MiB */
@@ -141,6 +150,7 @@ int main(void)
         cmocka_unit_test(each_class_leaves_space_for_those_before_it),
         cmocka_unit_test(a_full_drive_has_space_for_the_flush_that_deletes_wait_for),
         cmocka_unit_test(drives_on_one_file_system_share_grants_and_claims),
+        cmocka_unit_test(a_writer_waits_while_the_metadata_has_been_granted_the_last_space),
         cmocka_unit_test(only_deletions_and_reclamation_get_the_reserve_file),
         cmocka_unit_test(eight_starts_find_space_although_others_take_every_byte),
     };

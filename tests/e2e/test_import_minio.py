@@ -184,7 +184,8 @@ def test_users_keep_their_keys_and_exactly_their_rights(minio, hosts):
     assert json.loads(hosts[0].admin("/access")[1])["users"] == []
     for _ in range(2):
         output = run(minio, hosts[0], "--iam", archive, status=3)
-        assert {text.split(":")[0] for _, text in findings(output)} == {"policy by-address", "user former"}
+        named = {text.split(":")[0] for _, text in findings(output)}
+        assert named == {"policy by-address", "user former", "group alumni"}
     assert total(output, "users, groups, policies, keys") == 0
 
     def rights(url, name):
@@ -266,8 +267,11 @@ def test_a_bucket_policy_gives_signed_users_no_new_rights(minio, new_server):
     archive = export_users(minio)
     for _ in range(2):
         output = run(minio, new, "--iam", archive, "--final", status=3)
-        assert [text.split(" is left out")[0] for _, text in findings(output)] == [
-            *(f"mixed: in the bucket policy, statement {number}" for number in (1, 3, 4)),
+        assert [text.split(" is left out")[0].split(", so ")[0] for _, text in findings(output)] == [
+            "mixed: in the bucket policy, statement 1",
+            "mixed: in the bucket policy, statement 2 names a single key",
+            "mixed: in the bucket policy, statement 3",
+            "mixed: in the bucket policy, statement 4",
             "named: in the bucket policy, statement 1",
         ]
     for url in (minio.url, new.url):

@@ -141,7 +141,7 @@ struct meta_group {
     struct list waiting;     /* proposals not handed to raft; those that were before come first */
     struct list outstanding; /* proposals handed to raft or to the leader's host, by sequence */
     uint64_t outstanding_bytes;
-    size_t command_bytes_max;
+    _Atomic size_t command_bytes_max; /* read by proposers on every reactor */
     struct group_forward forward; /* when another host leads */
     struct list foreign;          /* struct foreign: proposals of other hosts, handed to raft */
     struct list lent;             /* struct lent_copy */

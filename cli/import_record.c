@@ -79,7 +79,7 @@ static enum activity find_activity(const struct server_options *options,
                                    const struct import_record *record)
 {
     uint64_t ran_s = 0, formatted_s = 0;
-    bool matches = false, differs = false;
+    bool matches = false, differs = false, is_unverified = false;
     for (uint32_t i = 0; i < options->directory_count && record->state != IMPORT_NOT_BEGUN; i++) {
         int root = open_minio(options->directories[i]);
         if (root < 0)
@@ -97,6 +97,8 @@ static enum activity find_activity(const struct server_options *options,
             uint64_t files = minio_files_digest(root);
             matches |= files == record->files[i];
             differs |= files != record->files[i];
+        } else if (may_be_copy && now.has_canary && record->fingerprints[i] != 0) {
+            is_unverified = true;
         }
         raise_to_time(&ran_s, now.has_canary && record->state == IMPORT_COMPLETE
                                   ? now.canary_ran_ns
@@ -106,6 +108,8 @@ static enum activity find_activity(const struct server_options *options,
     }
     if (differs)
         return MINIO_RAN;
+    if (is_unverified)
+        return MINIO_RAN_OR_COPIED;
     if (ran_s <= record->minio_ran_s)
         return MINIO_IDLE;
     if (formatted_s <= record->formatted_s)

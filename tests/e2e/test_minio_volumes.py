@@ -273,6 +273,22 @@ def test_a_return_is_noticed_in_a_copy_over_an_older_one(drives, new_server, new
         start(server, "on")
 
 
+@pytest.mark.parametrize("newer", ["tmp", "format.json"])
+def test_a_copy_that_is_too_large_to_compare_needs_consent(drives, new_server, newer):
+    many = drives[0] / ".minio.sys" / "many"
+    many.mkdir()
+    for number in range(50_001):
+        (many / str(number)).touch()
+    server = new_server(drives)
+    for _ in range(2):
+        start(server, "on").stop()
+    os.utime(drives[0] / ".minio.sys" / newer, (4e9, 4e9))
+    with pytest.raises(NotStarted, match="copied without their times"):
+        start(server, "on")
+    for setting in ("skip", "on"):
+        start(server, setting).stop()
+
+
 def test_content_decides_whether_minio_has_run(drives, new_server):
     server = start(new_server(drives), "on")
     server.stop()

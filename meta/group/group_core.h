@@ -142,9 +142,9 @@ struct meta_group {
     struct list outstanding; /* proposals handed to raft or to the leader's host, by sequence */
     uint64_t outstanding_bytes;
     _Atomic size_t command_bytes_max; /* read by proposers on every reactor */
-    struct group_forward forward; /* when another host leads */
-    struct list foreign;          /* struct foreign: proposals of other hosts, handed to raft */
-    struct list lent;             /* struct lent_copy */
+    struct group_forward forward;     /* when another host leads */
+    struct list foreign;              /* struct foreign: proposals of other hosts, handed to raft */
+    struct list lent;                 /* struct lent_copy */
 
     uint32_t served_queries;   /* of other hosts, in progress */
     struct list paged_results; /* large ones, until they are fetched */

@@ -99,7 +99,8 @@ void request_perform(struct io *io, const struct requester *requester,
                                    slice_of_text(request->headers[i].value));
     if (requester->encrypts)
         sim_encryption_add_headers(memory, request->method, request->target);
-    struct s3_signer signer = {.access_key = slice_of_text(sim_access_key),
+    const char *access_key = request->access_key != NULL ? request->access_key : sim_access_key;
+    struct s3_signer signer = {.access_key = slice_of_text(access_key),
                                .secret = slice_of_text(sim_secret_key),
                                .region = SLICE_LITERAL("us-east-1"),
                                .now_ms = now_ms};

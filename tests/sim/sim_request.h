@@ -35,6 +35,7 @@ struct request {
     struct {
         const char *name, *value; /* value NULL: not sent */
     } headers[3];
+    const char *access_key; /* NULL: root's. Every key has sim_secret_key */
     char *out_version; /* NULL, or room for REQUEST_VERSION_BYTES: the answer's x-amz-version-id */
 };
 

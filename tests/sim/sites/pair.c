@@ -44,7 +44,7 @@ unsigned pair_post(struct io *io, struct sim_site *site, const char *target, con
     return response.status;
 }
 
-static void insist(struct io *io, struct sim_site *site, const char *target, const char *body)
+void pair_insist(struct io *io, struct sim_site *site, const char *target, const char *body)
 {
     uint64_t until_ms = run_now_ms(site->run) + PATIENCE_MS;
     while (pair_post(io, site, target, body) != 200) {
@@ -70,6 +70,7 @@ struct pair_status pair_status_of(struct io *io, struct sim_site *site)
     status.backlog =
         (uint64_t)json_integer_value(json_object_get(json_object_get(body, "backlog"), "versions"));
     status.unsent = (uint64_t)json_integer_value(json_object_get(body, "unsent_by_standby"));
+    status.replaced = (uint64_t)json_integer_value(json_object_get(body, "replaced_count"));
     status.is_primary = slice_equal_text(role, "primary");
     status.is_standby = slice_equal_text(role, "standby");
     status.is_quiet = json_is_true(json_object_get(body, "settled")) && time != NULL &&
@@ -91,7 +92,7 @@ void pair_add(struct io *io, struct run *run)
         mem_format("{\"url\":\"https://%s\",\"own_url\":\"https://%s\","
                    "\"access_key\":\"%s\",\"secret_key\":\"%s\"}",
                    run->sites[1].name, run->sites[0].name, sim_access_key, sim_secret_key);
-    insist(io, &run->sites[0], "/site/add", body);
+    pair_insist(io, &run->sites[0], "/site/add", body);
     run->pair.read_only_ms[1] = run_now_ms(run);
 }
 
@@ -218,7 +219,7 @@ void pair_lose_primary(struct io *io, struct run *run)
 void pair_after_recovery(struct io *io, struct sim_site *site)
 {
     if (site == primary_of(site->run))
-        insist(io, site, "/site/promote?accept_loss=true", NULL);
+        pair_insist(io, site, "/site/promote?accept_loss=true", NULL);
 }
 
 void pair_remove(struct io *io, struct sim_site *site)

@@ -14,7 +14,7 @@ struct pair {
 struct pair_status {
     bool is_primary, is_standby; /* neither during a switch */
     bool is_quiet;               /* it is settled, and has a time and no problem */
-    uint64_t up_to_ms, backlog, unsent;
+    uint64_t up_to_ms, backlog, unsent, replaced;
     char problem[400];
 };
 
@@ -22,6 +22,8 @@ struct pair_status {
 struct pair_status pair_status_of(struct io *io, struct sim_site *site);
 /* A request to the admin API. Returns its status, or 0. `body` may be NULL. */
 unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body);
+/* Repeat it until it succeeds. */
+void pair_insist(struct io *io, struct sim_site *site, const char *target, const char *body);
 
 /* Make the second site the standby of the first. */
 void pair_add(struct io *io, struct run *run);

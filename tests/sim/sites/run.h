@@ -41,6 +41,9 @@
     X(ROLLBACKS, "disks rolled back")                                                              \
     X(UNREADABLE, "unreadable objects")                                                            \
     X(SNAPSHOTS, "snapshots")                                                                      \
+    X(WITHDRAWALS, "withdrawals of access")                                                        \
+    X(DENIED, "reads denied after them")                                                           \
+    X(REVIEWS, "reviews of access")                                                                \
     X(SWITCHES, "planned switches")                                                                \
     X(PROMOTIONS, "forced promotions")                                                             \
     X(UNLINKS, "links removed with the peer dead")

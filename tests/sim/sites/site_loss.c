@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "contents.h"
 #include "meta/bucket_snapshots.h"
+#include "readers.h"
 #include "run.h"
 #include "sim_split_steps.h"
 
@@ -23,7 +24,9 @@ struct drill {
     struct run *run;
     struct sim_site *primary;
     struct contents contents;
-    unsigned serial; /* for the names of directories */
+    struct readers readers;
+    uint64_t replaced; /* settings of the standby's status that the operator has dealt with */
+    unsigned serial;   /* for the names of directories */
 };
 
 /* --- the operator --- */
@@ -49,6 +52,7 @@ static void promote(struct io *io, struct drill *drill)
     drill->primary = site_peer(drill->primary);
     if (pair_post(io, drill->primary, "/site/promote?accept_loss=true", NULL) != 200)
         run_fail(drill->run, "%s cannot be promoted", drill->primary->name);
+    drill->replaced = 0;
     drill->run->totals[TOTAL_PROMOTIONS]++;
 }
 
@@ -59,6 +63,14 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
     const char *discard = strstr(problem, "site discard ");
     if (strstr(problem, "run `shale admin site promote` here") != NULL) {
         promote(io, drill);
+    } else if (strstr(problem, "site resume") != NULL) {
+        readers_repeat_removals(io, drill->primary, &drill->readers);
+        (void)pair_post(io, standby, "/site/resume", NULL);
+        drill->run->totals[TOTAL_REVIEWS]++;
+    } else if (strstr(problem, "replication set shared --resume") != NULL) {
+        readers_put_policy(io, drill->primary, &drill->readers);
+        (void)pair_post(io, standby, "/replication/set?bucket=shared&paused=false", NULL);
+        drill->run->totals[TOTAL_REVIEWS]++;
     } else if (discard != NULL) {
         const char *name = discard + strlen("site discard ");
         AUTO_STRING target = mem_format("/site/discard?accept_loss=true&bucket=%.*s",
@@ -67,6 +79,17 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
     } else if (strstr(problem, "snapshots") != NULL) {
         (void)host_call(io, site_ready_host(standby), delete_snapshots, NULL);
     }
+}
+
+/* Returns whether the standby's status lists settings that it has lost since the last call. */
+static bool repeat_replaced(struct io *io, struct drill *drill, const struct pair_status *standby)
+{
+    if (standby->replaced <= drill->replaced)
+        return false;
+    drill->replaced = standby->replaced;
+    readers_repeat_removals(io, drill->primary, &drill->readers);
+    readers_put_policy(io, drill->primary, &drill->readers);
+    return true;
 }
 
 /* Once both sites claim to have everything, they must. */
@@ -79,17 +102,24 @@ static void settle(struct io *io, struct drill *drill, const char *violation)
     for (;; run_sleep(io, POLL_MS)) {
         struct pair_status first = pair_status_of(io, drill->primary);
         struct pair_status second = pair_status_of(io, site_peer(drill->primary));
+        for (unsigned i = 0; i < SITES; i++)
+            readers_check(io, &run->sites[i], &drill->readers);
         if (second.unsent > 0 || !second.is_standby)
             second.is_quiet = false;
         if (first.is_primary && first.is_quiet && first.backlog == 0 && second.is_quiet &&
-            first.up_to_ms > begun_ms)
-            break;
+            first.up_to_ms > begun_ms) {
+            if (!repeat_replaced(io, drill, &second))
+                break;
+            begun_ms = io_wall_ms(io);
+        }
         if (io_wall_ms(io) > begun_ms + 4 * (uint64_t)PATIENCE_MS)
             run_fail(run, "%s; the pair does not settle: %s; %s", violation, first.problem,
                      second.problem);
         follow_advice(io, drill, second.problem);
     }
+    readers_note_settled(&drill->readers);
     for (unsigned i = 0; i < SITES; i++) {
+        readers_check(io, &run->sites[i], &drill->readers);
         contents_expect(io, &run->sites[i], &drill->contents, UINT64_MAX, violation);
         if (host_call(io, site_ready_host(&run->sites[i]), delete_snapshots, NULL) != OK)
             run_fail(run, "the snapshots of %s cannot be deleted", run->sites[i].name);
@@ -120,6 +150,7 @@ static void jump_clock(struct io *io, struct drill *drill)
     set_clocks(site, errors_s[run_choose(run, 4)] * 1000);
     run_sleep(io, NOTICE_MS);
     contents_change(io, drill->primary, &drill->contents, STEPS / 2);
+    readers_change(io, drill->primary, &drill->readers);
     set_clocks(site, 0);
     run_sleep(io, NOTICE_MS);
     for (unsigned i = 0; i < SITES; i++) {
@@ -148,6 +179,9 @@ static void lose_primary(struct io *io, struct drill *drill)
     run->network.bytes_per_ms = SLOW_BYTES_PER_MS;
     network_set_route(lost, run_choose(run, 3) == 0 ? ROUTE_LOSSY : ROUTE_OPEN);
     contents_change(io, lost, &drill->contents, 1 + run_choose(run, 2 * STEPS));
+    if (readers_choose(&drill->readers, 3) == 0) /* the standby fetches no more settings */
+        network_set_route(site_peer(lost), ROUTE_DOWN);
+    readers_change(io, lost, &drill->readers);
     run_sleep(io, run_choose(run, 1000U << run_choose(run, 5)));
     site_crash(lost);
     network_set_routes(run, ROUTE_DOWN);
@@ -156,6 +190,9 @@ static void lose_primary(struct io *io, struct drill *drill)
     contents_expect(io, drill->primary, &drill->contents, up_to_ms,
                     "a body from before the reported time is lost with the primary");
     restart(io, lost);
+    if (readers_choose(&drill->readers, 2) == 0)
+        readers_change(io, lost, &drill->readers);
+    readers_note_promotion(io, drill->primary, &drill->readers, up_to_ms);
     if (run_choose(run, 2) == 0)
         wipe_former_primary(io, drill);
     settle(io, drill, "the return of the former primary has lost a body");
@@ -185,6 +222,7 @@ static void roll_back(struct io *io, struct drill *drill)
         copy_drive(&site->hosts[i], "/d1", image);
     restart(io, site);
     contents_change(io, drill->primary, &drill->contents, STEPS);
+    readers_change(io, drill->primary, &drill->readers);
     settle(io, drill, "a restart has lost a body");
     site_crash(site);
     log_info("fault: %s returns to its disk images", site->name);
@@ -217,6 +255,8 @@ static void switch_sites(struct io *io, struct drill *drill)
     struct run *run = drill->run;
     network_set_route(drill->primary, ROUTE_DOWN); /* so the settings overtake the objects */
     contents_change(io, drill->primary, &drill->contents, STEPS);
+    readers_change(io, drill->primary, &drill->readers);
+    uint32_t allowed = readers_survey(io, drill->primary, &drill->readers);
     network_set_route(drill->primary, ROUTE_OPEN);
     AUTO(holdings) before = contents_survey(io, drill->primary, &drill->contents);
     for (unsigned tries = 0; pair_post(io, drill->primary, "/site/switch", NULL) != 200; tries++) {
@@ -225,6 +265,8 @@ static void switch_sites(struct io *io, struct drill *drill)
     }
     drill->primary = site_peer(drill->primary);
     settle(io, drill, "a switch has lost a body");
+    if (readers_survey(io, drill->primary, &drill->readers) != allowed)
+        run_fail(run, "the switch has changed who can read");
     AUTO(holdings) after = contents_survey(io, drill->primary, &drill->contents);
     for (unsigned i = 0; i < before->count || i < after->count; i++) {
         const struct holding *a = &before->of[i], *b = &after->of[i];
@@ -258,6 +300,7 @@ static void script_fiber(struct io *io, void *argument)
         restart(io, &run->sites[i]);
     run_sleep(io, 3000); /* a new cluster raises its feature level */
     contents_change(io, drill.primary, &drill.contents, STEPS);
+    readers_begin(io, drill.primary, &drill.readers);
     pair_add(io, run);
     settle(io, &drill, "the first copy lacks a body");
     for (unsigned i = 0; i < SITES; i++) {

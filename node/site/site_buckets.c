@@ -88,7 +88,8 @@ static enum err keep_bucket(struct site_copy *copy, const struct bucket *bucket,
                              : meta_bucket_delete(run->io, run->meta, slice_of_text(bucket->name));
     if (err != ERR_NOT_EMPTY)
         return err;
-    if (!site_copy_may_lose(copy) && !run->record.has_unsent) /* the primary has missed nothing */
+    if (!site_copy_may_lose(copy) &&
+        !site_flags(&run->record).has_unsent) /* the primary has missed nothing */
         return report_conflict(run, item);
     err = ask_adoption(run, bucket, link.id, item->own);
     if (err == ERR_INVALID && item->wanted != NULL)

@@ -3,9 +3,7 @@
 
 #include "meta/lost_found_bucket.h"
 #include "site_links.h"
-#include "site_progress.h"
 #include "site_review.h"
-#include "site_role.h"
 
 enum { ATTEMPTS_MAX = 10, SETTLE_MS_MAX = 3000, OBSTACLE_MS_MAX = 10000, OBSTACLE_POLL_MS = 250 };
 
@@ -26,7 +24,7 @@ enum err site_command(struct io *io, struct site *site, site_command_fn *command
 
 static enum err require_pair(struct site_run *run)
 {
-    if (run->record.role == SITE_NONE || run->record.role == SITE_LEAVING)
+    if (site_role(&run->record) == SITE_NONE || site_role(&run->record) == SITE_LEAVING)
         return site_refuse(run, "this site has no peer; see `shale admin site add`");
     return OK;
 }
@@ -50,9 +48,10 @@ static enum err ask_standby(struct site_run *run)
         peer.role != SITE_STANDBY || peer.epoch != record->epoch)
         return site_refuse(run, "the other site is not this site's standby; see `shale admin site "
                                 "status`");
-    const char *obstacle = site_text(json_object_get(response, "progress"), "obstacle");
-    if (obstacle[0] != '\0')
-        (void)site_refuse(run, "the standby reports a problem: %s", obstacle);
+    struct site_report report;
+    site_report_parse(json_object_get(response, "progress"), &report);
+    if (report.obstacle[0] != '\0')
+        (void)site_refuse(run, "the standby reports a problem: %s", report.obstacle);
     else if (site_flag(response, "has_unsent"))
         (void)site_refuse(run, "the standby has yet to send versions from its time as the primary; "
                                "wait until `shale admin site status` shows none");
@@ -81,18 +80,15 @@ static enum err begin_switch(struct site_run *run, const void *argument)
     (void)argument;
     struct site_record *record = &run->record;
     TRY(require_pair(run));
-    if (record->role == SITE_SWITCHING || record->offer != 0)
+    if (site_role(record) == SITE_SWITCHING || record->phase == PHASE_HANDING_OVER)
         return OK;
-    if (record->role == SITE_STANDBY)
+    if (site_role(record) == SITE_STANDBY)
         return site_refuse(run, "this site is the standby; run the command on the primary");
     if (run->own.is_recovered)
         return site_refuse(run, "this site's metadata was recovered or restored; run `shale admin "
                                 "site promote` on the site that is to be the primary");
     TRY(await_standby(run));
-    record->role = SITE_SWITCHING;
-    record->switch_id = record->token;
-    record->is_settled = false;
-    return site_run_store(run);
+    return site_run_apply(run, ON_SWITCH, NULL);
 }
 
 enum err site_switch(struct io *io, struct site *site, char **out_cause)
@@ -105,15 +101,12 @@ static enum err cancel_switch(struct site_run *run, const void *argument)
     (void)argument;
     struct site_record *record = &run->record;
     TRY(require_pair(run));
-    if (record->role == SITE_STANDBY)
+    if (site_role(record) == SITE_STANDBY)
         return site_refuse(run, "this site is the standby, and the other may already accept "
                                 "writes; switch back there, or see `shale admin site promote`");
-    if (record->role == SITE_PRIMARY)
+    if (site_role(record) == SITE_PRIMARY)
         return OK;
-    record->role = SITE_PRIMARY;
-    record->switch_id = 0;
-    record->is_settled = false;
-    return site_run_store(run);
+    return site_run_apply(run, ON_CANCEL, NULL);
 }
 
 enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause)
@@ -123,9 +116,10 @@ enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause)
 
 /* For the commands that are given when the peer is dead. The task may be waiting for that peer, and
  * clients could not write until its request has timed out. */
-static enum err store_and_settle(struct site_run *run)
+static enum err apply_and_settle(struct site_run *run, enum site_event event,
+                                 const struct site_view *peer)
 {
-    TRY(site_run_store(run));
+    TRY(site_run_apply(run, event, peer));
     uint64_t former_ns =
         io_set_deadline(run->io, io_now_ns(run->io) + SETTLE_MS_MAX * IO_NS_PER_MS);
     (void)site_settle(run); /* the task does the rest */
@@ -137,18 +131,14 @@ static enum err promote(struct site_run *run, const void *argument)
 {
     (void)argument;
     struct site_record *record = &run->record;
-    json_auto_t *row = NULL;
+    struct site_report report;
     TRY(require_pair(run));
-    if (record->role == SITE_SWITCHING && !run->own.is_recovered)
+    if (site_role(record) == SITE_SWITCHING && !run->own.is_recovered)
         return site_refuse(run, "a switch is in progress; run `shale admin site cancel`");
-    if (record->role == SITE_PRIMARY && !run->own.is_recovered)
+    if (site_role(record) == SITE_PRIMARY && !run->own.is_recovered)
         return OK;
-    TRY(site_progress_load(run, &row));
-    uint64_t peer_epoch = site_number(row, "peer_epoch");
-    site_role_take(record, SITE_PRIMARY,
-                   (peer_epoch > record->epoch ? peer_epoch : record->epoch) + 1, &run->own);
-    record->is_forced = true;
-    return store_and_settle(run);
+    TRY(site_report_load(run, &report));
+    return apply_and_settle(run, ON_PROMOTE, &(struct site_view){.epoch = report.peer_epoch});
 }
 
 enum err site_promote(struct io *io, struct site *site, char **out_cause)
@@ -160,17 +150,16 @@ static enum err resume(struct site_run *run, const void *argument)
 {
     (void)argument;
     TRY(require_pair(run));
-    if (run->record.role != SITE_STANDBY)
+    if (site_role(&run->record) != SITE_STANDBY)
         return site_refuse(run, "this site is not the standby; run the command there");
-    if (!run->record.needs_review)
+    if (!site_flags(&run->record).needs_review)
         return site_refuse(run, "no review of users is waiting");
-    json_auto_t *row = NULL;
-    TRY(site_progress_load(run, &row));
-    if (!site_review_is_reported(&run->record, row))
+    struct site_report report;
+    TRY(site_report_load(run, &report));
+    if (run->record.phase == PHASE_STEPPING_DOWN || !site_review_is_reported(&run->record, &report))
         return site_refuse(run,
                            "the users have not been compared yet; see `shale admin site status`");
-    run->record.needs_review = false;
-    return site_run_store(run);
+    return site_run_apply(run, ON_REVIEWED, NULL);
 }
 
 enum err site_resume(struct io *io, struct site *site, char **out_cause)
@@ -194,13 +183,12 @@ static enum err find_remains(struct io *io, struct site_run *run, const struct b
 static enum err leave(struct site_run *run, const void *argument)
 {
     (void)argument;
-    bool has_remains = run->record.role != SITE_NONE;
+    bool has_remains = site_role(&run->record) != SITE_NONE;
     if (!has_remains)
         TRY(site_visit_all(run, find_remains, &has_remains));
-    if (!has_remains || run->record.role == SITE_LEAVING)
+    if (!has_remains || site_role(&run->record) == SITE_LEAVING)
         return OK;
-    site_role_take(&run->record, SITE_LEAVING, run->record.epoch, &run->own);
-    return store_and_settle(run);
+    return apply_and_settle(run, ON_REMOVE, NULL);
 }
 
 enum err site_remove(struct io *io, struct site *site, char **out_cause)
@@ -213,7 +201,7 @@ static enum err discard(struct site_run *run, const void *argument)
 {
     struct bucket bucket;
     struct site_link link;
-    if (run->record.role != SITE_STANDBY || !run->record.is_settled)
+    if (site_role(&run->record) != SITE_STANDBY || !run->record.is_settled)
         return site_refuse(run, "this site is not a standby, or is still becoming one");
     enum err err = meta_bucket_find(run->io, run->meta, *(const struct slice *)argument, &bucket);
     if (err == ERR_NOT_FOUND || (err == OK && bucket_is_lost_found(&bucket)))

@@ -34,7 +34,7 @@ struct site_copy {
 /* Whether this site's settings may be newer than the primary's. */
 static inline bool site_copy_may_lose(const struct site_copy *copy)
 {
-    return copy->follows_recovery || copy->run->record.is_rejoining;
+    return copy->follows_recovery || site_flags(&copy->run->record).is_rejoining;
 }
 
 struct site_item {

@@ -54,12 +54,10 @@ static enum err take_new_incarnation(struct site_run *run)
 enum err site_history_check(struct site_run *run, struct site_view *peer)
 {
     const struct site_view *own = &run->own;
-    uint32_t level = 0;
     /* It may not have noticed yet. With another root, it has, and says itself what follows. */
     peer->is_recovered |= site_role_leads(peer->role) && peer->contacts < own->seen_contacts &&
                           peer->root == run->record.peer_root;
-    TRY(meta_feature_level(run->io, run->meta, &level));
-    if (!level_has(level, FEATURE_SITE_HISTORY))
+    if (!level_has(run->level, FEATURE_SITE_HISTORY))
         return OK;
     bool is_behind = own->contacts < peer->seen_contacts;
     if (is_behind && run->contacts_root == own->root)

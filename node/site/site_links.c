@@ -169,7 +169,7 @@ enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, boo
     struct link_status status;
     assert(run->record.is_settled);
     *out_has_unsent = false;
-    if (!run->record.has_unsent)
+    if (!site_flags(&run->record).has_unsent)
         return OK;
     TRY(site_find_contents(run, bucket, out_has_unsent));
     TRY(site_link_read(run->io, run, bucket, &link, &draft));

@@ -25,7 +25,7 @@ enum err site_link_read(struct io *io, struct site_run *run, const struct bucket
 /* Whether every link is paused, because the other site copies no settings for now. */
 static inline bool site_pauses_links(const struct site_run *run)
 {
-    return run->record.is_forced || run->own.is_recovered;
+    return !site_phase_may_send(run->record.phase, run->own.is_recovered);
 }
 /* Also renews the address and the credentials from the record. ERR_LIMIT: too many links. */
 enum err site_link_write(struct io *io, struct site_run *run, const struct bucket *bucket,

@@ -5,7 +5,6 @@
 #include "gateway/url.h"
 #include "meta/events.h"
 #include "meta/features.h"
-#include "site_role.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -27,9 +26,7 @@ static void reached_deinit(struct reached *reached)
 
 static enum err require_level(struct site_run *run, const char *who)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(run->io, run->meta, &level));
-    if (!level_has(level, FEATURE_REPLICATION))
+    if (!level_has(run->level, FEATURE_REPLICATION))
         return site_refuse(run, "%s is below format version 11; finish its upgrade first", who);
     return OK;
 }
@@ -82,9 +79,12 @@ static enum err reach(struct site_run *run, const char *failure, const char *acc
     return OK;
 }
 
-static enum err store_peer(struct site_run *run, const struct reached *other)
+static enum err store_peer(struct site_run *run, enum site_event event, uint64_t pair_id,
+                           const struct reached *other)
 {
     struct site_record *record = &run->record;
+    if (event != ON_RENEW)
+        *record = (struct site_record){.pair_id = pair_id, .paired_ms = run->own.now_ms};
     AUTO_VALUE(bytes) sealed = {.max = sizeof record->sealed};
     replication_credentials_seal(run->io, run->meta, &other->target, &other->credentials, &sealed);
     memcpy(record->sealed, sealed.data, sealed.bytes);
@@ -93,22 +93,10 @@ static enum err store_peer(struct site_run *run, const struct reached *other)
     memcpy(record->address, other->target.address, sizeof record->address);
     memcpy(record->region, other->target.region, sizeof record->region);
     memcpy(record->peer_cluster, site_text(other->identity, "cluster"), SITE_CLUSTER_CHARS);
-    uint32_t level = 0;
-    TRY(meta_feature_level(run->io, run->meta, &level));
-    record->is_renewing |= record->is_settled && level_has(level, FEATURE_SITE_HISTORY);
-    record->is_settled = false;
     TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_PEER_CA, NULL,
                          other->target.ca));
-    return site_run_store(run);
-}
-
-static void begin_pair(struct site_run *run, enum site_role role, uint64_t pair_id,
-                       const struct reached *other)
-{
-    run->record = (struct site_record){.pair_id = pair_id,
-                                       .paired_ms = run->own.now_ms,
-                                       .peer_root = site_id(other->identity, "root")};
-    site_role_take(&run->record, role, 1, &run->own);
+    return site_run_apply(run, event,
+                          &(struct site_view){.root = site_id(other->identity, "root")});
 }
 
 /* --- the site that is asked --- */
@@ -152,11 +140,11 @@ static enum err check_request(struct site_run *run, const json_t *request)
         return site_refuse(run, "the request is malformed");
     if (site_flag(request, "renews"))
         return is_known && record->pair_id == site_id(request, "pair") &&
-                       record->role != SITE_LEAVING
+                       site_role(record) != SITE_LEAVING
                    ? OK
                    : site_refuse(run, "the other site has left the pair; run `shale admin site "
                                       "remove` here first");
-    if (record->role != SITE_NONE && !(is_known && record->role == SITE_STANDBY))
+    if (site_role(record) != SITE_NONE && !(is_known && site_role(record) == SITE_STANDBY))
         return site_refuse(run, "the other site is already paired; run `shale admin site remove` "
                                 "there first");
     return require_empty(run);
@@ -173,9 +161,8 @@ enum err site_serve_pair(struct site_run *run, const json_t *request, json_t *re
               site_text(request, "access_key"), site_text(request, "secret_key"), &other));
     if (strcmp(site_text(other.identity, "cluster"), site_text(request, "cluster")) != 0)
         return site_refuse(run, "this site's own URL leads to another cluster; correct it");
-    if (!site_flag(request, "renews"))
-        begin_pair(run, SITE_STANDBY, site_id(request, "pair"), &other);
-    return store_peer(run, &other);
+    return store_peer(run, site_flag(request, "renews") ? ON_RENEW : ON_ADD_BY_PEER,
+                      site_id(request, "pair"), &other);
 }
 
 /* --- the site that asks --- */
@@ -186,11 +173,11 @@ static enum err ask_to_pair(struct site_run *run, const struct site_pairing *pai
     struct identity root;
     TRY(meta_identity_root(run->io, run->meta, &root));
     json_auto_t *response = NULL;
-    json_auto_t *request =
-        json_pack("{s:s, s:o, s:b, s:s, s:s*, s:b, s:s, s:s}", "cluster", run->site->cluster,
-                  "pair", site_id_json(pair_id), "renews", run->record.role != SITE_NONE, "url",
-                  pairing->own_url, "ca", pairing->own_ca, "allows_http", pairing->allows_http,
-                  "access_key", root.access_key, "secret_key", root.secret_key);
+    json_auto_t *request = json_pack("{s:s, s:o, s:b, s:s, s:s*, s:b, s:s, s:s}", "cluster",
+                                     run->site->cluster, "pair", site_id_json(pair_id), "renews",
+                                     site_role(&run->record) != SITE_NONE, "url", pairing->own_url,
+                                     "ca", pairing->own_ca, "allows_http", pairing->allows_http,
+                                     "access_key", root.access_key, "secret_key", root.secret_key);
     explicit_bzero(&root, sizeof root);
     if (request == NULL)
         return site_refuse(run, "the root credentials of this site are not UTF-8; change them");
@@ -207,7 +194,7 @@ static enum err add(struct site_run *run, const void *argument)
     AUTO_VALUE(reached) other = {0};
     struct replication_target own = {0};
     TRY(require_level(run, "this site"));
-    if (record->role == SITE_LEAVING)
+    if (site_role(record) == SITE_LEAVING)
         return site_refuse(run, "the former pair is still being removed; try again later");
     TRY(parse_url(run, pairing->peer_url, pairing->peer_ca, pairing->allows_http, &other.target));
     TRY(parse_url(run, pairing->own_url, pairing->own_ca, pairing->allows_http, &own));
@@ -215,16 +202,14 @@ static enum err add(struct site_run *run, const void *argument)
     const char *cluster = site_text(other.identity, "cluster");
     if (strcmp(cluster, run->site->cluster) == 0)
         return site_refuse(run, "the URL leads to this cluster itself; name another one");
-    if (record->role != SITE_NONE && strcmp(cluster, record->peer_cluster) != 0)
+    if (site_role(record) != SITE_NONE && strcmp(cluster, record->peer_cluster) != 0)
         return site_refuse(run, "this site is already paired with another cluster; run `shale "
                                 "admin site remove` first");
     uint64_t pair_id = record->pair_id;
     while (pair_id == 0)
         io_random(run->io, &pair_id, sizeof pair_id);
     TRY(ask_to_pair(run, pairing, pair_id, &other));
-    if (record->role == SITE_NONE)
-        begin_pair(run, SITE_PRIMARY, pair_id, &other);
-    return store_peer(run, &other);
+    return store_peer(run, record->phase == PHASE_UNPAIRED ? ON_ADD : ON_RENEW, pair_id, &other);
 }
 
 enum err site_add(struct io *io, struct site *site, const struct site_pairing *pairing,

@@ -41,7 +41,7 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
         site_set_number(item, "floor_ms", bucket->created_ms - REPLICATION_TOLERANCE_MS);
     if (link.state == LINK_ACTIVE)
         TRY(describe_link(io, run, bucket, draft, link, item));
-    if (run->record.role == SITE_SWITCHING && site_flag(item, "drained"))
+    if (site_role(&run->record) == SITE_SWITCHING && site_flag(item, "drained"))
         TRY(site_schedules_describe(io, run, bucket, item));
     if (site_number(item, "floor_ms") > io_wall_ms(io)) {
         site_set_number(item, "floor_ms", 0);
@@ -112,7 +112,7 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
 static enum err add_pages(struct site_run *run, bool is_own, struct site_progress *out_progress)
 {
     struct site_progress progress = {.up_to_ms = UINT64_MAX, .is_drained = true};
-    const char *from = is_own && run->record.role == SITE_STANDBY ? "standby" : "primary";
+    const char *from = is_own && site_role(&run->record) == SITE_STANDBY ? "standby" : "primary";
     AUTO_STRING after = mem_format("%s", "");
     do {
         json_auto_t *request = json_pack("{s:s}", "after", after);
@@ -146,32 +146,4 @@ enum err site_progress_of_primary(struct site_run *run, struct site_progress *ou
 enum err site_progress_of_own(struct site_run *run, struct site_progress *out_progress)
 {
     return add_pages(run, true, out_progress);
-}
-
-enum err site_progress_load(struct site_run *run, json_t **out_row)
-{
-    TRY(site_row_load(run, SITE_ROW_PROGRESS, out_row));
-    if (site_id(*out_row, "incarnation") != run->own.incarnation ||
-        site_number(*out_row, "checked_ms") > io_wall_ms(run->io) + REPLICATION_TOLERANCE_MS)
-        site_set_number(*out_row, "up_to_ms", 0);
-    return OK;
-}
-
-/* The first value allows for a jump of the peer's clock, and the second for the differences between
- * the hosts of this site. */
-void site_progress_translate(json_t *row, const struct site_view *own, const struct site_view *peer)
-{
-    uint64_t up_to_ms = site_number(row, "up_to_ms"), noted_ms = site_number(row, "peer_up_to_ms");
-    up_to_ms = up_to_ms != 0 && up_to_ms + peer->now_ms > own->now_ms
-                   ? up_to_ms + peer->now_ms - own->now_ms
-                   : 0;
-    site_set_number(row, "up_to_ms", up_to_ms < noted_ms ? up_to_ms : noted_ms);
-}
-
-bool site_peer_may_write(const struct site_record *record, const json_t *row)
-{
-    bool has_stepped_down =
-        strcmp(site_text(row, "peer_role"), site_role_name(SITE_STANDBY)) == 0 &&
-        site_number(row, "peer_epoch") == record->epoch && site_flag(row, "peer_settled");
-    return record->is_forced && !has_stepped_down;
 }

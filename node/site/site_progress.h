@@ -18,11 +18,3 @@ enum err site_progress_of_primary(struct site_run *run, struct site_progress *ou
 enum err site_progress_of_own(struct site_run *run, struct site_progress *out_progress);
 /* The operation of the primary. */
 enum err site_serve_progress(struct site_run *run, const json_t *request, json_t *response);
-
-/* SITE_ROW_PROGRESS, without a time that a recovery or a jump of the clock has withdrawn. */
-enum err site_progress_load(struct site_run *run, json_t **out_row);
-/* Express its time by the clock of the peer. */
-void site_progress_translate(json_t *row, const struct site_view *own,
-                             const struct site_view *peer);
-/* Whether the other site may still accept writes after a forced promotion, given that row. */
-bool site_peer_may_write(const struct site_record *record, const json_t *row);

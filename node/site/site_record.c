@@ -10,30 +10,20 @@
 enum { RECORD_VERSION = 1 };
 #define EPOCH_MAX (UINT64_C(1) << 53)
 
-const char *site_role_name(enum site_role role)
-{
-    static const char *const names[] = {[SITE_NONE] = "none",
-                                        [SITE_PRIMARY] = "primary",
-                                        [SITE_SWITCHING] = "switching",
-                                        [SITE_STANDBY] = "standby",
-                                        [SITE_LEAVING] = "leaving"};
-    return names[role];
-}
-
-static void walk_record(struct codec *codec, struct site_record *record)
+static void walk_record(struct codec *codec, struct site_record *record, struct site_flags *flags)
 {
     codec_version(codec, RECORD_VERSION);
-    CODEC_NUMBER(codec, record->role, SITE_LEAVING);
+    CODEC_NUMBER(codec, flags->role, SITE_LEAVING);
     uint64_t *numbers[] = {&record->epoch,     &record->pair_id,        &record->paired_ms,
                            &record->since_ms,  &record->switch_id,      &record->offer,
                            &record->peer_root, &record->copied_version, &record->reviewed_root};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_u64(codec, numbers[i]);
     CODEC_FLAGS(codec, &record->is_settled, &record->is_renewing);
-    CODEC_NUMBER(codec, record->needs_snapshots, 1);
-    CODEC_NUMBER(codec, record->is_rejoining, 1);
-    CODEC_NUMBER(codec, record->has_unsent, 1);
-    CODEC_NUMBER(codec, record->needs_review, 1);
+    CODEC_NUMBER(codec, flags->needs_snapshots, 1);
+    CODEC_NUMBER(codec, flags->is_rejoining, 1);
+    CODEC_NUMBER(codec, flags->has_unsent, 1);
+    CODEC_NUMBER(codec, flags->needs_review, 1);
     codec_text(codec, record->peer_cluster, sizeof record->peer_cluster);
     CODEC_NUMBER(codec, record->https, 1);
     codec_text(codec, record->address, sizeof record->address);
@@ -42,21 +32,29 @@ static void walk_record(struct codec *codec, struct site_record *record)
     codec_raw(codec, record->sealed, record->sealed_bytes);
 }
 
+struct site_fence site_record_fence(const struct site_record *record)
+{
+    struct site_flags flags = site_flags(record);
+    struct site_fence fence = {.token = record->token,
+                               .is_closed = !site_phase_may_write(record->phase),
+                               .has_old_users = flags.has_old_users,
+                               .is_forced = flags.is_forced,
+                               .root = record->own_root};
+    AUTO_STRING url = site_record_url(record);
+    if (flags.role == SITE_STANDBY)
+        (void)snprintf(fence.primary, sizeof fence.primary, "%s", url); /* it fits */
+    return fence;
+}
+
 void site_record_encode(struct bytes *out, const struct site_record *record)
 {
     struct site_record copy = *record;
-    struct site_fence fence = {.token = record->token,
-                               .is_closed =
-                                   record->role == SITE_STANDBY || record->role == SITE_SWITCHING,
-                               .has_old_users = record->has_old_users,
-                               .is_forced = record->is_forced,
-                               .root = record->own_root};
-    AUTO_STRING url = site_record_url(record);
-    if (record->role == SITE_STANDBY)
-        (void)snprintf(fence.primary, sizeof fence.primary, "%s", url); /* it fits */
+    struct site_fence fence = site_record_fence(record);
+    struct site_flags flags = site_flags(record);
+    assert(flags.has_offer == (record->offer != 0));
     struct codec codec = codec_writer(out);
     codec_site_fence(&codec, &fence);
-    walk_record(&codec, &copy);
+    walk_record(&codec, &copy, &flags);
 }
 
 enum err site_record_decode(struct slice value, struct site_record *out_record)
@@ -65,13 +63,14 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
     struct site_record record = {0};
     struct codec codec = codec_reader(value);
     codec_site_fence(&codec, &fence);
-    walk_record(&codec, &record);
-    if (record.role == SITE_NONE || fence.token == 0)
+    struct site_flags flags = {.is_forced = fence.is_forced, .has_old_users = fence.has_old_users};
+    walk_record(&codec, &record, &flags);
+    flags.has_offer = record.offer != 0;
+    record.phase = site_phase_of_flags(flags);
+    if (record.phase == PHASE_UNPAIRED || record.phase == PHASE_COUNT || fence.token == 0)
         codec_fail(&codec);
     TRY(codec_finish(&codec, "site record"));
     record.token = fence.token;
-    record.is_forced = fence.is_forced;
-    record.has_old_users = fence.has_old_users;
     record.own_root = fence.root;
     *out_record = record;
     return OK;
@@ -98,6 +97,21 @@ struct replication_target site_record_target(const struct site_record *record)
 
 /* --- views --- */
 
+void site_view_update(struct site_view *view, const struct site_record *record)
+{
+    struct site_flags flags = site_flags(record);
+    view->role = flags.role;
+    view->epoch = record->epoch;
+    view->since_ms = record->since_ms;
+    view->switch_id = record->switch_id;
+    view->offer = record->offer;
+    view->is_settled = record->is_settled;
+    view->is_forced = flags.is_forced;
+    view->reviewed_root = record->reviewed_root;
+    view->needs_review = flags.needs_review;
+    view->is_recovered = site_role_leads(flags.role) && record->own_root != view->root;
+}
+
 json_t *site_view_json(const struct site_view *view)
 {
     json_t *json =
@@ -121,7 +135,8 @@ json_t *site_view_json(const struct site_view *view)
 
 enum err site_view_parse(const json_t *json, struct site_view *out_view)
 {
-    struct site_view view = {.epoch = site_number(json, "epoch"),
+    struct site_view view = {.role = site_role_parse(site_text(json, "role")),
+                             .epoch = site_number(json, "epoch"),
                              .since_ms = site_number(json, "since_ms"),
                              .contacts = site_number(json, "contacts"),
                              .seen_contacts = site_number(json, "seen_contacts"),
@@ -137,10 +152,6 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .now_ms = site_number(json, "now_ms"),
                              .version = site_id(json, "version"),
                              .drained = site_id(json, "drained")};
-    for (enum site_role role = SITE_PRIMARY; role <= SITE_STANDBY; role++) {
-        if (strcmp(site_text(json, "role"), site_role_name(role)) == 0)
-            view.role = role;
-    }
     if (view.role == SITE_NONE || view.epoch == 0 || view.epoch > EPOCH_MAX ||
         view.seen_contacts > EPOCH_MAX || view.incarnation == 0 ||
         view.now_ms <= REPLICATION_TOLERANCE_MS)

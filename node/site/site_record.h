@@ -3,32 +3,20 @@
 #pragma once
 #include "gateway/replication_target.h"
 #include "meta/site_fence.h"
+#include "site_phase.h"
 
 #include <jansson.h>
 
 enum { SITE_CLUSTER_CHARS = 32 };
 #define SITE_VERSION_UNKNOWN UINT64_MAX
 
-/* The numbers are stored. */
-enum site_role {
-    SITE_NONE = 0,
-    SITE_PRIMARY = 1,
-    SITE_SWITCHING = 2, /* still the primary, but read-only until it hands over */
-    SITE_STANDBY = 3,
-    SITE_LEAVING = 4, /* writable; its links are being removed */
-};
-const char *site_role_name(enum site_role role);
-
-static inline bool site_role_leads(enum site_role role)
-{
-    return role == SITE_PRIMARY || role == SITE_SWITCHING;
-}
-
+/* Only site_role_apply changes the fields from `phase` to `is_renewing`. */
 struct site_record {
     uint64_t token; /* of the fence; changes whenever the record does */
-    enum site_role role;
-    uint64_t epoch;
     uint64_t pair_id, paired_ms;
+
+    enum site_phase phase;
+    uint64_t epoch;
     uint64_t since_ms;  /* when it became the primary or the standby; only rises */
     uint64_t switch_id; /* of SITE_SWITCHING; random */
     uint64_t offer;     /* after handing over: the peer's incarnation that may take over */
@@ -39,12 +27,6 @@ struct site_record {
     uint64_t reviewed_root; /* the peer's, when the last review began */
     bool is_settled;        /* the buckets agree with this record */
     bool is_renewing;       /* only the peer's address or credentials have changed since they did */
-    bool is_forced;         /* promoted; nothing is exchanged until the peer is ready for it */
-    bool has_old_users;     /* as in struct site_fence */
-    bool needs_snapshots;   /* it has stepped down, and has not yet saved its state */
-    bool is_rejoining;      /* it has stepped down, and has not yet copied the new settings */
-    bool has_unsent;        /* it has stepped down, and is not yet known to have sent everything */
-    bool needs_review; /* the promoted peer may have users that were removed here (site_review.h) */
 
     char peer_cluster[SITE_CLUSTER_CHARS + 1];
     bool https;
@@ -53,6 +35,18 @@ struct site_record {
     uint8_t sealed[REPLICATION_SEALED_BYTES_MAX]; /* the peer's root credentials */
 };
 
+static inline struct site_flags site_flags(const struct site_record *record)
+{
+    return site_phase_flags(record->phase);
+}
+
+static inline enum site_role site_role(const struct site_record *record)
+{
+    return site_flags(record).role;
+}
+
+/* What the root and the gateways enforce in its phase. */
+struct site_fence site_record_fence(const struct site_record *record);
 void site_record_encode(struct bytes *out, const struct site_record *record);
 /* Safe on any bytes. ERR_CORRUPT, ERR_UNSUPPORTED. */
 enum err site_record_decode(struct slice value, struct site_record *out_record);
@@ -75,6 +69,8 @@ struct site_view {
     uint64_t drained;     /* of a standby: the switch of which it has everything, or 0 */
     uint64_t contacts, seen_contacts; /* site_history.h; 0 below FEATURE_SITE_HISTORY */
 };
+/* Fill in what follows from the record and from view->root. */
+void site_view_update(struct site_view *view, const struct site_record *record);
 json_t *site_view_json(const struct site_view *view);
 /* Safe on any document. ERR_INVALID. */
 enum err site_view_parse(const json_t *json, struct site_view *out_view);

@@ -20,7 +20,7 @@ static enum err find_lacking(struct io *io, struct site_run *run, const struct b
     return OK;
 }
 
-static void report(struct site_run *run, const struct site_copy *copy)
+static void list_differences(struct site_run *run, const struct site_copy *copy)
 {
     site_problem(
         run, "the primary may grant access that the standby has withdrawn, so nothing is "
@@ -38,28 +38,28 @@ static uint64_t review_id(const struct site_record *record)
     return record->epoch ^ record->reviewed_root;
 }
 
-bool site_review_is_reported(const struct site_record *record, const json_t *progress)
+bool site_review_is_reported(const struct site_record *record, const struct site_report *report)
 {
-    return site_id(progress, "review") == review_id(record);
+    return report->review == review_id(record);
 }
 
-enum err site_review(struct site_run *run, const struct site_view *peer, json_t *progress)
+enum err site_review(struct site_run *run, const struct site_view *peer, struct site_report *report)
 {
     struct site_record *record = &run->record;
-    assert(record->needs_review && record->is_settled);
+    assert(site_flags(record).needs_review && record->is_settled);
     json_auto_t *wider = json_array();
     struct site_copy copy = {.run = run,
                              .follows_recovery = record->peer_root != peer->root,
                              .wider = wider,
-                             .logs_wider = !site_review_is_reported(record, progress)};
+                             .logs_wider = !site_review_is_reported(record, report)};
     struct search search = {.copy = &copy};
     /* If the primary has missed nothing, every difference is its own change. */
     if (peer->is_forced && (copy.follows_recovery || record->copied_version != run->own.version))
         TRY(site_compare_access(&copy));
     enum err err = copy.wider_count > 0 ? site_visit_all(run, find_lacking, &search) : OK;
     if (search.has_found) {
-        report(run, &copy);
-        site_set(progress, "review", site_id_json(review_id(record)));
+        list_differences(run, &copy);
+        report->review = review_id(record);
         return OK;
     }
     if (err == ERR_WOULD_BLOCK) {
@@ -68,6 +68,5 @@ enum err site_review(struct site_run *run, const struct site_view *peer, json_t 
         return OK;
     }
     TRY(err);
-    record->needs_review = false;
-    return site_run_store(run);
+    return site_run_apply(run, ON_REVIEWED, NULL);
 }

@@ -6,8 +6,9 @@
 #pragma once
 #include "site_run.h"
 
-/* At a settled standby whose record needs a review: clear that flag, or report why it stays.
- * `progress` is SITE_ROW_PROGRESS, which the caller stores together with the problems. */
-enum err site_review(struct site_run *run, const struct site_view *peer, json_t *progress);
+/* At a settled standby whose phase needs a review: end it, or report why it stays.
+ * The caller stores `report` together with the problems. */
+enum err site_review(struct site_run *run, const struct site_view *peer,
+                     struct site_report *report);
 /* Whether status has shown the differences that the present review has found. */
-bool site_review_is_reported(const struct site_record *record, const json_t *progress);
+bool site_review_is_reported(const struct site_record *record, const struct site_report *report);

@@ -1,18 +1,9 @@
 /* See site_role.h. */
 #include "site_role.h"
 
-void site_role_take(struct site_record *record, enum site_role role, uint64_t epoch,
-                    const struct site_view *own)
-{
-    record->role = role;
-    record->epoch = epoch;
-    record->since_ms = own->now_ms > record->since_ms ? own->now_ms : record->since_ms + 1;
-    record->own_root = own->root;
-    record->switch_id = record->offer = 0;
-    record->is_settled = record->is_forced = false;
-    record->needs_snapshots = record->is_rejoining = record->has_unsent = false;
-    record->needs_review = record->has_old_users = false;
-}
+#include "meta/features.h"
+
+/* --- the meaning of a contact --- */
 
 /* Two promotions without contact can choose the same epoch. The later one holds. */
 static bool is_superseded(const struct site_record *record, const struct site_contact *contact)
@@ -26,77 +17,160 @@ static bool is_superseded(const struct site_record *record, const struct site_co
                                                : !contact->wins_ties);
 }
 
-static void begin_review(struct site_record *record, const struct site_view *peer)
-{
-    record->needs_review = true;
-    record->reviewed_root = peer->root;
-}
-
-static bool react_as_primary(struct site_record *record, const struct site_contact *contact)
+static enum site_event event_at_primary(const struct site_record *record,
+                                        const struct site_contact *contact)
 {
     const struct site_view *peer = &contact->peer;
-    if (is_superseded(record, contact)) {
-        site_role_take(record, SITE_STANDBY, peer->epoch, &contact->own);
-        record->needs_snapshots = record->is_rejoining = record->has_unsent = true;
-        record->has_old_users = true;
-        begin_review(record, peer);
-        record->copied_version =
-            contact->own.is_recovered ? SITE_VERSION_UNKNOWN : contact->copied_version;
-        return true;
-    }
+    if (is_superseded(record, contact))
+        return ON_SUPERSEDED;
     if (peer->role != SITE_STANDBY || peer->epoch != record->epoch)
-        return false;
+        return ON_NOTHING;
     /* A restored site can be promoted to the standby's epoch, of which the standby may not know. */
     bool has_reviewed = !peer->needs_review && peer->reviewed_root == contact->own.root;
-    if (record->is_forced && peer->is_settled && has_reviewed) {
-        record->is_forced = record->is_settled = false;
-        return true;
-    }
-    if (record->role != SITE_SWITCHING || !record->is_settled || contact->own.is_recovered ||
-        peer->drained != record->switch_id)
-        return false;
-    site_role_take(record, SITE_STANDBY, record->epoch + 1, &contact->own);
-    record->offer = peer->incarnation;
-    record->peer_root = peer->root; /* it has everything, whatever recoveries it has had */
-    return true;
+    if (site_flags(record).is_forced && peer->is_settled && has_reviewed)
+        return ON_PROMOTION_CONFIRMED;
+    bool is_waiting =
+        record->phase == PHASE_SWITCHING && record->is_settled && !contact->own.is_recovered;
+    return is_waiting && peer->drained == record->switch_id ? ON_PEER_DRAINED : ON_NOTHING;
 }
 
-static bool react_as_standby(struct site_record *record, const struct site_contact *contact)
+static enum site_event event_at_standby(const struct site_record *record,
+                                        const struct site_contact *contact)
 {
     const struct site_view *peer = &contact->peer;
+    bool is_later = peer->epoch > record->epoch, is_earlier = peer->epoch < record->epoch;
+    bool hands_over = record->phase == PHASE_HANDING_OVER;
     if (site_role_leads(peer->role)) {
-        bool ends_handover = record->offer != 0 && peer->is_settled;
-        bool is_promoted = peer->is_forced && !peer->is_recovered &&
-                           (peer->epoch > record->epoch || peer->root != record->reviewed_root);
-        if (peer->epoch < record->epoch ||
-            (peer->epoch == record->epoch && !ends_handover && !is_promoted))
-            return false;
-        if (is_promoted)
-            begin_review(record, peer);
-        record->epoch = peer->epoch;
-        record->offer = 0;
-        return true;
+        if (is_earlier)
+            return ON_NOTHING;
+        if (peer->is_forced && !peer->is_recovered &&
+            (is_later || peer->root != record->reviewed_root))
+            return ON_PEER_PROMOTED;
+        return is_later || (hands_over && peer->is_settled) ? ON_PEER_LEADS : ON_NOTHING;
     }
     if (!contact->is_response)
-        return false;
-    if (peer->epoch > record->epoch && peer->offer == contact->own.incarnation) {
-        site_role_take(record, SITE_PRIMARY, peer->epoch, &contact->own);
-        return true;
-    }
-    /* The peer has been recovered, so it can never accept the offer. The switch starts again. */
-    uint64_t offer = record->offer;
-    if (offer == 0 || peer->epoch >= record->epoch || peer->incarnation == offer)
-        return false;
-    uint64_t own_root = record->own_root;
-    site_role_take(record, SITE_SWITCHING, record->epoch + 1, &contact->own);
-    record->own_root = own_root;
-    record->switch_id = record->token;
-    return true;
+        return ON_NOTHING;
+    if (is_later && peer->offer == contact->own.incarnation)
+        return ON_OFFER;
+    return hands_over && is_earlier && peer->incarnation != record->offer ? ON_OFFER_LAPSED
+                                                                          : ON_NOTHING;
 }
 
-bool site_role_react(struct site_record *record, const struct site_contact *contact)
+enum site_event site_role_event(const struct site_record *record,
+                                const struct site_contact *contact)
 {
-    if (site_role_leads(record->role))
-        return react_as_primary(record, contact);
-    return record->role == SITE_STANDBY && react_as_standby(record, contact);
+    if (site_role_leads(site_role(record)))
+        return event_at_primary(record, contact);
+    return site_role(record) == SITE_STANDBY ? event_at_standby(record, contact) : ON_NOTHING;
+}
+
+bool site_role_follows(const struct site_record *record, const struct site_view *peer)
+{
+    return site_role(record) == SITE_STANDBY && record->is_settled && site_role_leads(peer->role) &&
+           !peer->is_recovered && peer->epoch == record->epoch;
+}
+
+/* --- the effects of an event --- */
+
+static void unsettle(struct site_record *record)
+{
+    record->is_settled = record->is_renewing = false;
+}
+
+static void begin_epoch(struct site_record *record, uint64_t epoch, const struct site_view *own)
+{
+    record->epoch = epoch;
+    record->since_ms = own->now_ms > record->since_ms ? own->now_ms : record->since_ms + 1;
+    unsettle(record);
+}
+
+static void take_role(struct site_record *record, uint64_t epoch, const struct site_view *own)
+{
+    begin_epoch(record, epoch, own);
+    record->own_root = own->root;
+}
+
+static void take_effect(struct site_record *record, enum site_event event,
+                        const struct site_contact *contact)
+{
+    const struct site_view *own = &contact->own, *peer = &contact->peer;
+    switch (event) {
+    case ON_ADD:
+    case ON_ADD_BY_PEER:
+        take_role(record, 1, own);
+        record->peer_root = peer->root;
+        break;
+    case ON_RENEW:
+        record->is_renewing |=
+            record->is_settled && level_has(contact->level, FEATURE_SITE_HISTORY);
+        record->is_settled = false;
+        break;
+    case ON_SWITCH:
+    case ON_CANCEL:
+    case ON_PROMOTION_CONFIRMED:
+        unsettle(record);
+        break;
+    case ON_PROMOTE:
+        take_role(record, (peer->epoch > record->epoch ? peer->epoch : record->epoch) + 1, own);
+        break;
+    case ON_REMOVE:
+        take_role(record, record->epoch, own);
+        break;
+    case ON_SETTLED:
+        record->is_settled = true;
+        record->is_renewing = false;
+        break;
+    case ON_RECOVERED: /* a primary counts as recovered until it takes a role again */
+        record->own_root = site_role_leads(site_role(record)) ? record->own_root : own->root;
+        unsettle(record);
+        break;
+    case ON_ALL_COPIED:
+        record->peer_root = peer->root;
+        break;
+    case ON_SUPERSEDED:
+        take_role(record, peer->epoch, own);
+        record->reviewed_root = peer->root;
+        record->copied_version = own->is_recovered ? SITE_VERSION_UNKNOWN : contact->copied_version;
+        break;
+    case ON_PEER_DRAINED:
+        take_role(record, record->epoch + 1, own);
+        record->offer = peer->incarnation;
+        record->peer_root = peer->root; /* it has everything, whatever recoveries it has had */
+        break;
+    case ON_PEER_PROMOTED:
+        record->reviewed_root = peer->root;
+        record->epoch = peer->epoch;
+        break;
+    case ON_PEER_LEADS:
+        record->epoch = peer->epoch;
+        break;
+    case ON_OFFER:
+        take_role(record, peer->epoch, own);
+        break;
+    case ON_OFFER_LAPSED:
+        begin_epoch(record, record->epoch + 1, own);
+        break;
+    case ON_NOTHING:
+    case ON_REVIEWED:
+    case ON_USERS_COPIED:
+    case ON_ALL_SENT:
+        break;
+    }
+}
+
+void site_role_apply(struct site_record *record, enum site_event event,
+                     const struct site_contact *contact)
+{
+    uint64_t former_epoch = record->epoch;
+    enum site_role former_role = site_role(record);
+    record->phase = site_phase_next(record->phase, event);
+    assert(record->phase != PHASE_COUNT);
+    take_effect(record, event, contact);
+    if (site_role(record) != former_role)
+        record->switch_id = site_role(record) == SITE_SWITCHING ? record->token : 0;
+    if (record->phase != PHASE_HANDING_OVER)
+        record->offer = 0;
+    assert(record->epoch >= former_epoch);
+    assert(site_role(record) == former_role || !record->is_settled ||
+           record->phase == PHASE_UNPAIRED);
 }

@@ -3,6 +3,7 @@
 
 #include "base/encode.h"
 #include "base/log.h"
+#include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 #include "runtime/fan_out.h"
 #include "site_history.h"
@@ -22,7 +23,6 @@ void site_run_free(struct site_run *run)
     meta_client_free(run->meta);
     replication_credentials_deinit(&run->credentials);
     site_peer_free(run->peer);
-    json_decref(run->problems);
     mem_free(run->cause);
     mem_free(run);
 }
@@ -40,17 +40,7 @@ static enum err read_row(struct site_run *run, enum site_row row, struct bytes *
 static void adopt_record(struct site_run *run)
 {
     const struct site_record *record = &run->record;
-    struct site_view *own = &run->own;
-    own->role = record->role;
-    own->epoch = record->epoch;
-    own->since_ms = record->since_ms;
-    own->switch_id = record->switch_id;
-    own->offer = record->offer;
-    own->is_settled = record->is_settled;
-    own->is_forced = record->is_forced;
-    own->reviewed_root = record->reviewed_root;
-    own->needs_review = record->needs_review;
-    own->is_recovered = site_role_leads(record->role) && record->own_root != own->root;
+    site_view_update(&run->own, record);
     meta_client_free(run->meta);
     run->meta = meta_client_with_token(run->site->options.meta, record->token);
 }
@@ -82,7 +72,7 @@ enum err site_run_new(struct io *io, struct site *site, struct site_run **out_ru
     AUTO(site_run) run = mem_new(struct site_run);
     run->io = io;
     run->site = site;
-    run->problems = json_array();
+    TRY(meta_feature_level(io, site->options.meta, &run->level));
     TRY(read_row(run, SITE_ROW_FENCE, &run->stored));
     if (run->stored.bytes > 0) {
         TRY(site_record_decode(bytes_slice(&run->stored), &run->record));
@@ -105,36 +95,57 @@ enum err site_run_store(struct site_run *run)
     struct slice expected = bytes_slice(&run->stored);
     enum site_role former_role = run->own.role;
     bool was_settled = run->own.is_settled;
-    record->is_renewing &= !record->is_settled && record->role == former_role &&
-                           record->is_forced == run->own.is_forced;
     io_random(run->io, &record->token, sizeof record->token);
     record->token |= 1;
-    if (record->role != SITE_NONE)
+    if (site_role(record) != SITE_NONE)
         site_record_encode(&value, record);
     TRY(meta_setting_put(run->io, run->site->options.meta, SETTING_SITE, SITE_ROW_FENCE, &expected,
                          bytes_slice(&value)));
-    if (record->role != run->own.role || record->epoch != run->own.epoch)
-        log_info("site: the role has changed role=%s epoch=%" PRIu64 " peer=%s",
-                 site_role_name(record->role), record->epoch, record->address);
     bytes_clear(&run->stored);
     bytes_append(&run->stored, bytes_slice(&value));
     adopt_record(run);
-    if (!record->is_settled && (run->record.role != former_role || was_settled))
+    if (!record->is_settled && (site_role(&run->record) != former_role || was_settled))
         task_wake(run->io, &SITE_TASK, run->site);
     return OK;
 }
 
+static enum err apply(struct site_run *run, enum site_event event,
+                      const struct site_contact *contact)
+{
+    struct site_record *record = &run->record;
+    enum site_phase former = record->phase;
+    site_role_apply(record, event, contact);
+    TRY(site_run_store(run));
+    bool has_new_role =
+        site_role(record) != contact->own.role || record->epoch != contact->own.epoch;
+    if (has_new_role || record->phase != former)
+        log_info("site: the %s has changed role=%s epoch=%" PRIu64 " peer=%s phase=%s",
+                 has_new_role ? "role" : "phase", site_role_name(site_role(record)), record->epoch,
+                 record->address, site_phase_name(record->phase));
+    return OK;
+}
+
+enum err site_run_apply(struct site_run *run, enum site_event event, const struct site_view *peer)
+{
+    struct site_contact contact = {.own = run->own, .level = run->level};
+    if (peer != NULL)
+        contact.peer = *peer;
+    return apply(run, event, &contact);
+}
+
 enum err site_run_react(struct site_run *run, const struct site_view *peer, bool is_response)
 {
-    json_auto_t *progress = NULL;
-    TRY(site_row_load(run, SITE_ROW_PROGRESS, &progress));
+    struct site_report report;
+    TRY(site_report_load(run, &report));
     struct site_contact contact = {.own = run->own,
                                    .peer = *peer,
-                                   .copied_version = site_id(progress, "copied_version"),
+                                   .copied_version = report.lag.copied_version,
                                    .is_response = is_response,
                                    .wins_ties =
-                                       strcmp(run->site->cluster, run->record.peer_cluster) > 0};
-    return site_role_react(&run->record, &contact) ? site_run_store(run) : OK;
+                                       strcmp(run->site->cluster, run->record.peer_cluster) > 0,
+                                   .level = run->level};
+    enum site_event event = site_role_event(&run->record, &contact);
+    return event != ON_NOTHING ? apply(run, event, &contact) : OK;
 }
 
 /* --- messages --- */
@@ -158,8 +169,7 @@ void site_problem(struct site_run *run, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments); /* a long one is cut */
     va_end(arguments);
-    if (run->problem_count++ < SITE_PROBLEMS_MAX)
-        (void)json_array_append_new(run->problems, site_message_json(text, sizeof text));
+    site_problems_add(&run->problems, text);
 }
 
 char *site_take_cause(struct site_run *run, enum err err)
@@ -219,6 +229,17 @@ enum err site_row_store(struct site_run *run, enum site_row row, json_t *object,
         ;
     AUTO_STRING text = json_dumps(object, JSON_COMPACT);
     return meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of_text(text));
+}
+
+enum err site_report_load(struct site_run *run, struct site_report *out_report)
+{
+    json_auto_t *row = NULL;
+    TRY(site_row_load(run, SITE_ROW_PROGRESS, &row));
+    site_report_parse(row, out_report);
+    if (out_report->incarnation != run->own.incarnation ||
+        out_report->checked_ms > io_wall_ms(run->io) + REPLICATION_TOLERANCE_MS)
+        out_report->lag.up_to_ms = 0;
+    return OK;
 }
 
 /* --- buckets --- */

@@ -8,8 +8,9 @@
 #include "site.h"
 #include "site_json.h"
 #include "site_peer.h"
+#include "site_report.h"
 
-enum { SITE_PROBLEMS_MAX = 8, SITE_PROBLEM_BYTES_MAX = 360, SITE_BUCKET_PAGE = 100 };
+enum { SITE_BUCKET_PAGE = 100 };
 
 struct site {
     struct site_options options;
@@ -27,17 +28,17 @@ extern const struct task_type SITE_TASK;
 struct site_run {
     struct io *io;
     struct site *site;
-    struct site_record record; /* its role is SITE_NONE in a cluster that is not paired */
+    struct site_record record; /* zero in a cluster that is not paired */
     struct bytes stored;
     struct meta_client *meta; /* with the record's token, so it fails once that has changed */
     struct site_view own;
+    uint32_t level;         /* of features */
     uint64_t recoveries;    /* for replication_peer_of */
     uint64_t contacts_root; /* own.root when own.contacts was stored */
     struct bytes peer_ca;
     struct replication_credentials credentials; /* empty: the key that sealed them is lost */
     struct site_peer *peer;                     /* from the first call on */
-    json_t *problems;                           /* the first SITE_PROBLEMS_MAX texts */
-    uint32_t problem_count;
+    struct site_problems problems;
     char *cause; /* of ERR_INVALID or ERR_IO, or NULL */
 };
 void site_run_free(struct site_run *run);
@@ -48,7 +49,9 @@ enum err site_is_paired(struct io *io, struct site *site, bool *out_paired);
 enum err site_run_new(struct io *io, struct site *site, struct site_run **out_run);
 /* Store run->record with a new token; SITE_NONE removes it. ERR_PRECONDITION: it has changed. */
 enum err site_run_store(struct site_run *run);
-/* Apply site_role_react, and store the result. */
+/* site_role_apply, and then site_run_store. `peer` is NULL if the event needs none. */
+enum err site_run_apply(struct site_run *run, enum site_event event, const struct site_view *peer);
+/* The same for the event that a contact means, if any. */
 enum err site_run_react(struct site_run *run, const struct site_view *peer, bool is_response);
 
 /* Set run->cause. Returns ERR_INVALID. */
@@ -69,6 +72,8 @@ enum err site_call(struct site_run *run, const char *operation, json_t *request,
 enum err site_row_load(struct site_run *run, enum site_row row, json_t **out_object);
 /* Drops elements of the array `list` from the end until the object fits. */
 enum err site_row_store(struct site_run *run, enum site_row row, json_t *object, const char *list);
+/* SITE_ROW_PROGRESS, without a time that a recovery or a jump of the clock has withdrawn. */
+enum err site_report_load(struct site_run *run, struct site_report *out_report);
 
 typedef enum err site_bucket_fn(struct io *io, struct site_run *run, const struct bucket *bucket,
                                 void *context);

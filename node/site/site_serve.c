@@ -11,17 +11,17 @@ enum { TIMEOUT_MS = 20000, MESSAGE_BYTES_MAX = 800, ERROR_BYTES_MAX = 8192 };
 static enum err serve_hello(struct site_run *run, const json_t *request, json_t *response)
 {
     struct site_view peer;
-    json_t *progress = NULL;
+    struct site_report report;
     if (site_view_parse(json_object_get(request, "site"), &peer) != OK)
         return site_refuse(run, "the request is malformed");
     TRY(site_run_react(run, &peer, false));
-    TRY(site_progress_load(run, &progress));
-    site_progress_translate(progress, &run->own, &peer);
-    site_set(response, "progress", progress);
-    site_set(response, "has_unsent", json_boolean(run->record.has_unsent));
+    TRY(site_report_load(run, &report));
+    site_report_translate(&report, &run->own, &peer);
+    site_set(response, "progress", site_report_json(&report));
+    site_set(response, "has_unsent", json_boolean(site_flags(&run->record).has_unsent));
     site_set(response, "site", site_view_json(&run->own));
     /* A standby has work if the primary is switching, or has handed over. */
-    if (run->record.role == SITE_STANDBY && (peer.role == SITE_SWITCHING || peer.offer != 0))
+    if (site_role(&run->record) == SITE_STANDBY && (peer.role == SITE_SWITCHING || peer.offer != 0))
         task_wake(run->io, &SITE_TASK, run->site);
     return OK;
 }
@@ -55,13 +55,13 @@ static enum err check_audience(struct site_run *run, const struct operation *ope
     const struct site_record *record = &run->record;
     if (operation->audience == FOR_ANY_CLUSTER)
         return OK;
-    if (record->role == SITE_NONE || record->role == SITE_LEAVING ||
+    if (site_role(record) == SITE_NONE || site_role(record) == SITE_LEAVING ||
         record->pair_id != site_id(request, "pair") ||
         strcmp(record->peer_cluster, site_text(request, "cluster")) != 0)
         return site_refuse(run, "it is not paired with this site; repeat `shale admin site add` if "
                                 "that was interrupted, or run `shale admin site remove`");
     if (operation->audience == FOR_STANDBY &&
-        (!site_role_leads(record->role) || run->own.is_recovered ||
+        (!site_role_leads(site_role(record)) || run->own.is_recovered ||
          record->epoch != site_number(request, "epoch")))
         return site_refuse(run, "the other site is no longer the primary");
     return OK;

@@ -60,32 +60,28 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
                               void *context)
 {
     (void)context;
-    enum site_role role = run->record.role;
+    enum site_phase phase = run->record.phase;
     struct site_link link;
     TRY(site_link_read(io, run, bucket, &link, NULL));
-    if (role == SITE_LEAVING)
+    if (phase == PHASE_LEAVING)
         link.state = LINK_ABSENT;
-    if (run->record.needs_snapshots && link.state != LINK_DISCARDED)
+    if (phase == PHASE_STEPPING_DOWN && link.state != LINK_DISCARDED)
         TRY(save_bucket(io, run, bucket));
     TRY(site_link_write(io, run, bucket, link.state, link.id));
-    bool is_writable =
-        role == SITE_LEAVING || (role == SITE_PRIMARY && link.state != LINK_DISCARDED);
+    bool is_writable = site_phase_may_write(phase) && link.state != LINK_DISCARDED;
     return is_writable ? set_read_only(io, run, bucket, false) : OK;
 }
 
 enum err site_settle(struct site_run *run)
 {
     struct site_record *record = &run->record;
-    if (record->role == SITE_STANDBY || record->role == SITE_SWITCHING)
+    if (!site_phase_may_write(record->phase))
         TRY(site_visit_all(run, close_bucket, NULL));
     TRY(site_visit_all(run, settle_bucket, NULL));
-    if (record->role == SITE_LEAVING) {
+    if (site_role(record) == SITE_LEAVING) {
         for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_CONTACTS; row++)
             TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of(NULL, 0)));
         TRY(site_forget_removals(run, UINT64_MAX, UINT64_MAX));
-        record->role = SITE_NONE;
     }
-    record->is_settled = true;
-    record->needs_snapshots = false;
-    return site_run_store(run);
+    return site_run_apply(run, ON_SETTLED, NULL);
 }

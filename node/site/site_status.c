@@ -1,5 +1,5 @@
 /* The status of a site; see site.h. It comes from the root, so every host reports the same. */
-#include "site_progress.h"
+#include "site_run.h"
 
 #include "s3/date.h"
 
@@ -15,65 +15,63 @@ static json_t *time_json(uint64_t ms)
     return json_string(text);
 }
 
-static json_t *number_json(const json_t *row, const char *name)
+static json_t *number_json(uint64_t number)
 {
-    return json_integer((json_int_t)site_number(row, name));
+    return json_integer((json_int_t)number);
 }
 
-static json_t *describe_peer(const struct site_run *run, const json_t *row)
+static json_t *describe_peer(const struct site_run *run, const struct site_report *report)
 {
     AUTO_STRING url = site_record_url(&run->record);
-    uint64_t contact_ms = site_number(row, "contact_ms");
+    uint64_t contact_ms = report->contact_ms;
     return json_pack("{s:s, s:s?, s:o?, s:o}", "url", url, "role",
-                     contact_ms != 0 ? site_text(row, "peer_role") : NULL, "epoch",
-                     contact_ms != 0 ? number_json(row, "peer_epoch") : NULL, "last_contact",
+                     contact_ms != 0 ? site_role_name(report->peer_role) : NULL, "epoch",
+                     contact_ms != 0 ? number_json(report->peer_epoch) : NULL, "last_contact",
                      time_json(contact_ms));
 }
 
-static void collect_problems(struct site_run *run, const json_t *row)
+static void collect_problems(struct site_run *run, const struct site_report *report)
 {
-    json_t *stored = json_object_get(row, "problems");
-    uint64_t checked_ms = site_number(row, "checked_ms");
+    uint64_t checked_ms = report->checked_ms;
     if (run->own.is_recovered)
         site_problem(run, "this site's metadata was recovered or restored, so the standby copies "
                           "nothing; run `shale admin site promote` on the standby, or here to "
                           "go back to this site's users, keys and policies");
-    if (site_peer_may_write(&run->record, row))
+    if (site_peer_may_write(&run->record, report))
         site_problem(run, "the other site has not confirmed the promotion, and may still accept "
                           "writes; keep clients away from it");
     if ((checked_ms != 0 ? checked_ms : run->record.since_ms) + OUTDATED_MS < run->own.now_ms)
         site_problem(run, "this status has not been updated for minutes; a large copy may be "
                           "running, or see `shale admin tasks` on the leader");
-    (void)json_array_extend(run->problems, stored); /* there may be none */
-    run->problem_count += (uint32_t)site_number(row, "problem_count");
+    site_problems_merge(&run->problems, "", &report->problems);
 }
 
 static enum err describe_pair(struct site_run *run, json_t *status)
 {
-    json_auto_t *row = NULL;
+    struct site_report report;
     json_auto_t *replaced = NULL;
-    TRY(site_progress_load(run, &row));
+    TRY(site_report_load(run, &report));
     TRY(site_row_load(run, SITE_ROW_REPLACED, &replaced));
-    collect_problems(run, row);
-    uint64_t up_to_ms = site_number(row, "up_to_ms");
+    collect_problems(run, &report);
+    uint64_t up_to_ms = report.lag.up_to_ms;
     uint64_t lag_ms = run->own.now_ms > up_to_ms ? run->own.now_ms - up_to_ms : 0;
     json_t *items = json_object_get(replaced, "items");
     site_set_number(status, "epoch", run->record.epoch);
     site_set(status, "since", time_json(run->record.since_ms));
-    site_set(status, "handing_over", json_boolean(run->record.offer != 0));
-    site_set(status, "peer", describe_peer(run, row));
+    site_set(status, "handing_over", json_boolean(run->record.phase == PHASE_HANDING_OVER));
+    site_set(status, "peer", describe_peer(run, &report));
     site_set(status, "replicated_up_to", time_json(up_to_ms));
     site_set(status, "lag_seconds",
              up_to_ms != 0 ? json_integer((json_int_t)(lag_ms / 1000)) : json_null());
-    site_set(status, "buckets", number_json(row, "buckets"));
+    site_set(status, "buckets", number_json(report.lag.buckets));
     site_set(status, "backlog",
-             json_pack("{s:o, s:o, s:o}", "versions", number_json(row, "versions"), "bytes",
-                       number_json(row, "bytes"), "failed", number_json(row, "failed")));
-    site_set(status, "unsent_by_standby", number_json(row, "unsent"));
-    site_set(status, "problems", json_incref(run->problems));
-    site_set_number(status, "problem_count", run->problem_count);
+             json_pack("{s:o, s:o, s:o}", "versions", number_json(report.lag.versions), "bytes",
+                       number_json(report.lag.bytes), "failed", number_json(report.lag.failed)));
+    site_set(status, "unsent_by_standby", number_json(report.lag.unsent));
+    site_set(status, "problems", site_problems_json(&run->problems));
+    site_set_number(status, "problem_count", run->problems.count);
     site_set(status, "replaced_settings", items != NULL ? json_incref(items) : json_array());
-    site_set(status, "replaced_count", number_json(replaced, "count"));
+    site_set(status, "replaced_count", number_json(site_number(replaced, "count")));
     return OK;
 }
 
@@ -84,7 +82,7 @@ enum err site_status(struct io *io, struct site *site, json_t **out_status)
     TRY(site_is_paired(io, site, &is_paired));
     if (is_paired)
         TRY(site_run_new(io, site, &run));
-    enum site_role role = is_paired ? run->record.role : SITE_NONE;
+    enum site_role role = is_paired ? site_role(&run->record) : SITE_NONE;
     json_auto_t *status = json_pack("{s:s, s:b}", "role", site_role_name(role), "settled",
                                     role == SITE_NONE || run->record.is_settled);
     if (role != SITE_NONE)

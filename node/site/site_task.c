@@ -7,6 +7,7 @@
 #include "site_links.h"
 #include "site_progress.h"
 #include "site_review.h"
+#include "site_role.h"
 #include "site_rounds.h"
 
 #include <inttypes.h>
@@ -37,7 +38,8 @@ static const char *const GAUGES[GAUGE_COUNT][2] = {
 /* What a worker remembers while it holds the token. */
 struct tenure {
     uint64_t token;
-    json_t *progress; /* SITE_ROW_PROGRESS, up to STORE_MS ahead of the stored one */
+    bool has_begun;
+    struct site_report report; /* up to STORE_MS ahead of the stored one */
     uint64_t stored_ns;
     struct site_peer *peer;
     uint64_t greeted_ns;     /* just before the last greeting */
@@ -59,17 +61,16 @@ struct site_worker {
 
 static void end_tenure(struct tenure *tenure)
 {
-    json_decref(tenure->progress);
     site_peer_free(tenure->peer);
     *tenure = (struct tenure){0};
 }
 
-static void set_backlog(json_t *row, const struct site_progress *progress)
+static void set_backlog(struct site_lag *lag, const struct site_progress *progress)
 {
-    site_set_number(row, "buckets", progress->buckets);
-    site_set_number(row, "versions", progress->backlog.versions);
-    site_set_number(row, "bytes", progress->backlog.bytes);
-    site_set_number(row, "failed", progress->backlog.failed);
+    lag->buckets = progress->buckets;
+    lag->versions = progress->backlog.versions;
+    lag->bytes = progress->backlog.bytes;
+    lag->failed = progress->backlog.failed;
 }
 
 /* An error that ends the round, because the token is gone or a proposal may still be on its way. */
@@ -108,15 +109,9 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     tenure->has_copy = !copy.is_incomplete;
     tenure->copied_own = run->own;
     tenure->copied_peer = *peer;
-    bool has_rejoined = !copy.has_failed && site_copy_may_lose(&copy);
-    if (!has_rejoined && !record->has_old_users)
-        return OK;
-    record->has_old_users = false;
-    if (has_rejoined) {
-        record->peer_root = peer->root;
-        record->is_rejoining = false;
-    }
-    return site_run_store(run);
+    if (!copy.has_failed && site_copy_may_lose(&copy))
+        return site_run_apply(run, ON_ALL_COPIED, peer);
+    return site_flags(record).has_old_users ? site_run_apply(run, ON_USERS_COPIED, NULL) : OK;
 }
 
 static void advance_time(struct tenure *tenure, uint64_t up_to_ms)
@@ -125,8 +120,8 @@ static void advance_time(struct tenure *tenure, uint64_t up_to_ms)
     if (round.peer_ms == 0)
         return;
     uint64_t begun_ms = round.begun_ns / IO_NS_PER_MS + (uint64_t)tenure->clock_offset_ms;
-    site_set_number(tenure->progress, "up_to_ms", begun_ms - REPLICATION_TOLERANCE_MS);
-    site_set_number(tenure->progress, "peer_up_to_ms", round.peer_ms);
+    tenure->report.lag.up_to_ms = begun_ms - REPLICATION_TOLERANCE_MS;
+    tenure->report.peer_up_to_ms = round.peer_ms;
 }
 
 /* Settings and buckets are both read after `peer`, so each has what was acknowledged before it. */
@@ -134,21 +129,20 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
                                const struct site_view *peer)
 {
     struct site_progress progress;
-    if (run->record.needs_review)
-        TRY(note(run, "compare the users", site_review(run, peer, tenure->progress)));
-    if (run->record.needs_review)
-        tenure->has_copy = false;
-    else
+    tenure->has_copy &= !site_flags(&run->record).has_old_users;
+    if (site_flags(&run->record).needs_review)
+        TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
+    if (!site_flags(&run->record).needs_review)
         TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
     TRY(site_progress_of_primary(run, &progress));
-    set_backlog(tenure->progress, &progress);
+    set_backlog(&tenure->report.lag, &progress);
     if (!progress.is_ahead)
         site_rounds_add(
             &tenure->rounds,
             (struct site_round){tenure->greeted_ns, peer->now_ms - REPLICATION_TOLERANCE_MS});
     if (!tenure->has_copy)
         return OK;
-    site_set(tenure->progress, "copied_version", site_id_json(peer->version));
+    tenure->report.lag.copied_version = peer->version;
     if (!run->site->data.is_checked || run->site->data.unreadable > 0) {
         tenure->drained = 0;
         return OK;
@@ -165,13 +159,13 @@ static enum err count_unsent(struct site_run *run, struct tenure *tenure)
 {
     struct site_progress progress;
     TRY(site_progress_of_own(run, &progress));
-    site_set_number(tenure->progress, "unsent", progress.backlog.versions);
+    tenure->report.lag.unsent = progress.backlog.versions;
     struct site_record *record = &run->record;
-    tenure->has_no_unsent = progress.is_drained && record->is_settled && !record->is_rejoining;
-    if (!tenure->has_no_unsent || !record->has_unsent)
+    tenure->has_no_unsent =
+        progress.is_drained && record->is_settled && !site_flags(record).is_rejoining;
+    if (!tenure->has_no_unsent || record->phase != PHASE_REJOIN_SENDING)
         return OK;
-    record->has_unsent = false;
-    return site_run_store(run);
+    return site_run_apply(run, ON_ALL_SENT, NULL);
 }
 
 static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
@@ -185,7 +179,7 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
         site_problem(run, "the primary's metadata was recovered or restored, so its settings may "
                           "be outdated and nothing is copied; run `shale admin site promote` here, "
                           "or there to go back to its users, keys and policies");
-    else if (site_role_leads(peer->role) && peer->epoch == record->epoch && record->is_settled)
+    else if (site_role_follows(record, peer))
         TRY(note(run, "read the progress", follow_primary(run, tenure, peer)));
     return tenure->has_no_unsent ? OK : note(run, "read the backlog", count_unsent(run, tenure));
 }
@@ -198,27 +192,18 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
     if (peer->role != SITE_STANDBY || peer->epoch != run->record.epoch) {
         struct site_progress progress;
         TRY(site_progress_of_own(run, &progress));
-        set_backlog(tenure->progress, &progress);
+        set_backlog(&tenure->report.lag, &progress);
         return OK;
     }
-    static const char *const numbers[] = {"up_to_ms", "buckets", "versions",
-                                          "bytes",    "failed",  "unsent"};
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-        site_set_number(tenure->progress, numbers[i], site_number(reported, numbers[i]));
-    site_set(tenure->progress, "copied_version", site_id_json(site_id(reported, "copied_version")));
-    const json_t *problems = json_object_get(reported, "problems");
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        const char *text = json_string_value(json_array_get(problems, i));
-        site_problem(run, "at the standby: %s", text != NULL ? text : "");
-    }
-    if (site_number(reported, "problem_count") > json_array_size(problems))
-        run->problem_count +=
-            (uint32_t)(site_number(reported, "problem_count") - json_array_size(problems));
+    struct site_report report;
+    site_report_parse(reported, &report);
+    tenure->report.lag = report.lag;
+    site_problems_merge(&run->problems, "at the standby: ", &report.problems);
     if (io_now_ns(run->io) < tenure->forget_ns)
         return OK;
     /* The records last as long as tombstones, for a standby that is restored. */
     tenure->forget_ns = io_now_ns(run->io) + FORGET_S * IO_NS_PER_S;
-    return site_forget_removals(run, site_id(reported, "copied_version"),
+    return site_forget_removals(run, report.lag.copied_version,
                                 run->own.now_ms - 2 * (uint64_t)REPLICATION_WINDOW_MS);
 }
 
@@ -230,7 +215,7 @@ static void watch_clock(struct site_run *run, struct tenure *tenure)
     int64_t offset_ms = (int64_t)(io_wall_ms(run->io) - io_now_ns(run->io) / IO_NS_PER_MS);
     if (tenure->clock_offset_ms != 0 &&
         llabs(offset_ms - tenure->clock_offset_ms) > REPLICATION_TOLERANCE_MS)
-        site_set_number(tenure->progress, "up_to_ms", 0);
+        tenure->report.lag.up_to_ms = 0;
     tenure->clock_offset_ms = offset_ms;
 }
 
@@ -243,8 +228,8 @@ static void report_unreadable(struct site_run *run, struct tenure *tenure)
                  " versions cannot be read; lost ones are fetched from the other site if it has "
                  "them, so do not delete them; see `shale admin unreadable`",
                  run->site->data.unreadable);
-    if (run->record.role == SITE_STANDBY)
-        site_set_number(tenure->progress, "up_to_ms", 0);
+    if (site_role(&run->record) == SITE_STANDBY)
+        tenure->report.lag.up_to_ms = 0;
 }
 
 static enum err greet(struct site_run *run, struct tenure *tenure, struct site_view *out_peer,
@@ -258,10 +243,10 @@ static enum err greet(struct site_run *run, struct tenure *tenure, struct site_v
     if (site_view_parse(json_object_get(*out_response, "site"), out_peer) != OK)
         return site_refuse(run, "its response is malformed");
     TRY(site_history_check(run, out_peer));
-    site_set_number(tenure->progress, "contact_ms", io_wall_ms(run->io));
-    site_set(tenure->progress, "peer_role", json_string(site_role_name(out_peer->role)));
-    site_set_number(tenure->progress, "peer_epoch", out_peer->epoch);
-    site_set(tenure->progress, "peer_settled", json_boolean(out_peer->is_settled));
+    tenure->report.contact_ms = io_wall_ms(run->io);
+    tenure->report.peer_role = out_peer->role;
+    tenure->report.peer_epoch = out_peer->epoch;
+    tenure->report.is_peer_settled = out_peer->is_settled;
     return site_run_react(run, out_peer, true);
 }
 
@@ -281,15 +266,14 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     TRY(note(run, "reach the other site", greet(run, tenure, peer, &response)));
     if (run->record.since_ms != since_ms)
         return OK;
-    if (run->record.role == SITE_STANDBY)
+    if (site_role(&run->record) == SITE_STANDBY)
         TRY(work_as_standby(run, tenure, peer));
     else
         TRY(note(run, "read the backlog",
                  work_as_primary(run, tenure, peer, json_object_get(response, "progress"))));
     report_unreadable(run, tenure);
     /* Every problem so far would hold a switch. */
-    json_t *obstacle = json_array_get(run->problems, 0);
-    site_set(tenure->progress, "obstacle", obstacle != NULL ? json_incref(obstacle) : json_null());
+    memcpy(tenure->report.obstacle, run->problems.listed[0], sizeof tenure->report.obstacle);
     return tenure->has_no_discarded ? OK
                                     : note(run, "remove a bucket", remove_discarded(run, tenure));
 }
@@ -303,15 +287,15 @@ static uint64_t seconds_since(const struct site_run *run, uint64_t time_ms)
 
 static void set_gauges(struct site_worker *worker, const struct site_run *run)
 {
-    const json_t *row = worker->tenure.progress;
+    const struct site_report *report = &worker->tenure.report;
     uint64_t values[GAUGE_COUNT] = {0};
     if (run != NULL) {
         values[PAIRED] = 1;
-        values[SILENCE] = seconds_since(run, site_number(row, "contact_ms"));
-        values[LAG] = seconds_since(run, site_number(row, "up_to_ms"));
-        values[BACKLOG] = site_number(row, "versions");
-        values[PROBLEMS] = run->problem_count;
-        values[TWO_PRIMARIES] = site_peer_may_write(&run->record, row);
+        values[SILENCE] = seconds_since(run, report->contact_ms);
+        values[LAG] = seconds_since(run, report->lag.up_to_ms);
+        values[BACKLOG] = report->lag.versions;
+        values[PROBLEMS] = run->problems.count;
+        values[TWO_PRIMARIES] = site_peer_may_write(&run->record, report);
     }
     for (unsigned i = 0; i < GAUGE_COUNT; i++)
         gauge_set(worker->gauges[i], (int64_t)values[i]);
@@ -324,27 +308,22 @@ static enum err store_progress(struct site_run *run, struct tenure *tenure)
         return OK;
     tenure->stored_ns = now_ns;
     watch_clock(run, tenure);
-    site_set(tenure->progress, "problems", json_incref(run->problems));
-    site_set_number(tenure->progress, "problem_count", run->problem_count);
-    site_set_number(tenure->progress, "checked_ms", io_wall_ms(run->io));
-    return site_row_store(run, SITE_ROW_PROGRESS, tenure->progress, "problems");
+    tenure->report.problems = run->problems;
+    tenure->report.checked_ms = io_wall_ms(run->io);
+    json_auto_t *row = site_report_json(&tenure->report);
+    return site_row_store(run, SITE_ROW_PROGRESS, row, "problems");
 }
 
 /* A new token fences whatever an earlier worker still has on its way. A recovered standby may have
  * lost the marks of its buckets, and a recovered primary pauses its links. */
 static enum err begin_tenure(struct site_run *run, struct tenure *tenure)
 {
-    struct site_record *record = &run->record;
     end_tenure(tenure);
-    if (record->role == SITE_STANDBY && record->own_root != run->own.root) {
-        record->own_root = run->own.root;
-        record->is_settled = false;
-        record->has_old_users = true;
-        record->offer = 0;
-    }
-    record->is_settled &= !run->own.is_recovered;
-    TRY(site_run_store(run));
-    return site_progress_load(run, &tenure->progress);
+    TRY(run->record.own_root != run->own.root ? site_run_apply(run, ON_RECOVERED, NULL)
+                                              : site_run_store(run));
+    TRY(site_report_load(run, &tenure->report));
+    tenure->has_begun = true;
+    return OK;
 }
 
 static enum err run_round(struct site_run *run, struct tenure *tenure, struct site_view *peer)
@@ -352,15 +331,15 @@ static enum err run_round(struct site_run *run, struct tenure *tenure, struct si
     if (tenure->token != run->record.token)
         TRY(begin_tenure(run, tenure));
     uint64_t since_ms = run->record.since_ms;
-    if (site_id(tenure->progress, "incarnation") != run->own.incarnation)
-        site_set_number(tenure->progress, "up_to_ms", 0);
-    site_set(tenure->progress, "incarnation", site_id_json(run->own.incarnation));
+    if (tenure->report.incarnation != run->own.incarnation)
+        tenure->report.lag.up_to_ms = 0;
+    tenure->report.incarnation = run->own.incarnation;
     enum err err = run->record.is_settled ? OK : site_settle(run);
     if (err == ERR_FENCED || err == ERR_CANCELED || (err != OK && run->record.is_settled))
         return err;
     if (err != OK) /* its steps are the same under one token, so they may arrive late */
         site_problem(run, "cannot change the role of every bucket yet: %s", err_text(err));
-    if (run->record.role == SITE_NONE || run->record.role == SITE_LEAVING)
+    if (site_role(&run->record) == SITE_NONE || site_role(&run->record) == SITE_LEAVING)
         return err;
     run->peer = TAKE(tenure->peer);
     err = work(run, tenure, peer);
@@ -393,7 +372,7 @@ static enum err step(struct io *io, struct task *task)
     AUTO(site_run) run = NULL;
     if (is_due)
         TRY(site_run_new(io, site, &run));
-    if (!is_due || run->record.role == SITE_NONE) {
+    if (!is_due || site_role(&run->record) == SITE_NONE) {
         end_tenure(tenure);
         set_gauges(worker, NULL);
         return task_idle(task);
@@ -402,14 +381,14 @@ static enum err step(struct io *io, struct task *task)
     uint64_t begun_ns = io_now_ns(io);
     struct site_view peer = {0};
     enum err err = run_round(run, tenure, &peer);
-    set_gauges(worker, run->record.role != SITE_NONE ? run : NULL);
+    set_gauges(worker, site_role(&run->record) != SITE_NONE ? run : NULL);
     uint64_t pause_ms = PAUSE_FACTOR * (io_now_ns(io) - begun_ns) / IO_NS_PER_MS;
-    uint64_t pause_ms_max = PAUSE_MS_PER_BUCKET * site_number(tenure->progress, "buckets");
+    uint64_t pause_ms_max = PAUSE_MS_PER_BUCKET * tenure->report.lag.buckets;
     pause_ms = pause_ms < pause_ms_max ? pause_ms : pause_ms_max;
     if (err != OK)
         tenure->token = 0;
     else if (peer.role == SITE_SWITCHING || (peer.role != SITE_NONE && run->record.offer != 0))
-        task->pause_ms = run->problem_count == 0 ? SWITCH_ROUND_MS : ROUND_MS;
+        task->pause_ms = run->problems.count == 0 ? SWITCH_ROUND_MS : ROUND_MS;
     else if (peer.role != SITE_NONE && pause_ms > ROUND_MS)
         task->pause_ms = pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
     /* A command or the peer has changed the record, and the next round follows it. */
@@ -431,7 +410,7 @@ enum err site_start(struct io *io, const struct site_options *options, struct si
 
 bool site_is_active(const struct site *site)
 {
-    return site->worker->tenure.progress != NULL;
+    return site->worker->tenure.has_begun;
 }
 
 void site_stop(struct io *io, struct site *site)

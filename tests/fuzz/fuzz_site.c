@@ -1,6 +1,7 @@
 /* The record of a site, and the description that another site sends of itself. */
 #include "meta/settings.h"
 #include "site_json.h"
+#include "site_report.h"
 #include "site_role.h"
 
 #include <assert.h>
@@ -13,7 +14,7 @@ static void check_round_trip(const struct site_record *record)
     struct site_record again;
     site_record_encode(&encoded, record);
     assert(site_record_decode(bytes_slice(&encoded), &again) == OK);
-    assert(again.role == record->role);
+    assert(again.phase == record->phase);
     assert(again.epoch == record->epoch);
 }
 
@@ -24,11 +25,20 @@ static void try_view(const json_t *json)
     AUTO_VALUE(bytes) value = {.max = 64};
     (void)site_bytes(json, "value", &value); /* it only must not crash */
     json_decref(site_message_json(site_text(json, "role"), 3));
+    struct site_report report;
+    site_report_parse(json, &report);
+    json_decref(site_report_json(&report));
     if (site_view_parse(json, &contact.peer) != OK)
         return;
-    for (enum site_role role = SITE_PRIMARY; role <= SITE_LEAVING; role++) {
-        struct site_record record = {.token = 1, .role = role, .epoch = 2, .is_settled = true};
-        (void)site_role_react(&record, &contact); /* either way */
+    for (enum site_phase phase = PHASE_LEAVING; phase < PHASE_COUNT; phase++) {
+        struct site_record record = {.token = 1,
+                                     .phase = phase,
+                                     .epoch = 2,
+                                     .offer = phase == PHASE_HANDING_OVER,
+                                     .is_settled = true};
+        enum site_event event = site_role_event(&record, &contact);
+        if (event != ON_NOTHING)
+            site_role_apply(&record, event, &contact);
         assert(record.epoch >= 2);
         check_round_trip(&record);
     }

@@ -30,6 +30,12 @@ struct site_fence {
     char primary[SITE_URL_BYTES_MAX + 1]; /* for messages; empty: a switch is in progress */
 };
 
+/* Whether a site with this meta_site_root accepts versions from the other one (I275). */
+static inline bool site_fence_may_receive(const struct site_fence *fence, uint64_t root)
+{
+    return !fence->is_forced && !fence->has_old_users && root == fence->root;
+}
+
 /* The value of SITE_ROW_FENCE starts with the fence. What follows belongs to node/site. */
 struct codec;
 void codec_site_fence(struct codec *codec, struct site_fence *fence);

@@ -1,4 +1,4 @@
-/* The roles of two sites (docs/reference/sites.md, I271). */
+/* Long random histories of the roles of two sites (I271). test_site_phase.c has all short ones. */
 #include "site_role.h"
 
 #include <setjmp.h>
@@ -31,17 +31,18 @@ static uint64_t draw(struct pair *pair, uint64_t bound)
 
 static struct site_view view_of(struct pair *pair, const struct model_site *site)
 {
-    const struct site_record *record = &site->record;
-    return (struct site_view){
-        .role = record->role,
-        .epoch = record->epoch,
-        .since_ms = record->since_ms,
-        .switch_id = record->switch_id,
-        .offer = record->offer,
-        .is_settled = record->is_settled,
+    struct site_view view = {
         .incarnation = site->incarnation,
         .now_ms = ++pair->now_ms,
         .drained = site->drained_incarnation == site->incarnation ? site->drained : 0};
+    site_view_update(&view, &site->record);
+    return view;
+}
+
+static void apply(struct pair *pair, struct model_site *site, enum site_event event)
+{
+    site_role_apply(&site->record, event, &(struct site_contact){.own = view_of(pair, site)});
+    site->record.token = ++pair->now_ms;
 }
 
 static void react(struct pair *pair, unsigned at, struct site_view peer, bool is_response)
@@ -49,10 +50,13 @@ static void react(struct pair *pair, unsigned at, struct site_view peer, bool is
     struct model_site *site = &pair->sites[at];
     struct site_contact contact = {
         .own = view_of(pair, site), .peer = peer, .is_response = is_response, .wins_ties = at == 0};
-    bool was_standby = site->record.role == SITE_STANDBY;
-    if (peer.role != SITE_NONE && site_role_react(&site->record, &contact))
+    bool was_standby = site_role(&site->record) == SITE_STANDBY;
+    enum site_event event = site_role_event(&site->record, &contact);
+    if (peer.role != SITE_NONE && event != ON_NOTHING) {
+        site_role_apply(&site->record, event, &contact);
         site->record.token = ++pair->now_ms;
-    if (was_standby && site->record.role == SITE_PRIMARY) {
+    }
+    if (was_standby && site_role(&site->record) == SITE_PRIMARY) {
         assert_int_equal(site->drained_incarnation, site->incarnation);
         pair->switches++;
     }
@@ -78,49 +82,48 @@ static void take_step(struct pair *pair, bool may_force)
     unsigned at = (unsigned)draw(pair, 2);
     struct model_site *site = &pair->sites[at];
     struct site_record *record = &site->record;
-    struct site_view own = view_of(pair, site);
     uint64_t choice = draw(pair, 20);
     if (choice < 8) {
         greet(pair, at, choice < 3);
     } else if (choice < 11) {
         react(pair, !at, site->sent[draw(pair, DELAYED)], false);
     } else if (choice < 15) {
-        record->is_settled = true;
-    } else if (choice < 17 && record->role == SITE_PRIMARY) {
-        record->role = SITE_SWITCHING;
-        record->switch_id = ++pair->now_ms;
-        record->is_settled = false;
-    } else if (choice == 17 && record->role == SITE_SWITCHING) {
-        record->role = SITE_PRIMARY;
-        record->switch_id = 0;
+        apply(pair, site, ON_SETTLED);
+        if (site_flags(record).needs_review)
+            apply(pair, site, ON_REVIEWED);
+    } else if (choice < 17 && site_role(record) == SITE_PRIMARY) {
+        apply(pair, site, ON_SWITCH);
+    } else if (choice == 17 && site_role(record) == SITE_SWITCHING) {
+        apply(pair, site, ON_CANCEL);
     } else if (choice == 18) {
         site->incarnation = ++pair->now_ms;
-    } else if (choice == 19 && may_force && record->role == SITE_STANDBY) {
-        site_role_take(record, SITE_PRIMARY, record->epoch + 1, &own);
+    } else if (choice == 19 && may_force && site_role(record) == SITE_STANDBY) {
+        apply(pair, site, ON_PROMOTE);
     }
 }
 
 static unsigned count_primaries(const struct pair *pair)
 {
-    return (unsigned)(pair->sites[0].record.role == SITE_PRIMARY) +
-           (unsigned)(pair->sites[1].record.role == SITE_PRIMARY);
+    return (unsigned)(site_role(&pair->sites[0].record) == SITE_PRIMARY) +
+           (unsigned)(site_role(&pair->sites[1].record) == SITE_PRIMARY);
 }
 
 static void run_seeds(bool may_force)
 {
     unsigned switches = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        struct pair pair = {
-            .sites = {{.record = {.token = 1, .role = SITE_PRIMARY, .epoch = 1}, .incarnation = 1},
-                      {.record = {.token = 2, .role = SITE_STANDBY, .epoch = 1}, .incarnation = 2}},
-            .random = seed,
-            .now_ms = 2};
+        struct pair pair = {.sites = {{.record = {.token = 1, .phase = PHASE_PRIMARY, .epoch = 1},
+                                       .incarnation = 1},
+                                      {.record = {.token = 2, .phase = PHASE_STANDBY, .epoch = 1},
+                                       .incarnation = 2}},
+                            .random = seed,
+                            .now_ms = 2};
         for (unsigned step = 0; step < STEPS; step++) {
             take_step(&pair, may_force);
             assert_true(may_force || count_primaries(&pair) <= 1);
         }
         for (unsigned step = 0; step < 16; step++) {
-            pair.sites[step % 2].record.is_settled = true;
+            apply(&pair, &pair.sites[step % 2], ON_SETTLED);
             greet(&pair, step % 2, false);
         }
         /* A promotion during a handover can leave two standbys, which status reports. */

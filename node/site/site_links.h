@@ -22,7 +22,7 @@ struct site_link {
 /* `out_draft` may be NULL. */
 enum err site_link_read(struct io *io, struct site_run *run, const struct bucket *bucket,
                         struct site_link *out_link, struct replication_draft **out_draft);
-/* Whether every link is paused, because the other site copies no settings for now. */
+/* Whether every link is paused, because the sites exchange no settings for now. */
 static inline bool site_pauses_links(const struct site_run *run)
 {
     return !site_phase_may_send(run->record.phase, run->own.is_recovered);

@@ -132,9 +132,12 @@ bool site_phase_may_write(enum site_phase phase)
     return role != SITE_STANDBY && role != SITE_SWITCHING;
 }
 
+/* A primary that is past its promotion would not wait for the review of a site that was restored to
+ * an earlier epoch. */
 bool site_phase_may_send(enum site_phase phase, bool is_recovered)
 {
-    return !site_phase_flags(phase).is_forced && !is_recovered;
+    return !site_phase_flags(phase).is_forced && !is_recovered && phase != PHASE_STEPPING_DOWN &&
+           phase != PHASE_REJOIN_REVIEW;
 }
 
 const char *site_phase_name(enum site_phase phase)

@@ -54,7 +54,7 @@ enum err site_review(struct site_run *run, const struct site_view *peer, struct 
                              .logs_wider = !site_review_is_reported(record, report)};
     struct search search = {.copy = &copy};
     /* If the primary has missed nothing, every difference is its own change. */
-    if (peer->is_forced && (copy.follows_recovery || record->copied_version != run->own.version))
+    if (copy.follows_recovery || record->copied_version != run->own.version)
         TRY(site_compare_access(&copy));
     enum err err = copy.wider_count > 0 ? site_visit_all(run, find_lacking, &search) : OK;
     if (search.has_found) {

@@ -107,7 +107,6 @@ static void take_effect(struct site_record *record, enum site_event event,
         break;
     case ON_SWITCH:
     case ON_CANCEL:
-    case ON_PROMOTION_CONFIRMED:
         unsettle(record);
         break;
     case ON_PROMOTE:
@@ -151,6 +150,7 @@ static void take_effect(struct site_record *record, enum site_event event,
         begin_epoch(record, record->epoch + 1, own);
         break;
     case ON_NOTHING:
+    case ON_PROMOTION_CONFIRMED:
     case ON_REVIEWED:
     case ON_USERS_COPIED:
     case ON_ALL_SENT:
@@ -163,9 +163,12 @@ void site_role_apply(struct site_record *record, enum site_event event,
 {
     uint64_t former_epoch = record->epoch;
     enum site_role former_role = site_role(record);
+    bool has_sent = site_phase_may_send(record->phase, false);
     record->phase = site_phase_next(record->phase, event);
     assert(record->phase != PHASE_COUNT);
     take_effect(record, event, contact);
+    if (site_phase_may_send(record->phase, false) != has_sent)
+        unsettle(record);
     if (site_role(record) != former_role)
         record->switch_id = site_role(record) == SITE_SWITCHING ? record->token : 0;
     if (record->phase != PHASE_HANDING_OVER)

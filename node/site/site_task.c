@@ -132,7 +132,7 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
     tenure->has_copy &= !site_flags(&run->record).has_old_users;
     if (site_flags(&run->record).needs_review)
         TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
-    if (!site_flags(&run->record).needs_review)
+    if (!site_flags(&run->record).needs_review && run->record.is_settled)
         TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(&tenure->report.lag, &progress);

@@ -22,7 +22,7 @@ static bool awaits_release(const struct link_queue *queue)
 
 uint64_t queue_barrier_due_ns(const struct link_queue *queue)
 {
-    return awaits_release(queue) ? queue->bucket->worker->barriers.rest_ns : NEVER_NS;
+    return awaits_release(queue) ? queue->bucket->worker->barriers.due_ns : NEVER_NS;
 }
 
 static void advance(struct io *io, struct link_queue *queue, const struct pending_writes *writes)
@@ -93,7 +93,7 @@ uint64_t range_barriers_due_ns(const struct range_worker *worker)
     {
         for (unsigned i = 0; i < REPLICATION_LINKS_MAX; i++) {
             if (awaits_release(bucket->queues[i]))
-                return worker->barriers.rest_ns;
+                return worker->barriers.due_ns;
         }
     }
     return NEVER_NS;
@@ -114,8 +114,8 @@ void range_barriers_step(struct io *io, struct meta_client *meta, struct range_w
     if (has_site)
         (void)sweep_site(io, meta, worker); /* the deletions wait for the next sweep */
     uint64_t cost_ns = earlier_ns(io_now_ns(io) - begun_ns, COST_MS_MAX * IO_NS_PER_MS);
-    barriers->rest_ns = COST_FACTOR * cost_ns + (barriers->writes.after[0] != '\0'
-                                                     ? io_now_ns(io)
-                                                     : backoff_next_ns(io, &barriers->backoff_ms,
-                                                                       REST_MS_MIN, REST_MS_MAX));
+    barriers->due_ns = COST_FACTOR * cost_ns +
+                       (barriers->writes.after[0] != '\0'
+                            ? io_now_ns(io)
+                            : backoff_next_ns(io, &barriers->backoff_ms, REST_MS_MIN, REST_MS_MAX));
 }

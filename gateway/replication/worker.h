@@ -242,7 +242,7 @@ struct linked_bucket {
 struct range_barriers {
     struct pending_writes writes; /* of the site */
     uint64_t first_contacts;      /* a hash of SITE_ROW_CONTACTS; 0: not read yet */
-    uint64_t rest_ns, backoff_ms;
+    uint64_t due_ns, backoff_ms;
 };
 
 struct range_worker {
